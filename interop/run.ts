@@ -5,9 +5,16 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 const folder = import.meta.dirname
+/** A test that fails may leave a client open, and its file would never end. */
+const FILE_LIMIT_MS = 600_000
 
 function passes(file: string): boolean {
-  const args = ['--test', '--test-reporter=spec', join(folder, file)]
+  const args = [
+    '--test',
+    '--test-reporter=spec',
+    `--test-timeout=${FILE_LIMIT_MS}`,
+    join(folder, file),
+  ]
   return spawnSync(process.execPath, args, { stdio: 'inherit' }).status === 0
 }
 

@@ -8,6 +8,7 @@ import { availableParallelism } from 'node:os'
 import path from 'node:path'
 
 const root = path.resolve(import.meta.dirname, '../..')
+const FILE_LIMIT_MS = 600_000
 
 function testFiles(folder: string): string[] {
   if (!existsSync(folder)) return []
@@ -31,11 +32,13 @@ if (files.length === 0) {
 }
 // Many tests wait for something most of the time, so that one file at a time would leave two cores idle.
 const together = `--test-concurrency=${Math.max(3, availableParallelism() - 1)}`
+// A test that fails may leave a client open, and its file would never end. Long forms name their folder, and take hours.
+const limit = given.length > 0 ? [] : [`--test-timeout=${FILE_LIMIT_MS}`]
 const reporter = path.join(import.meta.dirname, 'failures-last.js')
 const told = process.stdout.isTTY
   ? []
   : [`--test-reporter=${reporter}`, '--test-reporter-destination=stdout']
-const child = spawn(process.execPath, ['--test', together, ...told, ...files], {
+const child = spawn(process.execPath, ['--test', together, ...limit, ...told, ...files], {
   cwd: root,
   stdio: 'inherit',
 })

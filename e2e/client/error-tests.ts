@@ -97,7 +97,7 @@ export function errorTests(shared: Shared): void {
     await http.close()
   })
 
-  void test('8. errors nobody listens for crash nobody', async () => {
+  void test('8. errors nobody listens for crash nobody', async (t) => {
     // An uncaught exception or an unhandled rejection fails the test.
     await using nsqd = await Nsqd.start(programs)
     const names = { topic: 't', channel: 'c' }
@@ -109,25 +109,29 @@ export function errorTests(shared: Shared): void {
     const reader = new Reader('t', 'other', { nsqdTCPAddresses: nsqds })
     const writer = new Writer('127.0.0.1', nsqd.tcpPort)
     const stranded = new Writer('127.0.0.1', 1)
-    let handled = 0
+    t.after(() => Promise.all([reader.close(), writer.close(), stranded.close()]))
+    const handled = new Set<string>()
+    const publishAndWait = async (text: string): Promise<void> => {
+      // If only the reader has subscribed so far, only its channel gets the message.
+      await until('the channel is there', async () => (await nsqd.channel('t', 'c')) !== undefined)
+      await producer.publish('t', text)
+      await until(`${text} is handled`, () => handled.has(text))
+    }
     consumer.run(async (message) => {
-      handled++
-      if (message.attempts > 1) return
-      await disown(nsqd, 't')
+      // Only once: the first message may come again after the kill, when the second is in the channel.
+      if (handled.size === 0) await disown(nsqd, 't')
       message.finish()
+      handled.add(message.text())
     })
     reader.on('message', (message) => message.finish())
     reader.connect()
     writer.connect()
     stranded.connect()
     await once(writer, 'ready')
-    await producer.publish('t', 'one')
-    await until('it is handled', () => handled === 1)
+    await publishAndWait('one')
     await nsqd.kill()
     await nsqd.start()
-    await producer.publish('t', 'two')
-    await until('another is handled', () => handled >= 2)
-    await Promise.all([reader.close(), writer.close(), stranded.close()])
+    await publishAndWait('two')
   })
 
   void test('heartbeats keep a quiet connection', async () => {
