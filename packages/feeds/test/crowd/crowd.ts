@@ -21,7 +21,7 @@ export const STAR = 'user:star' as FeedId
 const FRIEND = 'user:friend' as FeedId
 const FRIENDS = 500
 const WRITTEN_AT_ONCE = 10_000
-const SAMPLED = 50
+const READ_AT_ONCE = 50
 
 const fan = (at: number): FeedId => `timeline:fan${at}` as FeedId
 const friend = (at: number): FeedId => `timeline:friend${at}` as FeedId
@@ -138,14 +138,21 @@ export class Crowd {
     while (!(await cleaner.step()));
   }
 
-  /** @throws if one of some fans misses a post of the star, or has one twice */
-  async check(when: string): Promise<void> {
+  /**
+   * @param count of the fans that are looked at, spread over all.
+   * @throws if one misses a post of the star, or has one twice
+   */
+  async check(when: string, count = this.#fans): Promise<void> {
     const pulled = new PulledFeeds(this.#store, DEFAULT_LIMITS.timelineEntries)
-    for (let sample = 0; sample < SAMPLED; sample++) {
-      const feed = fan(Math.floor((sample * this.#fans) / SAMPLED))
-      const entries = await readEntries(this.#store, feed, { limit: 100 }, await pulled.of(feed))
-      const ids = entries.map(({ id }) => id)
-      assert.deepEqual(ids, this.#posts.toSorted().toReversed(), `${feed} ${when}`)
+    const expected = this.#posts.toSorted().toReversed()
+    const checkFrom = async (first: number): Promise<void> => {
+      for (let at = first; at < count; at += READ_AT_ONCE) {
+        const feed = fan(Math.floor((at * this.#fans) / count))
+        const entries = await readEntries(this.#store, feed, { limit: 100 }, await pulled.of(feed))
+        const ids = entries.map(({ id }) => id)
+        assert.deepEqual(ids, expected, `${feed} ${when}`)
+      }
     }
+    await Promise.all(Array.from({ length: READ_AT_ONCE }, (_, first) => checkFrom(first)))
   }
 }

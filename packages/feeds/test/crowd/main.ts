@@ -10,6 +10,8 @@ import { Crowd, STAR } from './crowd.ts'
 
 const POSTS_OF_STAR = 10
 const POSTS = 200
+/** Followers that are looked at in between. On either side of the threshold all are. */
+const SOME = 1_000
 
 const followers = Number(process.argv[2] ?? 100_000)
 using folder = new TempFolder('crowd')
@@ -27,7 +29,7 @@ tell(`99 % of posts reach 500 readers within ${before.toFixed(1)} ms`)
 tell(
   `and within ${during.toFixed(1)} ms beside ${POSTS_OF_STAR * followers} entries for others, which take ${seconds.toFixed(1)} s`,
 )
-await crowd.check('after the flood')
+await crowd.check('after the flood', SOME)
 
 crowd.pullFrom(followers / 2)
 await crowd.post(STAR)
@@ -36,7 +38,7 @@ await crowd.post(STAR)
 await crowd.check('while it is read by its followers')
 crowd.pullFrom(followers * 2)
 await crowd.post(STAR)
-await crowd.check('while they catch up')
+await crowd.check('while they catch up', SOME)
 await crowd.idle()
 await crowd.post(STAR)
 await crowd.idle()
