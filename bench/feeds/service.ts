@@ -89,13 +89,13 @@ export class Service implements AsyncDisposable {
     return this.ask('POST', `/api/v1.0/${resource}`, body)
   }
 
-  /** Lets `timeline:fan0`, `timeline:fan1` … follow `user:star`. */
-  async followStar(fans: number): Promise<void> {
+  /** Lets `timeline:fan0`, `timeline:fan1` … follow `user:<name>`. */
+  async followStar(fans: number, name = 'star'): Promise<void> {
     for (let at = 0; at < fans; at += FOLLOWS_PER_REQUEST) {
       const count = Math.min(FOLLOWS_PER_REQUEST, fans - at)
       const follows = Array.from({ length: count }, (_, index) => ({
         source: `timeline:fan${at + index}`,
-        target: 'user:star',
+        target: `user:${name}`,
       }))
       await this.post('follow_many/?activity_copy_limit=0', follows)
     }

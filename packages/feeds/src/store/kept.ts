@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache'
 
 import { POSTED, TIMELINES } from './keys.ts'
 import type { Observer } from './observed.ts'
-import type { Change, Entry, Range, StoreReads } from './store.ts'
+import { type Change, type Entry, type Range, type StoreReads, textOfRange } from './store.ts'
 
 /** What a text, a list or a place in a list takes besides its characters. */
 const OBJECT_BYTES = 100
@@ -61,12 +61,12 @@ export class KeptReads implements StoreReads, Observer {
   }
 
   async range(range: Range): Promise<Entry[]> {
-    const { after, before, limit, isBackward = false } = range
+    const { after, before } = range
     const name = nameOf(after)
     const isOfOneFeed = name !== after && before.startsWith(name)
     const isPage = isOfOneFeed && (name.startsWith(TIMELINES) || name.startsWith(POSTED))
     if (!isPage) return this.#store.range(range)
-    const bounds = `${after}\n${before}\n${limit} ${isBackward}`
+    const bounds = textOfRange(range)
     const known = this.#parts.get(name)?.get(bounds)
     if (known !== undefined) return known
     const read = () => this.#store.range(range)

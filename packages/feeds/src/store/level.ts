@@ -10,6 +10,8 @@ import type { Change, Entry, Range, Store } from './store.ts'
 const EMPTY = '\0'
 /** Timelines are written all over the store. With less, LevelDB rewrites its files all the time. */
 const WRITE_BUFFER_BYTES = 64 * 1_024 * 1_024
+/** What one trip to LevelDB's thread brings back. With its own 16 KiB, a thousand entries take five trips. */
+const READ_AT_ONCE_BYTES = 256 * 1_024
 
 export interface LevelStoreOptions {
   /** Blocks that LevelDB keeps in memory once they were read. */
@@ -53,7 +55,13 @@ export class LevelStore implements Store {
   }
 
   async range({ after, before, limit, isBackward = false }: Range): Promise<Entry[]> {
-    const range = { gt: after, lt: before, limit, reverse: isBackward }
+    const range = {
+      gt: after,
+      lt: before,
+      limit,
+      reverse: isBackward,
+      highWaterMarkBytes: READ_AT_ONCE_BYTES,
+    }
     const entries = await this.#database.iterator(range).all()
     for (const entry of entries) if (entry[1] === EMPTY) entry[1] = ''
     return entries

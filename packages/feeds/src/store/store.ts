@@ -14,6 +14,11 @@ export interface Range {
   readonly isBackward?: boolean
 }
 
+/** The same text for the same range. */
+export function textOfRange({ after, before, limit, isBackward = false }: Range): string {
+  return `${after}\n${before}\n${limit} ${isBackward}`
+}
+
 export interface StoreReads {
   /** The values of the keys in their order; undefined where there is none. */
   get(keys: readonly string[]): Promise<(string | undefined)[]>

@@ -26,6 +26,7 @@ import {
   timelineOf,
   within,
 } from '../store/keys.ts'
+import { SharedRanges } from '../store/shared-ranges.ts'
 import type { Change, Entry, Store } from '../store/store.ts'
 import { PUSHED, pushingSince } from './pulled.ts'
 import { type Batch, toFollowers, toReaders } from './to-followers.ts'
@@ -120,12 +121,14 @@ export class FanOut {
     mostChanges: number,
     batch: Batch,
   ): Promise<{ done: number; changes: Change[] }> {
+    // Activities of one feed often come together, and each asks for the same followers (bench/feeds/burst.ts).
+    const shared: Batch = { ...batch, store: new SharedRanges(batch.store) }
     const changes: Change[] = []
     let done = 0
     while (done < jobs.length && changes.length < mostChanges) {
       const room = Math.floor((mostChanges - changes.length) / batch.feedsPerJob)
       const some = jobs.slice(done, done + Math.max(1, Math.min(room, TOGETHER)))
-      const found = await Promise.all(some.map((job) => this.#changesOf(job, batch)))
+      const found = await Promise.all(some.map((job) => this.#changesOf(job, shared)))
       for (const part of found) for (const change of part) changes.push(change)
       done += some.length
     }

@@ -18,7 +18,7 @@ import {
   timelineOf,
   within,
 } from '../store/keys.ts'
-import type { Change, Entry, Store } from '../store/store.ts'
+import type { Change, Entry, StoreReads } from '../store/store.ts'
 import { PULLED, pushingSince } from './pulled.ts'
 import type { Updates } from './updates.ts'
 
@@ -30,7 +30,7 @@ const WRITER_AT = 19
 
 /** What a batch of jobs works with. */
 export interface Batch {
-  readonly store: Store
+  readonly store: StoreReads
   readonly limits: Limits
   readonly groups: Groups
   /** Feeds that one job looks at. What is left is another job, so that no feed holds up all others. */
