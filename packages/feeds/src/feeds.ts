@@ -10,7 +10,7 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
-import type { Job } from './command.ts'
+import type { Job } from './commands/command.ts'
 import { Cleaner } from './timelines/cleaner.ts'
 import { FanOut } from './timelines/fan-out.ts'
 import { Groups } from './groups.ts'

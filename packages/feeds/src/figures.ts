@@ -1,6 +1,6 @@
 import { Metrics } from '@tsq/daemon'
 
-import type { Priority } from './command.ts'
+import type { Priority } from './commands/command.ts'
 
 /** What was done for timelines by jobs of one priority. */
 export interface FanOutFigures {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { Activity } from '../src/activity/activity.ts'
 import { activityId } from '../src/activity/ids.ts'
-import type { Wish } from '../src/command.ts'
+import type { Wish } from '../src/commands/command.ts'
 import type { FeedId } from '../src/feed-id.ts'
 import { followersOf } from '../src/store/keys.ts'
 import { TestFeeds } from './support/feeds.ts'

@@ -1,6 +1,6 @@
 // How much the feeds do, and how long it takes: their metrics, second by second.
 
-import { PRIORITIES, type Priority } from '../command.ts'
+import { PRIORITIES, type Priority } from '../commands/command.ts'
 import type { FeedsClient } from './feeds-client.ts'
 
 type ByPriority<Value> = Readonly<Record<Priority, Value>>

@@ -8,7 +8,7 @@ import {
   parseActivity,
   parseTargets,
 } from '../activity/activity.ts'
-import type { Wish } from '../command.ts'
+import type { Wish } from '../commands/command.ts'
 import { withChanges } from '../activity/content.ts'
 import { FeedError, refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'

@@ -1,7 +1,7 @@
 import type { HttpRequest, Route } from '@tsq/daemon'
 
 import { type Activity, isObject, parseActivity } from '../activity/activity.ts'
-import type { Wish } from '../command.ts'
+import type { Wish } from '../commands/command.ts'
 import { refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
 import { isId } from '../activity/ids.ts'

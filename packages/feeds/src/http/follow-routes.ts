@@ -1,10 +1,10 @@
 import type { HttpRequest, Route } from '@tsq/daemon'
 
 import { isObject, requireFeed } from '../activity/activity.ts'
-import type { Wish } from '../command.ts'
+import type { Wish } from '../commands/command.ts'
 import { FeedError, refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
-import { type Asked, countFollows, type Follow, followers, following } from '../follow.ts'
+import { type Asked, countFollows, type Follow, followers, following } from '../follows/follow.ts'
 import { timeOfId } from '../activity/ids.ts'
 import { formatTime } from '../activity/time.ts'
 import { bodyOf, type Context, feedIn, isYes, MAX_OFFSET, numberIn, route } from './route.ts'

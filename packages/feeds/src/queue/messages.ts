@@ -2,7 +2,7 @@
 // right form.
 
 import { isObject } from '../activity/activity.ts'
-import type { Command, Job } from '../command.ts'
+import type { Command, Job } from '../commands/command.ts'
 import { parseFeedId } from '../feed-id.ts'
 import { isId } from '../activity/ids.ts'
 

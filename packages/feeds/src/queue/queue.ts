@@ -8,7 +8,7 @@ import {
   type Priority,
   priorityOf,
   type Wish,
-} from '../command.ts'
+} from '../commands/command.ts'
 import { Stamps, timeOfId } from '../activity/ids.ts'
 import type { Figures } from '../figures.ts'
 import { parseCommand, parseJob } from './messages.ts'

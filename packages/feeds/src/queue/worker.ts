@@ -1,5 +1,5 @@
-import { apply } from '../apply.ts'
-import { type Command, type Job, type Priority, priorityOf } from '../command.ts'
+import { apply } from '../commands/apply.ts'
+import { type Command, type Job, type Priority, priorityOf } from '../commands/command.ts'
 import type { Figures } from '../figures.ts'
 import type { Done, FanOut } from '../timelines/fan-out.ts'
 import type { Told } from '../timelines/updates.ts'

@@ -7,7 +7,7 @@
 //   timeline <feed> <id> <origin>        what the feed got by following the origin: nothing
 //   timeline <feed> <id> >               what was sent to it: the feed that it was sent from
 //                                        the last three with more behind it where activities stand together: see aggregate/details.ts
-//   following <source> <target>          see edge.ts
+//   following <source> <target>          see follows/edge.ts
 //   follower <target> <source>           the same
 //   reader <feed>                        when somebody read it last: a stamp, for some days
 //   active <target> <source>             a follower that has a reader: the stamp since which this is known

@@ -1,7 +1,7 @@
 // Deletes what only says that something is gone. It is needed while an earlier command about the same thing may still come: such a message
 // would have to lie in nsqd for a month.
 
-import { followedAt, isOver } from '../edge.ts'
+import { followedAt, isOver } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { idsIn, removedSince, withIds } from '../activity/foreign-ids.ts'
 import { activityId } from '../activity/ids.ts'

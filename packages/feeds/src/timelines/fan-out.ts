@@ -2,10 +2,10 @@
 // came from, and the edge between the two feeds. After each change of one of them a job comes here and looks at both. So whichever
 // changes last, its job finds the other as it is, and no order, delay or repetition of jobs leaves a timeline wrong.
 
-import type { Job, JobOf } from '../command.ts'
+import type { Job, JobOf } from '../commands/command.ts'
 import { detailsFor, withoutDetails } from '../aggregate/details.ts'
 import { gone, textOf } from '../activity/content.ts'
-import { isFollowing, isOver, shows } from '../edge.ts'
+import { isFollowing, isOver, shows } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { Stamps } from '../activity/ids.ts'
 import { Groups } from '../groups.ts'

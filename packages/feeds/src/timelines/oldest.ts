@@ -1,6 +1,6 @@
-import { apply } from '../apply.ts'
+import { apply } from '../commands/apply.ts'
 import { Stamps } from '../activity/ids.ts'
-import type { Command, Job } from '../command.ts'
+import type { Command, Job } from '../commands/command.ts'
 import type { FeedId } from '../feed-id.ts'
 import { POSTED, within } from '../store/keys.ts'
 import type { Store } from '../store/store.ts'

@@ -5,7 +5,7 @@
 //           | "push" SP stamp   they still do, while they get what they missed
 //           | "pushed"          they have it; the cleaner ends this when the feed has been quiet for a while
 
-import { shows } from '../edge.ts'
+import { shows } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { followingOf, POSTED, postedTo, PULLED_FEEDS, within } from '../store/keys.ts'
 import type { Observer } from '../store/observed.ts'

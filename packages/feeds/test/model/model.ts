@@ -1,6 +1,6 @@
 // What feeds are, in sets: every command is done at once, in the order in which it was given.
 
-import type { Command } from '../../src/command.ts'
+import type { Command } from '../../src/commands/command.ts'
 
 type Fields = Record<string, unknown>
 

@@ -1,8 +1,8 @@
 import { compile, type Expression } from '@tsq/expression'
 
 import type { Activity } from '../../src/activity/activity.ts'
-import { apply } from '../../src/apply.ts'
-import type { Wish } from '../../src/command.ts'
+import { apply } from '../../src/commands/apply.ts'
+import type { Wish } from '../../src/commands/command.ts'
 import { FanOut } from '../../src/timelines/fan-out.ts'
 import type { FeedId } from '../../src/feed-id.ts'
 import { activityId, Stamps } from '../../src/activity/ids.ts'

@@ -1,6 +1,6 @@
-import type { Activity } from './activity/activity.ts'
-import type { Mark } from './aggregate/marks.ts'
-import type { FeedId } from './feed-id.ts'
+import type { Activity } from '../activity/activity.ts'
+import type { Mark } from '../aggregate/marks.ts'
+import type { FeedId } from '../feed-id.ts'
 
 /** What an application asks for. */
 export type Wish =

@@ -2,15 +2,15 @@
 // counts. Timelines follow from that, by the jobs that come out: see timelines/fan-out.ts.
 
 import type { Command, CommandOf, Job } from './command.ts'
-import { changed, replaced } from './activity/content.ts'
-import { detailsFor } from './aggregate/details.ts'
-import { withMarks } from './aggregate/marks.ts'
-import { EVERYTHING, followed, knows, NOTHING, unfollowed } from './edge.ts'
-import type { FeedId } from './feed-id.ts'
-import { areRemoved, idsIn, removedAt, withId } from './activity/foreign-ids.ts'
-import { addedAt, addedTo, removedFrom } from './activity/place.ts'
-import { Groups } from './groups.ts'
-import { Draft } from './store/draft.ts'
+import { changed, replaced } from '../activity/content.ts'
+import { detailsFor } from '../aggregate/details.ts'
+import { withMarks } from '../aggregate/marks.ts'
+import { EVERYTHING, followed, knows, NOTHING, unfollowed } from '../follows/edge.ts'
+import type { FeedId } from '../feed-id.ts'
+import { areRemoved, idsIn, removedAt, withId } from '../activity/foreign-ids.ts'
+import { addedAt, addedTo, removedFrom } from '../activity/place.ts'
+import { Groups } from '../groups.ts'
+import { Draft } from '../store/draft.ts'
 import {
   activityKey,
   followersOf,
@@ -22,8 +22,8 @@ import {
   readerKey,
   sentPlace,
   within,
-} from './store/keys.ts'
-import type { Store } from './store/store.ts'
+} from '../store/keys.ts'
+import type { Store } from '../store/store.ts'
 
 /** Writes what the commands say. The jobs must be done some time after it. */
 export async function apply(

@@ -1,7 +1,7 @@
 import { followedAt, isFollowing } from './edge.ts'
-import type { FeedId } from './feed-id.ts'
-import { followersOf, followingOf, within } from './store/keys.ts'
-import type { StoreReads } from './store/store.ts'
+import type { FeedId } from '../feed-id.ts'
+import { followersOf, followingOf, within } from '../store/keys.ts'
+import type { StoreReads } from '../store/store.ts'
 
 /** One feed that follows another. */
 export interface Follow {
