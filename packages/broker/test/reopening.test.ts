@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import { freshFiles, ManualBroker } from './support/broker.ts'
 import { bodies } from './support/consumer.ts'
+import { copies } from './support/copies.ts'
 import { FaultyFiles, noSpace } from './support/faulty-files.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 
@@ -216,4 +217,15 @@ test('a stop leaves the files of topics alone that nobody used', async () => {
   files.fail('replace', noSpace)
   await second.close()
   assert.deepEqual(second.notes, [])
+})
+
+test('a copied topic that is opened again writes its files without reading them first', async (t) => {
+  const broker = new MemoryBroker({}, undefined, undefined, copies)
+  broker.openCopied()
+  broker.channel('t', 'c')
+  await broker.closeCopied()
+  broker.openCopied()
+  const { mock } = t.mock.method(broker.files, 'readWhole')
+  broker.t.saver.saveChannel(broker.channel('t', 'c'))
+  assert.equal(mock.callCount(), 0)
 })

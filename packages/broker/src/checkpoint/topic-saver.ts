@@ -46,6 +46,8 @@ export class TopicSaver {
     this.#folder.skipsUnchanged = true
     for (const channel of this.#topic.channels.values()) this.saveChannel(channel)
     this.saveState()
+    // A replicated topic may be opened again with the same folder.
+    this.#folder.skipsUnchanged = false
   }
 
   // ---- Channels -------------------------------------------------------------------------------------------------

@@ -3,30 +3,11 @@ import { suite, test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { Copies } from '../../src/copies.ts'
 import { adopt, adoptAgain, otherNode } from '../support/adopting.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'
+import { copies } from '../support/copies.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { seek } from '../support/seeking.ts'
-
-/** Copies to nowhere. */
-const copies: Copies = {
-  closedBecause: undefined,
-  isCopied: () => true,
-  nextEpoch: (last) => last + 1,
-  copyOf: () => ({
-    ackedSequence: Infinity,
-    endAtStart: Infinity,
-    refusal: undefined,
-    failureOf: () => undefined,
-    takeBatches: () => undefined,
-    takeState: () => undefined,
-    takeSettings: () => undefined,
-    takeChannel: () => undefined,
-    channelDeleted: () => undefined,
-    topicDeleted: () => undefined,
-  }),
-}
 
 /** A node with messages of its own, and one that is going to die with others, both on channel `c` of topic `t`. */
 function twoNodes(ownCount: number, deadCount: number): { own: MemoryBroker; dead: MemoryBroker } {

@@ -1,0 +1,20 @@
+import type { Copies } from '../../src/copies.ts'
+
+/** Copies to nowhere. */
+export const copies: Copies = {
+  closedBecause: undefined,
+  isCopied: () => true,
+  nextEpoch: (last) => last + 1,
+  copyOf: () => ({
+    ackedSequence: Infinity,
+    endAtStart: Infinity,
+    refusal: undefined,
+    failureOf: () => undefined,
+    takeBatches: () => undefined,
+    takeState: () => undefined,
+    takeSettings: () => undefined,
+    takeChannel: () => undefined,
+    channelDeleted: () => undefined,
+    topicDeleted: () => undefined,
+  }),
+}
