@@ -12,6 +12,8 @@ import { Service } from './service.ts'
 const ACTIVITIES = 1_000
 const PER_REQUEST = 100
 const READERS = 200
+/** Readers who have no activity in common with anybody. */
+const LONERS = 100
 const HOT_READS = 3_000
 const TOGETHER = 8
 const ACTIVE = 1_000
@@ -45,7 +47,7 @@ async function timed(count: number, page: (at: number) => string): Promise<strin
   return `${ms(quantile(times, 0.5))} / ${ms(quantile(times, 0.99))} ms`
 }
 
-async function fillTimelines(): Promise<void> {
+async function postAll(feed: string): Promise<void> {
   for (let at = 0; at < ACTIVITIES; at += PER_REQUEST) {
     const activities = Array.from({ length: PER_REQUEST }, (_, index) => ({
       actor: 'ann',
@@ -54,8 +56,12 @@ async function fillTimelines(): Promise<void> {
       time: new Date(Date.now() - (at + index) * 600_000).toISOString(),
       popularity: ((at + index) * 7_919) % 1_000,
     }))
-    await service.post('feed/user/ann/', { activities })
+    await service.post(`feed/${feed}/`, { activities })
   }
+}
+
+async function fillTimelines(): Promise<void> {
+  await postAll('user/ann')
   const copies: number[] = []
   for (let reader = 0; reader < READERS; reader++) {
     const startMs = performance.now()
@@ -85,6 +91,8 @@ async function readPages(
   await timed(READERS / 2, (at) => `user/nobody${at}/`)
   const cold = await timed(READERS, page)
   tell(`${kind} from the store, p50 / p99`, cold, goals[1])
+  const alone = await timed(LONERS, (at) => `timeline/loner${at}/?${query}`)
+  tell(`${kind} from the store, activities too, p50 / p99`, alone, goals[1])
   tell(`${kind} read before, p50 / p99`, await timed(HOT_READS, () => page(0)), goals[0])
 }
 
@@ -129,6 +137,8 @@ async function fanOut(): Promise<void> {
 }
 
 await fillTimelines()
+for (let at = 0; at < LONERS; at++) await postAll(`timeline/loner${at}`)
+await service.idle()
 await readPages('a page of 25', 'limit=25', ['≤ 0.2 ms p50', '≤ 1 ms p50'])
 await readPages(`a ranked page of 25 out of ${ACTIVITIES}`, 'limit=25&ranking=popular', [
   '≤ 0.5 / 3 ms',

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { parseRanking } from '@tsq/feeds'
 import { until } from '@tsq/testing'
-import type { Page } from 'playwright-core'
+import type { Locator, Page } from 'playwright-core'
 import { parse } from 'smol-toml'
 
 import { UpCluster } from '../cluster/up-cluster.ts'
@@ -37,6 +37,7 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
   })
   await page.goto(url)
   const score = page.getByLabel('Score', { exact: true })
+  const tile = (label: string): Locator => page.locator(`dt:text-is("${label}") + dd`)
   const message = page.getByRole('status').first()
   await page.locator(POSTS).nth(13).waitFor()
 
@@ -77,6 +78,12 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
     await page.getByRole('heading', { name: /sees in 5 days$/ }).waitFor()
     await page.keyboard.press('Home')
     await page.getByRole('heading', { name: /sees now$/ }).waitFor()
+  })
+
+  await t.test('how fast posts reach their readers is shown', async () => {
+    await tile('Fan-out').filter({ hasText: /[1-9]/ }).waitFor()
+    await tile('Lag, active readers').filter({ hasText: /\d/ }).waitFor()
+    await tile('Lag, all others').filter({ hasText: /\d/ }).waitFor()
   })
 
   await t.test('on a phone, in the dark, and for everybody', async () => {

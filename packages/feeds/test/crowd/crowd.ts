@@ -10,7 +10,7 @@ import type { FeedId } from '../../src/feed-id.ts'
 import { Figures } from '../../src/figures.ts'
 import { DEFAULT_LIMITS } from '../../src/limits.ts'
 import { Worker } from '../../src/queue/worker.ts'
-import { followersOf, followingOf } from '../../src/store/keys.ts'
+import { followersOf, followingOf, pulledKey } from '../../src/store/keys.ts'
 import type { Change, Store } from '../../src/store/store.ts'
 import { Cleaner } from '../../src/timelines/cleaner.ts'
 import { FanOut } from '../../src/timelines/fan-out.ts'
@@ -122,6 +122,12 @@ export class Crowd {
     }
     const sorted = waits.toSorted((one, other) => one - other)
     return sorted[Math.ceil(sorted.length * 0.99) - 1]!
+  }
+
+  /** Whether fans read the star's feed themselves. */
+  async isPulled(): Promise<boolean> {
+    const [state] = await this.#store.get([pulledKey(STAR)])
+    return state !== undefined
   }
 
   get isFlooded(): boolean {

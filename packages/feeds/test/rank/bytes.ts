@@ -1,0 +1,45 @@
+// What an activity takes in memory while it is ranked: node --expose-gc packages/feeds/dist/test/rank/bytes.js
+
+import assert from 'node:assert/strict'
+
+import type { Activity } from '../../src/activity/activity.ts'
+import { activityId } from '../../src/activity/ids.ts'
+import { Cells } from '../../src/rank/cells.ts'
+import { parseRanking } from '../../src/rank/ranking.ts'
+import { Scorer } from '../../src/rank/window.ts'
+
+const COUNT = 500_000
+
+function memory(): NodeJS.MemoryUsage {
+  assert.ok(gc, 'start node with --expose-gc')
+  // The second time waits for the buffers of the first to be freed.
+  gc()
+  gc()
+  return process.memoryUsage()
+}
+
+const cells = new Cells(COUNT)
+const { ranking } = new Scorer(parseRanking('hot', { score: 'decay_gauss(time) * likes' }), cells)
+const before = memory()
+for (let likes = 0; likes < COUNT; likes++) {
+  // In one piece, as a text from the store is.
+  const id = Buffer.from(activityId(likes, undefined)).toString()
+  const activity: Activity = {
+    id,
+    actor: 'a',
+    verb: 'v',
+    object: 'o',
+    time: '2026-07-01T12:00:00',
+    likes,
+  }
+  cells.shared(
+    cells.use(id, () => activity),
+    { id, origin: undefined },
+  )
+}
+const after = memory()
+assert.ok(cells.changes >= COUNT)
+const each = (of: keyof NodeJS.MemoryUsage): number => Math.round((after[of] - before[of]) / COUNT)
+process.stdout.write(
+  `${ranking.score.text}: ${each('arrayBuffers')} bytes in cells, ${each('heapUsed')} for the id and to find them\n`,
+)
