@@ -109,6 +109,7 @@ export class Feeds implements AsyncDisposable {
       nowMs: Date.now,
       granularityMs: options.rankGranularityMs,
       sessionMs: options.rankSessionMs,
+      mostSessions: options.maxRankSessions,
       mostActivities: options.rankedActivities,
     })
     observed.tell(this.#kept, this.#pulled)

@@ -92,6 +92,13 @@ export const feedsOptions = defineOptions({
     group: GROUPS,
     doc: 'so long after a ranked page the next one is still of the same scores',
   }),
+  maxRankSessions: integer({
+    flag: 'max-rank-sessions',
+    default: 5_000,
+    min: 1,
+    group: GROUPS,
+    doc: 'ranked feeds whose scores are kept for the next page, some 20 KB each; with more, the oldest session ends early',
+  }),
   rankedActivities: integer({
     flag: 'ranked-activities',
     default: 500_000,

@@ -110,6 +110,19 @@ test('some are marked by their ids, or those of a page', async () => {
   )
 })
 
+test('next goes on where a page ended, though its last group has moved to the top', async () => {
+  for (const object of ['a', 'b', 'c', 'd']) await like('anna', object, 'xia')
+  await hasNews('xia', 4)
+  const { next } = await read('notification', 'xia', { limit: 2, mark_seen: true })
+  await like('ben', 'c', 'xia')
+  await hasNews('xia', 1)
+  const { results } = (await (await fetch(new URL(next, service.url))).json()) as Answer
+  assert.deepEqual(
+    results.map((one) => one.group),
+    ['like b', 'like a'],
+  )
+})
+
 test('only flat feeds can be followed', async () => {
   await assert.rejects(
     client.feed('timeline', 'anna').follow('notification', 'zoe'),

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 
 import { TempFolder, until } from '@tsq/testing'
-import { connect } from 'getstream'
+import { connect, JWTScopeToken } from 'getstream'
 
 import { TestService } from './support/service.ts'
 
@@ -122,21 +122,27 @@ test('reads by limit, offset and ids', async () => {
   )
   const { next } = await feed.get({ limit: 3 })
   assert.match(next, new RegExp(`^/api/v1.0/feed/user/pages/\\?id_lt=${ids[6]}&limit=3$`))
+  const bounded = await feed.get({ limit: 3, id_gt: ids[2]! })
+  assert.equal(bounded.next, `${next}&id_gt=${ids[2]}`)
 })
 
 test('follows with and without copies', async () => {
-  const times = Array.from({ length: 5 }, (_, at) => `2026-07-01T12:00:0${at}`)
   const target = client.feed('user', 'followed')
-  await target.addActivities(times.map((time, at) => post(String(at), { time })))
-  for (const limit of [0, 2, 1_000]) {
+  const posts = Array.from({ length: 1_100 }, (_, at) =>
+    post(String(at), { time: new Date(Date.UTC(2026, 6, 1, 12, 0, at)).toISOString() }),
+  )
+  while (posts.length > 0) await target.addActivities(posts.splice(0, 100))
+  for (const limit of [0, 2, 100, 1_000]) {
     await client.feed('timeline', `copy${limit}`).follow('user', 'followed', { limit })
   }
   await client.feed('timeline', 'default').follow('user', 'followed')
+  // The oldest one that was copied, and nothing behind it.
+  await eventually('timeline:copy100', ['1000'], { offset: 99 })
+  await eventually('timeline:default', ['1000'], { offset: 99 })
+  await eventually('timeline:copy1000', ['100'], { offset: 999 })
   await target.addActivity(post('new'))
   await eventually('timeline:copy0', ['new'])
-  await eventually('timeline:copy2', ['new', '4', '3'])
-  await eventually('timeline:copy1000', ['new', '4', '3', '2', '1', '0'])
-  await eventually('timeline:default', ['new', '4', '3', '2', '1', '0'])
+  await eventually('timeline:copy2', ['new', '1099', '1098'])
   const { results } = await client.feed('timeline', 'copy0').get()
   assert.equal((results as Results)[0]!.origin, 'user:followed')
 })
@@ -283,6 +289,35 @@ test('lets a user read all feeds, and write to his own', async () => {
   )
   const reader = client.feed('user', 'pages', client.getReadOnlyToken('user', 'pages'))
   await fails(reader.addActivity(post('x')), 403, 17, /does not allow/)
+})
+
+test("keeps a user from changing another one's activity by its foreign id and time", async () => {
+  const named = { foreign_id: 'post:ann', time: '2026-07-01T12:00:00' }
+  const ann = connect('key', client.createUserToken('ann'), 'app', options)
+  const mal = connect('key', client.createUserToken('mal'), 'app', options).feed('user', 'mal')
+  const { id } = await ann.feed('user', 'ann').addActivity(post('hers', named))
+  // This leaves a trace of the activity in his feed.
+  await mal.removeActivity(id)
+  await fails(mal.addActivity(post('his', named)), 403, 17, /not one of mal/)
+  const sending = mal.updateActivityToTargets(named.foreign_id, named.time, ['inbox:mal'])
+  await fails(sending, 403, 17, /not one of mal/)
+  assert.deepEqual(await texts('user:ann'), ['hers'])
+  await ann.feed('pinned', 'ann').addActivity(post('hers', named))
+  await ann.feed('user', 'ann').updateActivityToTargets(named.foreign_id, named.time, ['inbox:ann'])
+})
+
+test('holds a token to its resource and action', async () => {
+  const feedWith = (resource: string, action: string): ReturnType<typeof client.feed> =>
+    client.feed('user', 'scoped', JWTScopeToken('secret', resource, action, { feedId: '*' }))
+  await fails(feedWith('collections', '*').addActivity(post('x')), 403, 17, /does not allow/)
+  await fails(feedWith('feed', '*').follow('user', 'other'), 403, 17, /does not allow/)
+  // As Stream's client for Python makes them.
+  await feedWith('feed', 'write').addActivity(post('x'))
+  await feedWith('feed', 'read').get({ mark_seen: true })
+  await feedWith('follower', 'write').follow('user', 'other')
+  await feedWith('follower', 'delete').unfollow('user', 'other')
+  const eric = connect('key', client.createUserToken('eric'), 'app', options)
+  await fails(eric.feed('user', 'scoped').get({ mark_seen: true }), 403, 17, /to mark user:scoped/)
 })
 
 test('finds all again after a restart', async () => {

@@ -107,6 +107,10 @@ test('a score may ask what the reader has seen and read', async () => {
   assert.deepEqual([marked.results[0]!.id, marked.results[0]!.score], [second!.id, 2])
   assert.deepEqual([marked.results.at(-1)!.id, marked.results.at(-1)!.score], [first!.id, 0])
   assert.deepEqual(marked.results.at(-1)!.score_vars, { is_read: 1, is_seen: 0 })
+  const elsewhere = marked.results.at(-2)!
+  await read({ ranking: 'unread', limit: 1, mark_seen: [elsewhere.id] })
+  const { results } = await read(unread)
+  assert.deepEqual([results[1]!.id, results[1]!.score], [elsewhere.id, 2], 'not on that page')
   await feed.get({ mark_read: true })
   assert.equal((await read(unread)).results[0]!.score, 0)
 })

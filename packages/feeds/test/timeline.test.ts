@@ -20,6 +20,15 @@ test('following copies the newest activities, as many as are asked for', async (
   assert.deepEqual(await feeds.read('timeline:all'), [5, 4, 3, 2, 1])
 })
 
+test('following again and again takes nothing away', async () => {
+  const feeds = new TestFeeds()
+  await feeds.add('user:1', 1)
+  await feeds.follow('timeline:1', 'user:1', 1)
+  for (const second of [2, 3]) await feeds.add('user:1', second)
+  for (let login = 0; login < 40; login++) await feeds.follow('timeline:1', 'user:1', login % 2)
+  assert.deepEqual(await feeds.read('timeline:1'), [3, 2, 1])
+})
+
 test('activities go to the followers of their feed, and no further', async () => {
   const feeds = new TestFeeds()
   await feeds.follow('timeline:1', 'user:1', 0)

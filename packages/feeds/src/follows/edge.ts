@@ -78,5 +78,17 @@ function withEvent(edge: string, event: string): string {
   if (knows(edge, event.slice(0, STAMP_CHARS))) return edge
   const events = [...eventsOf(edge), event].toSorted()
   const lastEnd = events.findLastIndex(isEnd)
-  return events.slice(Math.max(lastEnd, 0)).slice(-MAX_EVENTS).join(' ')
+  const kept = events.slice(Math.max(lastEnd, 0))
+  if (kept.length > MAX_EVENTS) {
+    // The last one stays in any case: an earlier unfollow may still come.
+    const repeated = kept.slice(0, -1).findIndex((one, at) => repeats(one, kept[at - 1] ?? ''))
+    kept.splice(Math.max(repeated, 0), 1)
+  }
+  return kept.join(' ')
+}
+
+/** Whether an event says what the one before it said, and copies no more. Applications may follow again at each login. */
+function repeats(event: string, before: string): boolean {
+  const [says, said] = [event.slice(STAMP_CHARS), before.slice(STAMP_CHARS)]
+  return says[0] === said[0] && says >= said
 }

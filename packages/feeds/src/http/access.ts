@@ -5,12 +5,19 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { HttpRequest } from '@tsq/daemon'
 
 import { isObject } from '../activity/activity.ts'
+import { addedAt, wasThere } from '../activity/place.ts'
 import { FeedError } from '../feed-error.ts'
 import { type FeedId, userOf } from '../feed-id.ts'
+import { postedPlaces, within } from '../store/keys.ts'
+import type { StoreReads } from '../store/store.ts'
+
+/** Feeds that are looked at to find whose an activity is. */
+const MOST_PLACES = 1_000
 
 /** What a request wants to do. */
 export interface Need {
-  readonly action: 'read' | 'write' | 'delete'
+  readonly resource: 'feed' | 'follower' | 'activities' | 'feed_targets'
+  readonly action: 'read' | 'mark' | 'write' | 'delete'
   /** Undefined where it is about no single feed. */
   readonly feed?: FeedId | undefined
 }
@@ -33,9 +40,16 @@ export function parseSecrets(text: string): Secrets {
   return new Map(pairs)
 }
 
-/** @throws {FeedError} when the request's token doesn't allow it */
-export function checkAccess(request: HttpRequest, secrets: Secrets, need: Need): void {
-  if (secrets.size === 0) return
+/**
+ * @returns the user, where the token is that of one.
+ * @throws {FeedError} when the request's token doesn't allow it
+ */
+export function checkAccess(
+  request: HttpRequest,
+  secrets: Secrets,
+  need: Need,
+): string | undefined {
+  if (secrets.size === 0) return undefined
   const secret = secrets.get(request.query.get('api_key') ?? '')
   if (secret === undefined) throw new FeedError('ApiKeyException', 'api_key is missing or unknown')
   const claims = claimsOf(request.headers.authorization ?? '', secret)
@@ -46,6 +60,31 @@ export function checkAccess(request: HttpRequest, secrets: Secrets, need: Need):
       `the token does not allow to ${need.action} ${about}`,
     )
   }
+  return userIn(claims)
+}
+
+/**
+ * An activity is the same in all feeds, and anybody can read its foreign id and time. So a user may only name those that were added to
+ * one of their own feeds.
+ *
+ * @throws {FeedError} `NotAllowedException`
+ */
+export async function checkOwner(
+  store: StoreReads,
+  user: string | undefined,
+  id: string,
+): Promise<void> {
+  if (user === undefined) return
+  const prefix = postedPlaces(id)
+  const places = await store.range(within(prefix, MOST_PLACES))
+  const isOwn = places
+    .filter(([, place]) => addedAt(place) !== undefined || wasThere(place))
+    .some(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
+  if (isOwn) return
+  throw new FeedError(
+    'NotAllowedException',
+    `this foreign_id and time belong to activity ${id}, which is not one of ${user}`,
+  )
 }
 
 function claimsOf(token: string, secret: string): Record<string, unknown> {
@@ -75,13 +114,23 @@ function decoded(part: string): Record<string, unknown> | undefined {
   }
 }
 
-function allows(claims: Record<string, unknown>, { action, feed }: Need): boolean {
-  const { resource, action: actions, feed_id: feeds, user_id: user } = claims
-  if (resource === undefined && typeof user === 'string') {
+function userIn({ resource, user_id: user }: Record<string, unknown>): string | undefined {
+  return resource === undefined && typeof user === 'string' ? user : undefined
+}
+
+function allows(claims: Record<string, unknown>, { resource, action, feed }: Need): boolean {
+  const user = userIn(claims)
+  if (user !== undefined) {
     // A user reads all feeds, and writes to those of his own.
     return action === 'read' || (feed !== undefined && userOf(feed) === user)
   }
-  return includes(actions, action) && includes(feeds, feed?.replace(':', ''))
+  // Stream's clients mark with the token that they read with.
+  const claimed = action === 'mark' ? 'read' : action
+  return (
+    includes(claims['resource'], resource) &&
+    includes(claims['action'], claimed) &&
+    includes(claims['feed_id'], feed?.replace(':', ''))
+  )
 }
 
 /** Whether a claim, `*` or a list with commas, has the value. */

@@ -15,6 +15,7 @@ import type { FeedId } from '../feed-id.ts'
 import { activityId, isId } from '../activity/ids.ts'
 import { readTexts } from '../timelines/timeline.ts'
 import { parseTime } from '../activity/time.ts'
+import { checkOwner } from './access.ts'
 import { bodyOf, type Context, feedIn, route } from './route.ts'
 
 /** Feeds in one message, so that it stays small. */
@@ -24,31 +25,47 @@ const FEEDS_PER_COMMAND = 1_000
 export function activityRoutes(context: Context): Route[] {
   const read = (request: HttpRequest): Promise<string> => readMany(context, request)
   return [
-    route(context, { method: 'GET', path: 'activities/', action: 'read', answer: read }),
-    route(context, { method: 'GET', path: 'enrich/activities/', action: 'read', answer: read }),
+    route(context, {
+      method: 'GET',
+      path: 'activities/',
+      resource: 'activities',
+      action: 'read',
+      answer: read,
+    }),
+    route(context, {
+      method: 'GET',
+      path: 'enrich/activities/',
+      resource: 'activities',
+      action: 'read',
+      answer: read,
+    }),
     route(context, {
       method: 'POST',
       path: 'activities/',
+      resource: 'activities',
       action: 'write',
       answer: (request) => replace(context, request),
     }),
     route(context, {
       method: 'POST',
       path: 'activity/',
+      resource: 'activities',
       action: 'write',
       answer: (request) => change(context, request),
     }),
     route(context, {
       method: 'POST',
       path: 'feed/add_to_many/',
+      resource: 'feed',
       action: 'write',
       answer: (request) => addToMany(context, request),
     }),
     route(context, {
       method: 'POST',
       path: 'feed_targets/:slug/:user/activity_to_targets/',
+      resource: 'feed_targets',
       action: 'write',
-      answer: (request) => send(context, request),
+      answer: (request, user) => send(context, request, user),
     }),
   ]
 }
@@ -138,7 +155,11 @@ async function addToMany({ limits, queue }: Context, request: HttpRequest): Prom
   return ''
 }
 
-async function send(context: Context, request: HttpRequest): Promise<string> {
+async function send(
+  context: Context,
+  request: HttpRequest,
+  user: string | undefined,
+): Promise<string> {
   const feed = feedIn(request)
   const body = bodyOf(request)
   const given = Array.isArray(body) ? (body as unknown[]) : [body]
@@ -149,6 +170,7 @@ async function send(context: Context, request: HttpRequest): Promise<string> {
   const asked = given.map((one) => (isObject(one) ? one : refuse('the body must be an object')))
   const ids = asked.map((one) => idOf(one['foreign_id'], one['time']))
   const old = await readAll(context, ids)
+  await Promise.all(ids.map((id) => checkOwner(context.store, user, id)))
   const changes = asked.map((one, at) => newTargets(old[at]!, one, feed, limits.targets))
   const wishes = changes.flatMap(({ added, removed, to }, at): Wish[] => {
     const id = ids[at]!

@@ -8,6 +8,7 @@ import { isId } from '../activity/ids.ts'
 import { addedAt } from '../activity/place.ts'
 import { postedPlace } from '../store/keys.ts'
 import { type FeedEntry, type Page, readEntries, readTexts } from '../timelines/timeline.ts'
+import { checkOwner } from './access.ts'
 import { readGroupPage } from './group-page.ts'
 import { isMarking, markActivities } from './marking.ts'
 import { readRankedPage } from './ranked-page.ts'
@@ -23,27 +24,33 @@ export function feedRoutes(context: Context): Route[] {
     route(context, {
       method: 'POST',
       path: 'feed/:slug/:user/',
+      resource: 'feed',
       action: 'write',
-      answer: (request) => add(context, feedIn(request), bodyOf(request)),
+      answer: (request, user) => add(context, feedIn(request), bodyOf(request), user),
     }),
     ...['feed/:slug/:user/', 'enrich/feed/:slug/:user/'].map((path) =>
-      route(context, { method: 'GET', path, action: actionOf, answer: read }),
+      route(context, { method: 'GET', path, resource: 'feed', action: actionOf, answer: read }),
     ),
     route(context, {
       method: 'DELETE',
       path: 'feed/:slug/:user/:id/',
+      resource: 'feed',
       action: 'delete',
       answer: (request) => remove(context, request),
     }),
   ]
 }
 
-/** Marks are written down. */
-function actionOf(request: HttpRequest): 'read' | 'write' {
-  return isMarking(request) ? 'write' : 'read'
+function actionOf(request: HttpRequest): 'read' | 'mark' {
+  return isMarking(request) ? 'mark' : 'read'
 }
 
-async function add(context: Context, feed: FeedId, body: unknown): Promise<string> {
+async function add(
+  context: Context,
+  feed: FeedId,
+  body: unknown,
+  user: string | undefined,
+): Promise<string> {
   const { limits } = context
   const given = isObject(body) && Array.isArray(body['activities']) ? body['activities'] : undefined
   if (given !== undefined && given.length > limits.activitiesPerAdd) {
@@ -51,7 +58,7 @@ async function add(context: Context, feed: FeedId, body: unknown): Promise<strin
   }
   const nowMs = Date.now()
   const activities = (given ?? [body]).map((one: unknown) => parseActivity(one, limits, nowMs))
-  const texts = await addNew(context, feed, activities)
+  const texts = await addNew(context, feed, activities, user)
   return given === undefined ? texts[0]!.slice(1, -1) : `"activities":[${texts.join(',')}]`
 }
 
@@ -60,12 +67,15 @@ async function addNew(
   { store, queue }: Context,
   feed: FeedId,
   activities: readonly Activity[],
+  user: string | undefined,
 ): Promise<string[]> {
   const ids = activities.map(({ id }) => id)
   const [places, texts] = await Promise.all([
     store.get(ids.map((id) => postedPlace(id, feed))),
     readTexts(store, ids),
   ])
+  const existing = ids.filter((_, at) => texts[at] !== undefined)
+  await Promise.all(existing.map((id) => checkOwner(store, user, id)))
   const wishes: Wish[] = []
   const answers = activities.map((activity, at) => {
     const known = addedAt(places[at]) === undefined ? undefined : texts[at]
@@ -113,7 +123,9 @@ function pageOf(request: HttpRequest, most: number): Page {
 function nextOf(request: HttpRequest, page: Page, last: FeedEntry | undefined): string {
   if (last === undefined) return ''
   const { slug = '', user = '' } = request.params
-  return `${BASE}feed/${slug}/${user}/?id_lt=${last.id}&limit=${page.limit}`
+  const { limit, after, from } = page
+  const end = after === undefined ? from && `&id_gte=${from}` : `&id_gt=${after}`
+  return `${BASE}feed/${slug}/${user}/?id_lt=${last.id}&limit=${limit}${end ?? ''}`
 }
 
 async function remove({ queue }: Context, request: HttpRequest): Promise<string> {

@@ -20,6 +20,7 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'POST',
       path: 'feed/:slug/:user/following/',
+      resource: 'follower',
       action: 'write',
       answer: async (request) => {
         const body = bodyOf(request)
@@ -31,7 +32,8 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'DELETE',
       path: 'feed/:slug/:user/following/:target/',
-      action: 'write',
+      resource: 'follower',
+      action: 'delete',
       answer: async (request) => {
         const target = requireFeed(request.params['target'])
         const keep = isYes(request.query.get('keep_history'))
@@ -42,6 +44,7 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'GET',
       path: 'feed/:slug/:user/following/',
+      resource: 'follower',
       action: 'read',
       answer: async (request) => {
         const asked = askedIn(request)
@@ -52,6 +55,7 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'GET',
       path: 'feed/:slug/:user/followers/',
+      resource: 'follower',
       action: 'read',
       answer: async (request) => {
         const asked = askedIn(request)
@@ -62,12 +66,14 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'GET',
       path: 'stats/follow/',
+      resource: 'follower',
       action: 'read',
       answer: (request) => statistics(context, request),
     }),
     route(context, {
       method: 'POST',
       path: 'follow_many/',
+      resource: 'follower',
       action: 'write',
       answer: async (request) => {
         const copied = numberIn(request, 'activity_copy_limit', DEFAULT_COPIED, limits.copied)
@@ -81,6 +87,7 @@ export function followRoutes(context: Context): Route[] {
     route(context, {
       method: 'POST',
       path: 'unfollow_many/',
+      resource: 'follower',
       action: 'write',
       answer: async (request) => {
         const unfollows = listIn(request, limits.followsPerCall).map((one): Wish => ({

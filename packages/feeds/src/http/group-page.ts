@@ -4,11 +4,11 @@ import { isMarked, type Mark, readMarks } from '../aggregate/marks.ts'
 import { type ActivityGroup, readGroups } from '../aggregate/read-groups.ts'
 import { refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
-import { timeOfId } from '../activity/ids.ts'
+import { isId, timeOfId } from '../activity/ids.ts'
 import { marksKey } from '../store/keys.ts'
 import { formatTime } from '../activity/time.ts'
 import type { Page } from '../timelines/timeline.ts'
-import { mark } from './marking.ts'
+import { markGroups } from './marking.ts'
 import { resultsOf } from './results.ts'
 import { BASE, type Context } from './route.ts'
 
@@ -22,7 +22,7 @@ export async function readGroupPage(
   const { store, pulled, groups, limits } = context
   const isNotification = groups.of(feed).type === 'notification'
   const all = await readGroups(store, groups, feed, limits.timelineEntries, await pulled.of(feed))
-  const start = startOf(all, page)
+  const start = startOf(all, page, request.query.get('after'))
   const shown = all.slice(start, start + page.limit)
   const [value] = isNotification ? await store.get([marksKey(feed)]) : []
   const { seen, read } = readMarks(value)
@@ -40,10 +40,10 @@ export async function readGroupPage(
   const next =
     last === undefined
       ? ''
-      : `${BASE}feed/${feed.replace(':', '/')}/?id_lt=${last.id}&limit=${page.limit}`
+      : `${BASE}feed/${feed.replace(':', '/')}/?id_lt=${last.id}&limit=${page.limit}&after=${last.updatedAt}`
   const answer = `"results":[${results.join(',')}],"next":"${next}"`
   if (!isNotification) return answer
-  await mark(context, request, feed, { all, shown })
+  await markGroups(context, request, feed, { all, shown })
   const unmarked = (of: Mark): number => all.filter((group) => !isMarked(of, group)).length
   return `${answer},"unseen":${unmarked(seen)},"unread":${unmarked(read)}`
 }
@@ -60,12 +60,21 @@ function fieldsOf(group: ActivityGroup): object {
   }
 }
 
-/** Groups change their places when they get something. A page begins behind the group that the last one ended with. */
+/**
+ * A page begins behind the group that the last one ended with.
+ *
+ * @param lastStamp says where that group stood, and comes from `next`. It may have moved to the top since, or be gone.
+ */
 function startOf(
   all: readonly ActivityGroup[],
   { offset = 0, before, after, from, upTo }: Page,
+  lastStamp: string | undefined,
 ): number {
   if (after !== undefined || from !== undefined) refuse('groups are paged by id_lt or offset')
+  if (lastStamp !== undefined) {
+    if (!isId(lastStamp)) refuse(`after ${lastStamp} does not come from the next of a page`)
+    return all.filter(({ updatedAt }) => updatedAt >= lastStamp).length + offset
+  }
   const named = before ?? upTo
   if (named === undefined) return offset
   const at = all.findIndex(({ id }) => id === named)

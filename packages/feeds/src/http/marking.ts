@@ -3,15 +3,16 @@
 import type { HttpRequest } from '@tsq/daemon'
 
 import { activityId, isId } from '../activity/ids.ts'
-import { type Mark, type Marks, NO_MARK } from '../aggregate/marks.ts'
+import { type Mark, type Marked, markOfAll, markOfEach, NO_MARK } from '../aggregate/marks.ts'
 import { refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Context } from './route.ts'
 
-/** A group of activities, or one. */
-interface Marked {
-  readonly id: string
-  readonly updatedAt: string
+/** What can be marked in a feed. */
+interface Markable {
+  readonly shown: readonly { readonly id: string }[]
+  readonly all: () => Mark
+  readonly some: (ids: readonly string[]) => Mark
 }
 
 /** Whether somebody marks what he reads. */
@@ -19,19 +20,18 @@ export function isMarking({ query }: HttpRequest): boolean {
   return query.has('mark_seen') || query.has('mark_read')
 }
 
-/** Does what the request asks for. `all` has the newest first. */
-export async function mark(
-  { queue }: Context,
+/** Marks the groups that the request asks for. `all` has the newest first. */
+export function markGroups(
+  context: Context,
   request: HttpRequest,
   feed: FeedId,
   { all, shown }: { readonly all: readonly Marked[]; readonly shown: readonly Marked[] },
 ): Promise<void> {
-  const marks: Marks = {
-    seen: markIn(request, 'mark_seen', all, shown),
-    read: markIn(request, 'mark_read', all, shown),
-  }
-  if (marks.seen === NO_MARK && marks.read === NO_MARK) return
-  await queue.give([{ op: 'mark', feed, ...marks }])
+  return mark(context, request, feed, {
+    shown,
+    all: () => markOfAll(all, Date.now()),
+    some: (ids) => markOfEach(all.filter(({ id }) => ids.includes(id))),
+  })
 }
 
 /** The same for activities that stand alone: a score may ask for it. */
@@ -39,26 +39,34 @@ export async function markActivities(
   context: Context,
   request: HttpRequest,
   feed: FeedId,
-  entries: readonly { readonly id: string }[],
+  shown: Markable['shown'],
 ): Promise<void> {
   if (!isMarking(request)) return
-  const shown = entries.map(({ id }) => ({ id, updatedAt: id }))
-  const now = activityId(Date.now() * 1_000, undefined)
-  await mark(context, request, feed, { all: [{ id: now, updatedAt: now }, ...shown], shown })
+  await mark(context, request, feed, {
+    shown,
+    all: () => ({ all: activityId(Date.now() * 1_000, undefined), groups: {} }),
+    some: (ids) => markOfEach(ids.map((id) => ({ id, updatedAt: id }))),
+  })
 }
 
-function markIn(
+async function mark(
+  { queue }: Context,
   request: HttpRequest,
-  name: string,
-  all: readonly Marked[],
-  shown: readonly Marked[],
-): Mark {
+  feed: FeedId,
+  markable: Markable,
+): Promise<void> {
+  const seen = markIn(request, 'mark_seen', markable)
+  const read = markIn(request, 'mark_read', markable)
+  if (seen === NO_MARK && read === NO_MARK) return
+  await queue.give([{ op: 'mark', feed, seen, read }])
+}
+
+function markIn(request: HttpRequest, name: string, { shown, all, some }: Markable): Mark {
   const text = request.query.get(name) ?? ''
   if (text === '' || text === 'false') return NO_MARK
-  if (text === 'true' || text === 'all') return { all: all[0]?.updatedAt ?? '', groups: {} }
+  if (text === 'true' || text === 'all') return all()
   const ids = text === 'current' ? shown.map(({ id }) => id) : text.split(',')
   const wrong = ids.find((id) => !isId(id))
   if (wrong !== undefined) refuse(`${name} must be true, current or ids, not ${wrong}`)
-  const marked = all.filter(({ id }) => ids.includes(id))
-  return { all: '', groups: Object.fromEntries(marked.map(({ id, updatedAt }) => [id, updatedAt])) }
+  return some(ids)
 }

@@ -43,14 +43,15 @@ interface Endpoint {
   readonly method: Route['method']
   /** Behind {@link BASE}. */
   readonly path: string
+  readonly resource: Need['resource']
   readonly action: Need['action'] | ((request: HttpRequest) => Need['action'])
-  /** Returns the fields of the answer, as JSON: `"results":[…]`. */
-  readonly answer: (request: HttpRequest) => Promise<string>
+  /** Returns the fields of the answer, as JSON: `"results":[…]`. There is a `user` where the token is that of one. */
+  readonly answer: (request: HttpRequest, user: string | undefined) => Promise<string>
 }
 
 /** A route that answers as Stream does, errors included. */
 export function route(context: Context, endpoint: Endpoint): Route {
-  const { method, path, action, answer } = endpoint
+  const { method, path, resource, action, answer } = endpoint
   return {
     method,
     path: BASE + path,
@@ -60,8 +61,9 @@ export function route(context: Context, endpoint: Endpoint): Route {
       const duration = (): string => `"duration":"${(performance.now() - startedMs).toFixed(2)}ms"`
       try {
         const needed = typeof action === 'string' ? action : action(request)
-        checkAccess(request, context.secrets, { action: needed, feed: feedOf(request) })
-        const fields = await answer(request)
+        const need = { resource, action: needed, feed: feedOf(request) }
+        const user = checkAccess(request, context.secrets, need)
+        const fields = await answer(request, user)
         const body = `{${fields}${fields === '' ? '' : ','}${duration()}}`
         const status = method === 'POST' ? 201 : 200
         context.figures.answered(status)

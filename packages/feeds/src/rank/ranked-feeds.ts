@@ -24,6 +24,8 @@ export interface RankedFeedsOptions {
   readonly granularityMs: number
   /** Pages that were begun go on for so long. */
   readonly sessionMs: number
+  /** With more sessions, the one that was used longest ago ends early. */
+  readonly mostSessions: number
   /** Activities kept in memory, in all feeds together. */
   readonly mostActivities: number
 }
@@ -56,7 +58,6 @@ interface Session {
   readonly endMs: number
 }
 
-const MOST_SESSIONS = 1_000
 const MOST_WARMED = 100
 
 /** Reads feeds in the order of scores. */
@@ -178,10 +179,12 @@ export class RankedFeeds implements Observer {
     const session = this.#sessionOf.get(window) ?? randomBytes(9).toString('base64url')
     this.#sessionOf.set(window, session)
     this.#sessions.delete(session)
-    const endMs = this.#options.nowMs() + this.#options.sessionMs
-    this.#sessions.set(session, { feed, window, endMs })
-    const [oldest] = this.#sessions.keys()
-    if (this.#sessions.size > MOST_SESSIONS) this.#sessions.delete(oldest!)
+    const { nowMs, sessionMs, mostSessions } = this.#options
+    this.#sessions.set(session, { feed, window, endMs: nowMs() + sessionMs })
+    for (const [oldest, { endMs }] of this.#sessions) {
+      if (endMs > nowMs() && this.#sessions.size <= mostSessions) break
+      this.#sessions.delete(oldest)
+    }
     return session
   }
 }

@@ -55,6 +55,8 @@ export class Timelines {
   readonly #mostActivities: number
   /** Those read last are at the end. */
   readonly #timelines = new Map<FeedId, Timeline>()
+  /** Those among them that are read with other feeds. */
+  readonly #pulling = new Map<FeedId, Timeline>()
   readonly #readings = new Set<Reading>()
   /** Activities in all timelines together. */
   #size = 0
@@ -124,7 +126,7 @@ export class Timelines {
   #posted(feed: FeedId): void {
     this.#feedChanged(feed)
     for (const { posted } of this.#readings) posted.add(feed)
-    for (const [follower, { pulled }] of this.#timelines) {
+    for (const [follower, { pulled }] of this.#pulling) {
       if (pulled.has(feed)) this.#forget(follower)
     }
   }
@@ -158,6 +160,7 @@ export class Timelines {
     const timeline = this.#timelines.get(feed)
     if (timeline === undefined) return
     this.#timelines.delete(feed)
+    this.#pulling.delete(feed)
     this.#size -= timeline.entries.length
     this.#release(timeline)
   }
@@ -202,6 +205,7 @@ export class Timelines {
 
   #keep(feed: FeedId, timeline: Timeline): void {
     this.#timelines.set(feed, timeline)
+    if (timeline.pulled.size > 0) this.#pulling.set(feed, timeline)
     this.#size += timeline.entries.length
     const mostTimelines = this.#mostActivities / LEAST_IN_A_TIMELINE
     for (const oldest of this.#timelines.keys()) {

@@ -1,7 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { isMarked, NO_MARK, readMarks, withMarks } from '../../src/aggregate/marks.ts'
+import { activityId } from '../../src/activity/ids.ts'
+import {
+  isMarked,
+  type Marked,
+  markOfAll,
+  NO_MARK,
+  readMarks,
+  withMarks,
+} from '../../src/aggregate/marks.ts'
 import type { FeedId } from '../../src/feed-id.ts'
 import { Groups } from '../../src/groups.ts'
 import { TestFeeds } from '../support/feeds.ts'
@@ -113,4 +121,17 @@ test('a wrong group is refused with a sentence', () => {
     assert.throws(() => new Groups([table as Record<string, unknown>]), { message })
   }
   assert.throws(() => new Groups([{ name: 'a' }, { name: 'a' }]), /different names/)
+})
+
+test('to mark all leaves out what is still on its way', () => {
+  const nowMs = Date.now()
+  const aged = (id: string, ageMs: number): Marked => ({
+    id,
+    updatedAt: activityId((nowMs - ageMs) * 1_000, id),
+  })
+  const there = [aged('quick', 10), aged('old', 86_400_000), aged('older', 90_000_000)]
+  const mark = markOfAll(there, nowMs)
+  assert.ok(there.every((one) => isMarked(mark, one)))
+  assert.ok(!isMarked(mark, aged('slow', 5_000)))
+  assert.deepEqual(Object.keys(mark.groups), ['quick'])
 })

@@ -57,6 +57,7 @@ export class RankedFeed {
       nowMs: () => this.nowMs,
       granularityMs: 60_000,
       sessionMs: 300_000,
+      mostSessions: 1_000,
       mostActivities: 10_000,
       ...options,
     })

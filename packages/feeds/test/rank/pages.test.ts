@@ -71,6 +71,23 @@ test('a page whose scores are no longer kept goes on behind the last activity', 
   }
 })
 
+test('a session outlasts as many others as are kept, and no more', async () => {
+  for (const { others, count } of [
+    { others: 2, count: 31 },
+    { others: 3, count: 30 },
+  ]) {
+    const feed = await feedOf(30, { mostSessions: 3 })
+    const last = await feed.add(0, { likes: -1 })
+    const found = await pagesOf(feed, {}, async () => {
+      await feed.change(last, { likes: 5_000 })
+      for (let other = 0; other < others; other++) {
+        await feed.ranked.read(FEED, { ranking: 'chance', limit: 1, variables: {} })
+      }
+    })
+    assert.equal(found.length, count)
+  }
+})
+
 test('scores without a value come last, infinite ones where they belong', async () => {
   const feed = await feedOf(0)
   const likes = [1, 450, 600, 350, 3, 601]
