@@ -304,6 +304,9 @@ test("keeps a user from changing another one's activity by its foreign id and ti
   assert.deepEqual(await texts('user:ann'), ['hers'])
   await ann.feed('pinned', 'ann').addActivity(post('hers', named))
   await ann.feed('user', 'ann').updateActivityToTargets(named.foreign_id, named.time, ['inbox:ann'])
+  // A copy doesn't make it his.
+  await client.feed('saved', 'mal').addActivity(post('hers', named))
+  await fails(mal.addActivity(post('his', named)), 403, 17, /not one of mal/)
 })
 
 test('holds a token to its resource and action', async () => {

@@ -5,7 +5,7 @@
 //          | stamp "-"          unfollowed
 //          | stamp "~"          unfollowed, and what came stays
 //
-// Events may arrive in any order: the same ones always make the same text.
+// Events may arrive in any order: the same ones always make the same text, unless there are more than are kept.
 
 const STAMP_CHARS = 36
 /** Events kept. Only an unfollow that keeps what came, and a second follow, leave the earlier ones in force. */

@@ -65,7 +65,7 @@ export function checkAccess(
 
 /**
  * An activity is the same in all feeds, and anybody can read its foreign id and time. So a user may only name those that were added to
- * one of their own feeds.
+ * their own feeds and to no others.
  *
  * @throws {FeedError} `NotAllowedException`
  */
@@ -77,13 +77,14 @@ export async function checkOwner(
   if (user === undefined) return
   const prefix = postedPlaces(id)
   const places = await store.range(within(prefix, MOST_PLACES))
-  const isOwn = places
-    .filter(([, place]) => addedAt(place) !== undefined || wasThere(place))
-    .some(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
-  if (isOwn) return
+  const there = places.filter(([, place]) => addedAt(place) !== undefined)
+  // What was just removed may be added again before its text is gone.
+  const homes = there.length > 0 ? there : places.filter(([, place]) => wasThere(place))
+  const isOwn = homes.every(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
+  if (isOwn && homes.length > 0 && places.length < MOST_PLACES) return
   throw new FeedError(
     'NotAllowedException',
-    `this foreign_id and time belong to activity ${id}, which is not one of ${user}`,
+    `this foreign_id and time belong to activity ${id}, which is not one of ${user} alone`,
   )
 }
 

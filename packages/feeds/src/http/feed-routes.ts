@@ -74,8 +74,10 @@ async function addNew(
     store.get(ids.map((id) => postedPlace(id, feed))),
     readTexts(store, ids),
   ])
-  const existing = ids.filter((_, at) => texts[at] !== undefined)
-  await Promise.all(existing.map((id) => checkOwner(store, user, id)))
+  const elsewhere = ids.filter(
+    (_, at) => texts[at] !== undefined && addedAt(places[at]) === undefined,
+  )
+  await Promise.all(elsewhere.map((id) => checkOwner(store, user, id)))
   const wishes: Wish[] = []
   const answers = activities.map((activity, at) => {
     const known = addedAt(places[at]) === undefined ? undefined : texts[at]

@@ -42,10 +42,13 @@ export async function markActivities(
   shown: Markable['shown'],
 ): Promise<void> {
   if (!isMarking(request)) return
+  const now = activityId(Date.now() * 1_000, undefined)
+  // Only the newest marks are kept. Made-up ids in the future would keep out all others for good.
+  const counts = (id: string): boolean => id < now || shown.some((one) => one.id === id)
   await mark(context, request, feed, {
     shown,
-    all: () => ({ all: activityId(Date.now() * 1_000, undefined), groups: {} }),
-    some: (ids) => markOfEach(ids.map((id) => ({ id, updatedAt: id }))),
+    all: () => ({ all: now, groups: {} }),
+    some: (ids) => markOfEach(ids.filter(counts).map((id) => ({ id, updatedAt: id }))),
   })
 }
 
