@@ -135,7 +135,7 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'now: this.#options.nowMs() / 1_000, external: variables',
   },
   {
-    name: 'ranks one of two terms for the time on the wall',
+    name: 'ranks one term for the time on the wall',
     file: 'feeds/dist/src/rank/decay.js',
     text: 'exponential(out[i], factor)',
     replacement: 'exponential(past(x[i & xMask], Date.now() / 1_000, side, offset), factor)',
