@@ -151,8 +151,8 @@ void suite('the examples of the documentation', () => {
       const file = path.join(project, 'out', `${example}.js`)
       const code = readFileSync(file, 'utf8')
       const here = code
-        .replaceAll(/127\.0\.0\.1:4.50/g, nsqd)
-        .replaceAll(/127\.0\.0\.1:4.61/g, lookupd)
+        .replaceAll(/127\.0\.0\.1:4.50\b/g, nsqd)
+        .replaceAll(/127\.0\.0\.1:4.61\b/g, lookupd)
       writeFileSync(file, prelude + here)
       await runExample(file, output)
     }
@@ -175,8 +175,8 @@ void suite('the examples of the documentation', () => {
       child.kill()
       await ended
     }
+    assert.equal(printed.err, '', `${file}: ${printed.err}`)
     assert.match(printed.out, output, file)
-    assert.equal(printed.err, '', file)
     assert.ok(child.exitCode === 0 || child.signalCode === 'SIGTERM', `${file}: ${child.exitCode}`)
   }
 })

@@ -35,7 +35,7 @@ export async function followGuide(t: TestContext, name: string): Promise<void> {
   for (const { groups } of text.matchAll(COMMANDS)) {
     const { commands: written = '', printed } = groups!
     const http = written.replaceAll('127.0.0.1:4151', nsqd.httpAddress)
-    const commands = http.replaceAll('127.0.0.1:4150', nsqd.tcpAddress)
+    const commands = http.replaceAll(/127\.0\.0\.1:4150\b/g, nsqd.tcpAddress)
     const shell = ['-euo', 'pipefail', '-c', commands]
     const { status, stdout, stderr } = spawnSync('bash', shell, {
       cwd: folder.path,
