@@ -64,6 +64,14 @@ describe('nsqadmin in a browser', { skip: browserMissing() }, () => {
       await paused.post('/topic/unpause?topic=orders')
     })
 
+    it('keeps the numbers when the charts cannot be loaded', async (t) => {
+      await page.route('**/static/chart-*', (route) => route.abort())
+      t.after(() => page.unrouteAll())
+      await open('/topics/orders')
+      await page.getByText('Messages: the chart could not be loaded').waitFor()
+      await page.getByRole('table').first().waitFor()
+    })
+
     it('has rows of totals and a column for each percentile', async () => {
       for (const url of ['/topics/orders', '/topics/orders/billing']) {
         await open(url)

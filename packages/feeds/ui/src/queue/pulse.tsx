@@ -1,6 +1,7 @@
-import { lazy, Suspense, useState } from 'react'
+import { Suspense, useState } from 'react'
 
 import type { PulseAnswer } from '../../../src/demo/api.ts'
+import { Chart } from '../../../../nsqadmin/ui/src/components/lazy-chart.tsx'
 import { Button, Panel, Tile, Tiles } from '../../../../nsqadmin/ui/src/components/ui.tsx'
 import {
   formatCompact,
@@ -10,11 +11,6 @@ import {
 } from '../../../../nsqadmin/ui/src/lib/format.ts'
 import { rush } from '../queries.ts'
 import styles from './pulse.module.css'
-
-// Charts come after the numbers: the first paint does not wait for the library that draws them.
-const Chart = lazy(async () => ({
-  default: (await import('../../../../nsqadmin/ui/src/components/chart.tsx')).Chart,
-}))
 
 /** Seconds over which the numbers are. */
 const RECENT = 10

@@ -1,7 +1,7 @@
 // The charts of the cluster, a topic, a channel or a node, over the last hour or day.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
-import { lazy, Suspense, useMemo } from 'react'
+import { Suspense, useMemo } from 'react'
 
 import type { History } from '../../../src/api.ts'
 import { historyQuery, type HistoryOf, type HistoryRange } from '../api/queries.ts'
@@ -10,10 +10,8 @@ import { formatCompact, formatCount, formatDuration, formatRate } from '../lib/f
 import { useParams } from '../state/location.ts'
 import type { ChartProps } from './chart.tsx'
 import styles from './chart.module.css'
+import { Chart } from './lazy-chart.tsx'
 import { Notice, Panel, Segments, Warnings, errorText } from './ui.tsx'
-
-// Charts come after the numbers: the first paint does not wait for the library that draws them.
-const Chart = lazy(async () => ({ default: (await import('./chart.tsx')).Chart }))
 
 const RANGES = [
   { value: '1h', label: '1 hour' },
