@@ -97,7 +97,7 @@ export const feedsOptions = defineOptions({
     default: 5_000,
     min: 1,
     group: GROUPS,
-    doc: 'ranked feeds whose scores are kept for the next page, some 20 KB each; with more, the oldest session ends early',
+    doc: 'ranked feeds whose scores are kept for the next page; with more, the oldest session ends early',
   }),
   rankedActivities: integer({
     flag: 'ranked-activities',

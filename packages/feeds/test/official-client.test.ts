@@ -298,15 +298,15 @@ test("keeps a user from changing another one's activity by its foreign id and ti
   const { id } = await ann.feed('user', 'ann').addActivity(post('hers', named))
   // This leaves a trace of the activity in his feed.
   await mal.removeActivity(id)
-  await fails(mal.addActivity(post('his', named)), 403, 17, /not one of mal/)
+  await fails(mal.addActivity(post('his', named)), 403, 17, /which mal may not change/)
   const sending = mal.updateActivityToTargets(named.foreign_id, named.time, ['inbox:mal'])
-  await fails(sending, 403, 17, /not one of mal/)
+  await fails(sending, 403, 17, /which mal may not change/)
   assert.deepEqual(await texts('user:ann'), ['hers'])
   await ann.feed('pinned', 'ann').addActivity(post('hers', named))
   await ann.feed('user', 'ann').updateActivityToTargets(named.foreign_id, named.time, ['inbox:ann'])
   // A copy doesn't make it his.
   await client.feed('saved', 'mal').addActivity(post('hers', named))
-  await fails(mal.addActivity(post('his', named)), 403, 17, /not one of mal/)
+  await fails(mal.addActivity(post('his', named)), 403, 17, /which mal may not change/)
 })
 
 test('holds a token to its resource and action', async () => {

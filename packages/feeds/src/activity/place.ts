@@ -5,6 +5,9 @@
 const STAMP_CHARS = 36
 const WAS = ' was'
 
+/** Of the feeds that one activity was added to, at most so many are read. */
+export const MAX_POSTED = 1_000
+
 /** Since when it is there; undefined where it isn't. */
 export function addedAt(place: string | undefined): string | undefined {
   return place?.startsWith('+') === true ? place.slice(1, STAMP_CHARS + 1) : undefined

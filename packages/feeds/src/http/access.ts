@@ -5,14 +5,11 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { HttpRequest } from '@tsq/daemon'
 
 import { isObject } from '../activity/activity.ts'
-import { addedAt, wasThere } from '../activity/place.ts'
+import { addedAt, MAX_POSTED, wasThere } from '../activity/place.ts'
 import { FeedError } from '../feed-error.ts'
 import { type FeedId, userOf } from '../feed-id.ts'
 import { postedPlaces, within } from '../store/keys.ts'
 import type { StoreReads } from '../store/store.ts'
-
-/** Feeds that are looked at to find whose an activity is. */
-const MOST_PLACES = 1_000
 
 /** What a request wants to do. */
 export interface Need {
@@ -41,7 +38,7 @@ export function parseSecrets(text: string): Secrets {
 }
 
 /**
- * @returns the user, where the token is that of one.
+ * @returns the user's id if it is a user's token.
  * @throws {FeedError} when the request's token doesn't allow it
  */
 export function checkAccess(
@@ -76,15 +73,15 @@ export async function checkOwner(
 ): Promise<void> {
   if (user === undefined) return
   const prefix = postedPlaces(id)
-  const places = await store.range(within(prefix, MOST_PLACES))
+  const places = await store.range(within(prefix, MAX_POSTED))
   const there = places.filter(([, place]) => addedAt(place) !== undefined)
   // What was just removed may be added again before its text is gone.
   const homes = there.length > 0 ? there : places.filter(([, place]) => wasThere(place))
   const isOwn = homes.every(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
-  if (isOwn && homes.length > 0 && places.length < MOST_PLACES) return
+  if (isOwn && homes.length > 0 && places.length < MAX_POSTED) return
   throw new FeedError(
     'NotAllowedException',
-    `this foreign_id and time belong to activity ${id}, which is not one of ${user} alone`,
+    `this foreign_id and time belong to activity ${id}, which ${user} may not change`,
   )
 }
 

@@ -25,20 +25,9 @@ const FEEDS_PER_COMMAND = 1_000
 export function activityRoutes(context: Context): Route[] {
   const read = (request: HttpRequest): Promise<string> => readMany(context, request)
   return [
-    route(context, {
-      method: 'GET',
-      path: 'activities/',
-      resource: 'activities',
-      action: 'read',
-      answer: read,
-    }),
-    route(context, {
-      method: 'GET',
-      path: 'enrich/activities/',
-      resource: 'activities',
-      action: 'read',
-      answer: read,
-    }),
+    ...['activities/', 'enrich/activities/'].map((path) =>
+      route(context, { method: 'GET', path, resource: 'activities', action: 'read', answer: read }),
+    ),
     route(context, {
       method: 'POST',
       path: 'activities/',

@@ -45,7 +45,7 @@ interface Endpoint {
   readonly path: string
   readonly resource: Need['resource']
   readonly action: Need['action'] | ((request: HttpRequest) => Need['action'])
-  /** Returns the fields of the answer, as JSON: `"results":[…]`. There is a `user` where the token is that of one. */
+  /** Returns the fields of the answer, as JSON: `"results":[…]`. `user` is set if the request has a user's token. */
   readonly answer: (request: HttpRequest, user: string | undefined) => Promise<string>
 }
 

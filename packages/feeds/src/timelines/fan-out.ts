@@ -10,7 +10,7 @@ import type { FeedId } from '../feed-id.ts'
 import { Stamps } from '../activity/ids.ts'
 import { Groups } from '../groups.ts'
 import type { Limits } from '../limits.ts'
-import { addedAt, originOf, removedAt, stampOf, wasThere } from '../activity/place.ts'
+import { addedAt, MAX_POSTED, originOf, removedAt, stampOf, wasThere } from '../activity/place.ts'
 import {
   activeFollowersOf,
   activityKey,
@@ -37,8 +37,6 @@ import { type Told, Updates } from './updates.ts'
 const FEEDS_PER_JOB = 1_000
 /** Followers that get all they missed in one job. */
 const CAUGHT_UP_PER_JOB = 10
-/** Feeds that one activity was added to one by one. */
-const MAX_POSTED = 1_000
 /** Jobs whose reading goes on at the same time. */
 const TOGETHER = 10
 

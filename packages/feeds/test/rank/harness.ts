@@ -41,6 +41,7 @@ export class RankedFeed {
   constructor(
     scores: Readonly<Record<string, string>>,
     options: Partial<Omit<RankedFeedsOptions, 'store' | 'pulled' | 'rankings' | 'nowMs'>> = {},
+    limits = DEFAULT_LIMITS,
   ) {
     const language = scoreLanguage(new Map(), {})
     this.#scores = new Map(
@@ -48,7 +49,7 @@ export class RankedFeed {
     )
     this.#store = new ObservedStore(new MemoryStore())
     const pulled = new PulledFeeds(this.#store, 1_000)
-    this.#fanOut = new FanOut(this.#store, DEFAULT_LIMITS)
+    this.#fanOut = new FanOut(this.#store, limits)
     const methods = Object.entries(scores).map(([name, score]) => [name, { score }])
     this.ranked = new RankedFeeds({
       store: this.#store,
