@@ -1,4 +1,4 @@
-// docs/compatibility.md must only name tests that exist.
+// docs/dev/testing.md must only name tests that exist.
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { test } from 'node:test'
 const root = path.resolve(import.meta.dirname, '../..')
 
 test('every test that the compatibility page names is there', () => {
-  const page = readFileSync(path.join(root, 'docs/compatibility.md'), 'utf8')
+  const page = readFileSync(path.join(root, 'docs/dev/testing.md'), 'utf8')
   const named = [...page.matchAll(/`([\w./-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!)
   assert.ok(named.length > 50, `${named.length} tests`)
   const missing = named.filter((name) => {

@@ -45,7 +45,7 @@ const PRINTED: readonly (readonly [example: string, output: RegExp])[] = [
   ['client-publish-3', /^$/],
   ['client-consume-1', /^billed 1\n/],
   ['client-testing-3', /^# pass 1$/m],
-  ['one-process-to-cluster-1', /^billed {"id":1}\n$/],
+  ['migrate-one-process-to-cluster-1', /^billed {"id":1}\n$/],
   ['nsqd-README-1', /^127\.0\.0\.1:\d+ 127\.0\.0\.1:\d+\n$/],
   ['nsqlookupd-README-1', /^127\.0\.0\.1:\d+ 127\.0\.0\.1:\d+\n$/],
   ['nsqadmin-README-1', /^127\.0\.0\.1:\d+\n$/],
@@ -60,8 +60,10 @@ function documents(): Map<string, string> {
     const readme = `packages/${name}/README.md`
     if (existsSync(path.join(repository, readme))) found.set(`${name}-README`, readme)
   }
-  for (const name of readdirSync(path.join(repository, 'docs/guides'))) {
-    found.set(path.basename(name, '.md'), `docs/guides/${name}`)
+  const guides = path.join(repository, 'docs/guides')
+  for (const name of readdirSync(guides, { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.md')) continue
+    found.set(`${path.dirname(name)}-${path.basename(name, '.md')}`, `docs/guides/${name}`)
   }
   for (const name of readdirSync(path.join(repository, REFERENCE))) {
     found.set(`reference-${path.basename(name, '.md')}`, `${REFERENCE}/${name}`)

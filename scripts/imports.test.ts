@@ -1,4 +1,4 @@
-// Checks that packages import each other only as docs/ARCHITECTURE.md shows.
+// Checks that packages import each other only as docs/dev/architecture.md shows.
 
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
@@ -123,7 +123,7 @@ test('every package has its place in the table of arrows', () => {
 })
 
 test('the picture in ARCHITECTURE.md shows the same arrows', () => {
-  const page = readFileSync(path.resolve(packagesFolder, '../docs/ARCHITECTURE.md'), 'utf8')
+  const page = readFileSync(path.resolve(packagesFolder, '../docs/dev/architecture.md'), 'utf8')
   const rows = [...page.matchAll(/^\| `(\w+)` +\|[^|]*\|([^|]*)\|$/gm)]
   const shown = Object.fromEntries(
     rows.map(([, name = '', arrows = '']) => [

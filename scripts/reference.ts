@@ -12,7 +12,7 @@ const folder = path.resolve(import.meta.dirname, '../../docs/reference')
 
 const pages = [
   ...commands.map((page) => ({
-    file: `${page.command.replaceAll(' ', '-')}.md`,
+    file: `cli/${page.command.replaceAll(' ', '-')}.md`,
     text: textOf(page),
   })),
   { file: 'settings.md', text: settingsText() },
@@ -103,7 +103,7 @@ for (const { file, text } of pages) {
     }
     continue
   }
-  mkdirSync(folder, { recursive: true })
+  mkdirSync(path.dirname(target), { recursive: true })
   writeFileSync(target, text)
 }
 

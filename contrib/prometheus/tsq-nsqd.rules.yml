@@ -1,4 +1,4 @@
-# Alerts on what nsqd's /metrics tells (docs/metrics.md). In prometheus.yml, beside a scrape job called `nsqd`:
+# Alerts on what nsqd's /metrics tells (docs/reference/metrics.md). In prometheus.yml, beside a scrape job called `nsqd`:
 #
 #   rule_files: [tsq-nsqd.rules.yml]
 #

@@ -1,5 +1,5 @@
 // The client's acceptance checklist, each item a test, for whichever nsqd and nsqlookupd it is given. The numbers are the
-// checklist's: docs/compatibility.md lists them.
+// checklist's: docs/dev/testing.md lists them.
 
 import { after, suite } from 'node:test'
 

@@ -7,7 +7,7 @@ import { Nsqd } from './daemons.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
 import type { Programs } from './programs.ts'
 
-/** 50 by command: see docs/HACKING.md. */
+/** 50 by command: see docs/dev/testing.md. */
 const KILLS = 3
 
 export function producerTests(programs: Programs): void {

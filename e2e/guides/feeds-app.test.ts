@@ -19,7 +19,7 @@ function blocksOf(guide: string, language: string): string {
 }
 
 test('people follow, post and like in the app of the guide', async (t) => {
-  const guide = readFileSync(path.join(ROOT, 'docs/guides/feeds-app.md'), 'utf8')
+  const guide = readFileSync(path.join(ROOT, 'docs/guides/feeds/feeds-app.md'), 'utf8')
   const folder = new TempFolder('feeds-app')
   t.after(() => folder[Symbol.dispose]())
   symlinkSync(path.join(ROOT, 'node_modules'), folder.at('node_modules'))

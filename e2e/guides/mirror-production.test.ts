@@ -7,5 +7,5 @@ import { followWithOwnNodes } from './guide.ts'
 test(
   'the commands of "Mirror production into staging" do what it says',
   { skip: whyNoCapture() },
-  (t) => followWithOwnNodes(t, 'mirror-production.md'),
+  (t) => followWithOwnNodes(t, 'traffic/mirror-production.md'),
 )

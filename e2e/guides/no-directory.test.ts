@@ -3,4 +3,4 @@ import { test } from 'node:test'
 import { followWithOwnNodes } from './guide.ts'
 
 test('the commands of "No directory" do what it says', (t) =>
-  followWithOwnNodes(t, 'no-directory.md'))
+  followWithOwnNodes(t, 'operate/gossip.md'))

@@ -1,4 +1,4 @@
-// A node as docs/guides/move-from-nsq.md describes it, on this machine: the guide's paths lie in a folder, its addresses are
+// A node as docs/guides/migrate/move-from-nsq.md describes it, on this machine: the guide's paths lie in a folder, its addresses are
 // local, and a stand-in for systemd runs the unit, so that the guide's commands run as they are written.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

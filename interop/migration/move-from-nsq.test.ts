@@ -1,4 +1,4 @@
-// docs/guides/move-from-nsq.md, done by its own commands: three nodes of NSQ 1.3.0 with a backlog and live traffic become
+// docs/guides/migrate/move-from-nsq.md, done by its own commands: three nodes of NSQ 1.3.0 with a backlog and live traffic become
 // ours one by one, and go back.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -63,7 +63,10 @@ void test('the guide moves a cluster from NSQ and back, nothing missing', option
 
 /** The commands under each of the guide's headings. */
 function readGuide(): ReadonlyMap<string, string> {
-  const guide = readFileSync(join(repositoryFolder, 'docs', 'guides', 'move-from-nsq.md'), 'utf8')
+  const guide = readFileSync(
+    join(repositoryFolder, 'docs', 'guides', 'migrate/move-from-nsq.md'),
+    'utf8',
+  )
   const sections = guide.split(/^## /m).slice(1)
   return new Map(
     sections.map((section) => {

@@ -193,7 +193,7 @@ test('homes on a NATS cluster', async (t) => {
   })
 })
 
-// What docs/guides/losing-a-machine.md says of a new machine.
+// What docs/guides/operate/losing-a-machine.md says of a new machine.
 test('a server that returns with an empty disk gets its copies back', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return

@@ -14,12 +14,12 @@ interface PageText {
 const PAGES: Readonly<Record<string, PageText>> = {
   Producer: {
     title: 'Publishing',
-    intro: 'Tasks are in the guide [Publish](../../guides/client-publish.md).',
+    intro: 'Tasks are in the guide [Publish](../../guides/client/publish.md).',
   },
   Consumer: {
     title: 'Consuming',
     intro:
-      'Tasks are in the guides [Consume](../../guides/client-consume.md) and [Retry and back-off](../../guides/client-retry.md).',
+      'Tasks are in the guides [Consume](../../guides/client/consume.md) and [Retry and back-off](../../guides/client/retry.md).',
   },
   Message: { title: 'Messages', intro: 'What handlers and `for await` get.' },
   Errors: {
@@ -61,7 +61,7 @@ export function pagesOf(model: Model): Map<string, string> {
     'nsqjs.md',
     joined(
       '# @tsq/client/nsqjs',
-      'What nsqjs exports, for programs written for it. Differences are in [From nsqjs](../../guides/client-from-nsqjs.md).',
+      'What nsqjs exports, for programs written for it. Differences are in [From nsqjs](../../guides/client/from-nsqjs.md).',
       ...model.nsqjs.toSorted(classesFirst).map((one) => renderer.export(one)),
     ),
   )

@@ -5,7 +5,7 @@ const MAX_EVICTION_TRIES = 64
 
 /**
  * All chunks of the process. They are reused, since the first access to fresh memory is the most expensive part of a
- * publish (docs/adr/0001-the-log.md). When its budget is spent the pool asks the owners of the oldest chunks to give
+ * publish (docs/dev/adr/0001-the-log.md). When its budget is spent the pool asks the owners of the oldest chunks to give
  * them up.
  */
 export class ChunkPool {

@@ -42,7 +42,7 @@ interface Message {
 }
 
 /**
- * Turns the queues of a topic into one log and a checkpoint for each channel; see docs/adr/0004-coming-over-from-nsqd.md. The folder is
+ * Turns the queues of a topic into one log and a checkpoint for each channel; see docs/dev/adr/0004-coming-over-from-nsqd.md. The folder is
  * a draft, which the caller makes a topic by renaming it.
  */
 export class TopicImport {

@@ -61,10 +61,10 @@ const TOOL_STOP =
 const NEVER_GIVES_UP =
   'It never gives a message up for its attempts, as NSQ 1.3.0 does after five. `--consumer-opt=max_attempts,5` brings that ' +
   'limit back, and with it the loss.'
-const LIVE_GUIDE = '[passing messages on and looking at them](../guides/tools-live.md)'
+const LIVE_GUIDE = '[passing messages on and looking at them](../../guides/traffic/relaying.md)'
 
 const SETTINGS_GUIDE =
-  'What can be set, and what counts when several say something, is in [settings](settings.md).'
+  'What can be set, and what counts when several say something, is in [settings](../settings.md).'
 const SETTINGS_NODES =
   'Every nsqd that has the topic is told, and what each answered is printed. A topic that none has yet is made on all of them. An ' +
   'nsqd that gets the topic later goes by its configuration file alone. Exit code 1 when an nsqd did not answer or refused, 2 for a ' +
@@ -110,7 +110,7 @@ export const pages: readonly Page[] = [
     hasConfig: true,
     hasVersion: true,
     notes: [
-      "It speaks the API of Stream (getstream.io), version 1.0, so Stream's clients work with it. The guide to [activity feeds](../guides/feeds.md) " +
+      "It speaks the API of Stream (getstream.io), version 1.0, so Stream's clients work with it. The guide to [activity feeds](../../guides/feeds/feeds.md) " +
         'begins with an example, and says what is promised.',
       'Feeds are kept in LevelDB, in the folder `feeds.level` of the data path. A release of tsq comes without it: `npm install classic-level@3` once. ' +
         'With `--postgres-url` they are in a table `tsq_feeds` of PostgreSQL; that takes `npm install pg@8`.',
@@ -161,7 +161,7 @@ export const pages: readonly Page[] = [
     table: nsqToFileOptions,
     hasVersion: true,
     notes: [
-      'A message is finished once its line is synced to disk, and never before. The guide to [archiving](../guides/archiving.md) ' +
+      'A message is finished once its line is synced to disk, and never before. The guide to [archiving](../../guides/traffic/archiving.md) ' +
         'says what that means for rotation, compression and restarts.',
       'In `--datetime-format`: `%Y` `%y` `%m` `%d` `%H` `%I` `%M` `%S` `%p` `%B` `%b` `%A` `%a` `%Z` `%z` `%%`; everything else ' +
         'stays as it is.',
@@ -274,7 +274,7 @@ export const pages: readonly Page[] = [
       SETTINGS_GUIDE,
       '`tsq channel seek orders billing 2h`: billing gets the last two hours again. A place is `beginning`, `end`, a duration ago, ' +
         'a time such as `2026-01-31T07:00`, the id of a message, or `channel:` and the name of another channel. ' +
-        'See [replay](../guides/replay.md).',
+        'See [replay](../../guides/messaging/replay.md).',
       '`tsq channel create orders reports 2h`: a new channel that begins with the last two hours.',
       '`tsq channel copy orders billing test`: test gets all that billing has not finished, and billing keeps it.',
       SETTINGS_NODES,
@@ -288,7 +288,7 @@ export const pages: readonly Page[] = [
     words: DEAD_VERBS,
     notes: [
       'Without a flag or an id it is about all of them. The id is that of the letter, as listed, or of the message that died; several ' +
-        'are joined by commas. The guide to [dead letters](../guides/dead-letters.md) shows how they come about.',
+        'are joined by commas. The guide to [dead letters](../../guides/messaging/dead-letters.md) shows how they come about.',
       'Returned messages go to this channel and no other. What dies again meanwhile stays a dead letter.',
       'Every nsqd that has the topic is asked. Exit code 1 when one did not answer or refused, 2 for a command line that cannot be understood.',
     ],
@@ -324,7 +324,7 @@ export const pages: readonly Page[] = [
       'Captures are files of tcpdump, dumpcap or Wireshark, pcap or pcapng, also packed with gzip. Several, also of several machines, are ' +
         'read as one, by the time of their packets; `--clock-ahead=queue2.pcap=1.5s` corrects a clock.',
       'A filter is an expression such as `\'topic == "orders" && latency > 50ms\'`.',
-      'To look at them in Wireshark there is a [plugin](../../contrib/wireshark/nsq.lua) that knows NSQ.',
+      'To look at them in Wireshark there is a [plugin](../../../contrib/wireshark/nsq.lua) that knows NSQ.',
       '`tsq sniff summary …` adds everything up: messages, latencies and errors by topic, channel and client, the messages that came most often, ' +
         'and whether a channel waits for its handlers. `RDY full` is the share of time in which consumers had all the messages that they had asked for.',
       '`tsq sniff top` shows the same of what happens now, a second each.',
