@@ -91,3 +91,13 @@ export type { Receipt } from './receipt.ts'
 export { VERSION } from './version.ts'
 export { MAX_SNAPPY_PLAIN_BYTES, SnappyDecoder, SnappyEncoder, SnappyError } from './snappy.ts'
 export type { SnappyCodec } from './snappy.ts'
+export {
+  formatDuration,
+  formatSize,
+  formatTime,
+  parseBoolean,
+  parseCount,
+  parseDuration,
+  parseSize,
+  parseTime,
+} from './values/index.ts'

@@ -1,0 +1,7 @@
+// Parsers and formatters for values that users type. Pure functions without Node APIs: browsers import
+// them from `@tsq/protocol/values`. Every parser returns undefined for invalid input.
+
+export { formatDuration, parseDuration } from './duration.ts'
+export { parseBoolean, parseCount } from './scalars.ts'
+export { formatSize, parseSize } from './size.ts'
+export { formatTime, parseTime } from './time.ts'

@@ -1,0 +1,70 @@
+import { parseDuration } from './duration.ts'
+
+const MINUTE_MS = 60_000
+const MAX_LENGTH = 256
+
+const TIME =
+  /^(\d{4}-\d\d-\d\d)(?:(?:t|,? )(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: ?([ap])m)?)? ?(.*)$/
+/** Go and JavaScript print the zone's name after the offset. */
+const OFFSET = /^(?:utc|gmt)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?: [a-z]+| \(.*\))?$/
+/** The zone names of RFC 2822, in hours. Other abbreviations are ambiguous. */
+const ZONES: ReadonlyMap<string, number> = new Map([
+  ...Object.entries({ z: 0, ut: 0, utc: 0, gmt: 0 }),
+  ...Object.entries({ edt: -4, est: -5, cdt: -5, cst: -6, mdt: -6, mst: -7, pdt: -7, pst: -8 }),
+])
+
+/**
+ * Parses `2026-01-31`, `2026-01-31 07:00` or `2026-01-31T07:00:00.5+01:00`. A time without a zone is local.
+ * Dates that do not exist, such as 30 February, are refused.
+ *
+ * @param nowMs when given, `now` and a duration before it (`2h`, `2 hours ago`) are accepted too.
+ * @returns Unix milliseconds.
+ */
+export function parseTime(text: string, nowMs?: number): number | undefined {
+  if (text.length > MAX_LENGTH) return undefined
+  const plain = text.trim().replace(/\s+/g, ' ')
+  const absoluteMs = parseAbsolute(plain.toLowerCase())
+  if (absoluteMs !== undefined || nowMs === undefined) return absoluteMs
+  if (/^now$/i.test(plain)) return nowMs
+  // A sign leaves the direction unclear, and a bare 0 could mean the epoch.
+  if (/^[+-]|^0$/.test(plain)) return undefined
+  const agoMs = parseDuration(plain.replace(/ ago$/i, ''))
+  return agoMs === undefined ? undefined : nowMs - Math.round(agoMs)
+}
+
+function parseAbsolute(text: string): number | undefined {
+  const [, date, givenHour, minute = '00', second = '00', fraction = '', half, zone = ''] =
+    TIME.exec(text) ?? []
+  // Date rolls 30 February over into March.
+  if (date === undefined || new Date(date).getUTCDate() !== Number(date.slice(8))) return undefined
+  // `2026-01-31-07:00` is more likely a time of day than an offset.
+  if (givenHour === undefined && zone.startsWith('-')) return undefined
+  let hour = Number(givenHour ?? 0)
+  if (half !== undefined) {
+    if (hour > 12) return undefined
+    hour = (hour % 12) + (half === 'p' ? 12 : 0)
+  }
+  const iso = `${date}T${twoDigits(hour)}:${minute}:${second}.${fraction.padEnd(3, '0').slice(0, 3)}`
+  const ms = zone === '' ? Date.parse(iso) : Date.parse(`${iso}Z`) - offsetMinutes(zone) * MINUTE_MS
+  return Number.isNaN(ms) ? undefined : ms
+}
+
+/** NaN for an unknown zone. */
+function offsetMinutes(zone: string): number {
+  const [, sign, hours, minutes = '0'] = OFFSET.exec(zone) ?? []
+  if (sign === undefined) return (ZONES.get(zone) ?? Number.NaN) * 60
+  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes))
+}
+
+/** Formats Unix milliseconds as RFC 3339 in the local zone: `2026-01-31T07:00:00+01:00`. */
+export function formatTime(ms: number): string {
+  const offset = -Math.round(new Date(ms).getTimezoneOffset())
+  const local = new Date(ms + offset * MINUTE_MS).toISOString().replace(/(?:\.000)?Z$/, '')
+  if (offset === 0) return `${local}Z`
+  const minutes = Math.abs(offset)
+  return `${local}${offset < 0 ? '-' : '+'}${twoDigits(Math.floor(minutes / 60))}:${twoDigits(minutes % 60)}`
+}
+
+function twoDigits(value: number): string {
+  return String(value).padStart(2, '0')
+}
