@@ -73,7 +73,7 @@ export {
 } from './log/batch.ts'
 export type { Batched, BatchHeader } from './log/batch.ts'
 export { GatheredLog } from './gathered/gathered-log.ts'
-export { Pace } from './gathered/pace.ts'
+export { TimeSlicer } from './time-slicer.ts'
 export { batchesBetween, cutBatch } from './log/cut-batches.ts'
 export { draftContext, openDraftLog } from './log/draft-log.ts'
 export { Holes } from './log/holes.ts'

@@ -1,7 +1,7 @@
 import os from 'node:os'
 import type { SecureContextOptions } from 'node:tls'
 
-import { Broker } from '@tsq/broker'
+import { Broker, TimeSlicer } from '@tsq/broker'
 import { gossipFor, type GossipMember } from '@tsq/clusterinfo/gossip'
 import {
   clientCertificateGate,
@@ -48,7 +48,6 @@ import { type StatsSource, statsSnapshot } from './stats/snapshot.ts'
 import { Statsd } from './stats/statsd.ts'
 import { expandPrefix } from './stats/statsd-lines.ts'
 import { Sessions } from './session/sessions.ts'
-import { Stretches } from './system/stretches.ts'
 import { TcpServer } from './tcp/tcp-server.ts'
 import { loadAskingTls } from './tls/asking.ts'
 import { openKeyLog } from './tls/key-log.ts'
@@ -70,7 +69,7 @@ export class Nsqd implements AsyncDisposable {
   readonly logger: Logger
   readonly broker: Broker
   /** Runs long work, such as statistics, without holding up messages. */
-  readonly stretches = new Stretches()
+  readonly slicer = new TimeSlicer(new SystemClock())
   readonly lookupds: Lookupds
   readonly lags: Lags
   readonly disk: DiskSpace
@@ -338,7 +337,7 @@ export class Nsqd implements AsyncDisposable {
         excludeEphemeral: options.statsdExcludeEphemeral,
       },
       () => statsSnapshot(this.statsSource(), filter),
-      this.stretches,
+      this.slicer,
       (error) => logger.warn(`STATSD: push to ${options.statsdAddress} failed - ${error.message}`),
     )
   }

@@ -1,7 +1,7 @@
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
 import type { Segment } from '../log/segment.ts'
-import type { Pace } from './pace.ts'
+import type { TimeSlicer } from '../time-slicer.ts'
 import { Series } from './series.ts'
 import { Walk } from './walk.ts'
 
@@ -29,16 +29,16 @@ export class FillIn {
   readonly #place: FillInPlace
   readonly #context: LogContext
   readonly #files: LogFiles
-  readonly #pace: Pace
+  readonly #slicer: TimeSlicer
 
   /** @param segments of the log, ascending. They are kept up to date. */
-  constructor(segments: Segment[], place: FillInPlace, context: LogContext, pace: Pace) {
+  constructor(segments: Segment[], place: FillInPlace, context: LogContext, slicer: TimeSlicer) {
     this.#segments = segments
     this.#place = place
     this.#files = context.openFiles.files
     // A segment that is added to keeps its name, so it must stay one file.
     this.#context = { ...context, options: { ...context.options, maxBytesPerFile: Infinity } }
-    this.#pace = pace
+    this.#slicer = slicer
   }
 
   /**
@@ -80,7 +80,7 @@ export class FillIn {
         known!.skipTo(more!.sequence)
         if (known!.sequence > more!.sequence) return true
         more!.skipTo(known!.batchEnd)
-        if (this.#pace.isDue) await this.#pace.pause()
+        if (this.#slicer.isDue) await this.#slicer.pauseIfDue()
       }
       return false
     })
@@ -97,7 +97,7 @@ export class FillIn {
           series.add(next.take(to))
           for (const walk of walks) walk.skipTo(series.endSequence)
           if (series.pendingBytes >= WRITE_BYTES) series.write()
-          if (this.#pace.isDue) await this.#pace.pause()
+          if (this.#slicer.isDue) await this.#slicer.pauseIfDue()
         }
         series.close()
       } finally {

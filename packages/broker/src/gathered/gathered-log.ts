@@ -7,7 +7,7 @@ import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/recovery.ts'
 import type { Segment } from '../log/segment.ts'
 import { FillIn } from './fill-in.ts'
-import type { Pace } from './pace.ts'
+import type { TimeSlicer } from '../time-slicer.ts'
 import { Series } from './series.ts'
 
 /** So much is written at once. */
@@ -96,10 +96,10 @@ export class GatheredLog {
    *
    * @throws what the file system reports, or the reason to stop.
    */
-  async join(pace: Pace): Promise<void> {
+  async join(slicer: TimeSlicer): Promise<void> {
     for (const series of this.#series) series.close()
     const [{ segments }, ...others] = this.#series as [Series, ...Series[]]
-    const fillIn = this.#fillIn(this.folder, segments, false, pace)
+    const fillIn = this.#fillIn(this.folder, segments, false, slicer)
     for (const [i, series] of others.entries()) {
       for (const segment of series.segments) await fillIn.add(segment)
       this.#files.removeFolder(this.#folderOf(i + 1))
@@ -116,17 +116,17 @@ export class GatheredLog {
    * @returns what was wrong with the other log.
    * @throws what the file system reports, or the reason to stop.
    */
-  async moveInto(folder: string, pace: Pace): Promise<readonly string[]> {
-    await this.join(pace)
+  async moveInto(folder: string, slicer: TimeSlicer): Promise<readonly string[]> {
+    await this.join(slicer)
     const { clock } = this.#context
     const { segments, notes } = recoverSegments(this.#files, clock, folder, new Holes())
-    const fillIn = this.#fillIn(folder, segments, true, pace)
+    const fillIn = this.#fillIn(folder, segments, true, slicer)
     for (const segment of this.#series[0]!.segments) await fillIn.add(segment)
     return notes.map((note) => describeNote(note))
   }
 
-  #fillIn(folder: string, segments: Segment[], sync: boolean, pace: Pace): FillIn {
-    return new FillIn(segments, { folder, scratch: this.#scratch, sync }, this.#context, pace)
+  #fillIn(folder: string, segments: Segment[], sync: boolean, slicer: TimeSlicer): FillIn {
+    return new FillIn(segments, { folder, scratch: this.#scratch, sync }, this.#context, slicer)
   }
 
   /** Closes the files, whatever is in them. */

@@ -5,7 +5,7 @@ import { MESSAGE_BODY_OFFSET, writeMessageHeader } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 
 import { GatheredLog } from '../../src/gathered/gathered-log.ts'
-import { Pace } from '../../src/gathered/pace.ts'
+import { TimeSlicer } from '../../src/time-slicer.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -73,7 +73,7 @@ class Gathering {
   }
 
   async join(): Promise<void> {
-    await this.log.join(new Pace(this.clock, new AbortController().signal))
+    await this.log.join(new TimeSlicer(this.clock, new AbortController().signal))
   }
 
   /** What a log finds that is opened on the folder. */

@@ -87,7 +87,7 @@ export function deadRoutes(nsqd: Nsqd): Route[] {
     const dead = nsqd.broker.find(deadTopicName(topicName, channelName) ?? '')
     // A channel may be gone while its letters are there. Without either the name is wrong.
     if (dead === undefined) channelOf(topic, channelName)
-    return { topic, pile: dead && new Pile(dead, (steps) => nsqd.stretches.run(steps)) }
+    return { topic, pile: dead && new Pile(dead, (steps) => nsqd.slicer.run(steps)) }
   }
 
   /** What was asked for is done all the same, and lasts once the disk takes it. */

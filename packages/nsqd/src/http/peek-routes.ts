@@ -51,13 +51,13 @@ async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
     const topics = [...topic.adopted, topic]
-    return nsqd.stretches.run(peekAll(topics, limits, ({ log }, rest) => peekTopic(log, rest)))
+    return nsqd.slicer.run(peekAll(topics, limits, ({ log }, rest) => peekTopic(log, rest)))
   }
   const clientOf = (owner: number): string | undefined => holderName(nsqd, owner)
   const channels = [...(channel.joined?.adopted ?? []), channel]
   const peek = (one: Channel, rest: PeekLimits): Steps<Peeked> =>
     peekChannel(one.view(), state, rest, clientOf)
-  return nsqd.stretches.run(peekAll(channels, limits, peek))
+  return nsqd.slicer.run(peekAll(channels, limits, peek))
 }
 
 /** Looks at one after the other, adopted ones first, since their messages are older. */

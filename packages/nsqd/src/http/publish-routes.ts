@@ -19,7 +19,7 @@ import { channelOf, topicChannelParams, topicOf, topicParam } from './params.ts'
 
 const SIZE_BYTES = 4
 const DECIMAL = /^[+-]?\d+$/
-/** A batch of up to this many bytes is published at once, a larger one in stretches. */
+/** A batch of up to this many bytes is published at once, a larger one in time slices. */
 const SHORT_BYTES = 64 * 1024
 
 export function publishRoutes(nsqd: Nsqd): Route[] {
@@ -67,7 +67,7 @@ export function publishRoutes(nsqd: Nsqd): Route[] {
         const headers = headersFor(request, ['ttl'], nsqd.broker.keepsTraces(name))
         const publishing = publishBody(nsqd, name, request.body, isText, headers)
         return request.body.length > SHORT_BYTES
-          ? nsqd.stretches.run(publishing).then((outcome) => outcome)
+          ? nsqd.slicer.run(publishing).then((outcome) => outcome)
           : doAll(publishing)
       },
     },

@@ -65,7 +65,7 @@ export function seekRoutes(nsqd: Nsqd): Route[] {
   async function startIn(topic: Topic, { query }: HttpRequest, param: string): Promise<Start> {
     const place = parsePlace(query.get(param) ?? '', Date.now())
     if (place === undefined) throw new HttpError(400, `INVALID_ARG_${param.toUpperCase()}`)
-    const start = await nsqd.stretches.run(findStart(topic, place))
+    const start = await nsqd.slicer.run(findStart(topic, place))
     if (start !== undefined) return start
     throw new HttpError(404, place.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND')
   }

@@ -64,7 +64,7 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
           : statsText(stats, nsqd.versionText, nsqd.startedAt, Date.now())
         return new HttpReply({
           contentType: isJson ? JSON_TYPE : TEXT_TYPE,
-          body: await nsqd.stretches.run(text),
+          body: await nsqd.slicer.run(text),
         })
       },
     },

@@ -1,10 +1,9 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns'
 
-import type { Steps } from '@tsq/broker'
+import type { Steps, TimeSlicer } from '@tsq/broker'
 import { parseListenAddress } from '@tsq/daemon'
 
-import type { Stretches } from '../system/stretches.ts'
 import type { StatsInSteps } from './snapshot.ts'
 import { type CounterValues, packLines, StatsdLines } from './statsd-lines.ts'
 
@@ -25,7 +24,7 @@ interface StatsdOptions {
 export class Statsd {
   readonly #options: StatsdOptions
   readonly #stats: () => StatsInSteps
-  readonly #stretches: Stretches
+  readonly #slicer: TimeSlicer
   readonly #onError: (error: Error) => void
   readonly #timer: NodeJS.Timeout
   #counters: CounterValues = new Map()
@@ -37,12 +36,12 @@ export class Statsd {
   constructor(
     options: StatsdOptions,
     stats: () => StatsInSteps,
-    stretches: Stretches,
+    slicer: TimeSlicer,
     onError: (error: Error) => void,
   ) {
     this.#options = options
     this.#stats = stats
-    this.#stretches = stretches
+    this.#slicer = slicer
     this.#onError = onError
     this.#timer = setInterval(() => {
       this.#making ??= this.#run().finally(() => {
@@ -54,7 +53,7 @@ export class Statsd {
   async #run(): Promise<void> {
     // If a slow resolver has delayed the last push past the interval, the rest of it is dropped.
     this.#push?.drop()
-    const packets = await this.#stretches.run(this.#packets())
+    const packets = await this.#slicer.run(this.#packets())
     const { address, intervalMs } = this.#options
     const spreadMs = Math.max(0, intervalMs - SPREAD_MARGIN_MS)
     this.#push = new Push(address, packets, spreadMs, this.#onError)

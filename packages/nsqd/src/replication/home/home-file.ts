@@ -6,11 +6,10 @@
 // It goes as far as `record`. The own disk may have lost what stands behind, for it was not synced yet.
 
 import { crc32c } from '@node-rs/crc32'
-import { type Clock, doAll, type LogFiles, type Steps } from '@tsq/broker'
+import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
 
 import { Ledger, type Messages, type Place, Stretch } from '../letting-go/ledger.ts'
 import type { Kept } from '../letting-go/kept.ts'
-import { Shares } from './shares.ts'
 
 const INTERVAL_MS = 5_000
 const VERSION = 1
@@ -66,7 +65,7 @@ interface SavedStretch {
 export class HomeFile {
   readonly #parts: HomeFileParts
   readonly #home: KnownHome
-  readonly #shares: Shares
+  readonly #slicer: TimeSlicer
   /** How far the home was whole, and when, oldest first. */
   #marks: { readonly ms: number; readonly record: number }[] = []
   #record: number
@@ -76,7 +75,7 @@ export class HomeFile {
     this.#parts = parts
     this.#home = home
     this.#record = home.record
-    this.#shares = new Shares(parts.clock)
+    this.#slicer = new TimeSlicer(parts.clock)
   }
 
   /** As in the file. Records behind this one must not be purged. */
@@ -99,12 +98,12 @@ export class HomeFile {
 
   /** Writes nothing more: the home belongs to another. */
   abandon(): void {
-    this.#shares.isStopped = true
+    this.#slicer.stop()
     this.#cancel?.()
   }
 
   #later(): void {
-    if (this.#shares.isStopped) return
+    if (this.#slicer.isStopped) return
     this.#cancel = this.#parts.clock.after(INTERVAL_MS, () => void this.#run())
   }
 
@@ -112,7 +111,7 @@ export class HomeFile {
     try {
       await this.#write(this.#syncedRecord())
     } catch (error) {
-      if (!this.#shares.isStopped) this.#parts.onFailure(error)
+      if (!this.#slicer.isStopped) this.#parts.onFailure(error)
     }
     this.#later()
   }
@@ -143,9 +142,9 @@ export class HomeFile {
   async #write(record: number): Promise<void> {
     const { files, file } = this.#parts
     const draft = `${file}.new`
-    files.replace(draft, await this.#shares.do(this.#content(record)), false)
+    files.replace(draft, await this.#slicer.run(this.#content(record)), false)
     await synced(files, draft)
-    if (this.#shares.isStopped) return
+    if (this.#slicer.isStopped) return
     files.rename(draft, file)
     this.#record = record
   }

@@ -1,4 +1,11 @@
-import type { Clock, CopyEvents, LogFiles, Note, Turn } from '@tsq/broker'
+import {
+  type Clock,
+  type CopyEvents,
+  type LogFiles,
+  type Note,
+  type Turn,
+  TimeSlicer,
+} from '@tsq/broker'
 
 import type { Claim } from '../owners/claim.ts'
 import { CopiedTopic } from './copied-topic.ts'
@@ -11,7 +18,6 @@ import type { Kept } from '../letting-go/kept.ts'
 import type { Ledger } from '../letting-go/ledger.ts'
 import { LettingGo } from '../letting-go/letting-go.ts'
 import type { OwnerStatement } from '../owners/owner.ts'
-import { Shares } from './shares.ts'
 import { Stating } from '../letting-go/stating.ts'
 
 /** What fails every few seconds, as on a full disk, is in the log this often. */
@@ -52,7 +58,7 @@ export class OwnedHome {
   onLost: (() => void) | undefined
   readonly #world: HomeWorld
   readonly #statement: () => OwnerStatement
-  readonly #shares: Shares
+  readonly #slicer: TimeSlicer
   /** Records that were written before the ledger was there. */
   #early: [number: number, record: Buffer][] = []
   #ledger: Ledger | undefined
@@ -73,7 +79,7 @@ export class OwnedHome {
     this.name = claim.home
     this.#world = world
     this.#statement = statement
-    this.#shares = new Shares(world.clock)
+    this.#slicer = new TimeSlicer(world.clock)
     this.home = new Home(
       world,
       { ...claim, statement },
@@ -95,7 +101,7 @@ export class OwnedHome {
 
   /** Whether nothing is written to it any more: it is lost, or closed. */
   get isGivenUp(): boolean {
-    return this.#shares.isStopped
+    return this.#slicer.isStopped
   }
 
   /** Whether it was given every message that is owed. */
@@ -152,7 +158,7 @@ export class OwnedHome {
     ledger.dropOriginals()
     this.#ledger = ledger
     this.#kept = kept
-    this.#stating = new Stating(kept, ledger, this.home, this.#shares)
+    this.#stating = new Stating(kept, ledger, this.home, this.#slicer)
     this.#stating.stateNewChannels()
     this.#file = place && this.#makeFile(ledger, kept, place)
     this.#lettingGo = new LettingGo(
@@ -227,7 +233,7 @@ export class OwnedHome {
       while (!this.home.accept()) {
         // Some topics are still to be opened. `begin` goes on with this.
         if (this.#kept === undefined) return
-        await this.#shares.do(this.home.changes.state(this.#kept, this.home))
+        await this.#slicer.run(this.home.changes.state(this.#kept, this.home))
       }
     } catch (error) {
       this.#failed(error)
@@ -235,7 +241,7 @@ export class OwnedHome {
   }
 
   #failed(error: unknown): void {
-    if (this.#shares.isStopped) return
+    if (this.#slicer.isStopped) return
     this.#note('error', `internal error - ${(error as Error).stack}`)
     // Nothing is certain of this home any more, so another one is begun.
     this.home.close()
@@ -244,7 +250,7 @@ export class OwnedHome {
   }
 
   #abandon(): void {
-    this.#shares.isStopped = true
+    this.#slicer.stop()
     this.#lettingGo?.stop()
     this.#file?.abandon()
   }
@@ -256,7 +262,7 @@ export class OwnedHome {
    */
   async stop(waitMs: number): Promise<void> {
     this.#lettingGo?.stop()
-    this.#shares.isStopped = true
+    this.#slicer.stop()
     const isWritten = await this.#written({ ...this.#statement(), waitMs })
     this.home.close()
     if (isWritten) this.#file?.stop()

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Clock, Note, Steps } from '@tsq/broker'
+import { type Clock, type Note, type Steps, TimeSlicer } from '@tsq/broker'
 
 import { HomeLost } from '../home/chain.ts'
 import { findDue, LIMITS, type Limits } from './due.ts'
@@ -10,7 +10,6 @@ import type { Kept, Outgoing } from './kept.ts'
 import type { Ledger, Messages, Place, Stretch } from './ledger.ts'
 import { OwedMessages } from './owed-messages.ts'
 import { ENTRY } from '../record/record.ts'
-import { Shares } from '../home/shares.ts'
 
 const ROUND_MS = 10_000
 
@@ -41,15 +40,15 @@ export class LettingGo {
   readonly #parts: LettingGoParts
   readonly #limits: Limits
   #cancel: (() => void) | undefined
-  readonly #shares: Shares
+  readonly #slicer: TimeSlicer
   readonly #owed: OwedMessages
   #hasToldOfLoss = false
 
   constructor(parts: LettingGoParts, limits = LIMITS) {
     this.#parts = parts
     this.#limits = limits
-    this.#shares = new Shares(parts.clock)
-    this.#owed = new OwedMessages(parts.kept, parts.outgoing, this.#shares, limits)
+    this.#slicer = new TimeSlicer(parts.clock)
+    this.#owed = new OwedMessages(parts.kept, parts.outgoing, this.#slicer, limits)
   }
 
   /** The last record that was ever to be purged. */
@@ -62,13 +61,13 @@ export class LettingGo {
 
   /** Begins a round every 10 s, or that long after the last one has ended. */
   start(): void {
-    if (this.#shares.isStopped) return
+    if (this.#slicer.isStopped) return
     this.#cancel = this.#parts.clock.after(ROUND_MS, () => void this.#run())
   }
 
   /** A round that is under way ends where it next waits. */
   stop(): void {
-    this.#shares.isStopped = true
+    this.#slicer.stop()
     this.#cancel?.()
   }
 
@@ -77,7 +76,7 @@ export class LettingGo {
       await this.#round()
     } catch (error) {
       if (error instanceof HomeLost) this.stop()
-      else if (!this.#shares.isStopped) this.#parts.onFailure(error)
+      else if (!this.#slicer.isStopped) this.#parts.onFailure(error)
     }
     this.start()
   }
@@ -85,7 +84,7 @@ export class LettingGo {
   async #round(): Promise<void> {
     const { ledger, kept, file } = this.#parts
     for (;;) {
-      const due = await this.#shares.do(findDue(ledger, file.record, kept, this.#limits))
+      const due = await this.#slicer.run(findDue(ledger, file.record, kept, this.#limits))
       if (due === undefined) return
       if (due.what === 'purge') await this.#purge(due.last)
       else await this.#copyAll(due.stretches)
@@ -96,7 +95,7 @@ export class LettingGo {
 
   async #purge(last: number): Promise<void> {
     const { home, homes, ledger } = this.#parts
-    await this.#shares.do(this.#stateAgain(last))
+    await this.#slicer.run(this.#stateAgain(last))
     await this.#owed.settled()
     assert(
       ledger.places().every(({ record }) => record > last),

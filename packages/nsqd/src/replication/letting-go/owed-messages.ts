@@ -1,17 +1,16 @@
-import { emptyBatchHeader, Holes, readBatchHeader } from '@tsq/broker'
+import { emptyBatchHeader, Holes, readBatchHeader, type TimeSlicer } from '@tsq/broker'
 
 import { LIMITS } from './due.ts'
 import type { Kept, KeptTopic, Outgoing } from './kept.ts'
 import type { Messages } from './ledger.ts'
 import { ENTRY } from '../record/record.ts'
-import type { Shares } from '../home/shares.ts'
 
 /** Sends messages from the local log to the home, those that are still owed. */
 export class OwedMessages {
   sentBytes = 0
   readonly #kept: Kept
   readonly #outgoing: Outgoing
-  readonly #shares: Shares
+  readonly #slicer: TimeSlicer
   readonly #limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'>
   /** Sent since everything was last acknowledged. */
   #waitingBytes = 0
@@ -20,12 +19,12 @@ export class OwedMessages {
   constructor(
     kept: Kept,
     outgoing: Outgoing,
-    shares: Shares,
+    slicer: TimeSlicer,
     limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'> = LIMITS,
   ) {
     this.#kept = kept
     this.#outgoing = outgoing
-    this.#shares = shares
+    this.#slicer = slicer
     this.#limits = limits
   }
 
@@ -60,7 +59,7 @@ export class OwedMessages {
         unread.push({ from: first, to: end, bytes: each * (end - first) })
       }
       if (this.#waitingBytes >= copiedBytes) await this.settled()
-      else await this.#shares.rest()
+      else await this.#slicer.pauseIfDue()
     }
   }
 
@@ -68,7 +67,7 @@ export class OwedMessages {
   async settled(): Promise<void> {
     await this.#outgoing.settled()
     this.#waitingBytes = 0
-    await this.#shares.rest()
+    await this.#slicer.pauseIfDue()
   }
 }
 

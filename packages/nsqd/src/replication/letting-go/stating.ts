@@ -1,4 +1,4 @@
-import { doAll, Holes } from '@tsq/broker'
+import { doAll, Holes, type TimeSlicer } from '@tsq/broker'
 
 import { Changes } from '../home/changes.ts'
 import { channelHead } from '../record/entries.ts'
@@ -6,7 +6,6 @@ import { ENTRY } from '../record/record.ts'
 import type { Kept, Outgoing } from './kept.ts'
 import type { Ledger, Messages } from './ledger.ts'
 import { OwedMessages } from './owed-messages.ts'
-import type { Shares } from '../home/shares.ts'
 
 /**
  * Tells a home, when a term begins, all that it lacks: how topics and channels stand, which of them are gone, and messages that
@@ -16,19 +15,19 @@ export class Stating {
   readonly #kept: Kept
   readonly #ledger: Ledger
   readonly #outgoing: Outgoing
-  readonly #shares: Shares
+  readonly #slicer: TimeSlicer
   readonly #changes = new Changes()
   readonly #missing: (readonly [epoch: number, messages: Messages])[] = []
   readonly #owed: OwedMessages
   #missingBytes = 0
 
   /** Must be called before anything is published, since what comes later goes to the home by itself. */
-  constructor(kept: Kept, ledger: Ledger, outgoing: Outgoing, shares: Shares) {
+  constructor(kept: Kept, ledger: Ledger, outgoing: Outgoing, slicer: TimeSlicer) {
     this.#kept = kept
     this.#ledger = ledger
     this.#outgoing = outgoing
-    this.#shares = shares
-    this.#owed = new OwedMessages(kept, outgoing, shares)
+    this.#slicer = slicer
+    this.#owed = new OwedMessages(kept, outgoing, slicer)
     this.#changes.addAll(kept)
     for (const [epoch, { channels }] of ledger.topics) {
       for (const name of channels.keys()) this.#changes.addChannel(epoch, name)
@@ -72,7 +71,7 @@ export class Stating {
 
   /** Returns whether the home has every message now. Some may be unreadable. @throws {HomeLost} */
   async run(): Promise<boolean> {
-    await this.#shares.do(this.#changes.state(this.#kept, this.#outgoing))
+    await this.#slicer.run(this.#changes.state(this.#kept, this.#outgoing))
     let hasAll = true
     for (const [epoch, messages] of this.#missing) {
       const unread = await this.#owed.send(epoch, messages)

@@ -6,7 +6,7 @@ import {
   draftContext,
   GatheredLog,
   type LogFiles,
-  type Pace,
+  type TimeSlicer,
 } from '@tsq/broker'
 
 import type { BatchSink } from './contents.ts'
@@ -69,12 +69,12 @@ export class GatheredTopics implements BatchSink {
   }
 
   /** Writes what was taken, if it is much. @throws what the file system reports, or the reason to stop. */
-  async relieve(pace: Pace): Promise<void> {
+  async relieve(slicer: TimeSlicer): Promise<void> {
     if (this.#waitingBytes < WAITING_BYTES) return
     for (const log of this.#waiting) {
       log.write()
-      if (log.isScattered) await log.join(pace)
-      if (pace.isDue) await pace.pause()
+      if (log.isScattered) await log.join(slicer)
+      if (slicer.isDue) await slicer.pauseIfDue()
     }
     this.#waiting.clear()
     this.#waitingBytes = 0

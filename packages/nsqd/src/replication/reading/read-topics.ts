@@ -8,7 +8,7 @@ import {
   decodeState,
   encodeName,
   type LogFiles,
-  type Pace,
+  type TimeSlicer,
   STATE_FILE,
   TopicFolder,
 } from '@tsq/broker'
@@ -23,19 +23,20 @@ export async function makeTopics(
   { topics }: Contents,
   gathered: GatheredTopics,
   files: LogFiles,
-  pace: Pace,
+  slicer: TimeSlicer,
 ): Promise<void> {
   files.makeFolder(root)
   for (const [name, epoch] of epochsByName(topics)) {
     const { state, settings, channels } = topics.get(epoch)!
     const log = gathered.log(epoch)
-    await log.join(pace)
+    await log.join(slicer)
     log.discard()
     const folder = new TopicFolder(files, log.folder, name, epoch, state!, false)
     folder.writeState(state!)
     if (settings !== undefined) folder.writeSettings(settings)
     for (const [channel, checkpoint] of channels) {
-      await pace.run(folder.writeChannelInSteps(channel, [checkpoint], false))
+      await slicer.run(folder.writeChannelInSteps(channel, [checkpoint], false))
+      await slicer.pauseIfDue()
     }
     files.rename(log.folder, path.join(root, encodeName(name)))
   }
@@ -63,18 +64,19 @@ export async function completeTopics(
   { topics }: Contents,
   gathered: GatheredTopics,
   files: LogFiles,
-  pace: Pace,
+  slicer: TimeSlicer,
 ): Promise<string[]> {
   const notes: string[] = []
   for (const folder of foldersIn(root, files)) {
     if (gathered.has(folder.epoch)) {
-      const found = await gathered.log(folder.epoch).moveInto(folder.path, pace)
+      const found = await gathered.log(folder.epoch).moveInto(folder.path, slicer)
       notes.push(...found.map((text) => `TOPIC(${folder.name}): ${text}`))
     }
     const known = folder.readChannels()
     for (const [channel, checkpoint] of topics.get(folder.epoch)?.channels ?? []) {
       if (!known.has(channel) || !isLater(checkpoint, known.get(channel))) continue
-      await pace.run(folder.writeChannelInSteps(channel, [checkpoint], true))
+      await slicer.run(folder.writeChannelInSteps(channel, [checkpoint], true))
+      await slicer.pauseIfDue()
     }
   }
   return notes

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { type Clock, HALF_MADE, type LogFiles, Pace } from '@tsq/broker'
+import { type Clock, HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
 
 import { Contents } from './contents.ts'
 import { type FedRecord, Feed } from './feed.ts'
@@ -60,9 +60,9 @@ export class HomeReader {
    */
   async readInto(folder: string, end: number): Promise<void> {
     const { files } = this.#world
-    await this.#read(path.dirname(folder), 1, end, async (contents, topics, pace, scratch) => {
+    await this.#read(path.dirname(folder), 1, end, async (contents, topics, slicer, scratch) => {
       const whole = path.join(scratch, 'whole')
-      await makeTopics(path.join(whole, 'topics'), contents, topics, files, pace)
+      await makeTopics(path.join(whole, 'topics'), contents, topics, files, slicer)
       if (files.list(folder).length > 0) files.rename(folder, path.join(scratch, 'old'))
       files.rename(whole, folder)
     })
@@ -79,8 +79,8 @@ export class HomeReader {
   complete(folder: string, from: number, end: number): Promise<readonly string[]> {
     const { files } = this.#world
     const root = path.join(folder, 'topics')
-    return this.#read(root, from, end, (contents, topics, pace) =>
-      completeTopics(root, contents, topics, files, pace),
+    return this.#read(root, from, end, (contents, topics, slicer) =>
+      completeTopics(root, contents, topics, files, slicer),
     )
   }
 
@@ -89,13 +89,18 @@ export class HomeReader {
     parent: string,
     from: number,
     end: number,
-    use: (contents: Contents, topics: GatheredTopics, pace: Pace, scratch: string) => Promise<T>,
+    use: (
+      contents: Contents,
+      topics: GatheredTopics,
+      slicer: TimeSlicer,
+      scratch: string,
+    ) => Promise<T>,
   ): Promise<T> {
     const { files, clock } = this.#world
     const scratch = this.#unusedFolder(parent)
     const topics = new GatheredTopics(scratch, this.#world)
     const contents = new Contents(topics)
-    const pace = new Pace(clock, this.#signal)
+    const slicer = new TimeSlicer(clock, this.#signal)
     try {
       for await (const found of this.#feed.read(from, end)) {
         if (found === 'anew') {
@@ -105,10 +110,10 @@ export class HomeReader {
         }
         contents.take(found.number, found.record)
         this.#watcher.read(found)
-        await topics.relieve(pace)
-        if (pace.isDue) await pace.pause()
+        await topics.relieve(slicer)
+        if (slicer.isDue) await slicer.pauseIfDue()
       }
-      return await use(contents, topics, pace, scratch)
+      return await use(contents, topics, slicer, scratch)
     } finally {
       topics.close()
       files.removeFolderLater(scratch)

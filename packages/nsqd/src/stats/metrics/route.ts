@@ -38,7 +38,7 @@ export function metricsRoute(nsqd: Nsqd): Route {
     quiet: true,
     // Requests that come while an answer is being made get the same one.
     handle: () =>
-      (underWay ??= nsqd.stretches.run(scrape()).finally(() => {
+      (underWay ??= nsqd.slicer.run(scrape()).finally(() => {
         underWay = undefined
       })),
   }

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { ManualClock } from '@tsq/broker'
+import { ManualClock, TimeSlicer } from '@tsq/broker'
 
-import { Shares } from '../../../src/replication/home/shares.ts'
 import type { Kept, KeptTopic, Outgoing } from '../../../src/replication/letting-go/kept.ts'
 import { Ledger } from '../../../src/replication/letting-go/ledger.ts'
 import { Stating } from '../../../src/replication/letting-go/stating.ts'
@@ -30,7 +29,7 @@ const TOPIC: KeptTopic = {
 function stateTo(ledger: Ledger, topic: KeptTopic): Promise<boolean> {
   const kept: Kept = { topics: () => [topic], find: () => topic }
   const outgoing = { add: () => {}, stateOwner: () => {}, settled: async () => {} }
-  return new Stating(kept, ledger, outgoing, new Shares(new ManualClock())).run()
+  return new Stating(kept, ledger, outgoing, new TimeSlicer(new ManualClock())).run()
 }
 
 test('numbers that an unclean stop has skipped are not looked at one by one', async () => {
@@ -79,7 +78,7 @@ test('a channel that was made just before a kill is stated before anybody can ma
     settled: async () => {},
   }
   const kept: Kept = { topics: () => [topic], find: () => topic }
-  new Stating(kept, ledger, outgoing, new Shares(new ManualClock())).stateNewChannels()
+  new Stating(kept, ledger, outgoing, new TimeSlicer(new ManualClock())).stateNewChannels()
   assert.equal(stated.length, 1)
   assert.match(stated[0]!, /made of made$/)
 })
