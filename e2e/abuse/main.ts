@@ -4,7 +4,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { TempFolder } from '@tsq/testing'
+import { SEED, TempFolder } from '@tsq/testing'
 
 import { ours } from '../client/programs.ts'
 import { abuses } from './abuses/index.ts'
@@ -22,7 +22,7 @@ const { values, positionals } = parseArgs({
     peer: { type: 'string' },
     bin: { type: 'string' },
     count: { type: 'string', default: '1000000' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
   },
 })
 const [what] = positionals

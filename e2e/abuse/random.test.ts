@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { TempFolder } from '@tsq/testing'
+import { SEED, TempFolder } from '@tsq/testing'
 
 import { attack, portNames } from './random/attacks.ts'
 import { withCluster } from './random/cluster.ts'
@@ -12,8 +12,8 @@ const ANSWERS = 500
 const MOST_P99_MS = 5_000
 
 test('random frames and requests end no daemon, nor hold up who else is there', async (t) => {
-  const seed = Number(process.env['TSQ_ABUSE_SEED'] ?? Math.floor(Math.random() * 1e6))
-  t.diagnostic(`TSQ_ABUSE_SEED=${seed}`)
+  const seed = SEED
+  t.diagnostic(`TSQ_SEED=${seed}`)
   using folder = new TempFolder('random')
   await withCluster(folder, undefined, async (cluster) => {
     for (const name of portNames) {

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
 
 import { Consumer, Producer, type ConsumerOptions } from '@tsq/client'
-import { TEST_CERT, TEST_KEY } from '@tsq/testing'
+import { seededBytes, TEST_CERT, TEST_KEY } from '@tsq/testing'
 
 import { Nsqd } from './daemons.ts'
 import type { Shared } from './shared.ts'
@@ -40,7 +39,7 @@ const codecs: readonly Codec[] = [
 /** 1 message alone, 2 in one command, 1 that always fails, and 2 of 100 kB; the failing one is tried 5 times. */
 async function exchange(nsqd: Nsqd, topic: string, codec: Codec): Promise<void> {
   await using producer = new Producer({ nsqd: nsqd.address, ...codec.given })
-  const random = randomBytes(100_000)
+  const random = seededBytes(100_000)
   const words = Buffer.from('words that come again, '.repeat(4_500))
   await producer.publish(topic, 'single')
   await producer.publishMany(topic, ['double', 'line'])

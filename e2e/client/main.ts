@@ -2,6 +2,8 @@
 
 import { parseArgs } from 'node:util'
 
+import { SEED } from '@tsq/testing'
+
 import { describeFaults, FaultRuns } from './faults.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
 import { ours } from './programs.ts'
@@ -10,7 +12,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     count: { type: 'string' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
   },
 })
 const seed = Number(values.seed)

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { Producer } from '@tsq/client'
+import { SEED } from '@tsq/testing'
 
 import { Nsqd } from './daemons.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
@@ -12,7 +13,7 @@ const KILLS = 3
 
 export function producerTests(programs: Programs): void {
   void test(`4. ${KILLS} kills with 1,000 publishes outstanding: each settles once, and what was OK is there`, async (t) => {
-    const seed = Math.floor(Math.random() * 1e6)
+    const seed = SEED
     t.diagnostic(`seed ${seed}`)
     const report = await killUnderProducer(programs, { kills: KILLS, seed })
     t.diagnostic(describeKills(report))

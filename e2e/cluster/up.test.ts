@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { execFile, spawn, type ChildProcess } from 'node:child_process'
+import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { networkInterfaces, tmpdir } from 'node:os'
 import path from 'node:path'
@@ -206,16 +206,9 @@ describe('tsq up with three nsqd and an archive', () => {
 
 /** Processes of this machine that have the text in their command line. */
 function mentioning(text: string): string[] {
-  return readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
-    .flatMap((name) => {
-      try {
-        const line = readFileSync(`/proc/${name}/cmdline`, 'latin1').replaceAll('\0', ' ')
-        return line.includes(text) ? [line] : []
-      } catch {
-        return []
-      }
-    })
+  return execFileSync('ps', ['-A', '-ww', '-o', 'args='], { encoding: 'utf8' })
+    .split('\n')
+    .filter((line) => line.includes(text))
 }
 
 function eventually(what: string, isSo: () => boolean): Promise<void> {
@@ -240,7 +233,7 @@ async function withUp(
   }
 }
 
-describe('signals to tsq up', { skip: process.platform !== 'linux' && 'reads /proc' }, () => {
+describe('signals to tsq up', () => {
   it('while it starts end it, and what it has started', () =>
     withUp([], async (up, folder, output) => {
       await eventually('a first process', () => output().includes('nsqlookupd-1 is starting'))
@@ -255,7 +248,7 @@ describe('signals to tsq up', { skip: process.platform !== 'linux' && 'reads /pr
     .some((one) => one?.address === '::1')
   it(
     'that come twice kill what does not stop; --bind may be an IPv6 address',
-    { skip: !hasIpv6 },
+    { skip: !hasIpv6 && 'requires the IPv6 loopback address ::1' },
     () =>
       withUp(['--bind=::1', '--nsqadmin=false'], async (up, folder, output) => {
         await eventually('the cluster is up', () => output().includes('npx tsq pub'))

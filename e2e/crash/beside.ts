@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { Consumer, Producer } from '@tsq/client'
-import { DaemonProcess, Random, TempFolder } from '@tsq/testing'
+import { DaemonProcess, Random, SEED, TempFolder } from '@tsq/testing'
 
 import { NsqdProcess } from './nsqd-process.ts'
 
@@ -113,7 +113,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     kills: { type: 'string', default: '20' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
   },
 })
 const [other] = positionals

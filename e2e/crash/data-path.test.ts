@@ -44,7 +44,7 @@ test('a data path in use ends the second nsqd with a sentence that names the fir
 test('a read-only data path ends nsqd with a sentence that says so', async (t) => {
   using disk = SmallDisk.mount(1 << 20)
   if (disk === undefined) {
-    t.skip('needs the right to mount')
+    t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
   disk.makeReadOnly()

@@ -20,7 +20,7 @@ import { SmallDisk } from './small-disk.ts'
 test('a disk that fills up fails publishes, lets consumers go on and heals by itself', async (t) => {
   using disk = SmallDisk.mount(4 << 20)
   if (disk === undefined) {
-    t.skip('needs the right to mount')
+    t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
   const nsqd = new NsqdProcess(disk.path)
@@ -81,7 +81,7 @@ test('a disk that fills up fails publishes, lets consumers go on and heals by it
 test('on a full disk nsqd starts, refuses publishes, and consumers make room', async (t) => {
   using disk = SmallDisk.mount(4 << 20)
   if (disk === undefined) {
-    t.skip('needs the right to mount')
+    t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
   await leaveBacklog(disk.path, 30)
@@ -107,7 +107,7 @@ test('on a full disk nsqd starts, refuses publishes, and consumers make room', a
 test('history makes room on a full disk, and no publish fails', async (t) => {
   using disk = SmallDisk.mount(8 << 20)
   if (disk === undefined) {
-    t.skip('needs the right to mount')
+    t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
   const nsqd = new NsqdProcess(disk.path, ['--max-bytes-per-file=1000000'])

@@ -2,6 +2,8 @@
 
 import { parseArgs } from 'node:util'
 
+import { SEED } from '@tsq/testing'
+
 /** New data paths keep the log short, which is read whole at the end. */
 const ROUNDS_A_PATH = 50
 
@@ -24,7 +26,7 @@ export async function runLongForm(
   const { values } = parseArgs({
     options: {
       rounds: { type: 'string', default: '1000' },
-      seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+      seed: { type: 'string', default: String(SEED) },
       'ack-after': { type: 'string', default: 'write' },
     },
   })

@@ -2,13 +2,15 @@
 
 import { parseArgs } from 'node:util'
 
+import { SEED } from '@tsq/testing'
+
 import type { AckAfter } from './lane.ts'
 import { describeReport, runRounds } from './rounds.ts'
 
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '1000' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
     'ack-after': { type: 'string', default: 'write' },
   },
 })

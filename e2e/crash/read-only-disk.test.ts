@@ -12,7 +12,7 @@ const SMALL_SEGMENTS = ['--max-bytes-per-file=100000']
 test('a file system that turns read-only ends nothing and heals by itself', async (t) => {
   using disk = SmallDisk.mount(8 << 20)
   if (disk === undefined) {
-    t.skip('needs the right to mount')
+    t.skip('mounting a tmpfs is not permitted: run as root on Linux')
     return
   }
   await leaveBacklog(disk.path, 20, SMALL_SEGMENTS)

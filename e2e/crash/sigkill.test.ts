@@ -1,9 +1,11 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import type { AckAfter } from './lane.ts'
 import { describeReport, runRounds } from './rounds.ts'
 
-const seed = Number(process.env['TSQ_CRASH_SEED'] ?? Math.floor(Math.random() * 1e6))
+const seed = SEED
 
 function rounds(count: number, ackAfter: AckAfter) {
   return async (t: { diagnostic(text: string): void }): Promise<void> => {
@@ -14,7 +16,7 @@ function rounds(count: number, ackAfter: AckAfter) {
   }
 }
 
-// The seed of a failing run replays its choices, though not the timing: TSQ_CRASH_SEED=… in the environment.
+// The seed of a failing run replays its choices, though not the timing: TSQ_SEED=… in the environment.
 test('20 kills lose nothing acknowledged, invent nothing and give no id twice', rounds(20, 'write'))
 test('kills with --ack-after=fsync lose nothing acknowledged', rounds(5, 'fsync'))
 test('kills with --ack-after=memory invent nothing and give no id twice', rounds(5, 'memory'))

@@ -1,8 +1,10 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { runRounds } from './rounds.ts'
 
-const seed = Number(process.env['TSQ_CRASH_SEED'] ?? Math.floor(Math.random() * 1e6))
+const seed = SEED
 
 for (const [ackAfter, rounds] of [
   ['write', 6],

@@ -5,7 +5,7 @@ import path from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 
-import { Random, TempFolder, until } from '@tsq/testing'
+import { Random, SEED, TempFolder, until } from '@tsq/testing'
 import { Consumer, openBroker } from 'tsq'
 
 const PROGRAM = path.resolve(import.meta.dirname, 'program.js')
@@ -36,7 +36,7 @@ async function live(dataPath: string, ledger: Ledger, publishes: number): Promis
 test('a program with a broker inside is killed again and again, and misses nothing', async (t) => {
   using folder = new TempFolder('embedded')
   const dataPath = folder.at('queue')
-  const seed = Math.floor(Math.random() * 1e6)
+  const seed = SEED
   t.diagnostic(`seed ${seed}`)
   const random = new Random(seed)
   const ledger: Ledger = { published: new Set(), handled: new Set() }

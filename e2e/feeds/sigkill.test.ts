@@ -1,8 +1,10 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { runRounds } from './rounds.ts'
 
-const seed = Number(process.env['TSQ_CRASH_SEED'] ?? Math.floor(Math.random() * 1e6))
+const seed = SEED
 
 test('5 kills of nsqd and feeds: each follower has every activity once', async (t) => {
   const { activities } = await runRounds({ seed, rounds: 5, ackAfter: 'write' })

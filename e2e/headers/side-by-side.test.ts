@@ -1,8 +1,10 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { readSideBySide } from './side-by-side.ts'
 
-const seed = Math.floor(Math.random() * 1e6)
+const seed = SEED
 
 test('who asks for headers gets them, and everybody gets the same bodies', async (t) => {
   t.diagnostic(`seed ${seed}`)

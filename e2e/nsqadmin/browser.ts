@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 
+import { missingTool } from '@tsq/testing'
 import { type Browser, chromium, type Page } from 'playwright-core'
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable']
@@ -19,8 +20,8 @@ function chromiumPath(): string | undefined {
 
 /** Returns why tests in a browser can't run here, or false when they must. */
 export function browserMissing(): string | false {
-  if (chromiumPath() !== undefined || process.env['CI'] === 'true') return false
-  return 'no Chromium found; install it, or say where it is with CHROMIUM_PATH'
+  if (chromiumPath() !== undefined) return false
+  return missingTool('Chromium', 'apt-get install chromium, or set CHROMIUM_PATH')
 }
 
 export function launchBrowser(): Promise<Browser> {

@@ -1,10 +1,10 @@
 // A message that nobody could handle: found, understood, and delivered after the repair.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 
 import { Consumer } from '@tsq/client'
-import { until } from '@tsq/testing'
+import { skipEach, until } from '@tsq/testing'
 import type { Browser, Locator, Page } from 'playwright-core'
 
 import { AdminPage } from './admin-page.ts'
@@ -13,7 +13,9 @@ import { type Cluster, startCluster } from './cluster.ts'
 
 const ORDERS = ['c7', 'c7', 'c8', 'c9'].map((customer, i) => JSON.stringify({ order: i, customer }))
 
-describe('dead letters in a browser', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('dead letters in a browser', () => {
   let cluster: Cluster
   let browser: Browser
   let page: Page

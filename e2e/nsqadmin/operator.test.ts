@@ -1,11 +1,11 @@
 // What an operator comes to the page for: who lags, who is stuck, who does not answer; on a desk and on a phone.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import { Consumer } from '@tsq/client'
-import { until } from '@tsq/testing'
+import { skipEach, until } from '@tsq/testing'
 import type { Browser, Locator, Page } from 'playwright-core'
 
 import { AdminPage } from './admin-page.ts'
@@ -23,7 +23,9 @@ function lines(count: number): string {
   return Array.from({ length: count }, (_, i) => `{"number":${i}}`).join('\n')
 }
 
-describe('an operator in a browser', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('an operator in a browser', () => {
   let cluster: Cluster
   let browser: Browser
   let page: Page

@@ -1,12 +1,12 @@
 // nsqadmin's page in a browser, over a cluster with traffic.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import type { Browser, Locator, Page, Request } from 'playwright-core'
 
-import { until } from '@tsq/testing'
+import { skipEach, until } from '@tsq/testing'
 
 import { AdminPage } from './admin-page.ts'
 import { axeViolations, browserMissing, launchBrowser, watchErrors } from './browser.ts'
@@ -17,7 +17,9 @@ const PHONE = { width: 390, height: 844 }
 const DESK = { width: 1360, height: 900 }
 const EPHEMERAL = 'clicks#ephemeral'
 
-describe('nsqadmin in a browser', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('nsqadmin in a browser', () => {
   let cluster: Cluster
   let traffic: AsyncDisposable
   let browser: Browser

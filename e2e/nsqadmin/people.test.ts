@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 
+import { skipEach } from '@tsq/testing'
 import type { Browser, Page } from 'playwright-core'
 
 import { axeViolations, browserMissing, launchBrowser, watchErrors } from './browser.ts'
@@ -15,7 +16,9 @@ const NSQADMIN = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/ns
 const PASSWORD = 'correct horse'
 const BASE_PATH = '/ops/nsq'
 
-describe('nsqadmin and who looks at it', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('nsqadmin and who looks at it', () => {
   let cluster: Cluster
   let readOnly: Daemon
   let browser: Browser

@@ -8,10 +8,13 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { Consumer } from '@tsq/client'
+import { seededRandom } from '@tsq/testing'
 
 import { launchBrowser } from './browser.ts'
 import { type Cluster, startCluster } from './cluster.ts'
 import { packed } from './packed.ts'
+
+const random = seededRandom()
 
 const FOLDER = path.resolve(import.meta.dirname, '../../../docs/images')
 const SIZE = { width: 1280, height: 760 }
@@ -52,7 +55,7 @@ function live({ nsqds }: Cluster, durationMs: number): AsyncDisposable {
   const publish = async (): Promise<void> => {
     const wave = 1 + 0.35 * Math.sin((Date.now() / WAVE_MS) * 2 * Math.PI)
     for (const [i, { topic, rate }] of STORIES.entries()) {
-      const count = Math.round((rate * wave * PUBLISH_EVERY_MS) / 1_000 + Math.random() - 0.5)
+      const count = Math.round((rate * wave * PUBLISH_EVERY_MS) / 1_000 + random() - 0.5)
       const lines = Array.from({ length: count }, (_, n) => JSON.stringify({ number: n }))
       const node = nsqds[(i + Math.floor(Date.now() / PUBLISH_EVERY_MS)) % nsqds.length]!
       if (count > 0) await node.post(`/mpub?topic=${topic}`, lines.join('\n'))

@@ -1,8 +1,9 @@
 // What an operator reads in nsqadmin when copies of replicated topics are in trouble, and when a node has died.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 
+import { skipEach } from '@tsq/testing'
 import type { Browser, Page } from 'playwright-core'
 
 import { AdminPage } from './admin-page.ts'
@@ -44,7 +45,9 @@ function nodePage({ address }: StubNsqd): string {
   return `/nodes/${encodeURIComponent(address)}`
 }
 
-describe('replicated topics in nsqadmin', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('replicated topics in nsqadmin', () => {
   const nodes: StubNsqd[] = []
   let admin: Daemon
   let browser: Browser

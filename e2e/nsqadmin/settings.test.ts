@@ -1,9 +1,9 @@
 // Settings and history from the page: what counts and why, and messages that come again.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 
-import { until } from '@tsq/testing'
+import { skipEach, until } from '@tsq/testing'
 import type { Browser, Locator, Page } from 'playwright-core'
 
 import { AdminPage } from './admin-page.ts'
@@ -17,7 +17,9 @@ function startAdmin(...nsqds: readonly string[]): Promise<Daemon> {
   return Daemon.start('nsqadmin', ['--http-address=127.0.0.1:0', ...flags])
 }
 
-describe('settings and replay in a browser', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('settings and replay in a browser', () => {
   let cluster: Cluster
   let browser: Browser
   let page: Page

@@ -1,10 +1,10 @@
 // Somebody new: tsq up, and round nsqadmin's page with a topic of their own.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { describe } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 
-import { until } from '@tsq/testing'
+import { skipEach, until } from '@tsq/testing'
 import type { Browser, Page } from 'playwright-core'
 
 import { UpCluster } from '../cluster/up-cluster.ts'
@@ -13,7 +13,9 @@ import { browserMissing, launchBrowser, watchErrors } from './browser.ts'
 
 const LIMIT_MS = 30_000
 
-describe('the walk of somebody new', { skip: browserMissing() }, () => {
+const { after, before, it } = skipEach(browserMissing())
+
+describe('the walk of somebody new', () => {
   const topicPage = '/topics/walk'
   let cluster: UpCluster
   let nsqd: string

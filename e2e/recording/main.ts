@@ -3,6 +3,8 @@
 
 import { parseArgs } from 'node:util'
 
+import { SEED } from '@tsq/testing'
+
 import { runStory } from './story.ts'
 
 const { values } = parseArgs({
@@ -10,7 +12,7 @@ const { values } = parseArgs({
     publishes: { type: 'string', default: '100000' },
     seconds: { type: 'string', default: '60' },
     speeds: { type: 'string', default: '1,10,max' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
   },
 })
 const note = (text: string): void => void process.stdout.write(`${text}\n`)

@@ -3,7 +3,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import type { Result, Row } from './row.ts'
 import { type RowName, rows } from './rows/index.ts'
@@ -13,7 +13,7 @@ const { positionals, values } = parseArgs({
   options: {
     rounds: { type: 'string' },
     megabytes: { type: 'string' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
     'per-second': { type: 'string', default: '4000' },
     'adopt-after': { type: 'string', default: '15' },
   },

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { describeArchive, runArchive } from './archive-run.ts'
 
-const seed = Number(process.env['TSQ_ARCHIVE_SEED'] ?? Math.floor(Math.random() * 1e6))
+const seed = SEED
 const messages = 50_000
 
 test('what goes in at one end comes out at the other, each line once', async (t) => {
@@ -16,7 +18,7 @@ test('what goes in at one end comes out at the other, each line once', async (t)
   )
 })
 
-// The seed of a failing run replays its choices, though not the timing: TSQ_ARCHIVE_SEED=… in the environment.
+// The seed of a failing run replays its choices, though not the timing: TSQ_SEED=… in the environment.
 test('kills of nsq_to_file lose no line', async (t) => {
   const report = await runArchive({ seed, messages, kills: 5 })
   t.diagnostic(`seed ${seed}: ${describeArchive(report)}`)

@@ -3,13 +3,15 @@
 
 import { parseArgs } from 'node:util'
 
+import { SEED } from '@tsq/testing'
+
 import { describeArchive, runArchive } from './archive-run.ts'
 
 const { values } = parseArgs({
   options: {
     messages: { type: 'string', default: '1000000' },
     kills: { type: 'string', default: '50' },
-    seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
+    seed: { type: 'string', default: String(SEED) },
   },
 })
 const [messages, kills, seed] = [values.messages, values.kills, values.seed].map(Number) as [

@@ -1,6 +1,7 @@
 // What every client must do: which messages to publish, how, and how to answer them. The programs in go/, python/ and
 // nsqjs/ only follow this plan, so that the rules are written once.
-import { randomBytes } from 'node:crypto'
+
+import { seededBytes } from '@tsq/testing'
 
 const ROUNDS = 20
 const DPUBS = 20
@@ -76,7 +77,7 @@ export function makePlan(): Plan {
 }
 
 function planMessage(n: number): PlannedMessage {
-  const padding = randomBytes(n % 1000 === 500 ? LARGE_BODY_BYTES : (n * 7) % 400)
+  const padding = seededBytes(n % 1000 === 500 ? LARGE_BODY_BYTES : (n * 7) % 400)
   const body = Buffer.concat([Buffer.from(`${n}\n`), padding]).toString('base64')
   if (n % 50 === 7) return { body, action: 'requeue', delayMs: 0 }
   if (n % 50 === 19) return { body, action: 'requeue', delayMs: REQUEUE_DELAY_MS }

@@ -1,6 +1,7 @@
 // Plays generated scripts on both nsqds and compares:
 //   node interop/dist/differential/main.js --scripts=100000 --seed=7 [--from=0]
 import { parseArgs } from 'node:util'
+import { SEED } from '@tsq/testing'
 import { compare, describeMismatch, type Mismatch } from './compare.ts'
 import type { Difference } from './differences.ts'
 import { numbersIn, scriptOf, type World, WORLD_NAMES, Worlds } from './worlds.ts'
@@ -56,7 +57,7 @@ async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       scripts: { type: 'string', default: '5000' },
-      seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+      seed: { type: 'string', default: String(SEED) },
       from: { type: 'string', default: '0' },
     },
   })

@@ -1,7 +1,6 @@
 // The worlds that scripts are played in: a pair of nsqds with the same flags each, and the scripts that suit them.
 import { readFile } from 'node:fs/promises'
-import { makeCertificates, whyNoCertificates } from '@tsq/testing'
-import { ToolMissingError } from '../build.ts'
+import { makeCertificates } from '@tsq/testing'
 import { startAuthServer } from '../daemons/auth-server.ts'
 import { generateBroken } from './broken.ts'
 import type { Players } from './compare.ts'
@@ -97,8 +96,6 @@ export class Worlds implements AsyncDisposable {
   }
 
   async #start(): Promise<void> {
-    const missing = whyNoCertificates()
-    if (missing !== false) throw new ToolMissingError(missing)
     const files = makeCertificates()
     const authServer = await startAuthServer()
     this.#parts.push(authServer)

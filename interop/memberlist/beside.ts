@@ -1,7 +1,10 @@
 // How soon members see each other, and a death, in clusters of ours and of HashiCorp's memberlist in turn. Each member is a
 // process of its own: node interop/dist/memberlist/beside.js [rounds] [members]
 
+import { seededRandom } from '@tsq/testing'
 import { MemberProcess, type MemberKind } from './member-process.ts'
+
+const random = seededRandom()
 
 const [rounds = 5, size = 5] = process.argv.slice(2).map(Number)
 
@@ -28,7 +31,7 @@ async function playRound(kind: MemberKind): Promise<Round> {
     )
     const joinedMs = performance.now() - startedAtMs
     // What is new is passed on for a while, and nobody dies on time.
-    await new Promise((resolve) => setTimeout(resolve, 2_000 + 1_000 * Math.random()))
+    await new Promise((resolve) => setTimeout(resolve, 2_000 + 1_000 * random()))
     const victim = members.pop()!
     const killedAtMs = performance.now()
     void victim.kill()

@@ -1,7 +1,7 @@
 // What replicated topics promise, each in a short form. `node e2e/dist/replication/main.js` has the full sizes.
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 import type * as Rows from '../../e2e/replication/rows/index.ts'
 import { buildNatsServer } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
@@ -17,8 +17,8 @@ test('replicated topics', { concurrency: 6 }, async (t) => {
   if (program === undefined) return
   process.env['TSQ_NATS_SERVER'] = program
   const { rows } = (await import(ROWS)) as typeof Rows
-  const seed = Number(process.env['TSQ_REPLICATION_SEED'] ?? Math.floor(Math.random() * 1e6))
-  t.diagnostic(`TSQ_REPLICATION_SEED=${seed}`)
+  const seed = SEED
+  t.diagnostic(`TSQ_SEED=${seed}`)
   const run = (name: Rows.RowName): Promise<void> =>
     t.test(`${name}: ${rows[name].about}`, async (row) => {
       const note = (text: string): void => row.diagnostic(text)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { Alarms, type Sleeper } from '../src/alarms.ts'
 import { ManualClock } from '../src/in-memory/manual-clock.ts'

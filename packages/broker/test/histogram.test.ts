@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { Histogram } from '../src/histogram.ts'
 import { LatencyWindow } from '../src/channel/stats/latency-window.ts'

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import process from 'node:process'
 import { pathToFileURL } from 'node:url'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { JsonPointer } from '../src/json-pointer.ts'
 
@@ -113,7 +113,7 @@ function isJson(document: Buffer): boolean {
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const seed = Number(process.argv[3] ?? Date.now() % 1_000_000)
+  const seed = Number(process.argv[3] ?? SEED)
   const { values, broken: noJson } = checkAgainstParse(Number(process.argv[2] ?? 1_000_000), seed)
   process.stdout.write(`seed ${seed}: ${values} values found, ${noJson} documents were no JSON\n`)
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 import { encodeFrame, encodeResponse } from '@tsq/protocol'
 import { Consumer } from '../src/consumer/consumer.ts'
 import { NsqError } from '../src/errors.ts'

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { LINUX_ONLY } from '@tsq/testing'
 import { DataPathError, type LockFs, lockDataPath } from '../src/data-path-lock.ts'
 import { Child } from './child.ts'
 
@@ -53,7 +54,7 @@ test('a lock held by another process blocks, and names the process', async (t) =
 
 test(
   'a folder whose lock file was removed is still locked, and free once its process is gone',
-  { skip: process.platform !== 'linux' },
+  { skip: LINUX_ONLY },
   async (t) => {
     const dir = folder(t)
     const holder = new Child(t, 'hold-lock', [dir])
@@ -116,22 +117,18 @@ test('a process too busy to answer still holds its lock', async (t) => {
   ])
 })
 
-test(
-  'a path too long for a socket is locked all the same',
-  { skip: process.platform !== 'linux' },
-  async (t) => {
-    const dir = join(folder(t), 'd'.repeat(100), 'e'.repeat(100))
-    fs.mkdirSync(dir, { recursive: true })
-    const holder = new Child(t, 'hold-lock', [dir])
-    await holder.says('locked')
-    await assert.rejects(lockDataPath(dir, elsewhere()), inUse(dir, holder.pid))
-    await holder.kill('SIGKILL').ends()
-    const lock = await lockDataPath(dir)
-    await assert.rejects(lockDataPath(dir, elsewhere()), inUse(dir, process.pid))
-    await lock.release()
-    assert.deepEqual(fs.readdirSync(dir), [])
-  },
-)
+test('a path too long for a socket is locked all the same', { skip: LINUX_ONLY }, async (t) => {
+  const dir = join(folder(t), 'd'.repeat(100), 'e'.repeat(100))
+  fs.mkdirSync(dir, { recursive: true })
+  const holder = new Child(t, 'hold-lock', [dir])
+  await holder.says('locked')
+  await assert.rejects(lockDataPath(dir, elsewhere()), inUse(dir, holder.pid))
+  await holder.kill('SIGKILL').ends()
+  const lock = await lockDataPath(dir)
+  await assert.rejects(lockDataPath(dir, elsewhere()), inUse(dir, process.pid))
+  await lock.release()
+  assert.deepEqual(fs.readdirSync(dir), [])
+})
 
 test('a folder that is missing, a file, or closed to writing is refused in a sentence', async (t) => {
   const dir = folder(t)
@@ -159,17 +156,13 @@ test('a folder that is missing, a file, or closed to writing is refused in a sen
   assert.deepEqual(fs.readdirSync(dir), ['file'])
 })
 
-test(
-  'a folder where sockets cannot be made is refused',
-  { skip: process.platform !== 'linux' },
-  async () => {
-    await assert.rejects(lockDataPath('/proc'), DataPathError)
-    await assert.rejects(
-      lockDataPath('/sys'),
-      /failed to lock data-path: \/sys cannot hold a lock - /,
-    )
-  },
-)
+test('a folder where sockets cannot be made is refused', { skip: LINUX_ONLY }, async () => {
+  await assert.rejects(lockDataPath('/proc'), DataPathError)
+  await assert.rejects(
+    lockDataPath('/sys'),
+    /failed to lock data-path: \/sys cannot hold a lock - /,
+  )
+})
 
 test('a living lock that replaces the stale one at the last moment is put back', async (t) => {
   const dir = folder(t)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 import { formatGoDuration, parseGoDuration } from '../src/go/duration.ts'
 
 const NS_2_DAYS = 172_800_000_000_000

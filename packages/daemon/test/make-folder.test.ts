@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-import { TempFolder } from '@tsq/testing'
+import { LINUX_ONLY, TempFolder } from '@tsq/testing'
 
 import { makeFolder } from '../src/make-folder.ts'
 
@@ -24,6 +24,6 @@ test('what stands in the way is said', () => {
   assert.throws(() => makeFolder(temp.at('file/under')), /cannot create the folder .* ENOTDIR/)
 })
 
-test('where no folder can be made this is said, too', { skip: !existsSync('/proc/self') }, () => {
+test('where no folder can be made this is said, too', { skip: LINUX_ONLY }, () => {
   assert.throws(() => makeFolder('/proc/none/at/all'), /cannot create the folder .* ENOENT/)
 })

@@ -2,12 +2,14 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 
+import { LINUX_ONLY } from '@tsq/testing'
+
 const MODULE = new URL('../src/open-files-limit.js', import.meta.url).href
 
 test(
   'the limit of open files is the one the process was started with',
   {
-    skip: process.platform !== 'linux',
+    skip: LINUX_ONLY,
   },
   () => {
     const script = `import('${MODULE}').then((m) => console.log(m.openFilesLimit()))`

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { PatternError } from '../src/pattern/pattern-syntax.ts'
 import { Pattern, PatternBudget } from '../src/pattern/pattern.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 import { goJson } from '../src/go/json.ts'
 import { parseGoBoolean, parseGoFloat, parseGoInteger } from '../src/go/scalars.ts'
 

@@ -4,6 +4,8 @@
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 
+import { SEED } from '@tsq/testing'
+
 import { compile, ExpressionError } from '../src/index.ts'
 import { inColumns } from './in-columns.ts'
 import { orders } from './orders.ts'
@@ -106,7 +108,7 @@ export function fuzz(count: number, seed: number): { expressions: number; slowes
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const [count = 1_000_000, seed = Date.now() % 2 ** 32] = process.argv.slice(2).map(Number)
+  const [count = 1_000_000, seed = SEED] = process.argv.slice(2).map(Number)
   process.stdout.write(`seed ${seed}\n`)
   const { expressions, slowestMs } = fuzz(count, seed)
   process.stdout.write(`${count} texts, ${expressions} of them expressions; `)

@@ -1,6 +1,6 @@
 // Expressions made by chance, and a plain walk over them: what an expression comes to, said as simply as possible.
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import type { Order } from './orders.ts'
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { isEphemeralName, parseChannelName, parseTopicName } from '@tsq/protocol'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import type { RegisteredNode } from '../src/registry/registered-node.ts'
 import { Registry } from '../src/registry/registry.ts'

@@ -6,22 +6,21 @@ import { connect as connectPlain } from 'node:net'
 import { suite, test } from 'node:test'
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
 
-import { type Certificates, makeCertificates, until, whyNoCertificates } from '@tsq/testing'
+import { makeCertificates, until } from '@tsq/testing'
 
 import type { Nsqlookupd } from '../src/nsqlookupd.ts'
 import type { NsqlookupdOptions } from '../src/options.ts'
 import { ask, startLookupd } from './support/lookupd.ts'
 import { identifyBytes, Peer } from './support/peer.ts'
 
-const skip = whyNoCertificates()
-const files: Certificates | undefined = skip === false ? makeCertificates() : undefined
+const files = makeCertificates()
 
 function start(options: Partial<NsqlookupdOptions> = {}): Promise<Nsqlookupd> {
   return startLookupd({
     httpsAddress: '127.0.0.1:0',
-    tlsCert: files!.cert,
-    tlsKey: files!.key,
-    tlsRootCaFile: files!.ca,
+    tlsCert: files.cert,
+    tlsKey: files.key,
+    tlsRootCaFile: files.ca,
     ...options,
   })
 }
@@ -34,7 +33,7 @@ async function connectTls(lookupd: Nsqlookupd, more: ConnectionOptions = {}): Pr
   const socket = connect({
     host: '127.0.0.1',
     port: portOf(lookupd.tcpAddress),
-    ca: readFileSync(files!.ca),
+    ca: readFileSync(files.ca),
     ...more,
   })
   await once(socket, 'secureConnect')
@@ -57,7 +56,7 @@ function getSecure(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const target = { host: '127.0.0.1', port: lookupd.httpsPort, path, agent: false as const }
-    const asking = request({ ...target, ca: readFileSync(files!.ca), ...more }, (answer) => {
+    const asking = request({ ...target, ca: readFileSync(files.ca), ...more }, (answer) => {
       let body = ''
       answer.on('data', (bytes: Buffer) => (body += bytes.toString()))
       answer.on('end', () => resolve(`${answer.statusCode} ${body}`))
@@ -66,7 +65,7 @@ function getSecure(
   })
 }
 
-void suite('nsqlookupd with a certificate', { skip }, () => {
+void suite('nsqlookupd with a certificate', () => {
   void test('registers a node over TLS and a plain one, on the same listener', async () => {
     await using lookupd = await start()
     const secure = await connectTls(lookupd)
@@ -103,7 +102,7 @@ void suite('nsqlookupd with a certificate', { skip }, () => {
       done?.()
       return true
     }
-    const secure = connect({ socket: raw, host: '127.0.0.1', ca: readFileSync(files!.ca) })
+    const secure = connect({ socket: raw, host: '127.0.0.1', ca: readFileSync(files.ca) })
     await once(secure, 'secureConnect')
     secure.write('  V1PING\n')
     assert.equal(await read(secure, 6), '\0\0\0\u0002OK')
@@ -131,7 +130,7 @@ void suite('nsqlookupd with a certificate', { skip }, () => {
 
   void test('verifies certificates of peers where the policy says so', async () => {
     await using lookupd = await start({ tlsClientAuthPolicy: 'require-verify' })
-    const client = { cert: readFileSync(files!.clientCert), key: readFileSync(files!.clientKey) }
+    const client = { cert: readFileSync(files.clientCert), key: readFileSync(files.clientKey) }
     const good = await connectTls(lookupd, client)
     good.write('  V1PING\n')
     assert.equal(await read(good, 6), '\0\0\0\u0002OK')
@@ -141,8 +140,8 @@ void suite('nsqlookupd with a certificate', { skip }, () => {
     assert.match(await read(none, 100), /E_INVALID tls: client didn't provide a certificate/)
     none.destroy()
     const stranger = {
-      cert: readFileSync(files!.strangerCert),
-      key: readFileSync(files!.strangerKey),
+      cert: readFileSync(files.strangerCert),
+      key: readFileSync(files.strangerKey),
     }
     const bad = await connectTls(lookupd, stranger)
     bad.write('  V1PING\n')
@@ -154,7 +153,7 @@ void suite('nsqlookupd with a certificate', { skip }, () => {
 
   void test('closes on somebody who begins a handshake and goes silent, or says nothing at all', async () => {
     await using lookupd = await startLookupd(
-      { httpsAddress: '', tlsCert: files!.cert, tlsKey: files!.key },
+      { httpsAddress: '', tlsCert: files.cert, tlsKey: files.key },
       { limits: { magicTimeoutMs: 50 } },
     )
     using silent = await Peer.connect(lookupd.tcpAddress)
@@ -166,7 +165,7 @@ void suite('nsqlookupd with a certificate', { skip }, () => {
 
   void test('needs both files', async () => {
     await assert.rejects(
-      startLookupd({ tlsCert: files!.cert }),
+      startLookupd({ tlsCert: files.cert }),
       /--tls-cert is given without --tls-key/,
     )
     await assert.rejects(startLookupd({ tlsRequired: 'true' }), /without TLS key and cert/)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { isEphemeralName, isValidName, parseChannelName, parseTopicName } from '../src/index.ts'
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { DEFERRED, IN_FLIGHT, SETTLED, WAITING } from '../../src/channel/window/cells.ts'
 import type { Window } from '../../src/channel/window/window.ts'

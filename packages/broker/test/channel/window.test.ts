@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { BrokenInvariant } from '../../src/assert.ts'
 import { WAITING } from '../../src/channel/window/cells.ts'

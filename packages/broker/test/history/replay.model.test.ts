@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { type Consumer, type Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
@@ -201,7 +201,7 @@ function numberIn(body: string): number {
 }
 
 test('wherever a channel goes, it gets all from there on, and nothing from before', async () => {
-  const first = Number(process.env['TSQ_SEED'] ?? 1)
+  const first = SEED
   const count = Number(process.env['TSQ_MODEL_RUNS'] ?? 300)
   for (let seed = first; seed < first + count; seed++) {
     try {

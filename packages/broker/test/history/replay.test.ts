@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import type { ChannelName } from '@tsq/protocol'
 
@@ -109,7 +109,7 @@ test('what a channel has received is accounted for after a seek too', () => {
 })
 
 test('the first message that is not older is found, also where the clock was set back', () => {
-  const random = new Random(Number(process.env['TSQ_SEED'] ?? 1))
+  const random = new Random(SEED)
   const places = Number(process.env['TSQ_PLACES'] ?? 300)
   const broker = new MemoryBroker({ ...HISTORY, maxBytesPerFile: 40_000 })
   const published: { ms: number; body: string }[] = []

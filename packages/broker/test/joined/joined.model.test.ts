@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import type { AdoptedTopics } from '../../src/joined/adopted-topics.ts'
 import type { Lender } from '../../src/log/chunk.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from '../../src/log/chunk.ts'
 import { ChunkPool } from '../../src/log/chunk-pool.ts'

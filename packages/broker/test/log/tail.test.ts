@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { frameBytesAt, idPrefix, writeUint32 } from '@tsq/protocol'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { BATCH_HEADER_BYTES } from '../../src/log/batch.ts'
 import { CHUNK_BYTES } from '../../src/log/chunk.ts'

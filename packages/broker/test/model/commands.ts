@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 
 import { type ChannelName, withHeaders } from '@tsq/protocol'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { cancelMessage } from '../../src/channel/cancelling.ts'
 import type { Model } from './model.ts'

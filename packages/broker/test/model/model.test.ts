@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { anyCommand } from './commands.ts'
 import { Model } from './model.ts'
@@ -64,11 +64,8 @@ test('topics and channels do what a plain model of them does', async () => {
   )
 })
 
-/** Takes `TSQ_MODEL_SEED` and `TSQ_MODEL_PATH`, as a failure prints them, and its `replayPath` as `TSQ_MODEL_REPLAY`. */
-function replay(): { seed?: number; path?: string } {
-  const { TSQ_MODEL_SEED: seed, TSQ_MODEL_PATH: path } = process.env
-  return {
-    ...(seed === undefined ? {} : { seed: Number(seed) }),
-    ...(path === undefined ? {} : { path }),
-  }
+/** Takes `TSQ_MODEL_PATH`, as a failure prints it, and its `replayPath` as `TSQ_MODEL_REPLAY`. */
+function replay(): { path?: string } {
+  const path = process.env['TSQ_MODEL_PATH']
+  return path === undefined ? {} : { path }
 }

@@ -11,6 +11,7 @@ import {
   withHeaders,
   writeUint32,
 } from '@tsq/protocol'
+import { seededRandom } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Copies } from '../../src/copies.ts'
@@ -99,7 +100,7 @@ export class ManualBroker extends Broker {
       {
         files,
         clock,
-        random: Math.random,
+        random: seededRandom(),
         copies,
         pool,
         note: (level, text) => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { encodeResponse } from '@tsq/protocol'
+import { seededBytes } from '@tsq/testing'
 import { parseAddress } from '../../src/connection/address.ts'
 import { Connection } from '../../src/connection/connection.ts'
 import {
@@ -88,7 +88,7 @@ for (const [name, options, grants] of layers) {
       },
     })
     await using producer = new Producer({ nsqd: fake.address, ...options })
-    const large = randomBytes(100_000)
+    const large = seededBytes(100_000)
     const text = Buffer.from('a text that repeats, '.repeat(500))
     await Promise.all([
       producer.publish('t', 'small'),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 import { exponentialBackoff, fullJitterBackoff } from '../../src/backoff.ts'
 import {
   ReadyControl,

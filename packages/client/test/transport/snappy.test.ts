@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 import { SnappyDecoder, SnappyEncoder } from '@tsq/protocol'
 import { crc32c } from '../../src/transport/crc32c.ts'
 import { compressBlock, uncompressBlock } from '../../src/transport/snappy-block.ts'

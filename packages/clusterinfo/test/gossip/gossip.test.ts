@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import type { Directory } from '../../src/gossip/directory.ts'
 import { encodeMessage } from '../../src/gossip/messages.ts'
@@ -281,7 +281,7 @@ void suite('nodes that gossip', () => {
 })
 
 void test('whatever happens and gets lost, all know the same once each has compared notes with the others', () => {
-  const first = Number(process.env['TSQ_SEED'] ?? 1)
+  const first = SEED
   for (let seed = first; seed < first + 300; seed++) tellStory(seed)
 })
 

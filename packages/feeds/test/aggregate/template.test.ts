@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import type { Activity } from '../../src/activity/activity.ts'
 import { strftime, unknownPart } from '../../src/aggregate/strftime.ts'

@@ -1,7 +1,7 @@
 // The long form: node packages/feeds/dist/test/model/main.js
 
 import { runInParts } from '@tsq/testing'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { PROPERTIES } from './properties.ts'
 

@@ -1,6 +1,6 @@
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { PROPERTIES } from './properties.ts'
 

@@ -1,4 +1,4 @@
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { delivery, promptDelivery, tryStory, wish, wishAboutOne } from './story.ts'
 

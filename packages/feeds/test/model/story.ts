@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import type { Activity } from '../../src/activity/activity.ts'
 import { apply } from '../../src/commands/apply.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { KeptReads } from '../../src/store/kept.ts'
 import { within } from '../../src/store/keys.ts'

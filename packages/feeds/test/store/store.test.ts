@@ -7,7 +7,7 @@ import path from 'node:path'
 import { after, test } from 'node:test'
 
 import { until } from '@tsq/testing'
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { LevelStore } from '../../src/store/level.ts'
 import { MemoryStore } from '../../src/store/memory.ts'

@@ -6,7 +6,7 @@ import { chownSync, existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 
-import { TempFolder } from '@tsq/testing'
+import { missingTool, TempFolder } from '@tsq/testing'
 import { Client } from 'pg'
 
 const DEBIAN = '/usr/lib/postgresql'
@@ -25,8 +25,8 @@ function programs(): string | undefined {
 
 /** Returns why PostgreSQL can't be tried, or false when it must be. */
 export function postgresMissing(): string | false {
-  if (programs() !== undefined || process.env['CI'] === 'true') return false
-  return 'no PostgreSQL found: apt-get install postgresql'
+  if (programs() !== undefined) return false
+  return missingTool('PostgreSQL', 'apt-get install postgresql')
 }
 
 interface Owner {

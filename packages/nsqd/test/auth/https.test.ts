@@ -6,12 +6,11 @@ import { suite, test, type TestContext } from 'node:test'
 import type { TlsOptions } from 'node:tls'
 
 import type { NsqdOptions } from '../../src/options/options.ts'
-import { Client, makeCertificates, whyNoCertificates } from '@tsq/testing'
+import { Client, makeCertificates } from '@tsq/testing'
 import { FakeAuthServer } from '../support/fake-auth-server.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
-const skip = whyNoCertificates()
-const certificates = skip === false ? makeCertificates() : undefined
+const certificates = makeCertificates()
 
 /** Sends AUTH to an nsqd with these options and returns the answer. `tls` is for the auth server. */
 async function answerTo(
@@ -19,7 +18,7 @@ async function answerTo(
   options: Partial<NsqdOptions>,
   tls: TlsOptions = {},
 ): Promise<string> {
-  const { cert, key } = certificates!
+  const { cert, key } = certificates
   await using server = await FakeAuthServer.start({
     cert: readFileSync(cert),
     key: readFileSync(key),
@@ -33,8 +32,8 @@ async function answerTo(
   return answer
 }
 
-void suite('an auth server over HTTPS', { skip }, () => {
-  const trusting = { tlsRootCaFile: certificates?.ca ?? '' }
+void suite('an auth server over HTTPS', () => {
+  const trusting = { tlsRootCaFile: certificates.ca }
   const ALLOWED = /^\{"identity":"bob"/
   const REFUSED = 'E_AUTH_FAILED AUTH failed'
 
@@ -47,7 +46,7 @@ void suite('an auth server over HTTPS', { skip }, () => {
   })
 
   void test('is not believed where --tls-root-ca-file has another authority', async (t) => {
-    assert.equal(await answerTo(t, { tlsRootCaFile: certificates!.strangerCert }), REFUSED)
+    assert.equal(await answerTo(t, { tlsRootCaFile: certificates.strangerCert }), REFUSED)
   })
 
   void test('must speak TLS as new as --tls-min-version', async (t) => {

@@ -5,15 +5,14 @@ import type { SecureContextOptions } from 'node:tls'
 
 import { ManualClock } from '@tsq/broker'
 import { createLogger } from '@tsq/daemon'
-import { makeCertificates, whyNoCertificates } from '@tsq/testing'
+import { makeCertificates } from '@tsq/testing'
 
 import { LookupdPeer } from '../../src/lookup/lookupd-peer.ts'
 import { loadLookupTls } from '../../src/lookup/options.ts'
 import { Nsqd } from '../../src/nsqd.ts'
 import { FakeNsqlookupd, framed } from '../support/fake-nsqlookupd.ts'
 
-const skip = whyNoCertificates()
-const files = skip === false ? makeCertificates() : undefined
+const files = makeCertificates()
 
 interface Given {
   readonly lookupd: FakeNsqlookupd
@@ -45,20 +44,20 @@ async function tryOnce({ lookupd, tls, serverName = '127.0.0.1' }: Given): Promi
 }
 
 function server(more = {}): object {
-  return { cert: readFileSync(files!.cert), key: readFileSync(files!.key), ...more }
+  return { cert: readFileSync(files.cert), key: readFileSync(files.key), ...more }
 }
 
 function client(more = {}): SecureContextOptions {
   return loadLookupTls({
     lookupdTls: true,
-    lookupdTlsRootCaFile: files!.ca,
+    lookupdTlsRootCaFile: files.ca,
     lookupdTlsCert: '',
     lookupdTlsKey: '',
     ...more,
   })!
 }
 
-void suite('nsqd and an nsqlookupd with TLS', { skip }, () => {
+void suite('nsqd and an nsqlookupd with TLS', () => {
   void test('connects and registers', async () => {
     await using lookupd = await FakeNsqlookupd.start({ tls: server() })
     assert.deepEqual((await tryOnce({ lookupd, tls: client() })).isLive, true)
@@ -81,10 +80,10 @@ void suite('nsqd and an nsqlookupd with TLS', { skip }, () => {
   })
 
   void test('shows its own certificate', async () => {
-    const ca = readFileSync(files!.ca)
+    const ca = readFileSync(files.ca)
     const demanding = server({ ca, requestCert: true, rejectUnauthorized: true })
     await using lookupd = await FakeNsqlookupd.start({ tls: demanding })
-    const own = { lookupdTlsCert: files!.clientCert, lookupdTlsKey: files!.clientKey }
+    const own = { lookupdTlsCert: files.clientCert, lookupdTlsKey: files.clientKey }
     assert.equal((await tryOnce({ lookupd, tls: client(own) })).isLive, true)
     assert.equal((await tryOnce({ lookupd, tls: client() })).isLive, false)
   })
@@ -105,8 +104,8 @@ void suite('nsqd and an nsqlookupd with TLS', { skip }, () => {
   })
 
   void test('checks its options at the start', async () => {
-    await assert.rejects(Nsqd.start({ lookupdTlsRootCaFile: files!.ca }), /without --lookupd-tls/)
-    const half = { lookupdTls: true, lookupdTlsCert: files!.clientCert }
+    await assert.rejects(Nsqd.start({ lookupdTlsRootCaFile: files.ca }), /without --lookupd-tls/)
+    const half = { lookupdTls: true, lookupdTlsCert: files.clientCert }
     await assert.rejects(Nsqd.start(half), /must be given together/)
     const missing = { lookupdTls: true, lookupdTlsRootCaFile: '/nowhere/ca.pem' }
     await assert.rejects(

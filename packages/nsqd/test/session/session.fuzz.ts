@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 
 import { Nsqd } from '../../src/nsqd.ts'
-import { brokenCommands, Client, Random, SMALL_LIMITS } from '@tsq/testing'
+import { brokenCommands, Client, Random, SEED, SMALL_LIMITS } from '@tsq/testing'
 
 const MIB = 1024 * 1024
 const MAX_GROWTH_BYTES = 256 * MIB
@@ -91,7 +91,7 @@ async function checkAlive(address: string): Promise<void> {
 
 if (process.argv[1] === import.meta.filename) {
   const seconds = Number(process.argv[2] ?? 60)
-  const seed = Number(process.argv[3] ?? Date.now() % 1_000_000)
+  const seed = Number(process.argv[3] ?? SEED)
   console.log(`seed ${seed}`)
   console.log(await fuzzSessions(seed, seconds * 1000))
 }

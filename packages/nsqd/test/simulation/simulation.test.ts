@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { problemOf } from './report.ts'
 import { simulate } from './simulate.ts'
 import { type Story, storyOf } from './story.ts'
 
 const SEEDS = 1_000
-/** `TSQ_SIMULATION_SEED=5001 node --test …` tries the next ones. */
-const FIRST_SEED = Number(process.env['TSQ_SIMULATION_SEED'] ?? 1)
 
 test('whatever clients, operators, disks, networks and clocks do, what nsqd promises holds', async () => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     const problem = await problemOf(storyOf(seed))
     assert.equal(problem, undefined, problem)
   }

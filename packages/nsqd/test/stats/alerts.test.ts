@@ -1,10 +1,12 @@
 // The alert rules under contrib/prometheus.
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, it } from 'node:test'
+
+import { commandMissing } from '@tsq/testing'
 
 import { get, post } from '../support/http.ts'
 import { replicationMetricsText } from '../support/replication.ts'
@@ -15,9 +17,7 @@ const RULES = 'tsq-nsqd.rules.yml'
 
 /** Returns why the rules can't be tested here, or false when they must be. */
 function promtoolMissing(): string | false {
-  if (process.env['CI'] === 'true') return false
-  const isThere = spawnSync('promtool', ['--version']).error === undefined
-  return isThere ? false : 'no promtool found: apt-get install prometheus'
+  return commandMissing('promtool', 'apt-get install prometheus')
 }
 
 function promtool(...args: string[]): string {

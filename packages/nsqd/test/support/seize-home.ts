@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { seededBytes } from '@tsq/testing'
 
 import type { Homes } from '../../src/replication/home/homes.ts'
 import { claimHome } from '../../src/replication/owners/claim.ts'
@@ -13,7 +13,7 @@ import { SystemClock } from '../../src/system/system-clock.ts'
 export async function seizeHome(homes: Homes, home: string, last: number): Promise<boolean> {
   const owner = await lastOwnerOf(homes, home)
   if (owner === undefined) throw new Error(`nobody owns home ${home}`)
-  const statement = { ...owner.statement, key: randomBytes(8).toString('hex') }
+  const statement = { ...owner.statement, key: seededBytes(8).toString('hex') }
   const clock = new SystemClock()
   const { signal } = new AbortController()
   const claim = await claimHome(homes, clock, home, last, owner.term + 1, statement, signal)

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { suite, type TestContext, test } from 'node:test'
 
-import { makeCertificates, whyNoCertificates } from '@tsq/testing'
+import { makeCertificates } from '@tsq/testing'
 
 import { startReading } from '../../src/tcp/read-buffer.ts'
 import { runNsqd } from '../support/nsqd.ts'
@@ -65,7 +65,7 @@ void suite('a connection that was accepted paused is read', { timeout: 10_000 },
 
 void test(
   'with --shared-read-buffer=false nsqd runs commands as always, through every layer',
-  { skip: whyNoCertificates(), timeout: 20_000 },
+  { timeout: 20_000 },
   async (t) => {
     const { cert, key } = makeCertificates()
     const nsqd = await runNsqd(t, { sharedReadBuffer: false, tlsCert: cert, tlsKey: key })

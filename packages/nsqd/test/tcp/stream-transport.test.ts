@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test'
 import { Broker, MemoryFiles } from '@tsq/broker'
 import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
 import { encodeResponse } from '@tsq/protocol'
-import { sized } from '@tsq/testing'
+import { seededRandom, sized } from '@tsq/testing'
 
 import { nsqdOptions, nsqdRules } from '../../src/options/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
@@ -21,7 +21,7 @@ function openSessions(t: TestContext): { broker: Broker; sessions: Sessions } {
   const clock = new SystemClock()
   const broker = new Broker(
     { ...options, prefersNear: false },
-    { files: new MemoryFiles(clock), clock, random: Math.random, note: () => undefined },
+    { files: new MemoryFiles(clock), clock, random: seededRandom(), note: () => undefined },
   )
   const sessions = new Sessions({
     options,

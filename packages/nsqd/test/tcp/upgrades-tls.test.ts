@@ -12,14 +12,12 @@ import { resolveOptions } from '@tsq/daemon'
 
 import { Nsqd, nsqdOptions, type NsqdOptions } from '../../src/index.ts'
 import { suiteName } from '../../src/tls/names.ts'
-import { makeCertificates, whyNoCertificates } from '@tsq/testing'
+import { makeCertificates } from '@tsq/testing'
 import { runNsqd } from '../support/nsqd.ts'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 
-const skip = whyNoCertificates()
-const certificates = skip === false ? makeCertificates() : undefined
-const withTls: Partial<NsqdOptions> =
-  certificates === undefined ? {} : { tlsCert: certificates.cert, tlsKey: certificates.key }
+const certificates = makeCertificates()
+const withTls: Partial<NsqdOptions> = { tlsCert: certificates.cert, tlsKey: certificates.key }
 
 async function canPublish(client: UpgradingClient): Promise<void> {
   client.command('PUB t', 'x')
@@ -27,10 +25,10 @@ async function canPublish(client: UpgradingClient): Promise<void> {
   client.close()
 }
 
-void suite('TLS', { skip }, () => {
+void suite('TLS', () => {
   void test('is verified by the root', async (t) => {
     const nsqd = await runNsqd(t, withTls)
-    const ca = readFileSync(certificates!.ca)
+    const ca = readFileSync(certificates.ca)
     const tls = { rejectUnauthorized: true, ca, host: '127.0.0.1' }
     const { client } = await UpgradingClient.identified(nsqd.tcpAddress, { tls_v1: true }, tls)
     await canPublish(client)
@@ -133,7 +131,7 @@ void suite('TLS', { skip }, () => {
   })
 })
 
-void suite('TLS required', { skip }, () => {
+void suite('TLS required', () => {
   const commands = ['SUB t c\n', 'NOP\n', 'PUB t\n', 'RDY 1\n', 'BOGUS\n', 'FIN 0123456789abcdef\n']
   for (const command of commands) {
     void test(`refuses ${command.trim()} without it`, async (t) => {
@@ -189,18 +187,18 @@ void suite('TLS required', { skip }, () => {
   })
 })
 
-void suite('client certificates', { skip }, () => {
+void suite('client certificates', () => {
   const policies = [
     { policy: 'require', none: /didn't provide a certificate/, stranger: undefined },
     { policy: 'require-verify', none: /didn't provide/, stranger: /failed to verify client/ },
     { policy: 'whatever', none: undefined, stranger: undefined },
   ]
   for (const { policy, none, stranger } of policies) {
-    const options = { ...withTls, tlsClientAuthPolicy: policy, tlsRootCaFile: certificates?.ca }
+    const options = { ...withTls, tlsClientAuthPolicy: policy, tlsRootCaFile: certificates.ca }
     const own = {
       none: {},
-      stranger: { cert: certificates?.strangerCert, key: certificates?.strangerKey },
-      known: { cert: certificates?.clientCert, key: certificates?.clientKey },
+      stranger: { cert: certificates.strangerCert, key: certificates.strangerKey },
+      known: { cert: certificates.clientCert, key: certificates.clientKey },
     }
     const given = (name: keyof typeof own): ConnectionOptions => {
       const { cert, key } = own[name] as { cert?: string; key?: string }
@@ -239,7 +237,7 @@ void suite('client certificates', { skip }, () => {
   }
 })
 
-void suite('HTTPS', { skip }, () => {
+void suite('HTTPS', () => {
   void test('answers as HTTP does', async (t) => {
     const nsqd = await runNsqd(t, withTls)
     const info = await overHttps(nsqd.httpsAddress, '/info')
@@ -292,11 +290,11 @@ void suite('an nsqd does not start', () => {
     })
   }
 
-  void test('with a key of another certificate', { skip }, async () => {
-    const options = { tlsCert: certificates!.cert, tlsKey: certificates!.clientKey }
+  void test('with a key of another certificate', async () => {
+    const options = { tlsCert: certificates.cert, tlsKey: certificates.clientKey }
     const message = /client\.key is not the key of --tls-cert=.*server\.pem: .*key values mismatch/
     await assert.rejects(Nsqd.start(options), { message })
-    const swapped = { tlsCert: certificates!.cert, tlsKey: certificates!.ca }
+    const swapped = { tlsCert: certificates.cert, tlsKey: certificates.ca }
     await assert.rejects(Nsqd.start(swapped), { message: /--tls-key=.*ca\.pem: / })
   })
 })

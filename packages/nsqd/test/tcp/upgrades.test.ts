@@ -1,7 +1,6 @@
 // What IDENTIFY may grant, end to end over real sockets.
 
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -20,14 +19,12 @@ import {
 import { compressSync } from 'snappy'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
-import { makeCertificates, sized, whyNoCertificates } from '@tsq/testing'
+import { makeCertificates, seededBytes, sized } from '@tsq/testing'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
-const skip = whyNoCertificates()
-const certificates = skip === false ? makeCertificates() : undefined
-const withTls: Partial<NsqdOptions> =
-  certificates === undefined ? {} : { tlsCert: certificates.cert, tlsKey: certificates.key }
+const certificates = makeCertificates()
+const withTls: Partial<NsqdOptions> = { tlsCert: certificates.cert, tlsKey: certificates.key }
 
 interface ClientSnapshot {
   readonly tls: boolean
@@ -77,8 +74,7 @@ async function receive(client: UpgradingClient): Promise<Buffer> {
 
 void suite('a connection with', () => {
   for (const { name, fields } of layers) {
-    const options = { skip: 'tls_v1' in fields ? skip : false }
-    void test(`${name} exchanges messages of every size`, options, async (t) => {
+    void test(`${name} exchanges messages of every size`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
       const { client, answer } = await subscribed(nsqd, fields)
       const { client: publisher } = await UpgradingClient.identified(nsqd.tcpAddress, fields)
@@ -88,8 +84,8 @@ void suite('a connection with', () => {
       const bodies = [
         Buffer.from('a'),
         Buffer.alloc(100_000, 'repeats itself, '),
-        randomBytes(100_000),
-        randomBytes(1_048_576),
+        seededBytes(100_000),
+        seededBytes(1_048_576),
         Buffer.alloc(1_048_576),
         Buffer.from('z'),
       ]
@@ -114,7 +110,7 @@ void suite('a connection with', () => {
       }
     })
 
-    void test(`${name} gets a lone message at once`, options, async (t) => {
+    void test(`${name} gets a lone message at once`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
       const { client } = await subscribed(nsqd, fields)
       t.after(() => client.close())
@@ -132,7 +128,7 @@ void suite('a connection with', () => {
       assert.ok(median < 150, `${waitsMs.join(', ')} ms`)
     })
 
-    void test(`${name} may arrive byte by byte and end in its middle`, options, async (t) => {
+    void test(`${name} may arrive byte by byte and end in its middle`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
       const { client } = await UpgradingClient.identified(nsqd.tcpAddress, fields)
       t.after(() => client.close())
@@ -158,7 +154,7 @@ void suite('a connection with', () => {
       assert.equal(nsqd.statsSource().topics[0]?.stats().messageCount, 2)
     })
 
-    void test(`${name} takes a close with CLS and end in one go`, options, async (t) => {
+    void test(`${name} takes a close with CLS and end in one go`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
       const { client } = await subscribed(nsqd, fields)
       t.after(() => client.close())
@@ -379,7 +375,7 @@ void suite('hostile bytes', () => {
       const url = `http://${nsqd.httpAddress}/pub?topic=t`
       const publish = async (count: number): Promise<void> => {
         for (let n = 0; n < count; n++) {
-          await fetch(url, { method: 'POST', body: randomBytes(1_000_000) })
+          await fetch(url, { method: 'POST', body: seededBytes(1_000_000) })
         }
       }
       // More than the operating system holds for one connection.

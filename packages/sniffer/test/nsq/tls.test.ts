@@ -7,7 +7,7 @@ import path from 'node:path'
 import { after, suite, test } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
-import { damage, makeCertificates, Random, TempFolder, whyNoCertificates } from '@tsq/testing'
+import { damage, makeCertificates, Random, TempFolder } from '@tsq/testing'
 
 import { KeyLog } from '../../src/nsq/tls/key-log.ts'
 import { RECORD_HEADER_BYTES } from '../../src/nsq/tls/opener.ts'
@@ -39,10 +39,7 @@ interface Talk {
   readonly bodies: readonly string[]
 }
 
-const skip = whyNoCertificates()
-
-void suite('TLS', { skip }, async () => {
-  if (skip !== false) return
+void suite('TLS', async () => {
   const folder = new TempFolder('secrets')
   const file = folder.at('secrets.log')
   const { cert, key } = makeCertificates()

@@ -1,12 +1,12 @@
 // tshark as the second opinion about what was said on a connection.
 
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
+
+import { commandMissing } from '@tsq/testing'
 
 /** Returns why there is no second opinion, or false when there must be one. */
 export function tsharkMissing(): string | false {
-  if (process.env['CI'] === 'true') return false
-  const isThere = spawnSync('tshark', ['--version']).error === undefined
-  return isThere ? false : 'no tshark found: apt-get install tshark'
+  return commandMissing('tshark', 'apt-get install tshark')
 }
 
 /** What was said on a connection, by the port of who said it. Where bytes are missing, tshark says so among the others. */

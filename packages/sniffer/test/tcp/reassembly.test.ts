@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { CapturedPackets } from '../../src/capture/captured-packets.ts'
 import { Reassembly } from '../../src/tcp/reassembly.ts'

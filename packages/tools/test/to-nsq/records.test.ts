@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import * as fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { RecordSplitter } from '../../src/to-nsq/records.ts'
 import { Throttle } from '../../src/to-nsq/throttle.ts'

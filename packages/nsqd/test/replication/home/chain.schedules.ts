@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '@tsq/broker'
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { Chain, HomeLost, type HomeStream } from '../../../src/replication/home/chain.ts'
 import { ENTRY, RecordBuffer } from '../../../src/replication/record/record.ts'
@@ -126,7 +126,7 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
 
 if (process.argv[1] === import.meta.filename) {
   const schedules = Number(process.argv[2] ?? 1_000_000)
-  const first = Number(process.argv[3] ?? Math.floor(Math.random() * 1e9))
+  const first = Number(process.argv[3] ?? SEED)
   const outcomes = { taken: 0, kept: 0 }
   for (let i = 0; i < schedules; i++) outcomes[await play(first + i)] += 1
   console.log(JSON.stringify({ first, ...outcomes }))

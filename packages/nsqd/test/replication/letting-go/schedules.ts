@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { breathe } from '../home/chain.schedules.ts'
 import { type Owner, Setting } from './owner.ts'
@@ -229,7 +229,7 @@ function kindOf(error: unknown): string {
 
 if (process.argv[1] === import.meta.filename) {
   const schedules = Number(process.argv[2] ?? 100_000)
-  const first = Number(process.argv[3] ?? Math.floor(Math.random() * 1e9))
+  const first = Number(process.argv[3] ?? SEED)
   for (let i = 0; i < schedules; i++) {
     const error = await play(first + i)
     if (error === undefined) continue

@@ -3,6 +3,7 @@ import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
 
 import { MemoryBroker } from '@tsq/broker/testing'
+import { SEED } from '@tsq/testing'
 
 import type { StoredRecord } from '../../../src/replication/home/homes.ts'
 import { HomeReader } from '../../../src/replication/reading/reader.ts'
@@ -16,7 +17,7 @@ import { NO_WATCHER, run } from './reader.schedules.ts'
 const HOME = '7_aaaaaaaa'
 
 /** With the second one a segment was deleted between others. */
-for (const seed of [1, 1_798_103_438_068, Date.now()]) {
+for (const seed of [1, 1_798_103_438_068, SEED + 3]) {
   test(`a home that is read owes what its node owes after a restart (seed ${seed})`, () =>
     run(60, seed))
 }
