@@ -1,6 +1,7 @@
 // What of a message's body may be seen.
 
 import { readUint32 } from '@tsq/protocol'
+import { isJsonObject, parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import type { NsqEvent } from '../nsq/event.ts'
 
@@ -84,14 +85,13 @@ function textIn(bytes: Uint8Array, isCut: boolean): string | undefined {
 
 /** @returns undefined when it is no JSON: then nobody knows where the fields are */
 export function redact(body: Uint8Array, paths: readonly string[]): string | undefined {
-  let value: unknown
   try {
-    value = JSON.parse(decoder.decode(body))
+    const value = parseJson(decoder.decode(body))
+    for (const path of paths) mask(value, path.split('.'))
+    return stringifyJson(value)
   } catch {
     return undefined
   }
-  for (const path of paths) mask(value, path.split('.'))
-  return JSON.stringify(value)
 }
 
 /** Masks a field, in every element of the lists on its way. */
@@ -100,8 +100,7 @@ function mask(value: unknown, [field = '', ...rest]: readonly string[]): void {
     for (const one of value) mask(one, [field, ...rest])
     return
   }
-  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, field)) return
-  const fields = value as Record<string, unknown>
-  if (rest.length === 0) fields[field] = MASK
-  else mask(fields[field], rest)
+  if (!isJsonObject(value) || !Object.hasOwn(value, field)) return
+  if (rest.length === 0) value[field] = MASK
+  else mask(value[field], rest)
 }

@@ -1,8 +1,9 @@
 import { goJson } from '@tsq/daemon'
+import { isLosslessNumber } from '@tsq/daemon/json'
 
 /**
  * Writes a parsed JSON value like Go's encoder: no spaces, and keys sorted by their bytes on every level.
- * JavaScript objects can't keep that order when keys look like numbers. Undefined for an infinite number, or when
+ * JavaScript objects can't keep that order when keys look like numbers. Undefined when
  * the value is nested too deeply.
  */
 export function encodeGoJson(value: unknown): string | undefined {
@@ -16,7 +17,7 @@ export function encodeGoJson(value: unknown): string | undefined {
 
 function encode(value: unknown): string {
   if (typeof value === 'string') return encodeText(value)
-  if (typeof value === 'number') return encodeNumber(value)
+  if (isLosslessNumber(value)) return value.toString()
   if (typeof value !== 'object' || value === null) return String(value)
   if (Array.isArray(value)) return `[${value.map(encode).join(',')}]`
   const members = Object.entries(value)
@@ -28,9 +29,4 @@ function encode(value: unknown): string {
 /** Half of a surrogate pair is not a character. */
 function encodeText(text: string): string {
   return goJson(text.replaceAll(/\p{Surrogate}/gu, '\uFFFD'))
-}
-
-function encodeNumber(value: number): string {
-  if (!Number.isFinite(value)) throw new RangeError(`${value} is no JSON`)
-  return String(value)
 }

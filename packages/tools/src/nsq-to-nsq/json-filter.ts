@@ -1,5 +1,7 @@
 // Decides which messages nsq_to_nsq passes on, and which of their fields.
 
+import { compareNumber, isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
+
 import { encodeGoJson } from './go-json.ts'
 
 export interface FilterSettings {
@@ -52,22 +54,22 @@ export function judge(body: Uint8Array, settings: FilterSettings): Verdict {
 function decode(body: Uint8Array): JsonObject | undefined {
   let value: unknown
   try {
-    value = JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8'))
+    value = parseJson(Buffer.from(body.buffer, body.byteOffset, body.length).toString('utf8'))
   } catch {
     return undefined
   }
   if (value === null) return {}
-  return isObject(value) ? value : undefined
-}
-
-function isObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return isJsonObject(value) ? value : undefined
 }
 
 /** Compares text with text and number with number; any other value equals nothing. */
 function isEqual(value: unknown, wanted: string): boolean {
   if (typeof value === 'string') return value === wanted
-  return typeof value === 'number' && isNumber(wanted) && value === Number(wanted)
+  if (!isNumber(wanted)) return false
+  if (!isLosslessNumber(value)) return value === Number(wanted)
+  // `compareNumber` takes neither a plus sign nor a leading decimal point.
+  const normalized = wanted.replace(/^\+?(-?)/, (_match, sign: string) => `${sign}0`)
+  return compareNumber(value.toString(), normalized) === 0
 }
 
 function isNumber(text: string): boolean {

@@ -49,6 +49,12 @@ void suite('the JSON filter', () => {
     assert.equal(verdict('{"a":0}', { requireField: 'a', requireValue: 'zero' }), 'drop')
   })
 
+  void test('a required 64-bit id matches no neighbouring id', () => {
+    const required = { requireField: 'a', requireValue: '9007199254740993' }
+    assert.equal(verdict('{"a":9007199254740993}', required), '{"a":9007199254740993}')
+    assert.equal(verdict('{"a":9007199254740992}', required), 'drop')
+  })
+
   void test('only listed keys that are there, sorted at every level', () => {
     const whitelist = ['z', 'a', 'none', '__proto__']
     assert.equal(
@@ -60,12 +66,13 @@ void suite('the JSON filter', () => {
     assert.equal(verdict('{"a":{"10":1,"2":2,"-":3}}', { whitelist }), '{"a":{"-":3,"10":1,"2":2}}')
   })
 
-  void test('is written as Go writes it', () => {
+  void test('is written as Go writes it, except that no number is rounded', () => {
     const whitelist = ['a']
     const cases = [
       ['"<&>\\u2028\\u2029"', '"\\u003c\\u0026\\u003e\\u2028\\u2029"'],
       ['1.0', '1'],
-      ['9007199254740993', '9007199254740992'],
+      ['9007199254740993', '9007199254740993'],
+      ['1e400', '1e400'],
       ['1e300', '1e+300'],
       ['1e20', '100000000000000000000'],
       ['1e21', '1e+21'],
@@ -76,7 +83,6 @@ void suite('the JSON filter', () => {
     for (const [given, wanted] of cases) {
       assert.equal(verdict(`{"a": ${given} }`, { whitelist }), `{"a":${wanted}}`)
     }
-    assert.equal(verdict('{"a":1e400}', { whitelist }), 'undecodable')
     const deep = `{"a":${'['.repeat(100_000)}${']'.repeat(100_000)}}`
     assert.equal(verdict(deep, { whitelist }), 'undecodable')
   })
