@@ -17,12 +17,13 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   clusterinfo: ['daemon', 'memberlist', 'protocol'],
   memberlist: [],
   expression: [],
-  feeds: ['client', 'daemon', 'expression', 'protocol'],
+  feeds: ['client', 'daemon', 'expression', 'protocol', 'ui'],
   nsqd: ['broker', 'clusterinfo', 'daemon', 'protocol'],
   nsqlookupd: ['clusterinfo', 'daemon', 'protocol'],
-  nsqadmin: ['broker', 'client', 'clusterinfo', 'daemon', 'protocol'],
+  nsqadmin: ['broker', 'client', 'clusterinfo', 'daemon', 'protocol', 'ui'],
   sniffer: ['client', 'clusterinfo', 'daemon', 'expression', 'protocol'],
   tools: ['client', 'clusterinfo', 'daemon', 'protocol'],
+  ui: ['protocol'],
   testing: ['protocol'],
   tsq: [
     'broker',
@@ -40,7 +41,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 /** Packages that must not depend on anything but our own. */
-const WITHOUT_DEPENDENCIES = ['client', 'expression', 'memberlist', 'protocol']
+const WITHOUT_DEPENDENCIES = ['client', 'memberlist', 'protocol']
 
 /**
  * Time, chance and the event loop, which the program that starts the broker must hand in. A date may be read and written, but not
@@ -152,10 +153,12 @@ for (const name of packages) {
   const folder = path.join(packagesFolder, name)
   const manifest = manifestOf(name)
   const imports = [...importsIn(path.join(folder, 'src')), ...importsIn(path.join(folder, 'bin'))]
+  // A web UI is bundled at build time, so its imports are not runtime dependencies.
+  const uiImports = importsIn(path.join(folder, 'ui'))
   const allowed = ARROWS[name] ?? []
 
   test(`${name} imports only what the table allows it`, () => {
-    const wrong = imports.filter((one) => {
+    const wrong = [...imports, ...uiImports].filter((one) => {
       const ours = oursOf(packageOf(one) ?? '')
       return ours !== undefined && !allowed.includes(ours)
     })
@@ -172,7 +175,11 @@ for (const name of packages) {
   })
 
   test(`${name} reaches into no other package by a path`, () => {
-    const all = [...importsIn(path.join(folder, 'src')), ...importsIn(path.join(folder, 'test'))]
+    const all = [
+      ...importsIn(path.join(folder, 'src')),
+      ...importsIn(path.join(folder, 'test')),
+      ...uiImports,
+    ]
     const wrong = all.filter(({ file, from }) => {
       if (!from.startsWith('.')) return false
       const target = path.resolve(path.dirname(file), from)

@@ -14,12 +14,17 @@ interface Page {
   readonly uses: readonly string[]
 }
 
+const SHARED = ['packages/ui/src', 'packages/ui/public', 'packages/protocol/src']
 const PAGES: readonly Page[] = [
-  { folder: 'packages/nsqadmin/ui', built: 'packages/nsqadmin/dist/static', uses: [] },
+  {
+    folder: 'packages/nsqadmin/ui',
+    built: 'packages/nsqadmin/dist/static',
+    uses: [...SHARED, 'packages/daemon/src/json'],
+  },
   {
     folder: 'packages/feeds/ui',
     built: 'packages/feeds/dist/static-feeds',
-    uses: ['packages/nsqadmin/ui/src', 'packages/feeds/src', 'packages/expression/src'],
+    uses: [...SHARED, 'packages/feeds/src', 'packages/expression/src'],
   },
 ]
 const root = path.resolve(import.meta.dirname, '../..')

@@ -8,8 +8,7 @@ const THEME_SCRIPT = '<script src="/static/theme.js"></script>'
 
 export default defineConfig(({ command }) => ({
   root: import.meta.dirname,
-  // What nsqadmin's page needs before its first paint, and its icon, are needed here too.
-  publicDir: path.resolve(import.meta.dirname, '../../nsqadmin/ui/public'),
+  publicDir: path.resolve(import.meta.dirname, '../../ui/public'),
   base: command === 'build' ? '/static/' : '/',
   plugins: [
     react(),

@@ -8,6 +8,7 @@ const THEME_SCRIPT = '<script src="/__BASE_PATH__/static/theme.js"></script>'
 
 export default defineConfig(({ command }) => ({
   root: import.meta.dirname,
+  publicDir: path.resolve(import.meta.dirname, '../../ui/public'),
   // Everything lies in one folder, as the reference has it: /static/<file> below the base path.
   base: command === 'build' ? './' : '/',
   plugins: [

@@ -3,8 +3,8 @@ import { StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
 
 import { App } from './app.tsx'
-import '../../../nsqadmin/ui/src/design/tokens.css'
-import '../../../nsqadmin/ui/src/design/base.css'
+import '@tsq/ui/design/tokens.css'
+import '@tsq/ui/design/base.css'
 
 const queries = new QueryClient({ defaultOptions: { queries: { retry: false } } })
 

@@ -1,11 +1,12 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useEffect } from 'react'
+import { Notice } from '@tsq/ui'
 
 import { ApiFailure } from './api/client.ts'
 import { sessionQuery } from './api/queries.ts'
 import { Page } from './components/page.tsx'
 import { Shell } from './components/shell.tsx'
-import { Link, Notice, errorText } from './components/ui.tsx'
+import { Link, errorText } from './components/ui.tsx'
 import { AuditPage } from './pages/audit.tsx'
 import { ChannelPage } from './pages/channel.tsx'
 import { CounterPage } from './pages/counter.tsx'

@@ -4,8 +4,8 @@ import { createRoot } from 'react-dom/client'
 
 import { ApiFailure } from './api/client.ts'
 import { App } from './app.tsx'
-import './design/tokens.css'
-import './design/base.css'
+import '@tsq/ui/design/tokens.css'
+import '@tsq/ui/design/base.css'
 
 const queries = new QueryClient({
   defaultOptions: {

@@ -14,6 +14,11 @@ describe('message bodies', () => {
     assert.match(showBody(body, 'hex'), /^00000000 {2}7b 22 61/)
   })
 
+  it('keeps the digits, order and repeated keys of JSON', () => {
+    const json = '{"id":9007199254740993,"2":1.10,"1":1e400,"id":0}'
+    assert.equal(showBody(readBody(base64(json), false), 'json').replaceAll(/\s/g, ''), json)
+  })
+
   it('shows other text as text, whatever markup is in it', () => {
     const body = readBody(base64('<img src=x onerror=alert(1)>\tok\n'), false)
     assert.deepEqual(body.formats, ['text', 'hex'])

@@ -2,8 +2,10 @@ import type { ChannelStats, ClientStats, Latency } from '@tsq/clusterinfo'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
+import { lastValue } from '@tsq/ui/series'
+
 import type { Session } from '../../src/api.ts'
-import { firstShown, lastValue, sparkPoints, timesOf } from '../src/lib/chart-data.ts'
+import { firstShown, sparkPoints, timesOf } from '../src/lib/chart-data.ts'
 import { clientAttributes, clientName, locality } from '../src/lib/clients.ts'
 import { deliveryShares } from '../src/lib/delivery.ts'
 import { latencyAt, quantilesOf } from '../src/lib/percentiles.ts'

@@ -1,8 +1,8 @@
 import { useRef } from 'react'
+import { classes, VisuallyHidden } from '@tsq/ui'
+import { formatCount, formatSpan } from '@tsq/ui/format'
 
 import type { ShownPost } from '../../../src/demo/api.ts'
-import { formatCount, formatSpan } from '../../../../nsqadmin/ui/src/lib/format.ts'
-import { classes, VisuallyHidden } from '../../../../nsqadmin/ui/src/components/ui.tsx'
 import { Avatar } from './avatar.tsx'
 import styles from './feed.module.css'
 import { useFlight } from './flight.ts'

@@ -1,14 +1,8 @@
 import { Suspense, useState } from 'react'
+import { Button, Chart, Panel, Tile, Tiles } from '@tsq/ui'
+import { formatCompact, formatCount, formatDuration, formatRate } from '@tsq/ui/format'
 
 import type { PulseAnswer } from '../../../src/demo/api.ts'
-import { Chart } from '../../../../nsqadmin/ui/src/components/lazy-chart.tsx'
-import { Button, Panel, Tile, Tiles } from '../../../../nsqadmin/ui/src/components/ui.tsx'
-import {
-  formatCompact,
-  formatCount,
-  formatDuration,
-  formatRate,
-} from '../../../../nsqadmin/ui/src/lib/format.ts'
 import { rush } from '../queries.ts'
 import styles from './pulse.module.css'
 

@@ -1,7 +1,7 @@
 import type { ExpressionError } from '@tsq/expression'
 import { useId, useRef } from 'react'
+import { classes } from '@tsq/ui'
 
-import { classes } from '../../../../nsqadmin/ui/src/components/ui.tsx'
 import styles from './editor.module.css'
 import { piecesOf } from './pieces.ts'
 import type { Decay } from './scores.ts'

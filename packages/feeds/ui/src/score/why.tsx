@@ -1,6 +1,6 @@
 import type { Explained } from '@tsq/expression'
+import { formatDate } from '@tsq/ui/format'
 
-import { formatDate } from '../../../../nsqadmin/ui/src/lib/format.ts'
 import styles from './why.module.css'
 
 interface WhyProps {

@@ -1,6 +1,6 @@
 import { useEffect, useEffectEvent, useState } from 'react'
+import { Button, classes, Row, Segments } from '@tsq/ui'
 
-import { Button, classes, Row, Segments } from '../../../../nsqadmin/ui/src/components/ui.tsx'
 import styles from './curves.module.css'
 import { type Curve, DAYS, hours } from './leaders.ts'
 

@@ -1,5 +1,7 @@
 // The one place that talks to the server.
 
+import { parseJson } from '@tsq/daemon/json'
+
 import type { ApiError } from '../../../src/api.ts'
 import { basePath } from './base-path.ts'
 
@@ -47,7 +49,7 @@ async function request<Answer>(method: string, url: string, body?: unknown): Pro
   const text = await response.text()
   let answer: unknown
   try {
-    answer = JSON.parse(text)
+    answer = parseJson(text)
   } catch (error) {
     if (response.ok) {
       throw new ApiFailure(response.status, `ERROR: failed to decode JSON - ${String(error)}`)

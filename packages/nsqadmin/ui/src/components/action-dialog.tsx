@@ -2,12 +2,13 @@
 
 import { useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent, type ReactNode } from 'react'
+import { Badge, Button, Field, inputClass, Notice } from '@tsq/ui'
+import { plural } from '@tsq/ui/format'
 
 import type { ActionResult, BulkResult, NodeResult } from '../../../src/api.ts'
-import { plural } from '../lib/format.ts'
 import { Dialog, DialogButtons } from './dialog.tsx'
 import styles from './dialog.module.css'
-import { Badge, Button, Field, Notice, errorText, inputClass } from './ui.tsx'
+import { errorText } from './ui.tsx'
 
 export interface Action {
   readonly title: string

@@ -1,12 +1,13 @@
 // The buttons that act on many topics, or many channels of one, at once.
 
+import { Button, Row } from '@tsq/ui'
+import { formatCount, plural } from '@tsq/ui/format'
+
 import type { BulkRequest } from '../../../src/api.ts'
 import { actOnMany, type Queue } from '../api/actions.ts'
-import { formatCount, plural } from '../lib/format.ts'
 import { useAsk } from '../state/ask.tsx'
 import { useMay } from '../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
-import { Button, Row } from './ui.tsx'
 
 /** As many as one bulk request takes. */
 const BULK_LIMIT = 1000

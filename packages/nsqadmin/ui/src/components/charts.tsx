@@ -2,16 +2,15 @@
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { Suspense, useMemo } from 'react'
+import { Chart, type ChartProps, Notice, Panel, Segments } from '@tsq/ui'
+import { formatCompact, formatCount, formatDuration, formatRate } from '@tsq/ui/format'
+import styles from '@tsq/ui/chart.module.css'
 
 import type { History } from '../../../src/api.ts'
 import { historyQuery, type HistoryOf, type HistoryRange } from '../api/queries.ts'
 import { firstShown, latencyLines, messageLines, rateLines, timesOf } from '../lib/chart-data.ts'
-import { formatCompact, formatCount, formatDuration, formatRate } from '../lib/format.ts'
 import { useParams } from '../state/location.ts'
-import type { ChartProps } from './chart.tsx'
-import styles from './chart.module.css'
-import { Chart } from './lazy-chart.tsx'
-import { Notice, Panel, Segments, Warnings, errorText } from './ui.tsx'
+import { Warnings, errorText } from './ui.tsx'
 
 const RANGES = [
   { value: '1h', label: '1 hour' },

@@ -1,17 +1,18 @@
 // Columns that several tables share.
 
 import type { ChannelStats, ClientStats, Latency, TopicStats } from '@tsq/clusterinfo'
+import { Badge, type Tone } from '@tsq/ui'
+import { formatCount, formatDuration, formatRate, percentile } from '@tsq/ui/format'
 
 import type { Lag } from '../../../src/api.ts'
 import { clientAttributes, clientName, locality } from '../lib/clients.ts'
 import { deliveryShares } from '../lib/delivery.ts'
-import { formatCount, formatDuration, formatRate, percentile } from '../lib/format.ts'
 import { formatWait, trendOf, trendText } from '../lib/lag.ts'
 import { latencyAt, quantilesOf } from '../lib/percentiles.ts'
 import { nodePath } from '../lib/routes.ts'
 import styles from './columns.module.css'
 import type { Column } from './table.tsx'
-import { Badge, Link, type Tone } from './ui.tsx'
+import { Link } from './ui.tsx'
 
 /** A column of whole numbers. */
 export function countColumn<Row>(

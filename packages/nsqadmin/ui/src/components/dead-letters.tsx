@@ -2,12 +2,13 @@
 
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
+import { Badge, Button, Field, inputClass, monoInputClass, Notice, Row } from '@tsq/ui'
+import { formatCount, formatDate, plural } from '@tsq/ui/format'
 
 import type { DeadChoice, DeadLetters, DeadRequest, PeekedMessage } from '../../../src/api.ts'
 import { settleDead } from '../api/actions.ts'
 import { deadQuery } from '../api/queries.ts'
 import { deathOf, outcomeText, returnCommand } from '../lib/dead-letters.ts'
-import { formatCount, formatDate, plural } from '../lib/format.ts'
 import { channelPath } from '../lib/routes.ts'
 import { useAsk } from '../state/ask.tsx'
 import { useMay } from '../state/session.tsx'
@@ -16,18 +17,7 @@ import styles from './dead-letters.module.css'
 import { NotEverywhere } from './features.tsx'
 import { MessageDetails, MessageList } from './message.tsx'
 import { Outcome } from './outcome.tsx'
-import {
-  Asked,
-  Badge,
-  Button,
-  Field,
-  inputClass,
-  Link,
-  monoInputClass,
-  Notice,
-  Row,
-  Warnings,
-} from './ui.tsx'
+import { Asked, Link, Warnings } from './ui.tsx'
 
 /** Settles some letters, or all that are shown or would be. */
 type Settle = (action: DeadRequest['action'], letters?: readonly PeekedMessage[]) => void

@@ -2,9 +2,9 @@
 
 import type { Feature } from '@tsq/clusterinfo'
 import { useQuery } from '@tanstack/react-query'
+import { Notice } from '@tsq/ui'
 
 import { featuresQuery } from '../api/queries.ts'
-import { Notice } from './ui.tsx'
 
 /** What at least one nsqd of a topic can do. Empty until it is known. */
 export function useFeatures(topic: string): ReadonlySet<Feature> {

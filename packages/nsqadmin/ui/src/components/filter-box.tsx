@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'react'
+import { inputClass } from '@tsq/ui'
 
 import { useParams } from '../state/location.ts'
-import { inputClass } from './ui.tsx'
 import styles from './filter-box.module.css'
 
 interface FilterBoxProps {

@@ -1,11 +1,11 @@
 // What the nodes of a cluster without nsqlookupd think of each other.
 
 import type { NodeInfo } from '@tsq/clusterinfo'
+import { Badge } from '@tsq/ui'
+import { plural } from '@tsq/ui/format'
 
 import type { NodeGossip, NodeSummary } from '../../../src/api.ts'
-import { plural } from '../lib/format.ts'
 import type { Column } from './table.tsx'
-import { Badge } from './ui.tsx'
 
 /** Whether a node is there to the others, and its incarnation. */
 export function gossipColumn(

@@ -1,8 +1,9 @@
+import { Button } from '@tsq/ui'
+
 import { GO_KEYS } from '../lib/shortcuts.ts'
 import { useSession } from '../state/session.tsx'
 import { Dialog, DialogButtons } from './dialog.tsx'
 import styles from './dialog.module.css'
-import { Button } from './ui.tsx'
 
 export function Help({ onClose }: { readonly onClose: () => void }) {
   const { version } = useSession()

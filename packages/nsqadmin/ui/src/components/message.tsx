@@ -1,12 +1,13 @@
 // One message: what is known of it, and its body as JSON, text or bytes. Always text, whatever is in it.
 
 import { useMemo, useState, type ReactNode } from 'react'
+import { Button, classes, Segments } from '@tsq/ui'
+import { formatBytes, formatDate, formatRecent, millisecondsOf } from '@tsq/ui/format'
+import { stringifyJson } from '@tsq/daemon/json'
 
 import type { PeekedMessage, TailedMessage } from '../../../src/api.ts'
 import { type Body, type BodyFormat, previewOf, readBody, showBody } from '../lib/body.ts'
-import { formatBytes, formatDate, formatRecent, millisecondsOf } from '../lib/format.ts'
 import styles from './messages.module.css'
-import { Button, classes, Segments } from './ui.tsx'
 
 const LABELS = { json: 'JSON', text: 'Text', hex: 'Hex' } as const
 
@@ -93,7 +94,7 @@ function Headers({ headers }: { readonly headers: Readonly<Record<string, unknow
       {entries.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
-          <dd>{typeof value === 'string' ? value : JSON.stringify(value)}</dd>
+          <dd>{typeof value === 'string' ? value : stringifyJson(value)}</dd>
         </div>
       ))}
     </dl>

@@ -1,6 +1,9 @@
+import { Notice } from '@tsq/ui'
+import { useEffect, useRef } from 'react'
+
 import type { ActionResult } from '../../../src/api.ts'
 import { explain } from '../lib/explain.ts'
-import { Notice, errorText } from './ui.tsx'
+import { errorText } from './ui.tsx'
 
 interface OutcomeProps {
   readonly of: {
@@ -16,8 +19,13 @@ export function Outcome({ of: { data, error }, done }: OutcomeProps) {
   const worked = data?.results.filter(({ ok }) => ok) ?? []
   const failed = data?.results.filter(({ ok }) => !ok) ?? []
   const messages = worked.reduce((sum, { count = 0 }) => sum + count, 0)
+  const status = useRef<HTMLDivElement>(null)
+  // A long form ends below the window, where the user would miss the result.
+  useEffect(() => {
+    if (data !== undefined || error) status.current?.scrollIntoView({ block: 'nearest' })
+  }, [data, error])
   return (
-    <div role="status">
+    <div role="status" ref={status}>
       {error ? <Notice tone="bad">{errorText(error)}</Notice> : undefined}
       {worked.length === 0 ? undefined : <Notice tone="good">{done(messages)}</Notice>}
       {failed.map(({ node, error: reason = '' }) => (

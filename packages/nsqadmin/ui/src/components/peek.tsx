@@ -2,16 +2,17 @@
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
+import { Badge, Button, Field, inputClass, Notice, Segments } from '@tsq/ui'
+import { formatSpan, plural } from '@tsq/ui/format'
 
 import type { MessageState, PeekedMessage, PeekResult } from '../../../src/api.ts'
 import { peekQuery } from '../api/queries.ts'
-import { formatSpan, plural } from '../lib/format.ts'
 import { maySee } from '../lib/roles.ts'
 import { useParams } from '../state/location.ts'
 import { useSession } from '../state/session.tsx'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
-import { Asked, Badge, Button, Field, inputClass, Notice, Segments, Warnings } from './ui.tsx'
+import { Asked, Warnings } from './ui.tsx'
 
 const STATES = [
   { value: 'waiting', label: 'Waiting' },

@@ -2,13 +2,14 @@
 
 import { useQuery } from '@tanstack/react-query'
 import { useState, type ReactNode } from 'react'
+import { Field, inputClass, Notice, Segments } from '@tsq/ui'
+import { formatCount, formatDate, plural } from '@tsq/ui/format'
 
 import type { Queue } from '../api/actions.ts'
 import { startQuery } from '../api/queries.ts'
-import { formatCount, formatDate, plural } from '../lib/format.ts'
 import { type Choice, placeOf } from '../lib/place.ts'
 import styles from './messages.module.css'
-import { Field, inputClass, Notice, Segments, Warnings, errorText } from './ui.tsx'
+import { Warnings, errorText } from './ui.tsx'
 
 const KINDS = [
   { value: 'ago', label: 'Time ago' },

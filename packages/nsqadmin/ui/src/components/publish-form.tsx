@@ -1,11 +1,12 @@
 import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
+import { Button, Field, inputClass, monoInputClass, Notice, Panel, Row } from '@tsq/ui'
+import { formatBytes, formatDuration } from '@tsq/ui/format'
+import { indentJson } from '@tsq/daemon/json'
 
 import { publish } from '../api/actions.ts'
-import { formatBytes, formatDuration } from '../lib/format.ts'
-import { prettyJson } from '../lib/body.ts'
 import styles from './messages.module.css'
-import { Button, Field, inputClass, monoInputClass, Notice, Panel, Row, errorText } from './ui.tsx'
+import { errorText } from './ui.tsx'
 
 interface PublishFormProps {
   readonly topic: string
@@ -37,7 +38,7 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
     sending.mutate()
   }
   const bytes = new TextEncoder().encode(body).length
-  const pretty = prettyJson(body)
+  const pretty = indentJson(body)
   return (
     <Panel title="Publish a message">
       <form onSubmit={submit} className={styles['form']}>

@@ -1,10 +1,11 @@
 // The buttons that act on a topic or a channel, for those who may.
 
+import { Button } from '@tsq/ui'
+
 import { act, type Queue, type QueueAction } from '../api/actions.ts'
 import { useAsk } from '../state/ask.tsx'
 import { useMay } from '../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
-import { Button } from './ui.tsx'
 
 interface QueueActionsProps {
   readonly queue: Queue

@@ -1,9 +1,10 @@
 // The figures at the top of a topic's or a channel's page.
 
+import { Tile, Tiles } from '@tsq/ui'
+import { formatCount, formatRate } from '@tsq/ui/format'
+
 import type { QueueSummary } from '../../../src/api.ts'
-import { formatCount, formatRate } from '../lib/format.ts'
 import { formatWait, trendText } from '../lib/lag.ts'
-import { Tile, Tiles } from './ui.tsx'
 
 interface QueueTilesProps {
   readonly depth: number

@@ -2,17 +2,18 @@
 
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
+import { Button, Field, inputClass, Notice, Panel, Row } from '@tsq/ui'
+import { formatDate, plural } from '@tsq/ui/format'
 
 import { createQueue, seek } from '../api/actions.ts'
 import { topicDetailQuery } from '../api/queries.ts'
-import { formatDate, plural } from '../lib/format.ts'
 import { channelPath } from '../lib/routes.ts'
 import { commandLine } from '../lib/settings.ts'
 import { Command } from './command.tsx'
 import { NotEverywhere } from './features.tsx'
 import { Outcome } from './outcome.tsx'
 import { type Found, PlaceForm } from './place-form.tsx'
-import { Button, Field, inputClass, Link, Notice, Panel, Row } from './ui.tsx'
+import { Link } from './ui.tsx'
 
 interface ReplayProps {
   readonly topic: string

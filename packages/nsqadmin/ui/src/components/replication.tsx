@@ -1,16 +1,16 @@
 // What is seen of replicated topics: a mark on each, and on a node's page its copies and what it took over.
 
 import type { AdoptedHome, Replication } from '@tsq/clusterinfo'
+import { Badge, Notice, Tile, Tiles, VisuallyHidden } from '@tsq/ui'
+import { formatBytes, formatCount } from '@tsq/ui/format'
 
 import type { TopicSummary } from '../../../src/api.ts'
-import { formatBytes, formatCount } from '../lib/format.ts'
 import { formatWait } from '../lib/lag.ts'
 import { copyState, takeOverState } from '../lib/replication.ts'
 import { countColumn } from './columns.tsx'
 import { Section } from './page.tsx'
 import styles from './replication.module.css'
 import { Table, type Column } from './table.tsx'
-import { Badge, Notice, Tile, Tiles, VisuallyHidden } from './ui.tsx'
 
 const MEANING = 'Replicated: its messages survive the loss of a node'
 

@@ -2,11 +2,12 @@
 
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
+import { Badge, Button, monoInputClass, Notice, Panel } from '@tsq/ui'
+import { plural } from '@tsq/ui/format'
 
 import type { Settings } from '../../../src/api.ts'
 import { changeSettings, type Queue } from '../api/actions.ts'
 import { settingsQuery } from '../api/queries.ts'
-import { plural } from '../lib/format.ts'
 import { channelPath } from '../lib/routes.ts'
 import {
   changeOf,
@@ -21,7 +22,7 @@ import { Command } from './command.tsx'
 import { NotEverywhere } from './features.tsx'
 import { Outcome } from './outcome.tsx'
 import styles from './settings.module.css'
-import { Asked, Badge, Button, Link, monoInputClass, Notice, Panel, Warnings } from './ui.tsx'
+import { Asked, Link, Warnings } from './ui.tsx'
 
 const NO_EDITS: Edits = {}
 

@@ -2,6 +2,8 @@
 
 import { useQueryClient } from '@tanstack/react-query'
 import { useEffect, useEffectEvent, useRef, useState, type ReactNode } from 'react'
+import { Badge, Button, Logo, ThemeChoice } from '@tsq/ui'
+import styles from '@tsq/ui/shell.module.css'
 
 import type { Role } from '../../../src/api.ts'
 import { logOut } from '../api/actions.ts'
@@ -14,10 +16,7 @@ import { navigate, useRoute } from '../state/location.ts'
 import { useRefresh } from '../state/refresh.tsx'
 import { useSession } from '../state/session.tsx'
 import { Help } from './help.tsx'
-import { Logo } from './logo.tsx'
-import styles from './shell.module.css'
-import { ThemeChoice } from './theme-choice.tsx'
-import { Badge, Button, Link } from './ui.tsx'
+import { Link } from './ui.tsx'
 
 interface PageLink {
   readonly to: string

@@ -1,13 +1,13 @@
 // Every table of the page: sorted by a click on a head, in pages, with rows that can be chosen, and a total.
 
 import type { ReactNode } from 'react'
+import { Button, classes, type Tone, VisuallyHidden } from '@tsq/ui'
+import { formatCount } from '@tsq/ui/format'
 
-import { formatCount } from '../lib/format.ts'
 import { sortRows } from '../lib/sort.ts'
 import { nextSort, parsePage, parseSort, sortText, type Sort } from '../lib/table-state.ts'
 import { useParams } from '../state/location.ts'
 import styles from './table.module.css'
-import { Button, VisuallyHidden, classes, type Tone } from './ui.tsx'
 
 export interface Column<Row> {
   readonly id: string

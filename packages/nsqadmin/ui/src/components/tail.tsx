@@ -1,14 +1,14 @@
 // Messages as they come, through a channel that lives only as long as somebody looks.
 
 import { useEffect, useState, type FormEvent } from 'react'
+import { Badge, Button, Field, inputClass, Notice } from '@tsq/ui'
+import { formatCount, plural } from '@tsq/ui/format'
 
 import type { TailedMessage } from '../../../src/api.ts'
 import { apiUrl, refusalOf } from '../api/client.ts'
-import { formatCount, plural } from '../lib/format.ts'
 import { formText } from '../lib/form-text.ts'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
-import { Badge, Button, Field, inputClass, Notice } from './ui.tsx'
 
 /** As many messages as are kept on the page. */
 const KEPT = 100

@@ -1,5 +1,7 @@
 // Message bodies: bytes that may be JSON, text, or neither.
 
+import { indentJson } from '@tsq/daemon/json'
+
 export type BodyFormat = 'json' | 'text' | 'hex'
 
 /** @throws {DOMException} when it is not base64 */
@@ -14,17 +16,6 @@ export function decodeText(bytes: Uint8Array, isTruncated: boolean): string | un
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated })
     // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
     return /[\u0000-\u0008\u000E-\u001F\u007F]/.test(text) ? undefined : text
-  } catch {
-    return undefined
-  }
-}
-
-/** Indented JSON, or undefined where the text is none. A bare number or word is shown as text. */
-export function prettyJson(text: string): string | undefined {
-  const start = text.trimStart()[0]
-  if (start !== '{' && start !== '[') return undefined
-  try {
-    return JSON.stringify(JSON.parse(text), undefined, 2)
   } catch {
     return undefined
   }
@@ -55,7 +46,7 @@ export interface Body {
 export function readBody(base64: string, isTruncated: boolean): Body {
   const bytes = decodeBase64(base64)
   const text = decodeText(bytes, isTruncated)
-  const json = text === undefined ? undefined : prettyJson(text)
+  const json = text === undefined ? undefined : indentJson(text)
   const formats: BodyFormat[] = ['hex']
   if (text !== undefined) formats.unshift('text')
   if (json !== undefined) formats.unshift('json')

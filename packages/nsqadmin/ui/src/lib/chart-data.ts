@@ -1,13 +1,8 @@
 // From what the server remembers to what a chart draws.
 
-import type { History, Series } from '../../../src/api.ts'
+import type { ChartLine } from '@tsq/ui/series'
 
-export interface ChartLine {
-  readonly label: string
-  readonly values: Series
-  /** Name of the colour, without `--chart-`. */
-  readonly color: string
-}
+import type { History } from '../../../src/api.ts'
 
 /** How much a chart shows at least, however young the history is. */
 const LEAST_SHOWN_MS = 300_000
@@ -52,11 +47,6 @@ export function latencyLines(history: History): ChartLine[] {
       values,
       color: LATENCY_COLORS[i % LATENCY_COLORS.length]!,
     }))
-}
-
-/** The newest value of a series; undefined when there is none. */
-export function lastValue(values: Series): number | undefined {
-  return values.findLast((value) => value !== null) ?? undefined
 }
 
 /** Points of an SVG polyline over a box, greatest value at the top; empty for fewer than two values. */

@@ -1,14 +1,15 @@
 import { useQuery } from '@tanstack/react-query'
 import { useMemo } from 'react'
+import { Badge, Notice, Row } from '@tsq/ui'
+import { formatDate } from '@tsq/ui/format'
 
 import type { AuditEntry } from '../../../src/api.ts'
 import { auditQuery } from '../api/queries.ts'
 import { FilterBox } from '../components/filter-box.tsx'
 import { Page } from '../components/page.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Badge, Link, Notice, Row, Warnings } from '../components/ui.tsx'
+import { Asked, Link, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
-import { formatDate } from '../lib/format.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import { useParams } from '../state/location.ts'
 

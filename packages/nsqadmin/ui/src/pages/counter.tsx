@@ -1,10 +1,11 @@
 import { useEffect, useState } from 'react'
+import { Notice } from '@tsq/ui'
+import { formatCount, formatRate } from '@tsq/ui/format'
 
 import { get } from '../api/client.ts'
 import type { CounterAnswer } from '../api/answers.ts'
 import { Page } from '../components/page.tsx'
-import { Notice, Warnings, errorText } from '../components/ui.tsx'
-import { formatCount, formatRate } from '../lib/format.ts'
+import { Warnings, errorText } from '../components/ui.tsx'
 import { animatedCount, counterDelayMs, rateBetween } from '../lib/rates.ts'
 import styles from './counter.module.css'
 

@@ -1,9 +1,10 @@
 import { useQueryClient } from '@tanstack/react-query'
 import { useEffect, useState, type FormEvent } from 'react'
+import { Button, Field, inputClass, Notice, Panel } from '@tsq/ui'
 
 import { logIn } from '../api/actions.ts'
 import { sessionQuery } from '../api/queries.ts'
-import { Button, Field, Notice, Panel, errorText, inputClass } from '../components/ui.tsx'
+import { errorText } from '../components/ui.tsx'
 import { formText } from '../lib/form-text.ts'
 import styles from './login.module.css'
 

@@ -1,23 +1,13 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
+import { Badge, Button, Field, inputClass, Notice, Panel } from '@tsq/ui'
 
 import { createQueue, type Queue } from '../api/actions.ts'
 import { inactiveQuery, overviewQuery } from '../api/queries.ts'
 import { Page, Section } from '../components/page.tsx'
 import { queueAction } from '../components/queue-actions.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import {
-  Asked,
-  Badge,
-  Button,
-  Field,
-  Link,
-  Notice,
-  Panel,
-  Warnings,
-  errorText,
-  inputClass,
-} from '../components/ui.tsx'
+import { Asked, Link, Warnings, errorText } from '../components/ui.tsx'
 import { formText } from '../lib/form-text.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
 import { useAsk } from '../state/ask.tsx'

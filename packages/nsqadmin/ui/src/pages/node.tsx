@@ -1,6 +1,8 @@
 import type { ChannelStats, TopicStats } from '@tsq/clusterinfo'
 import { useQuery } from '@tanstack/react-query'
 import { useMemo, useState } from 'react'
+import { Button, Notice, Row, Tile, Tiles } from '@tsq/ui'
+import { formatBytes, formatCount, plural } from '@tsq/ui/format'
 
 import { nodeQuery, nodeSummariesQuery } from '../api/queries.ts'
 import type { NodeAnswer } from '../api/answers.ts'
@@ -17,19 +19,8 @@ import { FilterBox } from '../components/filter-box.tsx'
 import { Page, Section } from '../components/page.tsx'
 import { NodeReplication, ReplicatedMark } from '../components/replication.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import {
-  Asked,
-  Button,
-  Link,
-  Notice,
-  PausedLabel,
-  Row,
-  Tile,
-  Tiles,
-  Warnings,
-} from '../components/ui.tsx'
+import { Asked, Link, PausedLabel, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
-import { formatBytes, formatCount, plural } from '../lib/format.ts'
 import { formatWait } from '../lib/lag.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
 import { useParams } from '../state/location.ts'

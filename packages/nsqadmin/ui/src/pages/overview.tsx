@@ -1,4 +1,6 @@
 import { useQuery } from '@tanstack/react-query'
+import { Badge, Notice, Tile, Tiles } from '@tsq/ui'
+import { formatCount, formatDate, formatRate } from '@tsq/ui/format'
 
 import type { NodeProblem, Overview } from '../../../src/api.ts'
 import { overviewQuery } from '../api/queries.ts'
@@ -6,9 +8,8 @@ import { Charts } from '../components/charts.tsx'
 import { Page, Section } from '../components/page.tsx'
 import { Table, type Column } from '../components/table.tsx'
 import { TOPIC_COLUMNS } from '../components/topic-columns.tsx'
-import { Asked, Badge, Link, Notice, Notices, Tile, Tiles, Warnings } from '../components/ui.tsx'
+import { Asked, Link, Notices, Warnings } from '../components/ui.tsx'
 import { reasonOf } from '../lib/explain.ts'
-import { formatCount, formatDate, formatRate } from '../lib/format.ts'
 import { nodePath } from '../lib/routes.ts'
 
 export function OverviewPage() {

@@ -11,10 +11,10 @@ import {
   useState,
   type ReactNode,
 } from 'react'
+import { store, stored } from '@tsq/ui'
 
 import { apiUrl } from '../api/client.ts'
 import { isDueOnSample, parseRefresh, timerMs, type RefreshSeconds } from '../lib/refresh.ts'
-import { store, stored } from './stored.ts'
 
 const KEY = 'tsq.refresh'
 

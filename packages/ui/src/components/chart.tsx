@@ -4,7 +4,7 @@ import { useEffect, useEffectEvent, useRef, useState } from 'react'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 
-import { lastValue, type ChartLine } from '../lib/chart-data.ts'
+import { lastValue, type ChartLine } from '../series.ts'
 import { useThemeChanges } from '../state/theme.ts'
 import styles from './chart.module.css'
 

@@ -12,7 +12,7 @@ import {
   millisecondsOf,
   percentile,
   plural,
-} from '../src/lib/format.ts'
+} from '../src/format.ts'
 
 describe('formatting', () => {
   it('writes counts with thousands', () => {

@@ -1,6 +1,6 @@
 // Numbers and times as people read them. Durations come in nanoseconds, as everywhere in NSQ.
 
-export { formatBytes } from '../../../src/bytes.ts'
+export { formatSize as formatBytes } from '@tsq/protocol/values'
 
 const counts = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 })
 const compact = new Intl.NumberFormat('en-US', { notation: 'compact', maximumFractionDigits: 1 })
