@@ -121,3 +121,28 @@ test('a connection that was open before is joined with its first answer', () => 
     ],
   )
 })
+
+const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n'
+const CHUNKED = 'POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n'
+for (const [name, asked, response] of [
+  ['HEAD', 'HEAD /ping HTTP/1.1\r\n\r\n', OK],
+  ['a trailer', `${CHUNKED}1\r\nx\r\n0\r\nA: b\r\n\r\n`, `${OK}OK`],
+  ['a negative chunk size', `${CHUNKED}-6\r\nx\r\n`, `${OK}OK`],
+  ['a negative length', 'POST /x HTTP/1.1\r\nContent-Length: -1\r\n\r\n', `${OK}OK`],
+] as const) {
+  test(`a publish after ${name} is paired with its own response`, () => {
+    const turns = [asked, response, publishOf('a').toString(), `${OK}OK`]
+    const events = eventsOf(
+      turns.map((turn, at) => ({
+        connection: 1,
+        side: at % 2 === 0 ? 'client' : 'nsqd',
+        at,
+        what: Buffer.from(turn),
+      })),
+    )
+    assert.deepEqual(events.filter(({ command }) => command === 'PUB').map(of), [
+      ['pub', 'PUB', 't', 1, 'a'],
+      ['ok', 'PUB', 't', 1, undefined],
+    ])
+  })
+}
