@@ -32,6 +32,7 @@ export { maskSecrets } from './log/mask-secrets.ts'
 
 export { exchange } from './http/exchange.ts'
 export { HttpServer } from './http/server.ts'
+export { assetReply, StaticFiles } from './http/static-files.ts'
 export type { HttpServerOptions } from './http/server.ts'
 export { HttpClient, NSQD_CHALLENGE } from './http/client.ts'
 export type { HttpAnswer } from './http/client.ts'

@@ -1,11 +1,17 @@
 // The HTML page and its assets.
 
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 
-import { goJson, HttpReply, type HttpRequest, type Route } from '@tsq/daemon'
+import {
+  assetReply,
+  goJson,
+  HttpReply,
+  type HttpRequest,
+  type Route,
+  StaticFiles,
+} from '@tsq/daemon'
 
 import { NSQ_VERSION } from '../version.ts'
 
@@ -32,23 +38,6 @@ interface PageContext {
 }
 
 const STATIC_FOLDER = path.resolve(import.meta.dirname, '../../static')
-const TYPES: Readonly<Record<string, string>> = {
-  '.js': 'text/javascript; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.html': 'text/html; charset=utf-8',
-  '.png': 'image/png',
-  '.svg': 'image/svg+xml',
-  '.ico': 'image/x-icon',
-  '.map': 'application/json',
-  '.json': 'application/json',
-  '.webmanifest': 'application/manifest+json',
-  '.woff': 'font/woff',
-  '.woff2': 'font/woff2',
-  '.ttf': 'font/ttf',
-  '.eot': 'application/vnd.ms-fontobject',
-}
-/** The name contains a hash of the content, so the browser may cache the file for ever. */
-const HASHED = /-[\w-]{8,}\.\w+$/
 const PATHS = [
   '/',
   '/topics',
@@ -68,33 +57,18 @@ const NOT_BUILT = `<!doctype html>
 `
 
 export function pageRoutes(context: PageContext): Route[] {
-  const files = loadFiles()
-  const html = files.get('index.html')?.toString() ?? NOT_BUILT
+  const files = new StaticFiles(STATIC_FOLDER)
+  const html = files.indexHtml ?? NOT_BUILT
   const page = (request: HttpRequest): HttpReply => pageFor(html, context, request)
-  // Made once, so that each is compressed once.
-  const assets = new Map([...files].map(([name, body]) => [name, assetReply(name, body)]))
   const asset = (request: HttpRequest): HttpReply | Promise<HttpReply> => {
     const name = request.params['*'] ?? ''
-    return context.devStaticDir === ''
-      ? (assets.get(name) ?? assetReply(name, undefined))
-      : readAsset(context.devStaticDir, name)
+    return context.devStaticDir === '' ? files.reply(name) : readAsset(context.devStaticDir, name)
   }
   return [
     ...PATHS.map((one) => ({ method: 'GET', path: one, plain: true, handle: page }) as const),
     { method: 'GET', path: '/static/*', plain: true, quiet: true, handle: asset },
     { method: 'GET', path: '/fonts/*', plain: true, quiet: true, handle: asset },
   ]
-}
-
-/** All files of the page, some 20. */
-function loadFiles(): Map<string, Buffer> {
-  if (!existsSync(STATIC_FOLDER)) return new Map()
-  const names = readdirSync(STATIC_FOLDER, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => path.join(entry.parentPath, entry.name))
-  return new Map(
-    names.map((file) => [path.relative(STATIC_FOLDER, file), readFileSync(file)] as const),
-  )
 }
 
 async function readAsset(folder: string, name: string): Promise<HttpReply> {
@@ -106,19 +80,6 @@ async function readAsset(folder: string, name: string): Promise<HttpReply> {
   } catch {
     return assetReply(name, undefined)
   }
-}
-
-function assetReply(name: string, body: Buffer | undefined): HttpReply {
-  if (body === undefined) {
-    const contentType = 'text/plain; charset=utf-8'
-    return new HttpReply({ status: 404, contentType, body: 'NOT_FOUND' })
-  }
-  const lifetime = HASHED.test(name) ? 'public, max-age=31536000, immutable' : 'no-cache'
-  return new HttpReply({
-    contentType: TYPES[path.extname(name).toLowerCase()] ?? 'application/octet-stream',
-    body,
-    headers: { 'Cache-Control': lifetime },
-  })
 }
 
 /** The HTML with its globals: the same for every path, but different for each user. */
