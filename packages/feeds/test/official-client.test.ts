@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 
 import { TempFolder, until } from '@tsq/testing'
 import { connect, JWTScopeToken } from 'getstream'
+import { SignJWT, UnsecuredJWT } from 'jose'
 
 import { TestService } from './support/service.ts'
 
@@ -334,4 +335,53 @@ test('finds all again after a restart', async () => {
     (results as Results).map(({ text }) => text),
     ['before'],
   )
+})
+
+const EVERYTHING = { resource: '*', action: '*', feed_id: '*' }
+
+function sign(claims = {}, secret = 'secret', alg = 'HS256') {
+  return new SignJWT({ ...EVERYTHING, ...claims })
+    .setProtectedHeader({ alg })
+    .sign(Buffer.from(secret))
+}
+
+function send(authorization: string, path: string, body?: string) {
+  const init = body === undefined ? {} : { method: 'POST', body }
+  return fetch(`${service.url}v1.0/${path}?api_key=key`, { ...init, headers: { authorization } })
+}
+
+test('a token is accepted only with the right secret, algorithm and validity period', async () => {
+  const now = Date.now() / 1_000
+  const [yesterday, tomorrow] = [now - 86_400, now + 86_400]
+  assert.ok((await send(await sign({ nbf: yesterday, exp: tomorrow }), 'feed/user/jwt/')).ok)
+  for (const token of [
+    await sign({ nbf: tomorrow }),
+    await sign({ exp: yesterday }),
+    await sign({}, 'another secret'),
+    await sign({}, 'secret', 'HS512'),
+    new UnsecuredJWT(EVERYTHING).encode(),
+    '',
+  ]) {
+    assert.match(await (await send(token, 'feed/user/jwt/')).text(), /AuthenticationFailed/, token)
+  }
+})
+
+test('64-bit ids keep their digits when an activity is added, changed and read', async () => {
+  const token = await sign()
+  const fields = '"order":{"ids":[9007199254740993]}'
+  const added = await send(
+    token,
+    'feed/user/large/',
+    `{"actor":9007199254740995,"verb":"v","object":"o",${fields}}`,
+  )
+  const { id } = (await added.json()) as { id: string }
+  const change = `{"changes":[{"id":"${id}","set":{"parent":9007199254740997}}]}`
+  for (const response of [
+    await send(token, 'activity/', change),
+    await send(token, 'feed/user/large/'),
+  ]) {
+    const text = await response.text()
+    assert.ok(text.includes('"actor":"9007199254740995"'), text)
+    assert.ok(text.includes(`${fields},"parent":9007199254740997`), text)
+  }
 })

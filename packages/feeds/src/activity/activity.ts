@@ -1,3 +1,5 @@
+import { isLosslessNumber, stringifyJson } from '@tsq/daemon/json'
+
 import { type FeedId, parseFeedId } from '../feed-id.ts'
 import { refuse } from '../feed-error.ts'
 import { activityId } from './ids.ts'
@@ -53,7 +55,7 @@ export function parseActivity(given: unknown, limits: Limits, nowMs: number): Ac
 
 /** @throws {FeedError} `InputException` */
 export function checkSize(activity: object, limits: Limits): void {
-  const bytes = Buffer.byteLength(JSON.stringify(activity))
+  const bytes = Buffer.byteLength(stringifyJson(activity))
   if (bytes > limits.activityBytes) {
     refuse(`activity too big: ${bytes} bytes, the limit is ${limits.activityBytes}`)
   }
@@ -129,12 +131,12 @@ function requiredText(given: Record<string, unknown>, name: string): string {
 function optionalText(given: Record<string, unknown>, name: string): string | undefined {
   const value = given[name]
   if (value === undefined || value === null || value === '') return undefined
-  if (typeof value === 'number') return String(value)
+  if (typeof value === 'number' || isLosslessNumber(value)) return value.toString()
   return typeof value === 'string' ? value : refuse(`${name} must be text, not ${describe(value)}`)
 }
 
 function isNested(value: unknown): value is object {
-  return typeof value === 'object' && value !== null
+  return typeof value === 'object' && value !== null && !isLosslessNumber(value)
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {
@@ -143,6 +145,6 @@ export function isObject(value: unknown): value is Record<string, unknown> {
 
 /** A value as an error shows it. */
 function describe(value: unknown): string {
-  const text = JSON.stringify(value) ?? 'nothing'
+  const text = stringifyJson(value) ?? 'nothing'
   return text.length > 60 ? `${text.slice(0, 60)}…` : text
 }

@@ -6,6 +6,8 @@
 //
 // The activity is JSON, ready to be sent; it is empty where changes came before it.
 
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
+
 import { isObject } from './activity.ts'
 import type { Activity } from './activity.ts'
 
@@ -82,22 +84,22 @@ function read(content: string | undefined): Content {
   const space = content.indexOf(' ')
   if (space === -1 || space > end) {
     const text = content.slice(end + 1)
-    const base = text === '' ? undefined : (JSON.parse(text) as Activity)
+    const base = text === '' ? undefined : (parseJson(text) as Activity)
     return { at: content.slice(0, end), base, changes: [] }
   }
-  const rest = JSON.parse(content.slice(space, end)) as Omit<Content, 'at'>
+  const rest = parseJson(content.slice(space, end)) as Omit<Content, 'at'>
   return { at: content.slice(0, space), base: rest.base, changes: rest.changes }
 }
 
 function write({ at, base, changes }: Content): string {
-  if (changes.length === 0) return `${at}\n${base === undefined ? '' : JSON.stringify(base)}`
+  if (changes.length === 0) return `${at}\n${base === undefined ? '' : stringifyJson(base)}`
   if (changes.length > MAX_CHANGES && base !== undefined) {
     const surplus = changes.slice(0, -MAX_CHANGES)
     const included = withChanges(base, surplus)
     return write({ at: surplus.at(-1)!.at, base: included, changes: changes.slice(-MAX_CHANGES) })
   }
-  const text = base === undefined ? '' : JSON.stringify(withChanges(base, changes))
-  return `${at} ${JSON.stringify({ base, changes })}\n${text}`
+  const text = base === undefined ? '' : stringifyJson(withChanges(base, changes))
+  return `${at} ${stringifyJson({ base, changes })}\n${text}`
 }
 
 /** The activity with some fields set, or unset where there is no value. */
@@ -105,7 +107,7 @@ export function withChanges(
   base: Activity,
   changes: readonly { readonly path: string; readonly value?: unknown }[],
 ): Activity {
-  const activity = structuredClone(base)
+  const activity = parseJson(stringifyJson(base)) as Activity
   for (const { path, value } of changes) setField(activity, path.split('.'), value)
   return activity
 }

@@ -3,6 +3,8 @@
 //
 //   details => LF [ key, actor, verb, stamp ]       the stamp says when it came
 
+import { parseJson } from '@tsq/daemon/json'
+
 import type { Activity } from '../activity/activity.ts'
 import { type FeedId, slugOf } from '../feed-id.ts'
 import { type Groups, keyIn } from '../groups.ts'
@@ -27,7 +29,7 @@ export function detailsFor(
     const slug = slugOf(feed)
     const found = known.get(slug)
     if (found !== undefined) return found
-    const activity = JSON.parse(text) as Activity
+    const activity = parseJson(text) as Activity
     const { actor, verb } = activity
     const details = `\n${JSON.stringify([keyIn(group, activity), actor, verb, at])}`
     known.set(slug, details)
@@ -44,6 +46,6 @@ export function withoutDetails(value: string): string {
 export function readDetails(value: string): Details | undefined {
   const end = value.indexOf('\n')
   if (end === -1) return undefined
-  const [key, actor, verb, at] = JSON.parse(value.slice(end)) as [string, string, string, string]
+  const [key, actor, verb, at] = parseJson(value.slice(end)) as [string, string, string, string]
   return { key, actor, verb, at }
 }

@@ -6,6 +6,7 @@
 //   value    => text in quotes | number | name { "." name } [ ".strftime(" text in quotes ")" ]
 
 import { ExpressionError } from '@tsq/expression'
+import { stringifyJson } from '@tsq/daemon/json'
 
 import { type Activity, isObject } from '../activity/activity.ts'
 import { parseTime } from '../activity/time.ts'
@@ -207,5 +208,5 @@ const NEWER: Readonly<Record<string, string | undefined>> = { type: 'verb', user
 
 function asText(value: unknown): string {
   if (value === undefined || value === null) return ''
-  return typeof value === 'string' ? value : JSON.stringify(value)
+  return typeof value === 'string' ? value : stringifyJson(value)
 }

@@ -1,6 +1,8 @@
 // Commands become what the store says about activities, feeds and edges, by one rule: of two commands about the same thing the later one
 // counts. Timelines follow from that, by the jobs that come out: see timelines/fan-out.ts.
 
+import { stringifyJson } from '@tsq/daemon/json'
+
 import type { Command, CommandOf, Job } from './command.ts'
 import { changed, replaced } from '../activity/content.ts'
 import { detailsFor } from '../aggregate/details.ts'
@@ -154,7 +156,7 @@ function add(draft: Draft, { activity, feed, to, at }: CommandOf<'add'>, groups:
   const sent: Job = { v: 1, op: 'sent', id, at }
   if (feed === undefined) return [sent]
   if (places.some((place) => place.key === postedPlace(id, feed))) {
-    const details = detailsFor(groups, JSON.stringify(activity), at)
+    const details = detailsFor(groups, stringifyJson(activity), at)
     draft.set(postedTo(feed) + id, at + details(feed))
   }
   const job: Job = { v: 1, op: 'readers', feed, id, at }

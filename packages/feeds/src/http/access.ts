@@ -1,10 +1,11 @@
 // Who may do what, by tokens as Stream's clients make them: JWTs signed with the secret of an application (HS256).
 
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { subtle, type webcrypto } from 'node:crypto'
 
 import type { HttpRequest } from '@tsq/daemon'
+import { JOSEError, JWTExpired } from 'jose/errors'
+import { jwtVerify } from 'jose/jwt/verify'
 
-import { isObject } from '../activity/activity.ts'
 import { addedAt, MAX_POSTED, wasThere } from '../activity/place.ts'
 import { FeedError } from '../feed-error.ts'
 import { type FeedId, userOf } from '../feed-id.ts'
@@ -41,15 +42,15 @@ export function parseSecrets(text: string): Secrets {
  * @returns the user's id if it is a user's token.
  * @throws {FeedError} when the request's token doesn't allow it
  */
-export function checkAccess(
+export async function checkAccess(
   request: HttpRequest,
   secrets: Secrets,
   need: Need,
-): string | undefined {
+): Promise<string | undefined> {
   if (secrets.size === 0) return undefined
   const secret = secrets.get(request.query.get('api_key') ?? '')
   if (secret === undefined) throw new FeedError('ApiKeyException', 'api_key is missing or unknown')
-  const claims = claimsOf(request.headers.authorization ?? '', secret)
+  const claims = await claimsOf(request.headers.authorization ?? '', secret)
   if (!allows(claims, need)) {
     const about = need.feed === undefined ? 'this' : need.feed
     throw new FeedError(
@@ -85,31 +86,29 @@ export async function checkOwner(
   )
 }
 
-function claimsOf(token: string, secret: string): Record<string, unknown> {
-  const [header = '', payload = '', signature = ''] = token.replace(/^Bearer /i, '').split('.')
-  const expected = createHmac('sha256', secret).update(`${header}.${payload}`).digest()
-  const given = Buffer.from(signature, 'base64url')
-  if (given.length !== expected.length || !timingSafeEqual(given, expected)) {
-    throw new FeedError('AuthenticationFailed', "the token's signature is wrong")
+async function claimsOf(token: string, secret: string): Promise<Record<string, unknown>> {
+  try {
+    const jwt = token.replace(/^Bearer /i, '')
+    return (await jwtVerify(jwt, await keyOf(secret), { algorithms: ['HS256'] })).payload
+  } catch (error) {
+    if (!(error instanceof JOSEError)) throw error
+    const reason =
+      error instanceof JWTExpired ? 'the token has expired' : `invalid token: ${error.message}`
+    throw new FeedError('AuthenticationFailed', reason)
   }
-  const claims = decoded(payload)
-  if (decoded(header)?.['alg'] !== 'HS256' || claims === undefined) {
-    throw new FeedError('AuthenticationFailed', 'the token must be a JWT with HS256')
-  }
-  const { exp } = claims
-  if (typeof exp === 'number' && exp * 1_000 < Date.now()) {
-    throw new FeedError('AuthenticationFailed', 'the token has expired')
-  }
-  return claims
 }
 
-function decoded(part: string): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString())
-    return isObject(value) ? value : undefined
-  } catch {
-    return undefined
-  }
+/** One key per configured secret, so that a request does not pay for importing it. */
+const keys = new Map<string, Promise<webcrypto.CryptoKey>>()
+
+function keyOf(secret: string): Promise<webcrypto.CryptoKey> {
+  const key =
+    keys.get(secret) ??
+    subtle.importKey('raw', Buffer.from(secret), { name: 'HMAC', hash: 'SHA-256' }, false, [
+      'verify',
+    ])
+  keys.set(secret, key)
+  return key
 }
 
 function userIn({ resource, user_id: user }: Record<string, unknown>): string | undefined {

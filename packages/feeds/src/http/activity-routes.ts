@@ -1,4 +1,5 @@
 import type { HttpRequest, Route } from '@tsq/daemon'
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import {
   type Activity,
@@ -62,7 +63,7 @@ export function activityRoutes(context: Context): Route[] {
 function idOf(foreignId: unknown, time: unknown): string {
   const micros = typeof time === 'string' ? parseTime(time) : undefined
   if (typeof foreignId !== 'string' || foreignId === '') refuse('foreign_id is missing')
-  if (micros === undefined) refuse(`time ${JSON.stringify(time)} is none`)
+  if (micros === undefined) refuse(`time ${stringifyJson(time)} is none`)
   return activityId(micros, foreignId)
 }
 
@@ -70,7 +71,7 @@ function idOf(foreignId: unknown, time: unknown): string {
 async function readAll({ store }: Context, ids: readonly string[]): Promise<Activity[]> {
   const texts = await readTexts(store, ids)
   return texts.map((text, at) => {
-    if (text !== undefined) return JSON.parse(text) as Activity
+    if (text !== undefined) return parseJson(text) as Activity
     throw new FeedError('MissingActivityException', `there is no activity ${ids[at]}`)
   })
 }
@@ -126,7 +127,7 @@ async function change(context: Context, request: HttpRequest): Promise<string> {
     return { op: 'change', id: ids[at]!, ...fields }
   })
   await queue.give(wishes)
-  return `"activities":${JSON.stringify(await readAll(context, ids))}`
+  return `"activities":${stringifyJson(await readAll(context, ids))}`
 }
 
 async function addToMany({ limits, queue }: Context, request: HttpRequest): Promise<string> {
@@ -176,8 +177,8 @@ async function send(
     removed,
   }))
   return Array.isArray(body)
-    ? `"results":${JSON.stringify(results)}`
-    : JSON.stringify(results[0]).slice(1, -1)
+    ? `"results":${stringifyJson(results)}`
+    : stringifyJson(results[0]).slice(1, -1)
 }
 
 function newTargets(

@@ -1,4 +1,5 @@
 import type { HttpRequest, Route } from '@tsq/daemon'
+import { stringifyJson } from '@tsq/daemon/json'
 
 import { type Activity, isObject, parseActivity } from '../activity/activity.ts'
 import type { Wish } from '../commands/command.ts'
@@ -84,7 +85,7 @@ async function addNew(
     if (known !== undefined) return known
     const to = (activity.to ?? []).filter((one) => one !== feed)
     wishes.push({ op: 'add', feed, activity, to })
-    return JSON.stringify(activity)
+    return stringifyJson(activity)
   })
   await queue.give(wishes)
   return answers.map((text) => withOrigin(text, undefined))

@@ -6,6 +6,7 @@ import {
   type Logger,
   type Route,
 } from '@tsq/daemon'
+import { parseJson } from '@tsq/daemon/json'
 
 import type { Figures } from '../figures.ts'
 import { FeedError, refuse } from '../feed-error.ts'
@@ -62,7 +63,7 @@ export function route(context: Context, endpoint: Endpoint): Route {
       try {
         const needed = typeof action === 'string' ? action : action(request)
         const need = { resource, action: needed, feed: feedOf(request) }
-        const user = checkAccess(request, context.secrets, need)
+        const user = await checkAccess(request, context.secrets, need)
         const fields = await answer(request, user)
         const body = `{${fields}${fields === '' ? '' : ','}${duration()}}`
         const status = method === 'POST' ? 201 : 200
@@ -117,7 +118,7 @@ function feedOf({ params }: HttpRequest): FeedId | undefined {
 /** @throws {FeedError} `InputException` where the body isn't JSON */
 export function bodyOf(request: HttpRequest): unknown {
   try {
-    return JSON.parse(request.body.toString()) as unknown
+    return parseJson(request.body.toString())
   } catch {
     return refuse('the body is no JSON')
   }

@@ -1,6 +1,8 @@
 // Commands and jobs as they lie in topics: JSON. Whoever publishes to the topic of commands is believed what he says, but not that it has the
 // right form.
 
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
+
 import { isObject } from '../activity/activity.ts'
 import type { Command, Job } from '../commands/command.ts'
 import { parseFeedId } from '../feed-id.ts'
@@ -66,7 +68,7 @@ const JOBS: Readonly<Record<string, readonly Shape[]>> = {
 /** @throws {Error} that says what is wrong with it */
 export function parseCommand(body: string): Command {
   const value = parse(body, COMMANDS)
-  if (!id(value['at'])) throw new Error(`at ${JSON.stringify(value['at'])} is no stamp`)
+  if (!id(value['at'])) throw new Error(`at ${stringifyJson(value['at'])} is no stamp`)
   return value as unknown as Command
 }
 
@@ -79,18 +81,18 @@ function parse(
   body: string,
   known: Readonly<Record<string, readonly Shape[]>>,
 ): Record<string, unknown> {
-  const value: unknown = JSON.parse(body)
+  const value: unknown = parseJson(body)
   if (!isObject(value)) throw new Error('it is no object')
   const { v, op } = value
-  if (v !== 1) throw new Error(`version ${JSON.stringify(v)} is not known here, only 1`)
+  if (v !== 1) throw new Error(`version ${stringifyJson(v)} is not known here, only 1`)
   const shapes = typeof op === 'string' && Object.hasOwn(known, op) ? known[op]! : []
-  if (shapes.length === 0) throw new Error(`op ${JSON.stringify(op)} is not known`)
+  if (shapes.length === 0) throw new Error(`op ${stringifyJson(op)} is not known`)
   const wrong = shapes.map((shape) =>
     Object.entries(shape).find(([name, isRight]) => !isRight(value[name])),
   )
   if (wrong.includes(undefined)) return value
   const [name] = wrong[0]!
   throw new Error(
-    `${name} ${JSON.stringify(value[name])?.slice(0, 100)} is not right for ${String(op)}`,
+    `${name} ${stringifyJson(value[name])?.slice(0, 100)} is not right for ${String(op)}`,
   )
 }

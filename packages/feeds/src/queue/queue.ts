@@ -1,5 +1,6 @@
 import { Consumer, type Message, ProducerPool, ServerError } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
+import { stringifyJson } from '@tsq/daemon/json'
 
 import {
   type Command,
@@ -178,7 +179,7 @@ export class Queue implements AsyncDisposable {
   #publish(topic: string, messages: readonly object[]): Promise<void> {
     return this.#producer.publishMany(
       topic,
-      messages.map((message) => JSON.stringify(message)),
+      messages.map((message) => stringifyJson(message)),
     )
   }
 
