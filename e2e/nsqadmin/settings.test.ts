@@ -64,7 +64,11 @@ describe('settings and replay in a browser', () => {
     await setting('max_attempts').getByText('default').waitFor()
     await page.getByLabel('New value of max_attempts').fill('many')
     await view.button('Save 1 change').click()
-    await page.getByText('max_attempts="many": must be 1 to 65535').waitFor()
+    const refusal = page.getByText('max_attempts="many": must be 1 to 65535')
+    await until('the refusal is inside the window', async () => {
+      const box = await refusal.boundingBox()
+      return box !== null && box.y >= 0 && box.y + box.height <= page.viewportSize()!.height + 1
+    })
     await page.getByLabel('New value of max_attempts').fill('2')
     await page.getByLabel('New value of when_full').selectOption('drop_oldest')
     await page.getByText('tsq topic set orders max_attempts=2 when_full=drop_oldest').waitFor()

@@ -51,7 +51,7 @@ export { ManualClock } from './in-memory/manual-clock.ts'
 export { MemoryFiles } from './in-memory/memory-files.ts'
 
 // What can be seen of a broker.
-export { Histogram } from './histogram.ts'
+export { Histogram } from '@tsq/protocol'
 export { PEEK_STATES } from './peek/listing.ts'
 export type { ChannelView, PeekState } from './peek/listing.ts'
 export { peekChannel, peekTopic } from './peek/peek.ts'

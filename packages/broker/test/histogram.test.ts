@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { Histogram } from '../src/histogram.ts'
+import { Histogram } from '../src/index.ts'
 import { LatencyWindow } from '../src/channel/stats/latency-window.ts'
 import { ManualClock } from '../src/in-memory/manual-clock.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import fc from 'fast-check'
+import * as fc from '@tsq/testing/fast-check'
 
 import { isJsonObject, parseJson, stringifyJson } from '../src/json/index.ts'
 

@@ -120,11 +120,35 @@ class Checker<Context> {
 
   #binary(span: Span, operator: BinaryOperator, left: Node, right: Node): Term<Context> {
     const isEquality = operator === '==' || operator === '!='
+    const digits = isEquality ? this.#asDigits([left, right]) : undefined
+    if (isEquality && digits !== undefined) {
+      return { kind: 'texts', operator, values: digits, start: span.start, end: span.end }
+    }
     if (isEquality && (this.#isText(left) || this.#isText(right))) {
       const values = [this.#textOf(left), this.#textOf(right)]
       return { kind: 'texts', operator, values, start: span.start, end: span.end }
     }
     return operation(span, operator, [this.number(left), this.number(right)])
+  }
+
+  /**
+   * Neighbouring 64-bit ids round to the same double, so a JSON field is compared with such an integer by its digits.
+   * Returns undefined for any other comparison.
+   */
+  #asDigits(nodes: readonly Node[]): Term<Context>[] | undefined {
+    if (this.#language.hasExactIntegers !== true) return undefined
+    const source = ({ start, end }: Span): string => this.#text.slice(start, end)
+    const integers = nodes.filter((node) => /^-?\d+$/.test(source(node)))
+    if (integers.every((node) => Number.isSafeInteger(Number(source(node))))) return undefined
+    const fields = nodes.filter(
+      (node) => node.kind === 'name' && this.#find(node, node.name).type === 'any',
+    )
+    if (fields.length + integers.length < nodes.length) return undefined
+    return nodes.map((node) =>
+      fields.includes(node)
+        ? this.#textOf(node)
+        : { kind: 'constant', constant: source(node), start: node.start, end: node.end },
+    )
   }
 
   #isText(node: Node): boolean {
@@ -135,7 +159,8 @@ class Checker<Context> {
 
   #in({ start, end }: Span, nodes: readonly Node[]): Term<Context> {
     const areTexts = nodes.some((one) => this.#isText(one))
-    const values = nodes.map((one) => (areTexts ? this.#textOf(one) : this.number(one)))
+    const values =
+      this.#asDigits(nodes) ?? nodes.map((one) => (areTexts ? this.#textOf(one) : this.number(one)))
     return { kind: 'in', values, start, end }
   }
 

@@ -92,4 +92,6 @@ export interface Language<Context> {
    */
   readonly matcher?: (pattern: string) => (text: string) => boolean
   readonly limits?: Partial<Limits>
+  /** Whether JSON fields keep the digits of integers that a double would round. */
+  readonly hasExactIntegers?: boolean
 }

@@ -1,3 +1,5 @@
+import { distance as editDistance } from 'fastest-levenshtein'
+
 /** A question that names the candidate which a mistyped name probably meant; undefined when none is close. */
 export function didYouMean(name: string, candidates: Iterable<string>): string | undefined {
   const typed = name.toLowerCase()
@@ -12,19 +14,4 @@ export function didYouMean(name: string, candidates: Iterable<string>): string |
     limit = distance - 1
   }
   return best === undefined ? undefined : `did you mean ${best}?`
-}
-
-/** Levenshtein's distance, in one row that is written over. */
-function editDistance(left: string, right: string): number {
-  const row = Array.from({ length: right.length + 1 }, (_, index) => index)
-  for (let i = 1; i <= left.length; i++) {
-    let diagonal = row[0]!
-    row[0] = i
-    for (let j = 1; j <= right.length; j++) {
-      const replaced = diagonal + (left[i - 1] === right[j - 1] ? 0 : 1)
-      diagonal = row[j]!
-      row[j] = Math.min(replaced, row[j]! + 1, row[j - 1]! + 1)
-    }
-  }
-  return row[right.length]!
 }

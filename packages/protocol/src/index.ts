@@ -86,6 +86,8 @@ export {
   NO_HEADERS,
   withHeaders,
 } from './headers.ts'
+export { encodeHeaders, RawJson } from './encode-headers.ts'
+export { Histogram } from './histogram.ts'
 export { decodeReceipt, encodeReceipt } from './receipt.ts'
 export type { Receipt } from './receipt.ts'
 export { VERSION } from './version.ts'

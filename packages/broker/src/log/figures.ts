@@ -1,4 +1,4 @@
-import { Histogram } from '../histogram.ts'
+import { Histogram } from '@tsq/protocol'
 
 /** What all logs have done since the start, as plain numbers for `/metrics`. */
 export class LogFigures {

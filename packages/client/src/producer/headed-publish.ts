@@ -1,4 +1,10 @@
-import { checkHeaders, HeaderError, HEADERS_LENGTH_BYTES, withHeaders } from '@tsq/protocol'
+import {
+  checkHeaders,
+  encodeHeaders,
+  HeaderError,
+  HEADERS_LENGTH_BYTES,
+  withHeaders,
+} from '@tsq/protocol'
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { Outbox } from '../transport/outbox.ts'
@@ -52,7 +58,7 @@ export function headersOf(
   const isNeeded =
     isDelayedBatch || wantsReceipt || [key, id, ttlMs].some((given) => given !== undefined)
   if (delayMs !== undefined) headers['##defer'] = String(delayMs)
-  const json = Buffer.from(JSON.stringify(headers))
+  const json = Buffer.from(encodeHeaders(headers))
   try {
     checkHeaders(json, 0, json.length)
   } catch (error) {

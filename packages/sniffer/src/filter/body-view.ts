@@ -1,3 +1,5 @@
+import { parseJson } from '@tsq/daemon/json'
+
 /** A body that is read only if a filter asks for it. */
 export abstract class BodyView {
   #text: string | undefined
@@ -31,7 +33,7 @@ export abstract class BodyView {
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return parseJson(text)
   } catch {
     return undefined
   }

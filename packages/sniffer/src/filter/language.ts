@@ -5,7 +5,13 @@ import type { BodyView } from './body-view.ts'
 
 /** The language of filters, over things that have a body. */
 export function languageWith<T extends BodyView>(names: ReadonlyMap<string, Name<T>>): Language<T> {
-  return { names, paths: new Map([['body.json', valueOf]]), functions: arithmetic, matcher }
+  return {
+    names,
+    paths: new Map([['body.json', valueOf]]),
+    functions: arithmetic,
+    matcher,
+    hasExactIntegers: true,
+  }
 }
 
 function valueOf(path: readonly string[]): Name<BodyView> {

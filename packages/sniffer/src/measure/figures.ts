@@ -1,4 +1,4 @@
-import { Histogram } from './histogram.ts'
+import { Durations } from './durations.ts'
 import { ReadyTime } from './ready-time.ts'
 
 export class TopicFigures {
@@ -8,7 +8,7 @@ export class TopicFigures {
   bytes = 0
   refused = 0
   /** From a publish to its OK. */
-  readonly answer = new Histogram()
+  readonly answer = new Durations()
 
   constructor(topic: string) {
     this.topic = topic
@@ -19,7 +19,7 @@ export class TopicFigures {
     this.messages = 0
     this.bytes = 0
     this.refused = 0
-    this.answer.reset()
+    this.answer.clear()
   }
 }
 
@@ -40,9 +40,9 @@ export class ChannelFigures {
   inFlight = 0
   mostInFlight = 0
   /** From a delivery to its FIN. */
-  readonly finish = new Histogram()
+  readonly finish = new Durations()
   /** From the publish to a delivery. */
-  readonly age = new Histogram()
+  readonly age = new Durations()
   readonly ready = new ReadyTime()
 
   constructor(topic: string, channel: string) {
@@ -60,8 +60,8 @@ export class ChannelFigures {
     this.timedOut = 0
     this.bytes = 0
     this.mostInFlight = this.inFlight
-    this.finish.reset()
-    this.age.reset()
+    this.finish.clear()
+    this.age.clear()
     this.ready.reset()
   }
 }

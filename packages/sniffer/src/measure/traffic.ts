@@ -108,7 +108,7 @@ export class Traffic {
     else if (kind === 'fin') this.#finished(event, place)
     else if (kind === 'pub') this.#published(event, client)
     else if (kind !== 'ok') this.#rare[kind]?.(event, place)
-    else if (event.count > 0) this.#topicOf(event.topic).answer.add(event.latency)
+    else if (event.count > 0) this.#topicOf(event.topic).answer.recordUs(event.latency)
   }
 
   /** Forgets what has happened, but not how things are. */
@@ -126,7 +126,7 @@ export class Traffic {
     const channel = (place.channel ??= this.#join(event))
     channel.delivered++
     channel.bytes += event.bytes
-    channel.age.add(event.age)
+    channel.age.recordUs(event.age)
     if (event.attempts === 1) return
     channel.again++
     this.mostAttempts.add(event)
@@ -145,7 +145,7 @@ export class Traffic {
     }
     if (channel === undefined) return
     channel.finished++
-    channel.finish.add(latency)
+    channel.finish.recordUs(latency)
   }
 
   #published(event: NsqEvent, client: ClientFigures): void {

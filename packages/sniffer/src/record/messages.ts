@@ -1,6 +1,7 @@
 // The messages in the body of a publish.
 
 import { HEADERS_LENGTH_BYTES, withHeaders } from '@tsq/protocol'
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
 
@@ -33,7 +34,7 @@ export function messagesIn(publish: Publish): readonly RecordedMessage[] | undef
 /** Puts messages together as they go over the wire. */
 export function bodyOf(command: CommandName, messages: readonly RecordedMessage[]): Buffer {
   const parts = messages.map(({ body, headers }) =>
-    hasHeaders(command) ? withHeaders(Buffer.from(JSON.stringify(headers ?? {})), body) : body,
+    hasHeaders(command) ? withHeaders(Buffer.from(stringifyJson(headers ?? {})), body) : body,
   )
   if (!isBatch(command)) return Buffer.concat(parts)
   return Buffer.concat([
@@ -76,7 +77,7 @@ function headed(bytes: Buffer): RecordedMessage | undefined {
   const bodyAt = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
   if (bodyAt > bytes.length) return undefined
   try {
-    const headers: unknown = JSON.parse(bytes.toString('utf8', HEADERS_LENGTH_BYTES, bodyAt))
+    const headers: unknown = parseJson(bytes.toString('utf8', HEADERS_LENGTH_BYTES, bodyAt))
     if (typeof headers !== 'object' || headers === null) return undefined
     return { body: bytes.subarray(bodyAt), headers: headers as Record<string, unknown> }
   } catch {

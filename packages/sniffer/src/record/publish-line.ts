@@ -1,3 +1,5 @@
+import { stringifyJson } from '@tsq/daemon/json'
+
 import { messagesIn } from './messages.ts'
 import type { Answered } from '../replay/source/ordered.ts'
 
@@ -7,7 +9,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true })
 export function publishLine({ publish, code }: Answered): string {
   const { at, connection, topic, command, delayMs, body } = publish
   const messages = messagesIn(publish)
-  return JSON.stringify({
+  return stringifyJson({
     // A number of JSON doesn't keep as many digits.
     t: `${at}000`,
     conn: connection.number,

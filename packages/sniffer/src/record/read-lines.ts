@@ -3,6 +3,8 @@
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 
+import { parseJson } from '@tsq/daemon/json'
+
 import type { CommandName } from '../nsq/command-names.ts'
 import { PUBLISHING } from './format/format.ts'
 import { bodyOf, type RecordedMessage } from './messages.ts'
@@ -25,7 +27,7 @@ export async function* readLines(stream: Readable): AsyncGenerator<Records> {
     number += 1
     if (line === '') continue
     try {
-      records.push(...recordsIn(JSON.parse(line) as Fields, number))
+      records.push(...recordsIn(parseJson(line) as Fields, number))
     } catch (error) {
       throw new Error(`line ${number}: ${(error as Error).message}`, { cause: error })
     }

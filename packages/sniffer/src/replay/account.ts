@@ -1,4 +1,4 @@
-import { Histogram } from '../measure/histogram.ts'
+import { Durations } from '../measure/durations.ts'
 
 /** What became of the publishes to one topic of one target. Batches count as one. */
 export interface Tally {
@@ -31,7 +31,7 @@ const NOTHING = {
 /** Accounts for every publish of a replay. */
 export class Account {
   /** How much later than planned publishes were sent, in microseconds. */
-  readonly lateness = new Histogram()
+  readonly lateness = new Durations()
   /** By the code of nsqd's answer, or of the error that kept it from being sent. */
   readonly refusals = new Map<string, number>()
   /** Publishes that the recording has, and those that were not wanted. */
@@ -51,7 +51,7 @@ export class Account {
   /** @param us how late */
   sent(us: number): void {
     this.lateNow = us
-    this.lateness.add(us)
+    this.lateness.recordUs(us)
   }
 
   tally(target: string, topic: string): Tally {

@@ -19,6 +19,7 @@ function chosen(flags: readonly string[], answered: Answered): string | undefine
 }
 
 const ANN = publish(1, 0, { body: Buffer.from('{"name":"ann"}') })
+const LARGE_ID = publish(1, 0, { body: Buffer.from('{"id":9007199254740993}') })
 const REFUSED = { ...ANN, code: 'E_BAD_MESSAGE' }
 const UNSEEN = { ...ANN, code: undefined }
 
@@ -26,6 +27,9 @@ const CASES: readonly (readonly [flag: string, answered: Answered, topic: string
   ['--filter=body.json.name == "ann" && bytes < 20', ANN, 'orders'],
   ['--filter=body.json.name == "bob"', ANN, undefined],
   ['--filter=nsqd == "b:4150" && client ~ "^a"', ANN, 'orders'],
+  ['--filter=body.json.id == 9007199254740993 && body.json.id > 1', LARGE_ID, 'orders'],
+  ['--filter=body.json.id == "9007199254740993"', LARGE_ID, 'orders'],
+  ['--filter=body.json.id == 9007199254740992', LARGE_ID, undefined],
   ['--include=ok', ANN, 'orders'],
   ['--include=ok', UNSEEN, undefined],
   ['--speed=1', UNSEEN, 'orders'],

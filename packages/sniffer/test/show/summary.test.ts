@@ -23,7 +23,7 @@ topic   messages  publishes  bytes  refused  OK p50     p99     max
 orders         3          2   17 B        0  200 µs  200 µs  200 µs
 
 channel         delivered  again  FIN  REQ  timeouts  in flight  RDY full  FIN p50      p99      max  age p50     p99     max
-orders/billing          2      1    2    1         0          2       0 %  50.3 ms  50.3 ms  50.3 ms   9.7 ms  9.7 ms  9.7 ms
+orders/billing          2      1    2    1         0          2       0 %  50.3 ms  50.3 ms  50.3 ms  9.31 ms  9.7 ms  9.7 ms
 
 client         connections  published  delivered  timeouts  errors  FIN mean      max
 shop 10.0.0.7            1          3          0         0       0         -        -

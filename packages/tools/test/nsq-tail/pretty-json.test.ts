@@ -46,7 +46,7 @@ void suite('JSON made readable', () => {
   void test('has a colour for each kind of word', () => {
     assert.equal(
       pretty('{"a":["b",1,true]}', true)?.replaceAll('\u001B', '^'),
-      '{\n  ^[34m"a"^[0m: [\n    ^[32m"b"^[0m,\n    ^[36m1^[0m,\n    ^[35mtrue^[0m\n  ]\n}',
+      '{\n  ^[34m"a"^[39m: [\n    ^[32m"b"^[39m,\n    ^[36m1^[39m,\n    ^[35mtrue^[39m\n  ]\n}',
     )
   })
 })

@@ -1,5 +1,6 @@
+import { Histogram } from '@tsq/protocol'
+
 import type { Clock } from '../../clock.ts'
-import { Histogram } from '../../histogram.ts'
 
 /**
  * End-to-end latencies over a moving window. It is kept as two halves, as in nsqd: the one that is being filled and

@@ -1,6 +1,8 @@
 // Hot with --speed=max: every publish comes by here.
 
 import { ClosedError, NsqError, OutcomeUnknownError, Producer, ServerError } from '@tsq/client'
+import { stringifyJson } from '@tsq/daemon/json'
+import { RawJson } from '@tsq/protocol'
 
 import type { Account, Tally } from '../account.ts'
 import type { RecordedMessage } from '../../record/messages.ts'
@@ -147,17 +149,21 @@ export class Lane {
     if (messages.length === 1) {
       const { body, headers } = first!
       const options =
-        delayMs === undefined && headers === undefined ? undefined : { delayMs, headers }
+        delayMs === undefined && headers === undefined
+          ? undefined
+          : { delayMs, headers: verbatim(headers) }
       return this.#producer.publish(topic, body, options)
     }
-    const same = JSON.stringify(first?.headers)
-    if (messages.every(({ headers }) => JSON.stringify(headers) === same)) {
+    const same = stringifyJson(first?.headers)
+    if (messages.every(({ headers }) => stringifyJson(headers) === same)) {
       const bodies = messages.map(({ body }) => body)
-      return this.#producer.publishMany(topic, bodies, { headers: first?.headers })
+      return this.#producer.publishMany(topic, bodies, { headers: verbatim(first?.headers) })
     }
     // The client gives all messages of a batch the same headers.
     return Promise.all(
-      messages.map(({ body, headers }) => this.#producer.publish(topic, body, { headers })),
+      messages.map(({ body, headers }) =>
+        this.#producer.publish(topic, body, { headers: verbatim(headers) }),
+      ),
     )
   }
 }
@@ -176,4 +182,12 @@ function promiseWithRoom(): PromiseWithRoom {
 function codeOf(error: unknown): string {
   if (error instanceof ServerError) return error.serverCode
   return error instanceof NsqError ? error.code : String(error)
+}
+
+/** Serializes header values here, because the client would not keep the digits of large numbers. */
+function verbatim(headers: RecordedMessage['headers']): RecordedMessage['headers'] {
+  if (headers === undefined) return undefined
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => [name, new RawJson(stringifyJson(value))]),
+  )
 }

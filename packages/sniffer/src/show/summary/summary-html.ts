@@ -2,7 +2,7 @@
 
 import type { ChannelFigures } from '../../measure/figures.ts'
 import { findingsIn } from '../../measure/findings.ts'
-import type { Histogram } from '../../measure/histogram.ts'
+import type { Durations } from '../../measure/durations.ts'
 import { COLUMNS, type Timeline, type Timelines } from '../../measure/timelines.ts'
 import type { Traffic } from '../../measure/traffic.ts'
 import { timeOfDay, whoOf } from '../event-line.ts'
@@ -84,17 +84,17 @@ function place(us: number): number {
 }
 
 /** Durations from left to right, each twice as wide as the one before it. */
-function chart(title: string, histogram: Histogram): string {
-  const cells = histogram.cells()
+function chart(title: string, histogram: Durations): string {
+  const cells = histogram.cells().map(([ns, count]) => [ns / 1_000, count] as const)
   if (cells.length === 0) return ''
   const [from, to] = [Math.floor(place(cells[0]![0]) - 1), Math.ceil(place(cells.at(-1)![0]))]
   const scale = CHART_WIDTH / Math.max(to - from, 1)
   const most = Math.max(...cells.map(([, count]) => count))
   const bars = cells.map(([us, count]) => {
     const height = Math.max(1, (count / most) * CHART_HEIGHT)
-    const x = Math.max(0, (place(us) - from) * scale - scale / 16)
+    const x = Math.max(0, (place(us) - from) * scale - scale / 64)
     const hint = `<title>up to ${duration(us)}: ${counted(count, 'message')}</title>`
-    return bar(x, CHART_HEIGHT - height, Math.max(scale / 16, 1), height, '', hint)
+    return bar(x, CHART_HEIGHT - height, Math.max(scale / 64, 1), height, '', hint)
   })
   const every = Math.max(1, Math.ceil((to - from) / 8))
   const marks: string[] = []

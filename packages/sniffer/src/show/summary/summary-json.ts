@@ -1,7 +1,7 @@
 // The summary for programs: everything that the tables show, and the histograms.
 
 import { findingsIn } from '../../measure/findings.ts'
-import type { Histogram } from '../../measure/histogram.ts'
+import type { Durations } from '../../measure/durations.ts'
 import type { Traffic } from '../../measure/traffic.ts'
 import { channelsOf, clientsOf, topicsOf } from './traffic-tables.ts'
 import type { Totals } from '../view.ts'
@@ -51,7 +51,7 @@ export function summaryJson(traffic: Traffic, totals: Totals): string {
   })
 }
 
-function durations(histogram: Histogram) {
+function durations(histogram: Durations) {
   return {
     count: histogram.count,
     p50_ns: nanoseconds(histogram.quantile(0.5)),
@@ -59,7 +59,7 @@ function durations(histogram: Histogram) {
     p99_ns: nanoseconds(histogram.quantile(0.99)),
     max_ns: histogram.count === 0 ? undefined : nanoseconds(histogram.max),
     /** Upper bound and count of each cell. */
-    cells: histogram.cells().map(([us, count]) => [nanoseconds(us), count]),
+    cells: histogram.cells(),
   }
 }
 

@@ -1,7 +1,7 @@
 // What `summary` and `top` show of a topic, a channel, a client.
 
 import type { ChannelFigures, ClientFigures, TopicFigures } from '../../measure/figures.ts'
-import type { Histogram } from '../../measure/histogram.ts'
+import type { Durations } from '../../measure/durations.ts'
 import type { Traffic } from '../../measure/traffic.ts'
 import { safe } from '../safe-text.ts'
 import type { Column } from '../table.ts'
@@ -82,7 +82,7 @@ function percent(share: number): string {
   return Number.isNaN(share) ? '-' : `${Math.round(share * 100)} %`
 }
 
-function quantiles<Row>(name: string, of: (row: Row) => Histogram): Column<Row>[] {
+function quantiles<Row>(name: string, of: (row: Row) => Durations): Column<Row>[] {
   return [
     { name: `${name} p50`, of: (row) => duration(of(row).quantile(0.5)) },
     { name: 'p99', of: (row) => duration(of(row).quantile(0.99)) },

@@ -78,6 +78,15 @@ export class Histogram {
     return LARGEST_NS
   }
 
+  /** The non-empty cells in ascending order, as [upper bound in ns, count]. */
+  cells(): [number, number][] {
+    return this.#rows.flatMap((row, index) =>
+      [...(row ?? [])].flatMap((count, i): [number, number][] =>
+        count === 0 ? [] : [[SMALLEST_NS * 2 ** index * (1 + (i + 1) / ROW_CELLS), count]],
+      ),
+    )
+  }
+
   /** How many values do not exceed each of the ascending `boundsMs`. Values in the same cell as a bound all count. */
   countsUpTo(boundsMs: readonly number[]): number[] {
     const counts: number[] = []

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { Histogram } from '../../src/measure/histogram.ts'
+import { Durations } from '../../src/measure/durations.ts'
 
 test('quantiles are at most a sixteenth above those of the values', () => {
   const duration = fc.double({ min: 0, max: 1e11, noNaN: true }).map(Math.floor)
@@ -12,8 +12,8 @@ test('quantiles are at most a sixteenth above those of the values', () => {
       fc.array(duration, { minLength: 1 }),
       fc.double({ min: 0.01, max: 1, noNaN: true }),
       (values, share) => {
-        const histogram = new Histogram()
-        for (const value of values) histogram.add(value)
+        const histogram = new Durations()
+        for (const value of values) histogram.recordUs(value)
         const exact = values.toSorted((a, b) => a - b)[Math.ceil(share * values.length) - 1]!
         const shown = histogram.quantile(share)
         assert.ok(
@@ -27,10 +27,10 @@ test('quantiles are at most a sixteenth above those of the values', () => {
 })
 
 test('what was not measured does not count', () => {
-  const histogram = new Histogram()
-  histogram.add(NaN)
+  const histogram = new Durations()
+  histogram.recordUs(NaN)
   assert.equal(histogram.count, 0)
   assert.ok(Number.isNaN(histogram.quantile(0.5)))
-  histogram.add(-3)
+  histogram.recordUs(-3)
   assert.equal(histogram.quantile(0.5), 0)
 })

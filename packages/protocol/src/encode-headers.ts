@@ -1,0 +1,18 @@
+/** A header value that is already JSON and is written as it is. */
+export class RawJson {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/** The headers as a JSON object. Like `JSON.stringify`, it omits values that JSON cannot represent. */
+export function encodeHeaders(headers: Readonly<Record<string, unknown>>): string {
+  const members: string[] = []
+  for (const [name, value] of Object.entries(headers)) {
+    const json: string | undefined = value instanceof RawJson ? value.text : JSON.stringify(value)
+    if (json !== undefined) members.push(`${JSON.stringify(name)}:${json}`)
+  }
+  return `{${members.join(',')}}`
+}
