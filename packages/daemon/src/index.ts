@@ -5,6 +5,7 @@ export { goJson } from './go/json.ts'
 export { parseGoBoolean, parseGoFloat, parseGoInteger } from './go/scalars.ts'
 
 export {
+  addressList,
   boolean,
   choice,
   custom,
@@ -12,6 +13,7 @@ export {
   float,
   floatList,
   integer,
+  size,
   text,
   tables,
   textList,
@@ -22,6 +24,7 @@ export type { Option, OptionKind } from './options/option.ts'
 export { defineOptions, OptionsError, withDefaults } from './options/table.ts'
 export type { OptionRules, OptionsOf, OptionTable } from './options/table.ts'
 export { helpText, referenceMarkdown } from './options/help.ts'
+export { environmentName } from './options/environment.ts'
 export { nearest } from './options/nearest.ts'
 export { resolveOptions } from './options/resolve.ts'
 
@@ -79,6 +82,7 @@ export type { MemoryHolder } from './connection-memory.ts'
 export { HeldBytes } from './held-bytes.ts'
 export { StatusLine } from './status-line.ts'
 export { MAX_TIMER_MS } from './timers.ts'
+export { readTextFile } from './text-file.ts'
 export { makeFolder } from './make-folder.ts'
 export { StartupError } from './startup-error.ts'
 export { BUILT_WITH, NSQ_VERSION, versionText } from './version.ts'

@@ -88,7 +88,7 @@ test('errors are worded as nsqd words them', () => {
     /^ERROR: Resolve failed to coerce value x \(10000\) for field MemQueueSize - /,
   )
   assert.match(problem('msg_timeout = 1.5'), / for field MsgTimeout - /)
-  assert.match(problem('data_path = 5'), / for field DataPath - write text in quotes/)
+  assert.match(problem('data_path = 5'), / for field DataPath - write a quoted string/)
   assert.match(problem('nsqlookupd_tcp_addresses = [5]'), / for field LookupdTcpAddress - /)
   assert.match(problem('percentiles = ["x"]'), / for field Percentile - /)
   assert.match(problem('percentiles = "x"'), / - Could not parse: x$/)

@@ -1,7 +1,10 @@
 // The kinds of options for a table. Each function makes one row.
 
-import { formatGoDuration, parseGoDuration } from '../go/duration.ts'
-import { goQuote, parseGoBoolean, parseGoFloat, parseGoInteger } from '../go/scalars.ts'
+import { parseBoolean, parseDuration, parseSize } from '@tsq/protocol'
+
+import { formatGoDuration } from '../go/duration.ts'
+import { goQuote, parseGoFloat, parseGoInteger } from '../go/scalars.ts'
+import { splitAddresses } from './addresses.ts'
 import { describe, OptionValueError, showValue } from './option.ts'
 import type { Option, OptionDescription } from './option.ts'
 
@@ -22,11 +25,12 @@ export function duration(
     default: spec.default,
     typeName: 'duration',
     ...plainFlag,
-    parse: (value) => parseGoDuration(value) ?? refuse('parse error'),
+    parse: (value) =>
+      parseDuration(value) ?? expected('a duration with a unit, such as 250ms, 30s or 7d'),
     fromConfig: (value) => {
       if (typeof value === 'bigint') return Number(value)
       if (typeof value !== 'string') return refuse(`write "60s", or an integer of milliseconds`)
-      return parseGoDuration(value) ?? refuse(`time: invalid duration ${goQuote(value)}`)
+      return parseDuration(value) ?? refuse(`time: invalid duration ${goQuote(value)}`)
     },
     append: last,
     problem: (value) =>
@@ -59,6 +63,19 @@ export function integer(
         ? (outOfRange(value, spec, String) ?? spec.check?.(value))
         : 'must be an integer',
     format: String,
+  }
+}
+
+/** A number of bytes: an integer, or a size such as `64MB`. */
+export function size(
+  spec: OptionDescription<number> & Ranged & { readonly default: number },
+): Option<number> {
+  const base = integer(spec)
+  return {
+    ...base,
+    typeName: 'size',
+    parse: readSize,
+    fromConfig: (value) => (typeof value === 'string' ? readSize(value) : base.fromConfig(value)),
   }
 }
 
@@ -97,7 +114,7 @@ export function text(
     typeName: 'string',
     ...plainFlag,
     parse: (value) => value,
-    fromConfig: (value) => (typeof value === 'string' ? value : refuse('write text in quotes')),
+    fromConfig: (value) => (typeof value === 'string' ? value : refuse('write a quoted string')),
     append: last,
     problem: (value) => (typeof value === 'string' ? spec.check?.(value) : 'must be text'),
     format: (value) => value,
@@ -115,13 +132,13 @@ export function boolean(
     typeName: '',
     ...plainFlag,
     isBooleanFlag: true,
-    parse: (value) => parseGoBoolean(value) ?? refuse('parse error'),
+    parse: (value) => parseBoolean(value) ?? refuse('parse error'),
     fromConfig: (value) => {
       if (typeof value === 'boolean') return value
       // nsqd reads 0 as true and 1 as false, which nobody can have meant.
       if (typeof value === 'bigint') return refuse(`write true or false, not ${value}`)
       if (typeof value !== 'string') return refuse('write true or false')
-      return parseGoBoolean(value) ?? refuse(`${goQuote(value)} is neither true nor false`)
+      return parseBoolean(value) ?? refuse(`${goQuote(value)} is neither true nor false`)
     },
     append: last,
     problem: (value) =>
@@ -179,12 +196,26 @@ export function textList(
     parse: (value) => [value],
     fromConfig: (value) => {
       if (typeof value === 'string') return splitCommas(value)
-      if (!isTextList(value)) return refuse('write an array of texts, or one with commas')
+      if (!isTextList(value))
+        return refuse('write an array of strings, or one comma-separated string')
       return value
     },
     append: (earlier, later) => [...earlier, ...later],
-    problem: (value) => (isTextList(value) ? spec.check?.(value) : 'must be an array of texts'),
+    problem: (value) => (isTextList(value) ? spec.check?.(value) : 'must be an array of strings'),
     format: (value) => value.join(','),
+  }
+}
+
+/** Several addresses or URLs. Like `textList`, but every value may be a comma-separated list. */
+export function addressList(spec: Parameters<typeof textList>[0]): Option<readonly string[]> {
+  const base = textList(spec)
+  return {
+    ...base,
+    parse: splitAddresses,
+    fromConfig: (value) =>
+      (typeof value === 'string' && value !== '' ? [value] : base.fromConfig(value)).flatMap(
+        splitAddresses,
+      ),
   }
 }
 
@@ -243,7 +274,7 @@ export function custom<T>(
     fromConfig: (value) =>
       ['string', 'boolean', 'bigint'].includes(typeof value)
         ? spec.parse(String(value))
-        : refuse('write text in quotes'),
+        : refuse('write a quoted string'),
     append: last,
     problem: (value) => (spec.accepts(value) ? spec.check?.(value) : 'has an unknown value'),
     format: spec.format,
@@ -261,7 +292,7 @@ export function tables(
     typeName: 'tables',
     ...plainFlag,
     isFileOnly: true,
-    parse: () => refuse('only the configuration file can have it'),
+    parse: () => refuse('cannot be set with a flag'),
     fromConfig: (value) =>
       isTableList(value) ? value.map(withNumbers) : refuse(`write [[${spec.flag}]]`),
     append: last,
@@ -298,13 +329,25 @@ function refuse(reason: string): never {
   throw new OptionValueError(reason)
 }
 
+/** The first line is Go's. */
+function expected(what: string): never {
+  return refuse(`parse error\nexpected ${what}`)
+}
+
 function last<T>(_earlier: T, later: T): T {
   return later
 }
 
 function readInteger(value: string): number {
   const number = parseGoInteger(value)
+  if (number === 'parse error') return expected('an integer without separators, such as 10000')
   return typeof number === 'number' ? number : refuse(number)
+}
+
+function readSize(value: string): number {
+  // Go's syntax comes first: NSQ reads these flags as integers, where a leading 0 means octal.
+  if (parseGoInteger(value) !== 'parse error') return readInteger(value)
+  return parseSize(value) ?? expected('a size such as 1048576, 512KB or 1.5GB')
 }
 
 function readFloat(value: string): number {
@@ -314,7 +357,7 @@ function readFloat(value: string): number {
 
 function readFloats(value: string): readonly number[] {
   return splitCommas(value).map((part) => {
-    const number = parseGoFloat(part.trim())
+    const number = parseGoFloat(part)
     if (typeof number === 'number') return number
     throw new OptionValueError('parse error', `Could not parse: ${part}`)
   })
@@ -332,7 +375,7 @@ function outOfRange(
 }
 
 function splitCommas(value: string): readonly string[] {
-  return value === '' ? [] : value.split(',')
+  return value === '' ? [] : value.split(',').map((part) => part.trim())
 }
 
 function isTextList(value: unknown): value is readonly string[] {

@@ -1,5 +1,6 @@
-import { ConfigFileError, readConfigFile } from './config-file.ts'
+import { ConfigError, readConfigFile } from './config-file.ts'
 import type { ReadFile } from './config-file.ts'
+import { type Environment, environmentName, readEnvironment } from './environment.ts'
 import { FlagError, HELP_ASKED, parseFlags } from './flags.ts'
 import type { BuiltInFlags } from './flags.ts'
 import { helpText } from './help.ts'
@@ -15,6 +16,8 @@ interface ResolveInput<T extends OptionTable> {
   /** Whether `--config` and `--version` exist; both do unless told otherwise. */
   readonly builtIn?: Partial<BuiltInFlags>
   readonly readFile?: ReadFile
+  /** `process.env` by default. */
+  readonly env?: Environment
 }
 
 /** The result of reading a command line. */
@@ -45,7 +48,7 @@ export type Resolution<T extends OptionTable> =
       readonly exitCode: 1 | 2
     }
 
-/** Turns a command line into checked, frozen options: command line before file before default. */
+/** Returns checked, frozen options. Precedence: flag, environment, configuration file, default. */
 export function resolveOptions<T extends OptionTable>(
   table: T,
   input: ResolveInput<T>,
@@ -60,11 +63,20 @@ export function resolveOptions<T extends OptionTable>(
       return { kind: 'version', values: given, positional: flags.positional }
     }
 
+    const env = input.env ?? process.env
+    const { [environmentName(input.program, 'config')]: configVariable = '', ...others } = env
+    const variables = readEnvironment(
+      table,
+      input.program,
+      builtIn.config ? others : env,
+      flags.values,
+    )
+    const configFile = flags.configFile === '' && builtIn.config ? configVariable : flags.configFile
     const file =
-      flags.configFile === ''
+      configFile === ''
         ? { values: {}, warnings: [] }
-        : readConfigFile(table, flags.configFile, input.readFile)
-    const values = { ...defaultsOf(table), ...file.values, ...flags.values }
+        : readConfigFile(table, configFile, input.readFile)
+    const values = { ...defaultsOf(table), ...file.values, ...variables.values, ...flags.values }
     const problems = checkValues(table, values, input.rules)
     if (problems.length > 0) {
       return {
@@ -78,7 +90,7 @@ export function resolveOptions<T extends OptionTable>(
     return {
       kind: 'options',
       values: freezeValues<T>(values),
-      warnings: [...file.warnings, ...deprecatedFlags(table, flags.values)],
+      warnings: [...file.warnings, ...variables.warnings, ...deprecatedFlags(table, flags.values)],
       positional: flags.positional,
     }
   } catch (error) {
@@ -92,7 +104,7 @@ export function resolveOptions<T extends OptionTable>(
         exitCode,
       }
     }
-    if (error instanceof ConfigFileError) {
+    if (error instanceof ConfigError) {
       return { kind: 'error', reason: 'config', message: error.message, usage: '', exitCode: 1 }
     }
     throw error

@@ -1,6 +1,7 @@
 // The TLS options of a daemon, for those who connect to it.
 
-import { parseGoBoolean } from '../go/scalars.ts'
+import { parseBoolean } from '@tsq/protocol'
+
 import { custom, text } from '../options/kinds.ts'
 import { OptionValueError } from '../options/option.ts'
 import type { OptionsOf } from '../options/table.ts'
@@ -42,7 +43,7 @@ function isRequired(value: unknown): value is TlsRequired {
 
 function readRequired(word: string): TlsRequired {
   if (word.toLowerCase() === 'tcp-https') return 'tcp-https'
-  const isYes = parseGoBoolean(word)
+  const isYes = parseBoolean(word)
   if (isYes === undefined) throw new OptionValueError('must be true, false or tcp-https')
   return isYes ? 'true' : 'false'
 }
