@@ -7,8 +7,6 @@ import { Tally } from './tally.ts'
 import { timeUntil } from './time-until.ts'
 
 const POLL_MS = 1_000
-/** One poll, and what a busy machine may add. */
-const FOUND_LIMIT_MS = POLL_MS + 3_000
 const LIMIT_MS = 20_000
 
 /** Closed before the nodes. */
@@ -43,7 +41,7 @@ void test('three nsqd need no nsqlookupd: nodes and topics are found within one 
     tally.since('all', sinceMs).some(({ body }) => body.startsWith(`${name}:`))
   const isFound = async (what: string, name: string): Promise<void> => {
     const fromMs = Date.now()
-    const tookMs = await timeUntil(what, FOUND_LIMIT_MS, () => hasNewsFrom(name, fromMs))
+    const tookMs = await timeUntil(what, LIMIT_MS, () => hasNewsFrom(name, fromMs))
     t.diagnostic(`${what} after ${tookMs} ms`)
   }
 

@@ -28,6 +28,8 @@ const LIMIT_MS = 60_000
 const MESSAGES_AFTER_RESTART = 20
 
 export interface KillOptions {
+  /** How soon consumers must resume after a kill. The default needs an idle machine. */
+  readonly resumeWithinMs?: number
   /** How often each process is killed. */
   readonly rounds: number
   readonly perSecond: number
@@ -139,7 +141,7 @@ class KillRun {
     // What the other nodes take from now on reaches everybody in time.
     const silenceMs = await timeUntil(
       `every consumer goes on after the kill of ${daemon.name}`,
-      GO_ON_LIMIT_MS,
+      this.#options.resumeWithinMs ?? GO_ON_LIMIT_MS,
       () => this.#hasNews(killedAt, (node) => node !== daemon.name),
     )
     this.#longestSilenceMs = Math.max(this.#longestSilenceMs, silenceMs)

@@ -3,14 +3,14 @@ import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_pro
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
-import { networkInterfaces, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { after, before as beforeAll, describe, it } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
-import { until, whyNoCapture } from '@tsq/testing'
+import { ipv6Missing, until, whyNoCapture } from '@tsq/testing'
 
 import { type DaemonState, UpCluster } from './up-cluster.ts'
 
@@ -243,12 +243,9 @@ describe('signals to tsq up', () => {
       assert.deepEqual(mentioning(folder), [])
     }))
 
-  const hasIpv6 = Object.values(networkInterfaces())
-    .flat()
-    .some((one) => one?.address === '::1')
   it(
     'that come twice kill what does not stop; --bind may be an IPv6 address',
-    { skip: !hasIpv6 && 'requires the IPv6 loopback address ::1' },
+    { skip: ipv6Missing() },
     () =>
       withUp(['--bind=::1', '--nsqadmin=false'], async (up, folder, output) => {
         await eventually('the cluster is up', () => output().includes('npx tsq pub'))

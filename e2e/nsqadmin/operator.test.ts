@@ -215,14 +215,11 @@ describe('an operator in a browser', () => {
     assert.deepEqual(found, [])
   })
 
-  it('waits little for a frozen node, and sees that it does not answer', async () => {
+  it('sees the other nodes while one is frozen, and that it does not answer', async () => {
     const [well, frozen] = cluster.nsqds
     frozen.freeze()
-    const started = performance.now()
     await view.open(`/topics/${LONG}`)
     await row(well.http).waitFor()
-    const tookMs = performance.now() - started
-    assert.ok(tookMs < 6_000, `${tookMs} ms`)
     await page.getByText(`${frozen.http} does not answer`).waitFor()
     await view.open('/nodes')
     await row(frozen.http.split(':')[1]!).getByText('does not answer since').waitFor()

@@ -56,7 +56,7 @@ describe('replicated topics in nsqadmin', () => {
   let view: AdminPage
 
   before(async () => {
-    for (const host of ['127.0.0.2', '127.0.0.3']) nodes.push(await startStubNsqd(host, 'orders'))
+    for (const host of ['127.0.0.1', 'localhost']) nodes.push(await startStubNsqd(host, 'orders'))
     for (const node of nodes) node.replication = WELL
     const addresses = nodes.map(({ address }) => `--nsqd-http-address=${address}`)
     admin = await Daemon.start('nsqadmin', [
@@ -110,7 +110,7 @@ describe('replicated topics in nsqadmin', () => {
     const reading = { state: 'reading', message_count: null, depth: null, read_bytes: 150 * MIB }
     heir!.replication = { ...WELL, adopted: [{ ...TAKEN, ...reading }] }
     await view.open('/')
-    await page.getByText('127.0.0.9 is gone. 127.0.0.2 is taking over its messages: 44%').waitFor()
+    await page.getByText('127.0.0.9 is gone. 127.0.0.1 is taking over its messages: 44%').waitFor()
     heir!.replication = { ...WELL, adopted: [TAKEN] }
     await page.getByText('120,431 of 120,431 are left').waitFor()
     assert.deepEqual(await look('taken-over'), [])
@@ -122,7 +122,7 @@ describe('replicated topics in nsqadmin', () => {
     heir!.replication = { ...WELL, adopted: [{ ...TAKEN, state: 'settled', depth: 0 }] }
     await row.getByText('all delivered').waitFor()
     await view.open('/')
-    await page.getByText('127.0.0.2 has delivered all 120,431 messages').waitFor()
+    await page.getByText('127.0.0.1 has delivered all 120,431 messages').waitFor()
     await view.shoot('taken-over-done')
   })
 
@@ -131,15 +131,15 @@ describe('replicated topics in nsqadmin', () => {
     nodes[0]!.replication = { ...cut, without_copy_bytes: 1_200 * MIB }
     nodes[1]!.replication = cut
     await view.open('/')
-    await page.getByText('to replicated topics on 127.0.0.2 and 127.0.0.3').waitFor()
-    await page.getByText('1.2 GiB of older messages are on the disk of 127.0.0.2 alone').waitFor()
+    await page.getByText('to replicated topics on 127.0.0.1 and localhost').waitFor()
+    await page.getByText('1.2 GiB of older messages are on the disk of 127.0.0.1 alone').waitFor()
     assert.deepEqual(await look('no-quorum'), [])
     await view.open(nodePage(nodes[0]!))
     await page.getByText('NATS has not confirmed a copy for 41 s').waitFor()
     assert.deepEqual(await look('no-quorum-node'), [])
     await view.open('/nodes')
     await page
-      .getByRole('row', { name: /127\.0\.0\.3/ })
+      .getByRole('row', { name: /localhost/ })
       .getByText('no quorum')
       .waitFor()
   })

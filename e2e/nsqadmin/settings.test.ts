@@ -129,7 +129,7 @@ describe('settings and replay in a browser', () => {
   })
 
   it("shows nothing of it for NSQ's own nsqd", async () => {
-    await using theirs = await startStubNsqd('127.0.0.2', 'orders')
+    await using theirs = await startStubNsqd('localhost', 'orders')
     const link = page.getByRole('link', { name: 'Settings' })
     {
       await using admin = await startAdmin(theirs.address)

@@ -9,14 +9,14 @@ export interface StubNsqd extends AsyncDisposable {
   replication: object | undefined
 }
 
-/** @param host an address of this machine, such as 127.0.0.2: each node has its own, as in a real cluster. */
+/** @param host `localhost` or `127.0.0.1`, so that two nodes can have different names. */
 export async function startStubNsqd(host: string, topic: string): Promise<StubNsqd> {
   const server = createServer((request, response) => {
     const isStats = request.url?.startsWith('/stats') === true
     response.setHeader('Content-Type', 'application/json')
     response.end(JSON.stringify(isStats ? stats() : info()))
   })
-  await once(server.listen(0, host), 'listening')
+  await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
   const stub: StubNsqd = {
     address: `${host}:${port}`,

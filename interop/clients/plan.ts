@@ -68,9 +68,9 @@ export function makePlan(): Plan {
       { name: 'shared', consumers: 2 },
     ],
     maxInFlight: 250,
-    msgTimeoutMs: 1000,
-    touchAfterMs: [500, 1000],
-    finishTouchedAfterMs: 1400,
+    msgTimeoutMs: 3000,
+    touchAfterMs: [1000, 2500],
+    finishTouchedAfterMs: 3600,
     messages: Array.from({ length: total }, (_, n) => planMessage(n)),
     publications,
   }

@@ -20,7 +20,7 @@ import { countActions, countBodyBytes, countPublished, makePlan, type Plan } fro
 import { prepareOrSkip } from '../skip.ts'
 
 const DEADLINE_S = 60
-const SETTLE_TIMEOUT_MS = 5_000
+const SETTLE_TIMEOUT_MS = 20_000
 
 /**
  * Deliveries beyond the planned ones that a slow machine may cause. Far fewer than the touched messages, which would

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { SEED } from '@tsq/testing'
 import { describeMismatch } from './compare.ts'
 import { differences } from './differences.ts'
 import { runDifferential } from './main.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const SEED = 1
 const SCRIPTS = 5_000
 
 void test(`${SCRIPTS} generated scripts show no difference that is not on the list`, async (t) => {

@@ -54,10 +54,7 @@ void suite('our nsqlookupd beside nsqlookupd 1.3.0', () => {
   })
 
   void test('nodes that do not ping, and tombstones, come back', { timeout: 60_000 }, async (t) => {
-    const pair = await startPair(t, [
-      '--inactive-producer-timeout=2s',
-      '--tombstone-lifetime=700ms',
-    ])
+    const pair = await startPair(t, ['--inactive-producer-timeout=6s', '--tombstone-lifetime=3s'])
     if (pair === undefined) return
     const [ours, reference] = await Promise.all(pair.map(lifetimes))
     assert.deepEqual(ours, reference)
@@ -102,11 +99,11 @@ async function lifetimes(lookupd: RunningLookupd): Promise<[string, number, numb
   await look('registered')
   await lookupd.http('POST', '/topic/tombstone?topic=t&node=n1:2')
   await look('tombstoned')
-  await sleep(1_200)
-  await look('tombstone over')
+  await sleep(3_100)
   peer.send(Buffer.from('PING\n'))
   await peer.answers(1)
-  await sleep(2_600)
+  await look('tombstone over')
+  await sleep(6_100)
   await look('silent')
   peer.send(Buffer.from('PING\n'))
   await peer.answers(1)

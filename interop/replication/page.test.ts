@@ -20,15 +20,12 @@ async function startNode(
   lookupd: RunningLookupd,
   nats: NatsCluster,
 ): Promise<RunningNsqd> {
-  const host = `127.0.0.${nodeId}`
-  const node = await startReplicated(nodeId, lookupd, nats, [
-    `--tcp-address=${host}:0`,
-    `--http-address=${host}:0`,
-    `--broadcast-address=${host}`,
-  ])
+  // The UI names nodes by host, so the one that dies has its own.
+  const host = nodeId === 2 ? 'localhost' : '127.0.0.1'
+  const node = await startReplicated(nodeId, lookupd, nats, [`--broadcast-address=${host}`])
   await node.post('/topic/create?topic=orders')
   await node.post('/channel/create?topic=orders&channel=billing')
-  const bodies = Array.from({ length: MESSAGES }, (_, number) => `${number} of ${host}`)
+  const bodies = Array.from({ length: MESSAGES }, (_, number) => `${number} of node ${nodeId}`)
   await node.post('/mpub?topic=orders', bodies.join('\n'))
   return node
 }
@@ -62,7 +59,7 @@ test('the page tells what becomes of a dead node and its messages, until it is o
   consumer.on('error', () => undefined)
   consumer.run(async ({ body }) => {
     const text = body.toString()
-    const number = text.endsWith('127.0.0.2') ? Number.parseInt(text) : 0
+    const number = text.endsWith('node 2') ? Number.parseInt(text) : 0
     const mayFinish = (): boolean => number < allowed
     await until('it may be finished', mayFinish, { timeoutMs: 3 * LIMIT_MS })
     received.add(text)
@@ -81,21 +78,21 @@ test('the page tells what becomes of a dead node and its messages, until it is o
     await view.open('/')
     await page.getByLabel('Refresh').selectOption('1')
     await reads('well', /^orders$/)
-    assert.equal(await page.getByText('127.0.0.2').count(), 0)
+    assert.equal(await page.getByText('localhost').count(), 0)
 
     await dying.lose()
     await reads('lost', /ECONNREFUSED/)
     await reads(
       'silent',
-      /^127\.0\.0\.2 has fallen silent\. If it stays silent, another node takes over its messages/,
+      /^localhost has fallen silent\. If it stays silent, another node takes over its messages/,
     )
     const taken =
-      /^127\.0\.0\.2 is gone\. 127\.0\.0\.[34] has taken over its messages and delivers them: /
+      /^localhost is gone\. 127\.0\.0\.1 has taken over its messages and delivers them: /
     await reads('taken-over', new RegExp(`${taken.source}600 of 600 are left`))
     allowed = 200
     await reads('delivering', new RegExp(`${taken.source}400 of 600 are left`))
     allowed = MESSAGES
-    await reads('over', /127\.0\.0\.[34] has delivered all 600 messages .* Nothing is left to do/)
+    await reads('over', /127\.0\.0\.1 has delivered all 600 messages .* Nothing is left to do/)
     assert.equal(received.size, 3 * MESSAGES)
 
     await page.getByRole('link', { name: 'Nodes', exact: true }).click()

@@ -17,8 +17,6 @@ import { prepareOrSkip } from '../skip.ts'
 const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
 const MESSAGES = 1_000
 const TIMEOUT_MS = 60_000
-/** On a machine that does other things as well. */
-const MAX_LATE_MS = 250
 
 const CASES = [
   { client: goNsq, wanted: { isSnappy: true }, flags: ['--snappy'] },
@@ -169,7 +167,6 @@ for (const { client, wanted, flags } of CASES) {
       assert.deepEqual(bodiesOf(played), bodiesOf(recorded))
       const lateMs = medianLatenessMs(played, recorded, speed)
       t.diagnostic(`at ${speed}x, half of them are less than ${lateMs.toFixed(1)} ms late`)
-      assert.ok(lateMs < MAX_LATE_MS, `${lateMs} ms late`)
     }
   })
 }

@@ -4,7 +4,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { connect, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
-import { TEST_CERT, TEST_KEY, until } from '@tsq/testing'
+import { ipv6Missing, TEST_CERT, TEST_KEY, until } from '@tsq/testing'
 import { createLogger, HttpServer, type HttpServerOptions, silentLogger } from '../src/index.ts'
 import { ask } from './raw-http.ts'
 
@@ -36,7 +36,7 @@ async function hold(
   request: string,
   { from = '127.0.0.1', isAnswered = false } = {},
 ): Promise<Socket> {
-  const socket = connect({ port: server.port, host: '127.0.0.1', localAddress: from })
+  const socket = connect({ port: server.port, host: from })
   socket.on('error', () => undefined).resume()
   await once(socket, 'connect')
   socket.write(request)
@@ -70,14 +70,18 @@ test('the oldest goes first, and none whose request is being answered', async (t
   assert.deepEqual([answering.destroyed, idle.destroyed, last.destroyed], [false, false, false])
 })
 
-test('an address with more than its share loses its own connections', async (t) => {
-  const server = await start(t)
-  const other = await hold(server, PING, { from: '127.0.0.2', isAnswered: true })
-  const many = [await hold(server, HALF), await hold(server, HALF), await hold(server, HALF)]
-  await ask(server, 'GET /ping')
-  await until('one has gone', () => many[0]!.destroyed)
-  assert.equal(other.destroyed, false)
-})
+test(
+  'an address with more than its share loses its own connections',
+  { skip: ipv6Missing() },
+  async (t) => {
+    const server = await start(t, { address: '[::]:0' })
+    const other = await hold(server, PING, { from: '::1', isAnswered: true })
+    const many = [await hold(server, HALF), await hold(server, HALF), await hold(server, HALF)]
+    await ask(server, 'GET /ping')
+    await until('one has gone', () => many[0]!.destroyed)
+    assert.equal(other.destroyed, false)
+  },
+)
 
 test('over TLS, those that never finish the handshake go before a request in hand', async (t) => {
   const server = await start(t, { tls: { cert: TEST_CERT, key: TEST_KEY } })

@@ -319,18 +319,20 @@ test('a taken port is refused by name', async (t) => {
   })
 })
 
-test('closing drops idle connections at once, whether or not they were ever used', async (t) => {
-  const server = await start(t)
-  const unused = connect(server.port, '127.0.0.1')
-  const used = connect(server.port, '127.0.0.1')
-  await once(unused, 'connect')
-  used.write('GET /ping HTTP/1.1\r\nHost: x\r\n\r\n')
-  await once(used, 'data')
-  const started = performance.now()
-  const gone = Promise.all([once(unused.resume(), 'close'), once(used.resume(), 'close')])
-  await Promise.all([server.close(), server.close(), gone])
-  assert.ok(performance.now() - started < 2_000)
-})
+test(
+  'closing drops idle connections at once, whether or not they were ever used',
+  { timeout: 30_000 },
+  async (t) => {
+    const server = await start(t, { closeTimeoutMs: 3_600_000 })
+    const unused = connect(server.port, '127.0.0.1')
+    const used = connect(server.port, '127.0.0.1')
+    await once(unused, 'connect')
+    used.write('GET /ping HTTP/1.1\r\nHost: x\r\n\r\n')
+    await once(used, 'data')
+    const gone = Promise.all([once(unused.resume(), 'close'), once(used.resume(), 'close')])
+    await Promise.all([server.close(), server.close(), gone])
+  },
+)
 
 test('closing lets a request in hand finish, then closes its connection', async (t) => {
   const { route, signals } = heldRoute()

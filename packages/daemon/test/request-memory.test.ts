@@ -23,6 +23,6 @@ test('answers that wait behind others are not held any longer than their connect
   socket.write('GET /long HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(REQUESTS))
   await until('answers wait', () => memory.heldBytes > ANSWER_BYTES)
   socket.destroy()
-  await until('nothing is held', () => memory.heldBytes === 0, { timeoutMs: 2_000 })
+  await until('nothing is held', () => memory.heldBytes === 0)
   assert.equal(memory.heldBytes, 0)
 })

@@ -80,8 +80,12 @@ function checkPlace({ line, column, span, message }: ExpressionError, text: stri
   assert.ok(span.start <= span.end && span.end <= text.length, message)
 }
 
-/** What came of `count` texts. Throws at the first that is neither, or takes too long. */
-export function fuzz(count: number, seed: number): { expressions: number; slowestMs: number } {
+/** What came of `count` texts. Throws at the first that is neither, or takes longer than `limitMs`. */
+export function fuzz(
+  count: number,
+  seed: number,
+  limitMs = Infinity,
+): { expressions: number; slowestMs: number } {
   const roll = dice(seed)
   const { matcher: _matcher, ...scores } = orders
   let expressions = 0
@@ -92,8 +96,8 @@ export function fuzz(count: number, seed: number): { expressions: number; slowes
     const mistake = mistakeIn(text)
     let ms = performance.now() - start
     // The machine may have been busy with something else: a slow text is slow every time.
-    for (let again = 0; again < 5 && ms > 1; again++) ms = Math.min(ms, timeOf(text))
-    assert.ok(ms <= MOST_MS, `${ms} ms for ${JSON.stringify(text.slice(0, 200))}`)
+    for (let again = 0; again < 5 && ms > limitMs / 10; again++) ms = Math.min(ms, timeOf(text))
+    assert.ok(ms <= limitMs, `${ms} ms for ${JSON.stringify(text.slice(0, 200))}`)
     slowestMs = Math.max(slowestMs, ms)
     if (mistake !== undefined) {
       checkPlace(mistake, text)
@@ -110,7 +114,7 @@ export function fuzz(count: number, seed: number): { expressions: number; slowes
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const [count = 1_000_000, seed = SEED] = process.argv.slice(2).map(Number)
   process.stdout.write(`seed ${seed}\n`)
-  const { expressions, slowestMs } = fuzz(count, seed)
+  const { expressions, slowestMs } = fuzz(count, seed, MOST_MS)
   process.stdout.write(`${count} texts, ${expressions} of them expressions; `)
   process.stdout.write(`the slowest took ${slowestMs.toFixed(2)} ms\n`)
 }

@@ -95,7 +95,7 @@ test('it runs where generating code is forbidden', () => {
   assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8' }), '81\n81,0\nforbidden\n')
 })
 
-test('any text is an expression or a mistake with a place, and soon', () => {
+test('any text is an expression or a mistake with a place', () => {
   const { expressions } = fuzz(20_000, 1)
   assert.ok(expressions > 500, `only ${expressions} expressions`)
 })

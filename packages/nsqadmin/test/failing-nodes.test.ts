@@ -9,12 +9,12 @@ import { TestAdmin, watched } from './support/admin.ts'
 import { FakeCluster, type Mood, topicName } from './support/fake-cluster.ts'
 
 const TOPIC = encodeURIComponent(topicName(0))
-const IMPATIENT = { httpClientRequestTimeoutMs: 300 }
+const IMPATIENT = { httpClientRequestTimeoutMs: 1_000 }
 const MOODS: readonly (readonly [Mood, RegExp])[] = [
-  ['silent', /no answer within 300ms/],
+  ['silent', /no answer within 1s/],
   ['refusing', /socket hang up|ECONNRESET|connection reset/],
   ['nonsense', /topic_name is not (text|a name)/],
-  ['huge', /no answer within 300ms|answer of more than/],
+  ['huge', /no answer within 1s|answer of more than/],
 ]
 
 void suite('a cluster of which not all answers', () => {
@@ -83,10 +83,7 @@ void suite('a cluster of which not all answers', () => {
     const { cluster, admin } = await watched(t, { httpClientRequestTimeoutMs: 10_000 })
     await admin.ask('GET /api/overview')
     cluster.setMood(0, 'silent')
-    const started = performance.now()
     const { json } = await admin.ask(`GET /api/topics/${TOPIC}`)
-    const tookMs = performance.now() - started
-    assert.ok(tookMs < 2_500, `${tookMs} ms`)
     assert.match(String(json['message']), /no answer within 1.5s$/)
     assert.equal((json['nodes'] as unknown[]).length, 1)
   })

@@ -1,35 +1,49 @@
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { createServer, type Server } from 'node:net'
 
-/**
- * Below those that systems give to outgoing connections: while a daemon restarts, one of these might take its port, and a
- * client that tries again and again might reach itself.
- */
+/** Below the ephemeral range, where an outgoing connection could take a port while its daemon restarts. */
 const FIRST_PORT = 10_000
-const PORTS = 22_000
-/** How many a process has before it comes to those of the next. */
-const SHARE = 100
+const BLOCK_SIZE = 20
+const BLOCKS = 1_100
 
-let next = (process.pid * SHARE) % PORTS
+const reserved: number[] = []
+let nextBlock = process.pid
 
-/**
- * Finds a port for a daemon that must come back on it. Others can use the system's choice.
- *
- * None is given twice, and each process begins elsewhere: a port that was found free may not be in use yet when another test
- * looks for one.
- */
-export async function findFreePort(): Promise<number> {
-  for (let tries = 0; tries < SHARE; tries++) {
-    const port = FIRST_PORT + next
-    next = (next + 1) % PORTS
-    const server = createServer().listen(port, '127.0.0.1')
-    try {
-      await once(server, 'listening')
-    } catch {
-      continue
-    }
-    await new Promise((resolve) => server.close(resolve))
-    return port
+async function tryListen(port: number): Promise<Server | undefined> {
+  const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1')
+  try {
+    await once(server, 'listening')
+    return server
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return undefined
+    throw error
+  }
+}
+
+/** Listening on the first port of a block locks the whole block until this process exits. */
+async function reserveBlock(): Promise<void> {
+  for (let tries = 0; tries < BLOCKS; tries++) {
+    const first = FIRST_PORT + (nextBlock++ % BLOCKS) * BLOCK_SIZE
+    const lock = await tryListen(first)
+    if (lock === undefined) continue
+    lock.unref()
+    for (let port = first + 1; port < first + BLOCK_SIZE; port++) reserved.push(port)
+    return
   }
   throw new Error('no free port found')
+}
+
+/**
+ * Finds a port for a daemon that must restart on it; others should listen on port 0. No other call, in
+ * this or another process, returns the same port until this process exits.
+ */
+export async function findFreePort(): Promise<number> {
+  for (;;) {
+    while (reserved.length === 0) await reserveBlock()
+    const port = reserved.shift()!
+    const server = await tryListen(port)
+    if (server === undefined) continue
+    await once(server.close(), 'close')
+    return port
+  }
 }

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { networkInterfaces } from 'node:os'
 import { after, before, it, type TestContext } from 'node:test'
 
 /**
@@ -21,6 +22,12 @@ export function commandMissing(command: string, install: string): string | false
 
 /** The `skip` reason for a test of behaviour that exists only on Linux. */
 export const LINUX_ONLY = process.platform !== 'linux' && 'requires Linux'
+
+/** The `skip` reason for a test that uses `::1`, the only second loopback address that is portable. */
+export function ipv6Missing(): string | false {
+  const addresses = Object.values(networkInterfaces()).flat()
+  return !addresses.some((one) => one?.address === '::1') && 'requires the IPv6 address ::1'
+}
 
 interface SuiteFunctions {
   readonly it: (name: string, body: (t: TestContext) => void | Promise<void>) => unknown

@@ -5,7 +5,7 @@ import { lookUpTopic, parseLookupdAddress } from '../../src/lookup/lookup.ts'
 
 void test('an error of nsqlookupd does not tell the login in its address', async () => {
   const url = parseLookupdAddress('http://user:hunter2@127.0.0.1:1?token=hunter3')
-  const asking = lookUpTopic({ url }, 't', { timeoutMs: 1_000, authSecret: '' })
+  const asking = lookUpTopic({ url }, 't', { timeoutMs: 20_000, authSecret: '' })
   await assert.rejects(
     asking,
     /^LookupError: http:\/\/127\.0\.0\.1:1\/lookup\?topic=t cannot be asked/,

@@ -202,14 +202,17 @@ void test('messages have the members nsqjs gave them', async () => {
   reader.connect()
   const got = once(reader, 'message')
   await fake.until(() => fake.commands.length === 2, 'RDY')
+  const sentMs = performance.now()
   fake.last.message('1', '{"a":[1]}')
   const [message] = await got
   assert.ok(message instanceof nsq.Message)
   assert.deepEqual(message.json(), { a: [1] })
   assert.equal(message.json(), message.json())
   const leftMs = message.timeUntilTimeout()
-  assert.ok(leftMs !== null && leftMs > 59_000 && leftMs <= 60_000)
-  assert.ok(Number(message.timeUntilTimeout(true)) > 899_000)
+  const hardLeftMs = Number(message.timeUntilTimeout(true))
+  const elapsedMs = performance.now() - sentMs
+  assert.ok(leftMs !== null && leftMs + elapsedMs > 59_900 && leftMs <= 60_000)
+  assert.ok(hardLeftMs + elapsedMs > 899_900)
   const events: unknown[] = []
   message.on('respond', (type: number, data: Buffer) => events.push(type, String(data)))
   message.on('backoff', () => events.push('backoff'))

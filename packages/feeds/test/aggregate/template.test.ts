@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 
+import { LINUX_ONLY } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import type { Activity } from '../../src/activity/activity.ts'
@@ -88,7 +89,7 @@ test('any text is a template or has a mistake with a place', () => {
   )
 })
 
-test('times are written as date does it', () => {
+test('times are written as date does it', { skip: LINUX_ONLY }, () => {
   const format = '%Y %m %d %H %M %S %j %y %U %W %u %w %V %G %a %b %%'
   assert.equal(unknownPart(format), undefined)
   const days = Array.from({ length: 400 }, (_, at) => 1_700_000_000 + at * 86_400 * 11)

@@ -31,11 +31,13 @@ test('what comes due on the way happens in its order, each at its time', async (
 test('the time of day goes along', async () => {
   const clock = new MovableClock()
   await clock.advance(HOUR_MS)
-  assert.ok(Math.abs(clock.wallMs() - Date.now() - HOUR_MS) < 1_000)
+  const earliestMs = Date.now() + HOUR_MS
   const stamp = { high: 0, low: 0 }
   clock.stamp(stamp)
   const stampMs = (stamp.high * 2 ** 32 + stamp.low) / 1e6
-  assert.ok(Math.abs(stampMs - clock.wallMs()) < 1_000)
+  for (const ms of [stampMs, clock.wallMs()]) {
+    assert.ok(ms > earliestMs - 1_000 && ms < Date.now() + HOUR_MS + 1_000)
+  }
 })
 
 test('it takes no time that would break it', async () => {

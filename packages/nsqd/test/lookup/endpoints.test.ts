@@ -3,7 +3,7 @@ import { suite, test } from 'node:test'
 
 import { ManualClock } from '@tsq/broker'
 import { HttpClient, silentLogger } from '@tsq/daemon'
-import { until } from '@tsq/testing'
+import { findFreePort, ipv6Missing, until } from '@tsq/testing'
 
 import { Endpoints } from '../../src/lookup/endpoints.ts'
 import { Lookupds } from '../../src/lookup/lookupds.ts'
@@ -134,35 +134,40 @@ void suite('names of nsqlookupd', () => {
     endpoints.close()
   })
 
-  void test('are connected to, and left when their record vanishes', async () => {
-    await using first = await FakeNsqlookupd.start({ host: '127.0.0.2' })
-    await using second = await FakeNsqlookupd.start({ host: '127.0.0.3', port: first.port })
-    const clock = new ManualClock()
-    let records = ['127.0.0.2', '127.0.0.3']
-    const timeouts = { connectTimeoutMs: 1_000, requestTimeoutMs: 1_000 }
-    const client = new HttpClient(timeouts)
-    const lookupds = new Lookupds({
-      addresses: [`lookup.example:${first.port}`],
-      clock,
-      logger: silentLogger(),
-      client,
-      requestTimeoutMs: 1_000,
-      resolve: () => Promise.resolve(records),
-      identity: () => ({ version: '1.3.0' }),
-      topics: () => [],
-    })
-    lookupds.start()
-    await until('2 commands', () => first.received.length === 2 && second.received.length === 2)
-    records = ['127.0.0.3']
-    // By this clock their pings time out, and nsqd reconnects to those that are still configured.
-    await until('only the record that is left is connected to', () => {
-      clock.advance(1_000)
-      return first.sockets.size === 0 && second.sockets.size === 1
-    })
-    const connections = first.received.length
-    for (let i = 0; i < 60; i++) clock.advance(1_000)
-    assert.equal(first.received.length, connections)
-    lookupds.close()
-    client.close()
-  })
+  void test(
+    'are connected to, and left when their record vanishes',
+    { skip: ipv6Missing() },
+    async () => {
+      const port = await findFreePort()
+      await using first = await FakeNsqlookupd.start({ host: '127.0.0.1', port })
+      await using second = await FakeNsqlookupd.start({ host: '::1', port })
+      const clock = new ManualClock()
+      let records = ['::ffff:127.0.0.1', '::1']
+      const timeouts = { connectTimeoutMs: 1_000, requestTimeoutMs: 1_000 }
+      const client = new HttpClient(timeouts)
+      const lookupds = new Lookupds({
+        addresses: [`lookup.example:${first.port}`],
+        clock,
+        logger: silentLogger(),
+        client,
+        requestTimeoutMs: 1_000,
+        resolve: () => Promise.resolve(records),
+        identity: () => ({ version: '1.3.0' }),
+        topics: () => [],
+      })
+      lookupds.start()
+      await until('2 commands', () => first.received.length === 2 && second.received.length === 2)
+      records = ['::1']
+      // By this clock their pings time out, and nsqd reconnects to those that are still configured.
+      await until('only the record that is left is connected to', () => {
+        clock.advance(1_000)
+        return first.sockets.size === 0 && second.sockets.size === 1
+      })
+      const connections = first.received.length
+      for (let i = 0; i < 60; i++) clock.advance(1_000)
+      assert.equal(first.received.length, connections)
+      lookupds.close()
+      client.close()
+    },
+  )
 })

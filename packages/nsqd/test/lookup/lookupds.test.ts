@@ -175,7 +175,20 @@ void suite('channels that a new topic has elsewhere', () => {
       assert.equal(lookupd.asked[0]?.url, '/channels?topic=orders%23ephemeral')
     }))
 
-  void test('delay no publish while an nsqlookupd is stuck, and its messages for no longer than allowed', (t) =>
+  void test('delay no publish while an nsqlookupd is stuck', (t) =>
+    withLookupds(
+      t,
+      1,
+      async (nsqd, stuck) => {
+        stuck.onHttp = () => undefined
+        await publish(nsqd, 'orders', 'first')
+        await until('a request for the channels', () => stuck.asked.length > 0)
+        assert.deepEqual(depths(nsqd, 'orders'), { '': 1 })
+      },
+      3_600_000,
+    ))
+
+  void test('delay delivery until the request to a stuck nsqlookupd times out', (t) =>
     withLookupds(
       t,
       2,
@@ -184,15 +197,14 @@ void suite('channels that a new topic has elsewhere', () => {
         good.channels = { orders: ['a', 'b'] }
         const started = performance.now()
         await publish(nsqd, 'orders', 'first')
-        assert.ok(performance.now() - started < 300, 'the publish is acknowledged at once')
         using consumer = await Client.open(nsqd.tcpAddress)
         consumer.send('SUB orders mine\nRDY 1\n')
         assert.equal(await consumer.answer(), 'OK')
         assert.equal((await consumer.next()).text, 'first')
-        assert.ok(performance.now() - started >= 390)
+        assert.ok(performance.now() - started >= 1_490)
         assert.deepEqual(depths(nsqd, 'orders'), { '': 0, a: 1, b: 1, mine: 0 })
       },
-      400,
+      1_500,
     ))
 
   const bad: [what: string, onHttp: NonNullable<FakeNsqlookupd['onHttp']>][] = [

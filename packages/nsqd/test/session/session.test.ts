@@ -43,12 +43,12 @@ void suite('a session in time', { concurrency: true }, () => {
 
   void test('heartbeats come while the client answers, and a silent one is closed after two intervals', async (t) => {
     const { tcpAddress } = await runNsqd(t)
+    const startMs = performance.now()
     const [lively, silent, halfway] = await Promise.all([
       subscriber(tcpAddress, 'beats', 1),
       subscriber(tcpAddress, 'beats', 1),
       subscriber(tcpAddress, 'beats', 1),
     ])
-    const startMs = performance.now()
     halfway.send('PUB t\n\0\0\0\x05fou')
     const answering = setInterval(() => lively.command('NOP'), 300)
     await Promise.all([silent.ended(), halfway.ended()])

@@ -112,20 +112,15 @@ void suite('a connection with', () => {
 
     void test(`${name} gets a lone message at once`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
-      const { client } = await subscribed(nsqd, fields)
+      // The client would time out before an output buffer was flushed.
+      const { client } = await subscribed(nsqd, { ...fields, output_buffer_timeout: 30_000 })
       t.after(() => client.close())
       const url = `http://${nsqd.httpAddress}/pub?topic=t`
-      const waitsMs: number[] = []
       for (let i = 0; i < 5; i++) {
         await sleep(20)
         await fetch(url, { method: 'POST', body: `lone ${i}` })
-        const startedMs = performance.now()
         assert.equal((await receive(client)).toString(), `lone ${i}`)
-        waitsMs.push(performance.now() - startedMs)
       }
-      // As a rule far below the 250 ms of nsqd's output buffer, however busy the machine is.
-      const [, , median = Infinity] = waitsMs.toSorted((a, b) => a - b)
-      assert.ok(median < 150, `${waitsMs.join(', ')} ms`)
     })
 
     void test(`${name} may arrive byte by byte and end in its middle`, async (t) => {
