@@ -31,3 +31,8 @@ export interface Subscriber {
   /** The channel is being deleted, or has met a defect. */
   close(): void
 }
+
+/** Messages in flight on the subscriber's connection, over all joined channels. */
+export function totalInFlight(subscriber: Subscriber): number {
+  return subscriber.inFlight + subscriber.inFlightElsewhere
+}

@@ -48,8 +48,8 @@ test('a defect among redeliveries loses none of them', (t) => {
   assert.ok(consumer.isClosed)
   consumer.leave()
   const next = broker.consume()
-  broker.run()
-  assert.deepEqual(next.takeBodies(), ['m1', 'm2'])
+  broker.advance(60_000)
+  assert.deepEqual(next.takeBodies().toSorted(), ['m1', 'm2'])
   assert.equal(broker.c.stats().inFlightCount, 2)
 })
 

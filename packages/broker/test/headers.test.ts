@@ -77,7 +77,7 @@ void suite('messages with headers', () => {
     for (const name of ['asking', 'plain']) broker.channel('t', name)
     publishMixed(broker, 20)
     for (const isFromDisk of [false, true]) {
-      if (isFromDisk) broker = await broker.reopen()
+      if (isFromDisk) broker = await broker.reopen(60_000)
       for (const takesHeaders of [false, true]) {
         const consumer = broker.consume(takesHeaders ? 'asking' : 'plain', { takesHeaders })
         broker.run()

@@ -18,6 +18,7 @@ import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
 import { FreshFrames } from './delivery/fresh-frames.ts'
 import { HandOut } from './delivery/hand-out.ts'
+import { Isolation } from './delivery/isolation.ts'
 import type { ChannelHost, ChannelLimits } from './host.ts'
 import type { Chunk } from '../log/chunk.ts'
 import { dueAloneIn, isForAnother } from '../log/one-channel.ts'
@@ -32,7 +33,7 @@ import { LatencyWindow } from './stats/latency-window.ts'
 import { CHANNEL_DEFAULTS } from '../settings/said.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import { doAll, type Steps } from '../steps.ts'
-import type { Subscriber } from '../subscriber.ts'
+import { type Subscriber, totalInFlight } from '../subscriber.ts'
 import type { ChannelParts } from './parts.ts'
 import { ChannelCounts, type ChannelStats } from './stats/stats.ts'
 import type { Pumper } from '../turn.ts'
@@ -73,6 +74,8 @@ export class Channel implements TimeEvents {
   settings: ChannelValues = CHANNEL_DEFAULTS
   /** Undefined while it may hand out any number of messages. Adopted channels have that of the own one. */
   rate: Rate | undefined
+  /** Adopted channels share that of the own one. */
+  isolation = new Isolation()
   readonly #host: ChannelHost
   readonly #clock: Clock
   readonly #alarms: Alarms
@@ -158,25 +161,29 @@ export class Channel implements TimeEvents {
     this.joined?.subscribe(subscriber)
   }
 
-  /** Requeues the subscriber's messages in flight at once. */
-  unsubscribe(subscriber: Subscriber): void {
+  /**
+   * Requeues the subscriber's messages in flight.
+   *
+   * @param inFlight how many its connection had, over all joined channels.
+   */
+  unsubscribe(subscriber: Subscriber, inFlight = totalInFlight(subscriber)): void {
     const at = this.subscribers.indexOf(subscriber)
     if (at === -1) return
     this.subscribers.splice(at, 1)
     this.#handOut.forget(subscriber)
-    if (subscriber.inFlight > 0) this.#takeBackFrom(subscriber)
-    this.joined?.unsubscribe(subscriber)
+    this.isolation.forget(subscriber)
+    if (subscriber.inFlight > 0) this.#takeBackFrom(subscriber, inFlight === 1)
+    this.joined?.unsubscribe(subscriber, inFlight)
     if (this.subscribers.length === 0 && this.isEphemeral && !this.isExiting) {
       this.#host.channelAbandoned(this)
     }
   }
 
-  /** Delivers the messages that a lost subscriber held again, first of all and in order. */
-  #takeBackFrom(subscriber: Subscriber): void {
+  #takeBackFrom(subscriber: Subscriber, wasAlone: boolean): void {
     const held = this.#window.heldBy(subscriber.id, subscriber.inFlight)
     for (const sequence of held) {
       if (this.#host.isStopping) this.#retries.deliverSoon(sequence)
-      else this.#retries.failed(sequence, 'connection lost', subscriber)
+      else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
     this.#counts.inFlight -= held.length
     subscriber.inFlight = 0
@@ -221,7 +228,7 @@ export class Channel implements TimeEvents {
   #pump(): void {
     if (!this.isPaused) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
-      this.#handOut.run(released, this.#order, this.rate)
+      this.#handOut.run(released, this.#order, this.rate, this.isolation)
     }
     if (this.#fresh.isPassing) {
       this.#fresh.isPassing = false
@@ -291,7 +298,9 @@ export class Channel implements TimeEvents {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return this.joined?.touch(subscriber, source, offset) ?? outcome
-    const cap = this.#window.deliveredAtOf(sequence) + this.#limits.maxMsgTimeoutMs
+    // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
+    const longestMs = Math.max(this.#limits.maxMsgTimeoutMs, subscriber.msgTimeoutMs)
+    const cap = this.#window.deliveredAtOf(sequence) + longestMs
     this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))
     return 'done'
   }
@@ -360,7 +369,7 @@ export class Channel implements TimeEvents {
 
   cameDue(sequence: number): void {
     if (this.#order === undefined) {
-      this.#retries.deliverSoon(sequence)
+      this.#retries.cameDue(sequence)
     } else {
       this.#order.cameDue(sequence)
       this.#host.channelChanged(this)

@@ -8,3 +8,6 @@ export type Failure = (typeof FAILURES)[number]
 export function waitAfter(attempts: number, { retry }: ChannelValues): number {
   return retry === 'off' ? 0 : Math.min(retry.maxMs, retry.minMs * 2 ** (attempts - 1))
 }
+
+/** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
+export const CLIENT_MAX_ATTEMPTS = 5

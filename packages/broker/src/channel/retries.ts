@@ -7,10 +7,13 @@ import type { ChannelValues } from '../settings/table.ts'
 import type { Subscriber } from '../subscriber.ts'
 import { DYING, WAITING } from './window/cells.ts'
 import type { ChannelTimes } from './channel-times.ts'
-import { type Failure, waitAfter } from './failures.ts'
+import { CLIENT_MAX_ATTEMPTS, type Failure, waitAfter } from './failures.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { ChannelParts } from './parts.ts'
 import type { Window } from './window/window.ts'
+
+/** The longest random delay for a suspect, as a fraction of the message timeout. */
+const SUSPECT_JITTER = 0.25
 
 interface RetryingChannel extends DyingChannel {
   readonly isEphemeral: boolean
@@ -28,6 +31,7 @@ export class Retries<C extends RetryingChannel> {
   readonly #host: RetryingHost<C>
   readonly #clock: Clock
   readonly #alarms: Alarms
+  readonly #random: () => number
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #again: Redelivery
@@ -37,20 +41,21 @@ export class Retries<C extends RetryingChannel> {
   constructor(
     channel: C,
     host: RetryingHost<C>,
-    shared: { clock: Clock; alarms: Alarms },
+    shared: { clock: Clock; alarms: Alarms; random: () => number },
     parts: ChannelParts,
   ) {
     this.#channel = channel
     this.#host = host
     this.#clock = shared.clock
     this.#alarms = shared.alarms
+    this.#random = shared.random
     this.#window = parts.window
     this.#times = parts.times
     this.#again = parts.again
   }
 
   /**
-   * A delivery has failed.
+   * A message was requeued or has timed out.
    *
    * @param consumer who had it, if that is known.
    * @param delayMs as its consumer asked; 0 means at once, or as `retry` says.
@@ -58,7 +63,7 @@ export class Retries<C extends RetryingChannel> {
    */
   failed(
     sequence: number,
-    why: Failure,
+    why: Exclude<Failure, 'connection lost'>,
     consumer: Subscriber | undefined,
     delayMs = 0,
     counts = true,
@@ -73,8 +78,49 @@ export class Retries<C extends RetryingChannel> {
     if (!counts) this.#window.uncount(sequence)
     const waitMs = delayMs > 0 ? delayMs : waitAfter(attempts, settings)
     if (waitMs > 0) this.#times.defer(sequence, this.#clock.now() + waitMs)
-    else if (why === 'connection lost') this.deliverSoon(sequence)
     else this.#deliverLater(sequence)
+  }
+
+  /**
+   * The connection closed while the message was in flight. After its first attempt it is redelivered at once. After
+   * later ones it waits for its timeout, as in NSQ, so that a crash loop cannot use up its attempts in seconds.
+   *
+   * @param wasAlone whether the connection had no other message in flight. Otherwise any of them may have caused a crash.
+   */
+  connectionLost(sequence: number, consumer: Subscriber, wasAlone: boolean): void {
+    const attempts = this.#window.attemptsOf(sequence)
+    const { settings } = this.#channel
+    const isExhausted = settings.maxAttempts > 0 && attempts >= settings.maxAttempts
+    if (isExhausted && wasAlone) {
+      this.#bury(sequence, 'connection lost', consumer)
+      return
+    }
+    let due = this.#clock.now() + waitAfter(attempts, settings)
+    if (attempts > 1 || isExhausted) {
+      const extraMs = consumer.msgTimeoutMs * this.#extraTimeouts(attempts, wasAlone)
+      due = Math.max(due, this.#window.deadlineOf(sequence) + extraMs)
+      if (settings.maxAttempts > 0) this.#window.markSuspect(sequence)
+    }
+    this.deliverAt(sequence, due)
+  }
+
+  /** How long a lost message waits beyond its timeout, in message timeouts. */
+  #extraTimeouts(attempts: number, wasAlone: boolean): number {
+    const { maxAttempts } = this.#channel.settings
+    // Makes up for the immediate redelivery: the last attempt that clients accept comes no sooner than in NSQ.
+    const mayBeDiscarded = maxAttempts === 0 || maxAttempts > CLIENT_MAX_ATTEMPTS
+    if (mayBeDiscarded && attempts === CLIENT_MAX_ATTEMPTS - 1) return 1
+    // One crash closes a worker's connections to every nsqd. Their suspects must not all return at the same moment.
+    return maxAttempts > 0 && wasAlone ? this.#random() * SUSPECT_JITTER : 0
+  }
+
+  /**
+   * A delay has ended. A retry queues behind the backlog, as in NSQ. Otherwise a consumer that backs off during an
+   * outage would probe with the same few messages until it discards them.
+   */
+  cameDue(sequence: number): void {
+    if (this.#window.attemptsOf(sequence) > 0) this.#deliverLater(sequence)
+    else this.deliverSoon(sequence)
   }
 
   /** For messages that their consumer did not refuse: only every other delivery may come before them. */

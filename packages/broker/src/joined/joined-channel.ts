@@ -34,6 +34,7 @@ export class JoinedChannel implements Pumper {
     this.#order.push(channel)
     channel.pumper = this
     channel.latency = this.#own.latency
+    channel.isolation = this.#own.isolation
     this.#applyTo(channel)
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
@@ -66,11 +67,11 @@ export class JoinedChannel implements Pumper {
     for (const [channel, standIns] of this.#adopted) seat(subscriber, channel, standIns)
   }
 
-  unsubscribe(subscriber: Subscriber): void {
+  unsubscribe(subscriber: Subscriber, inFlight: number): void {
     for (const [channel, standIns] of this.#adopted) {
       const standIn = standIns.get(subscriber)
       standIns.delete(subscriber)
-      if (standIn !== undefined) channel.unsubscribe(standIn)
+      if (standIn !== undefined) channel.unsubscribe(standIn, inFlight)
     }
   }
 

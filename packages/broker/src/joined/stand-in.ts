@@ -1,6 +1,6 @@
 import type { Lender } from '../log/chunk.ts'
 import { ANYWHERE, type Locality } from '../channel/delivery/locality.ts'
-import type { Subscriber } from '../subscriber.ts'
+import { type Subscriber, totalInFlight } from '../subscriber.ts'
 
 /**
  * Stands in an adopted channel for a subscriber of the own one. It has its own count of messages in flight, which also
@@ -9,7 +9,6 @@ import type { Subscriber } from '../subscriber.ts'
 export class StandIn implements Subscriber {
   readonly id: number
   isListed = false
-  readonly inFlightElsewhere = 0
   readonly #subscriber: Subscriber
   #inFlight = 0
 
@@ -25,6 +24,10 @@ export class StandIn implements Subscriber {
   set inFlight(count: number) {
     this.#subscriber.inFlightElsewhere += count - this.#inFlight
     this.#inFlight = count
+  }
+
+  get inFlightElsewhere(): number {
+    return totalInFlight(this.#subscriber) - this.#inFlight
   }
 
   get name(): string | undefined {

@@ -100,6 +100,8 @@ test('a message that fails holds back its key and no other', () => {
   assert.equal(got(broker, consumer), 'z1')
   consumer.leave()
   const next = broker.consume()
+  assert.equal(got(broker, next), '')
+  broker.advance(1_000)
   assert.equal(got(broker, next), 'z1')
   finish(next, 'z1')
   assert.equal(got(broker, next), 'z2')

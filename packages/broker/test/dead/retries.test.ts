@@ -39,9 +39,9 @@ test('a delay that the client names counts as it is', () => {
 test('retry also follows a timeout and a lost connection', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '1s..10s' })
-  const slow = broker.consume('c', { msgTimeoutMs: 5_000 })
+  const slow = broker.consume('c', { msgTimeoutMs: 500 })
   broker.pub('m')
-  broker.advance(5_020)
+  broker.advance(520)
   assert.equal(slow.deliveries.length, 1)
   broker.advance(1_000)
   assert.equal(slow.newest.attempts, 2)

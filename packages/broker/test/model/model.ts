@@ -95,8 +95,11 @@ export class ModelChannel {
     }
   }
 
-  left(owner: number): void {
-    for (const message of this.heldBy(owner)) message.state = 'waiting'
+  left(owner: number, timeout: number): void {
+    for (const message of this.heldBy(owner)) {
+      message.state = message.attempts === 1 ? 'waiting' : 'deferred'
+      message.due = message.deadline + (message.attempts === 4 ? timeout : 0)
+    }
   }
 
   empty(): void {

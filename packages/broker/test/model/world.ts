@@ -80,7 +80,7 @@ export class World {
     consumer.leave()
     this.consumers = this.consumers.filter((other) => other !== consumer)
     const { modelChannel } = consumer
-    modelChannel.left(consumer.id)
+    modelChannel.left(consumer.id, consumer.msgTimeoutMs)
     const isLast = !this.consumers.some((other) => other.modelChannel === modelChannel)
     if (isLast && modelChannel.isEphemeral) model.channels.delete(modelChannel.name)
   }

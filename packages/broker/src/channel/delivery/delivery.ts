@@ -198,6 +198,10 @@ export class Delivery {
         again.skip()
         continue
       }
+      if (!again.takesSuspects && this.#window.isSuspect(sequence)) {
+        again.isolateNext()
+        continue
+      }
       const chunk = this.#chunkFor(sequence)
       if (chunk === undefined) continue
       const start = chunk.offsetOf(sequence)
@@ -229,6 +233,16 @@ export class Delivery {
     }
     this.#tellLost()
     if (count > 0) subscriber.deliver(target!.subarray(0, length), count, undefined)
+  }
+
+  /** Delivers the next suspect, unless it must be read from disk first. */
+  deliverSuspect(subscriber: Subscriber): void {
+    this.#again.takesSuspects = true
+    try {
+      this.deliverAgain(subscriber, 1)
+    } finally {
+      this.#again.takesSuspects = false
+    }
   }
 
   /** In one line, since whole segments may be lost. */

@@ -1,7 +1,8 @@
 // Hot: runs for every slice that is delivered.
 
-import type { Subscriber } from '../../subscriber.ts'
+import { type Subscriber, totalInFlight } from '../../subscriber.ts'
 import type { Delivery } from './delivery.ts'
+import type { Isolation } from './isolation.ts'
 import type { KeyOrder } from '../order/key-order.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelParts } from '../parts.ts'
@@ -59,7 +60,58 @@ export class HandOut {
    * @param order undefined unless messages of a key go out one after another.
    * @param rate undefined while any number may go out.
    */
-  run(released: number, order: KeyOrder | undefined, rate: Rate | undefined): void {
+  run(
+    released: number,
+    order: KeyOrder | undefined,
+    rate: Rate | undefined,
+    isolation: Isolation,
+  ): void {
+    const { again, fresh } = this.#parts
+    const suspects = again.suspectCount
+    if (suspects === 0 && !isolation.isActive) {
+      this.#share(released, order, rate)
+    } else {
+      const hasChanged = this.#isolate(order, rate, isolation)
+      const reserved: Subscriber[] = []
+      for (const subscriber of this.#ready.splice(0)) {
+        if (isolation.isReserved(subscriber)) reserved.push(subscriber)
+        else this.#ready.push(subscriber)
+      }
+      try {
+        this.#share(released, order, rate)
+      } finally {
+        for (const subscriber of reserved) this.#ready.push(subscriber)
+      }
+      if (hasChanged) fresh.isPassing = true
+    }
+    // Asks for another run: new suspects need a subscriber, or a reserved subscriber may be free again.
+    if (again.suspectCount !== suspects) fresh.isPassing = true
+  }
+
+  /** Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns whether a reservation changed. */
+  #isolate(order: KeyOrder | undefined, rate: Rate | undefined, isolation: Isolation): boolean {
+    const { again } = this.#parts
+    let hasChanged = false
+    const isPlaced = order?.place() ?? true
+    for (const subscriber of this.#ready.slice()) {
+      // A round of regular messages follows each suspect, so that many suspects do not stall the channel.
+      if (isolation.release(subscriber)) {
+        hasChanged = true
+        continue
+      }
+      if (again.suspectCount === 0 || subscriber.room() <= 0) continue
+      isolation.drain(subscriber, again)
+      if (!isPlaced || totalInFlight(subscriber) > 0 || rate?.room() === 0) continue
+      this.#delivery.deliverSuspect(subscriber)
+      this.#onChanged()
+      rate?.take(subscriber.inFlight)
+      if (subscriber.inFlight > 0) isolation.hold(subscriber)
+      hasChanged ||= subscriber.inFlight > 0
+    }
+    return hasChanged
+  }
+
+  #share(released: number, order: KeyOrder | undefined, rate: Rate | undefined): void {
     const { window, fresh, again, counts } = this.#parts
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {

@@ -6,7 +6,7 @@ import type { Window } from '../window/window.ts'
 const MOST_AHEAD = 10_000
 
 /**
- * Messages that wait for another delivery. What a lost connection held, and what came due, goes first. What was
+ * Messages that wait for another delivery. What a lost connection held, and delayed publishes, go first. What was
  * requeued or timed out goes behind the messages that are waiting at that moment, so that one that always fails does
  * not hold up the others; but never far behind, or it would be stuck for hours in a deep backlog.
  */
@@ -19,12 +19,26 @@ export class Redelivery {
   readonly #behind = new NumberQueue()
   /** For each message in `behind`, ascending: where the cursor must be before it is delivered. */
   readonly #turns = new NumberQueue()
+  /** Messages that are due but must be delivered alone (see `Isolation`). */
+  readonly #suspects = new NumberQueue()
+  /** While set, messages are taken from the suspects only. */
+  takesSuspects = false
   /** How many of them were dropped meanwhile. Whoever comes to one must {@link skip} it. */
   droppedCount = 0
 
   /** How many messages there are, without those that were dropped. */
   get length(): number {
-    return this.#first.length + this.#behind.length - this.droppedCount
+    return this.#first.length + this.#behind.length + this.#suspects.length - this.droppedCount
+  }
+
+  /** May include dropped messages. */
+  get suspectCount(): number {
+    return this.#suspects.length
+  }
+
+  /** Moves the next message to the suspects. */
+  isolateNext(): void {
+    this.#suspects.push(this.#take())
   }
 
   /** Puts a message before everything else. */
@@ -44,7 +58,9 @@ export class Redelivery {
 
   /** Whether there is a message to deliver before the new one at `cursor`. */
   isDue(cursor: number): boolean {
-    return !this.isAwaited && (this.#first.length > 0 || this.nextTurn() <= cursor)
+    if (this.isAwaited) return false
+    if (this.takesSuspects) return this.#suspects.length > 0
+    return this.#first.length > 0 || this.nextTurn() <= cursor
   }
 
   /** Where the cursor must be for the next requeued message, or Infinity. */
@@ -54,12 +70,18 @@ export class Redelivery {
 
   /** The message that comes next. */
   peek(): number {
-    return this.#first.length > 0 ? this.#first.peek() : this.#behind.peek()
+    return this.#nextQueue().peek()
+  }
+
+  #nextQueue(): NumberQueue {
+    if (this.takesSuspects) return this.#suspects
+    if (this.#first.length > 0) return this.#first
+    return this.#behind.length > 0 ? this.#behind : this.#suspects
   }
 
   /** The smallest of the `most` messages that have waited longest, or Infinity. */
   least(most: number): number {
-    return Math.min(this.#first.least(most), this.#behind.least(most))
+    return Math.min(this.#first.least(most), this.#behind.least(most), this.#suspects.least(most))
   }
 
   shift(): number {
@@ -69,9 +91,9 @@ export class Redelivery {
   }
 
   #take(): number {
-    if (this.#first.length > 0) return this.#first.shift()
-    this.#turns.shift()
-    return this.#behind.shift()
+    const queue = this.#nextQueue()
+    if (queue === this.#behind) this.#turns.shift()
+    return queue.shift()
   }
 
   /** One of the messages is not delivered. */
@@ -101,5 +123,6 @@ export class Redelivery {
     this.#first.clear()
     this.#behind.clear()
     this.#turns.clear()
+    this.#suspects.clear()
   }
 }

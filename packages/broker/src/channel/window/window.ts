@@ -23,6 +23,8 @@ const SMALLEST_RING = 64
 const LARGEST_RING = 1 << 17
 /** An idle ring that is larger than this is freed. */
 const KEPT_RING = 1 << 10
+/** Stored in the owner cell, which is unused until the next delivery overwrites it. */
+const SUSPECT = -1
 
 /**
  * What a channel knows of its unsettled messages.
@@ -175,6 +177,15 @@ export class Window {
     cells.deadline[slot] = deadline
     cells.deliveredAt[slot] = now
     return attempts
+  }
+
+  /** Marks a message that may have crashed its consumer. The mark lasts until its next delivery. */
+  markSuspect(sequence: number): void {
+    this.#cellsOf(sequence).owner[this.#slotOf(sequence)] = SUSPECT
+  }
+
+  isSuspect(sequence: number): boolean {
+    return this.ownerOf(sequence) === SUSPECT
   }
 
   /** The last delivery does not count. */

@@ -49,7 +49,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     userAgent: '',
     heartbeatIntervalMs: DEFAULT_HEARTBEAT_MS,
     sampleRate: 0,
-    msgTimeoutMs: Math.min(options.msgTimeoutMs, options.maxMsgTimeoutMs),
+    msgTimeoutMs: options.msgTimeoutMs,
     outputBufferSize: DEFAULT_OUTPUT_BUFFER_BYTES,
     outputBufferTimeoutMs: options.outputBufferTimeoutMs,
     topologyRegion: '',

@@ -1,0 +1,59 @@
+import { type Subscriber, totalInFlight } from '../../subscriber.ts'
+import type { Redelivery } from './redelivery.ts'
+
+/**
+ * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the only message in flight
+ * on its connection, so the next crash can be attributed to it.
+ *
+ * Joined channels share one instance, because they share their connections.
+ */
+export class Isolation {
+  /** Ids of the subscribers that were given a suspect. */
+  #holders: Set<number> | undefined
+  /** Gets no messages until it is idle and can take a suspect. Only one at a time, so the others keep working. */
+  #draining: { readonly subscriber: Subscriber; readonly queue: Redelivery } | undefined
+
+  get isActive(): boolean {
+    return this.#holders !== undefined || this.#draining !== undefined
+  }
+
+  /** Whether the subscriber must not get regular messages. */
+  isReserved({ id }: Subscriber): boolean {
+    return this.#holders?.has(id) === true || this.#drainingId() === id
+  }
+
+  /** Drains the subscriber for a suspect in `queue`, unless it is reserved or another one is draining. */
+  drain(subscriber: Subscriber, queue: Redelivery): void {
+    if (this.isReserved(subscriber) || this.#drainingId() !== undefined) return
+    this.#draining = { subscriber, queue }
+  }
+
+  /** The subscriber was given a suspect. */
+  hold(subscriber: Subscriber): void {
+    this.forget(subscriber)
+    this.#holders ??= new Set()
+    this.#holders.add(subscriber.id)
+  }
+
+  /** Releases a subscriber whose suspect is no longer in flight. Returns whether it did. */
+  release(subscriber: Subscriber): boolean {
+    if (this.#holders?.has(subscriber.id) !== true || totalInFlight(subscriber) > 0) return false
+    this.forget(subscriber)
+    return true
+  }
+
+  forget({ id }: Subscriber): void {
+    this.#holders?.delete(id)
+    if (this.#holders?.size === 0) this.#holders = undefined
+    if (this.#draining?.subscriber.id === id) this.#draining = undefined
+  }
+
+  /** Stops draining once no suspect is left or the subscriber is no longer ready. */
+  #drainingId(): number | undefined {
+    if (this.#draining === undefined) return undefined
+    const { subscriber, queue } = this.#draining
+    if (queue.suspectCount > 0 && subscriber.room() > 0) return subscriber.id
+    this.#draining = undefined
+    return undefined
+  }
+}
