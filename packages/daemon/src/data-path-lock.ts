@@ -10,15 +10,21 @@
 // The file can be removed while its nsqd runs, and a second one would start. So on Linux the folder is also locked
 // by an abstract socket, named after its device and inode, which has no file to remove. It is not enough by itself:
 // other systems have none, and a container has its own names unless it shares its host's network.
+//
+// Where the socket cannot be installed (no sockets or hard links on the file system, a path too long, another user's
+// stale socket in a sticky directory), <dir>/.tsq-lock-file is locked with flock instead. That file is never removed,
+// and every process that finds it locks it too, so the two methods exclude each other.
 
 import { randomBytes } from 'node:crypto'
 import * as nodeFs from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { Server } from 'node:net'
 import { basename, join, resolve as resolvePath } from 'node:path'
+import { lockFile } from './file-lock.ts'
 import { StartupError } from './startup-error.ts'
 
 const LOCK_NAME = '.tsq-lock'
+const LOCK_FILE_NAME = '.tsq-lock-file'
 /** `sun_path` holds 108 bytes with the final zero on Linux, 104 on others. */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 const MAX_ATTEMPTS = 20
@@ -29,7 +35,15 @@ const LITTER_AGE_MS = 60_000
 /** The file calls that the lock makes; tests replace them by failing ones. */
 export type LockFs = Pick<
   typeof nodeFs,
-  'statSync' | 'openSync' | 'closeSync' | 'linkSync' | 'renameSync' | 'unlinkSync' | 'readdirSync'
+  | 'accessSync'
+  | 'chmodSync'
+  | 'statSync'
+  | 'openSync'
+  | 'closeSync'
+  | 'linkSync'
+  | 'renameSync'
+  | 'unlinkSync'
+  | 'readdirSync'
 >
 
 /** A data path that can't be used, or is in use. */
@@ -59,40 +73,107 @@ export interface DataPathLock extends AsyncDisposable {
  * @throws {DataPathError} when it is missing, not a folder, not writable, or locked by a living process.
  */
 export async function lockDataPath(dir: string, fs: LockFs = nodeFs): Promise<DataPathLock> {
+  if (process.platform === 'win32') {
+    throw new StartupError(
+      'storing messages on Windows is not supported, because the log needs POSIX file semantics: use WSL 2 or Docker',
+    )
+  }
   const path = resolvePath(dir)
   checkFolder(path, fs)
-  const folder = openFolder(path, fs)
-  const ownName = `${LOCK_NAME}.${process.pid}.${randomBytes(4).toString('hex')}`
-  const servers: Server[] = []
+  const lock = new Lock(openFolder(path, fs), fs)
   try {
-    if (process.platform === 'linux') servers.push(...(await takeAbstractName(folder, fs)))
-    servers.push(await listen(folder.socketPath(ownName)))
-    await takeName(folder, ownName, fs)
-    sweep(folder, fs)
+    await lock.acquire()
   } catch (error) {
-    await closeServers(servers)
-    folder.close()
+    await lock.release()
     throw error instanceof DataPathError ? error : unusable(path, error)
   }
-  return new HeldLock(folder, servers, fs)
+  return lock
 }
 
-class HeldLock implements DataPathLock {
+class Lock implements DataPathLock {
   readonly #folder: Folder
-  readonly #servers: readonly Server[]
   readonly #fs: LockFs
-  readonly #inode: number
+  readonly #servers: Server[] = []
+  #hasAbstractName = false
+  #socketInode: number | undefined
+  #fileDescriptor: number | undefined
   #releasing: Promise<void> | undefined
 
-  constructor(folder: Folder, servers: readonly Server[], fs: LockFs) {
+  constructor(folder: Folder, fs: LockFs) {
     this.#folder = folder
-    this.#servers = servers
     this.#fs = fs
-    this.#inode = fs.statSync(join(folder.path, LOCK_NAME)).ino
   }
 
   get path(): string {
     return this.#folder.path
+  }
+
+  async acquire(): Promise<void> {
+    if (process.platform === 'linux')
+      this.#servers.push(...(await takeAbstractName(this.#folder, this.#fs)))
+    this.#hasAbstractName = this.#servers.length > 0
+    try {
+      await this.#lockSocket()
+    } catch (error) {
+      if (error instanceof DataPathError || codeOf(error) === 'EROFS') throw error
+      return this.#lockWithoutSocket(error)
+    }
+    if (this.#inodeOf(LOCK_FILE_NAME) !== undefined) this.#lockFile()
+  }
+
+  async #lockSocket(): Promise<void> {
+    const ownName = `${LOCK_NAME}.${process.pid}.${randomBytes(4).toString('hex')}`
+    try {
+      this.#servers.push(await listen(this.#folder.socketPath(ownName)))
+      // Connecting needs write permission, and the next process may be another user's.
+      this.#fs.chmodSync(join(this.path, ownName), 0o666)
+      await takeName(this.#folder, ownName, this.#fs, (name) => this.#probe(name))
+    } finally {
+      // The lock's name keeps the socket; connecting to it works by inode.
+      tryUnlink(join(this.path, ownName), this.#fs)
+    }
+    this.#socketInode = this.#inodeOf(LOCK_NAME)
+    sweep(this.#folder, this.#fs)
+  }
+
+  async #lockWithoutSocket(socketError: unknown): Promise<void> {
+    this.#fs.accessSync(this.path, nodeFs.constants.W_OK)
+    const isLocked = this.#lockFile()
+    if (this.#inodeOf(LOCK_NAME) !== undefined) {
+      const life = await this.#probe(LOCK_NAME)
+      if (life.kind === 'alive') throw inUse(this.#folder, life.pid)
+    }
+    if (isLocked) return
+    if (!this.#hasAbstractName) throw socketError
+    process.emitWarning(
+      `${this.path} is not locked against other containers or hosts: neither a Unix socket nor the flock command works there`,
+      'TsqWarning',
+    )
+  }
+
+  /** Returns false if flock is unavailable. */
+  #lockFile(): boolean {
+    const result = lockFile(join(this.path, LOCK_FILE_NAME))
+    if (result === 'busy') throw inUse(this.#folder, 'unknown')
+    if (result === 'unsupported') return false
+    this.#fileDescriptor = result
+    return true
+  }
+
+  async #probe(name: string): Promise<Life> {
+    const life = await probe(this.#folder.socketPath(name))
+    if (life.kind !== 'denied') return life
+    // Only earlier releases leave a socket that others cannot probe. One that still ran in this network namespace would
+    // hold the abstract name, and its data files are private to its user.
+    if (this.#hasAbstractName) return { kind: 'dead' }
+    throw new DataPathError(
+      this.path,
+      `was locked by another user; if that nsqd has stopped, remove ${join(this.path, LOCK_NAME)}`,
+    )
+  }
+
+  #inodeOf(name: string): number | undefined {
+    return inodeOf(join(this.path, name), this.#fs)
   }
 
   release(): Promise<void> {
@@ -104,9 +185,11 @@ class HeldLock implements DataPathLock {
   }
 
   async #release(): Promise<void> {
+    if (this.#fileDescriptor !== undefined) this.#fs.closeSync(this.#fileDescriptor)
     // The name goes while the socket still listens, so nobody finds a dead socket after a clean stop.
-    const name = join(this.#folder.path, LOCK_NAME)
-    if (inodeOf(name, this.#fs) === this.#inode) tryUnlink(name, this.#fs)
+    if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {
+      tryUnlink(join(this.path, LOCK_NAME), this.#fs)
+    }
     await closeServers(this.#servers)
     this.#folder.close()
   }
@@ -121,12 +204,16 @@ interface Folder {
 }
 
 function openFolder(path: string, fs: LockFs): Folder {
-  const longest = join(path, `${LOCK_NAME}.4194304.00000000`)
+  const longest = join(path, `${LOCK_NAME}.4194304.00000000.stale`)
   if (Buffer.byteLength(longest) <= MAX_SOCKET_PATH_BYTES) {
     return { path, socketPath: (name) => join(path, name), close: () => undefined }
   }
   if (process.platform !== 'linux') {
-    throw new DataPathError(path, `is too long a path (${Buffer.byteLength(path)} bytes)`)
+    const socketPath = (name: string): string => {
+      if (Buffer.byteLength(join(path, name)) <= MAX_SOCKET_PATH_BYTES) return join(path, name)
+      throw new Error('the path is too long for a Unix socket')
+    }
+    return { path, socketPath, close: () => undefined }
   }
   const descriptor = openOrFail(path, fs)
   return {
@@ -190,30 +277,26 @@ async function takeAbstractName(folder: Folder, fs: LockFs): Promise<Server[]> {
 }
 
 /** Makes the lock's name a link to our socket, moving stale ones out of the way. */
-async function takeName(folder: Folder, ownName: string, fs: LockFs): Promise<void> {
+async function takeName(
+  folder: Folder,
+  ownName: string,
+  fs: LockFs,
+  probeName: Probe,
+): Promise<void> {
   const own = join(folder.path, ownName)
   const name = join(folder.path, LOCK_NAME)
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
     try {
       fs.linkSync(own, name)
-      // From here on only the lock's name keeps the socket; connecting to it works by inode.
-      tryUnlink(own, fs)
       return
     } catch (error) {
-      if (codeOf(error) !== 'EEXIST') {
-        tryUnlink(own, fs)
-        throw error
-      }
+      if (codeOf(error) !== 'EEXIST') throw error
     }
     const inode = inodeOf(name, fs)
-    const life = await probe(folder.socketPath(LOCK_NAME))
-    if (life.kind === 'alive') {
-      tryUnlink(own, fs)
-      throw inUse(folder, life.pid)
-    }
-    if (life.kind === 'dead') await moveAway(folder, ownName, inode, fs)
+    const life = await probeName(LOCK_NAME)
+    if (life.kind === 'alive') throw inUse(folder, life.pid)
+    if (life.kind === 'dead') await moveAway(folder, ownName, inode, fs, probeName)
   }
-  tryUnlink(own, fs)
   throw contended(folder)
 }
 
@@ -226,6 +309,7 @@ async function moveAway(
   ownName: string,
   deadInode: number | undefined,
   fs: LockFs,
+  probeName: Probe,
 ): Promise<void> {
   const name = join(folder.path, LOCK_NAME)
   const asideName = `${ownName}.stale`
@@ -240,7 +324,7 @@ async function moveAway(
   }
   const isSame = inodeOf(aside, fs) === deadInode
   // Inode numbers are reused, so the same number is checked once more.
-  const life = isSame ? await probe(folder.socketPath(asideName)) : undefined
+  const life = isSame ? await probeName(asideName) : undefined
   if (life?.kind !== 'dead') {
     try {
       fs.linkSync(aside, name)
@@ -256,6 +340,11 @@ type Life =
   | { readonly kind: 'dead' }
   /** The name vanished meanwhile. */
   | { readonly kind: 'gone' }
+  /** This user may not connect. */
+  | { readonly kind: 'denied' }
+
+/** Probes the socket of this name in the folder. */
+type Probe = (name: string) => Promise<Life>
 
 /** Asks a socket for its process. One that accepts but doesn't say, because it is busy, is alive. */
 function probe(path: string): Promise<Life> {
@@ -275,8 +364,9 @@ function probe(path: string): Promise<Life> {
     socket.on('end', alive)
     socket.on('error', (error) => {
       const code = codeOf(error)
-      if (code === 'ECONNREFUSED') finish({ kind: 'dead' })
+      if (code === 'ECONNREFUSED' || code === 'ENOTSOCK') finish({ kind: 'dead' })
       else if (code === 'ENOENT') finish({ kind: 'gone' })
+      else if (code === 'EACCES') finish({ kind: 'denied' })
       else alive()
     })
   })
@@ -312,8 +402,7 @@ function unusable(path: string, error: unknown): DataPathError {
   if (code === 'EACCES' || code === 'EROFS') {
     return new DataPathError(path, `is not writable - ${reason}`, error)
   }
-  const needs = 'its file system must have Unix sockets and hard links'
-  return new DataPathError(path, `cannot hold a lock - ${reason} (${needs})`, error)
+  return new DataPathError(path, `cannot hold a lock - ${reason}`, error)
 }
 
 function inodeOf(path: string, fs: LockFs): number | undefined {

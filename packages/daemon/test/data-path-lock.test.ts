@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
-import { LINUX_ONLY } from '@tsq/testing'
+import { commandMissing, LINUX_ONLY } from '@tsq/testing'
 import { DataPathError, type LockFs, lockDataPath } from '../src/data-path-lock.ts'
 import { Child } from './child.ts'
 
@@ -147,20 +147,14 @@ test('a folder that is missing, a file, or closed to writing is refused in a sen
     message: `failed to lock data-path: ${dir} is not writable - ${error.message}`,
     cause: error,
   })
-  const unable = Object.assign(new Error('ENOTSUP: not supported, link'), { code: 'ENOTSUP' })
-  await assert.rejects(lockDataPath(dir, { ...fs, linkSync: () => raise(unable) }), {
-    message:
-      `failed to lock data-path: ${dir} cannot hold a lock - ${unable.message} ` +
-      '(its file system must have Unix sockets and hard links)',
-  })
   assert.deepEqual(fs.readdirSync(dir), ['file'])
 })
 
-test('a folder where sockets cannot be made is refused', { skip: LINUX_ONLY }, async () => {
+test('a folder where no file can be created is refused', { skip: LINUX_ONLY }, async () => {
   await assert.rejects(lockDataPath('/proc'), DataPathError)
   await assert.rejects(
     lockDataPath('/sys'),
-    /failed to lock data-path: \/sys cannot hold a lock - /,
+    /failed to lock data-path: \/sys (cannot hold a lock|is not writable) - /,
   )
 })
 
@@ -215,6 +209,52 @@ test('old sockets of processes killed while starting are swept, new ones left al
 test('a held lock keeps no process alive', async (t) => {
   const holder = new Child(t, 'hold-lock', [folder(t), '--once'])
   assert.equal(await holder.ends(), 0)
+})
+
+function withoutLinks(): LockFs {
+  return {
+    ...elsewhere(),
+    linkSync: () => raise(Object.assign(new Error('link'), { code: 'ENOTSUP' })),
+  }
+}
+
+test(
+  'a file lock replaces the socket where necessary, and each excludes the other',
+  { skip: process.platform === 'linux' && commandMissing('flock', 'apt-get install util-linux') },
+  async (t) => {
+    const dir = folder(t)
+    for (const holder of [elsewhere, withoutLinks, elsewhere]) {
+      const lock = await lockDataPath(dir, holder())
+      for (const rival of [withoutLinks, elsewhere])
+        await assert.rejects(lockDataPath(dir, rival()), /is in use by another instance/)
+      await lock.release()
+    }
+    assert.deepEqual(fs.readdirSync(dir), ['.tsq-lock-file'])
+  },
+)
+
+test(
+  'any user may probe the lock, and a stale one that cannot be probed is replaced',
+  { skip: LINUX_ONLY },
+  async (t) => {
+    const dir = folder(t)
+    const name = join(dir, '.tsq-lock')
+    fs.chmodSync(dir, 0o777)
+    const holder = new Child(t, 'hold-lock', [dir])
+    await holder.says('locked')
+    assert.equal(fs.statSync(name).mode & 0o777, 0o666)
+    fs.chmodSync(name, 0o555)
+    await new Child(t, 'hold-lock', [dir, '--unprivileged']).says(inUse(dir, holder.pid).message)
+    await holder.kill('SIGKILL').ends()
+    await new Child(t, 'hold-lock', [dir, '--unprivileged']).says('locked')
+  },
+)
+
+test('Windows is refused in one sentence', async (t) => {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'win32' })
+  t.after(() => Object.defineProperty(process, 'platform', { value: platform }))
+  await assert.rejects(lockDataPath('.'), /on Windows is not supported, .*WSL 2 or Docker$/)
 })
 
 function raise(error: Error): never {
