@@ -19,6 +19,8 @@ export class ListenError extends StartupError {
 }
 
 const MAX_PORT = 65_535
+/** As in Go, this listens on IPv6 too where the system has it. Node does that when it is given no host. */
+const WILDCARD = '0.0.0.0'
 
 /**
  * Reads `0.0.0.0:4150`, `:4150`, `[::1]:4150` or, as anything that doesn't split as host and port, the path
@@ -80,11 +82,14 @@ export function listen(server: Server, text: string): Promise<ListenAddress> {
     }
     const onListening = (): void => {
       server.off('error', onError)
-      resolve(boundAddress(server))
+      const bound = boundAddress(server)
+      // Programs connect to the reported address, which must work without IPv6 too.
+      const isWildcard = address.kind === 'tcp' && address.host === WILDCARD
+      resolve(isWildcard && bound.kind === 'tcp' ? { ...bound, host: WILDCARD } : bound)
     }
     server.once('error', onError).once('listening', onListening)
     if (address.kind === 'unix') server.listen({ path: address.path })
-    else if (address.host === '') server.listen({ port: address.port })
+    else if (address.host === '' || address.host === WILDCARD) server.listen({ port: address.port })
     else server.listen({ host: address.host, port: address.port })
   })
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { connect, createServer } from 'node:net'
+import { networkInterfaces } from 'node:os'
 import { test } from 'node:test'
 import {
   formatListenAddress,
@@ -45,4 +46,16 @@ test('listening tells the real port, and a taken one is named with the reason', 
   })
   server.close()
   await once(server, 'close')
+})
+
+test('0.0.0.0 accepts connections on every loopback address, IPv6 included', async (t) => {
+  const server = createServer((socket) => socket.end())
+  t.after(() => server.close())
+  const bound = await listen(server, '0.0.0.0:0')
+  assert.ok(bound.kind === 'tcp' && bound.host === '0.0.0.0')
+  const hasIpv6 = Object.values(networkInterfaces())
+    .flat()
+    .some((one) => one?.address === '::1')
+  for (const host of hasIpv6 ? ['127.0.0.1', '::1'] : ['127.0.0.1'])
+    await once(connect(bound.port, host), 'connect')
 })

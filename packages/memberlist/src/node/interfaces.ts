@@ -16,9 +16,7 @@ export function isPublicAddress(address: string): boolean {
 export function listenedAddresses(bound: string): string[] {
   if (bound !== '0.0.0.0' && bound !== '::') return [bound]
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
-  return all
-    .filter(({ family }) => bound === '::' || family === 'IPv4')
-    .map(({ address }) => address)
+  return all.map(({ address }) => address)
 }
 
 /**

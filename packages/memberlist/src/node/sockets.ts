@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket as PacketSocket } from 'node:dgram'
 import { lookup } from 'node:dns'
 import { once } from 'node:events'
-import { connect, createServer, type Server, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 import { formatAddress, formatEndpoint, parseAddress } from '../core/address.ts'
 import type { Endpoint, Network, Stream, StreamListener } from '../core/environment.ts'
@@ -22,13 +22,15 @@ export class Sockets implements Network {
   readonly #server: Server
   readonly #packets: PacketSocket
   readonly #isIpv6: boolean
+  readonly #prefersIpv4: boolean
   readonly #open = new Set<Socket>()
   #isClosed = false
 
-  private constructor(server: Server, packets: PacketSocket, isIpv6: boolean) {
+  private constructor(server: Server, packets: PacketSocket, prefersIpv4: boolean) {
     this.#server = server
     this.#packets = packets
-    this.#isIpv6 = isIpv6
+    this.#isIpv6 = packets.address().family === 'IPv6'
+    this.#prefersIpv4 = prefersIpv4
   }
 
   /**
@@ -38,18 +40,19 @@ export class Sockets implements Network {
   static async open(address: string, port: number): Promise<Sockets> {
     for (let tries = 1; ; tries++) {
       const server = createServer({ noDelay: true })
-      const isIpv6 = address.includes(':')
-      const packets = createSocket(isIpv6 ? 'udp6' : 'udp4')
+      let packets: PacketSocket | undefined
       try {
-        server.listen({ host: address, port })
+        // As in Go, 0.0.0.0 includes IPv6 where the system has it. Node does that when it is given no host.
+        server.listen(address === '0.0.0.0' ? { port } : { host: address, port })
         await once(server, 'listening')
-        const { port: given } = server.address() as { readonly port: number }
-        packets.bind({ address, port: given })
+        const bound = server.address() as AddressInfo
+        packets = createSocket(bound.family === 'IPv6' ? 'udp6' : 'udp4')
+        packets.bind({ address: bound.address, port: bound.port })
         await once(packets, 'listening')
-        return new Sockets(server, packets, isIpv6)
+        return new Sockets(server, packets, !address.includes(':'))
       } catch (cause) {
         server.close()
-        packets.close()
+        packets?.close()
         if (port === 0 && tries < MAX_TRIES && (cause as Error).message.includes('EADDRINUSE')) {
           continue
         }
@@ -112,7 +115,10 @@ export class Sockets implements Network {
 
   resolve(host: string, done: (addresses: readonly string[]) => void): void {
     lookup(host, { all: true, family: this.#isIpv6 ? 0 : 4 }, (error, found) => {
-      done(error === null ? [...new Set(found.map(({ address }) => normalized(address)))] : [])
+      const all =
+        error === null ? [...new Set(found.map(({ address }) => normalized(address)))] : []
+      const ipv4 = all.filter((address) => !address.includes(':'))
+      done(this.#prefersIpv4 && ipv4.length > 0 ? ipv4 : all)
     })
   }
 
