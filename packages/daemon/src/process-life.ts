@@ -2,6 +2,7 @@
 
 import type { Resolution } from './options/resolve.ts'
 import type { OptionTable } from './options/table.ts'
+import { nameProcess } from './process-name.ts'
 
 /** The program that runs in the process. */
 export interface Running {
@@ -62,6 +63,7 @@ export async function runForLife<R extends Running>(
   options: LifeOptions<R>,
   start: (stop: () => void) => Promise<R>,
 ): Promise<void> {
+  nameProcess(options.program)
   const life = new ProcessLife(options)
   life.watchForCrashes()
   life.watchForSignals(options)

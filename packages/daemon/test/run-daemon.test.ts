@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
+
+import { LINUX_ONLY } from '@tsq/testing'
 import { Child } from './child.ts'
 
 const FATAL = String.raw`^\[testd\] \d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6} FATAL: `
@@ -114,3 +117,14 @@ test('warnings and the asked log level apply from the first line', async (t) => 
   assert.equal(await child.ends(), 0)
   assert.match(child.stderr, /^x \S+ \S+ WARNING: --verbose is deprecated: [^\n]*\n$/)
 })
+
+test(
+  'the process is named after the program and keeps its arguments',
+  { skip: LINUX_ONLY },
+  async (t) => {
+    const child = new Child(t, 'daemon', ['--log-level=info'])
+    await child.says('started')
+    assert.equal(readFileSync(`/proc/${child.pid}/comm`, 'utf8'), 'testd\n')
+    assert.match(readFileSync(`/proc/${child.pid}/cmdline`, 'utf8'), /^testd --log-level=info /)
+  },
+)
