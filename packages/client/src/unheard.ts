@@ -15,8 +15,16 @@ export class Unheard {
   /** @param event the event that reports every such failure. */
   warn(event: string, text: string): void {
     this.#logger.warn(text)
+    this.printFirst(event, text)
+  }
+
+  /** Like `warn`, for a failure that is already logged. Prints the stack trace of `cause` too. */
+  printFirst(event: string, text: string, cause?: Error): void {
     if (this.#logger !== silentLogger || this.#warned.has(event)) return
     this.#warned.add(event)
-    process.emitWarning(`${text} (said once; the event '${event}' tells all)`, 'TsqWarning')
+    process.emitWarning(`${text} (printed once; listen for '${event}' to see every failure)`, {
+      type: 'TsqWarning',
+      detail: cause?.stack,
+    })
   }
 }

@@ -30,7 +30,9 @@ for (const Kind of [Producer, ProducerPool]) {
     const refused = `${nsqd} refused the connection (ECONNREFUSED)`
     await using producer = new Kind({ nsqd, queueTimeoutMs: 60, ...QUICK })
     await assert.rejects(producer.publish('t', 'x'), { message: `${refused}, tried for 0.06 s` })
-    assert.deepEqual(warnings, [`${refused} (said once; the event 'error' tells all)`])
+    assert.deepEqual(warnings, [
+      `${refused} (printed once; listen for 'error' to see every failure)`,
+    ])
   })
 }
 
@@ -65,7 +67,7 @@ void test('a publish of nsqjs that fails with neither callback nor listener is a
   assert.match(warnings.join(), /^E_PUB_FAILED disk full /)
 })
 
-void test('a message that always fails comes again for ever, with one warning after the fifth time', async () => {
+void test('a message that always fails is always requeued, and the first failure is printed', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = new Consumer({
     topic: 't',
@@ -82,5 +84,28 @@ void test('a message that always fails comes again for ever, with one warning af
   await fake.until(() => fake.commands.length === 2 + attempts.length, 'the answers')
   for (const answer of fake.commands.slice(2)) assert.match(answer, /^REQ /)
   assert.equal(warnings.length, 1)
-  assert.match(warnings[0]!, /of t\/c has failed 5 times and comes again: database is away/)
+  assert.match(warnings[0]!, /message \S*m1\S* of t\/c: database is away/)
 })
+
+for (const [maxAttempts, handled] of [
+  [undefined, [5]],
+  [0, [5, 6]],
+] as const) {
+  void test(`with onGiveUp and maxAttempts ${maxAttempts}, attempts ${handled.join()} reach the handler`, async () => {
+    await using fake = await FakeNsqd.start()
+    await using consumer = new Consumer({
+      topic: 't',
+      channel: 'c',
+      nsqd: fake.address,
+      maxInFlight: 10,
+      maxAttempts,
+      onGiveUp: () => {},
+    })
+    const seen: number[] = []
+    consumer.run(({ attempts }) => seen.push(attempts))
+    await fake.until(() => fake.commands.length >= 2, 'SUB, RDY')
+    for (const attempt of [5, 6]) fake.last.message(`m${attempt}`, 'x', attempt)
+    await fake.until(() => fake.commands.length === 4, 'both FINs')
+    assert.deepEqual(seen, handled)
+  })
+}

@@ -61,7 +61,7 @@ export const consumerOptions = {
   maxInFlight: integer({ default: 1, min: 0 }),
   /** Most handlers running at once; 0 for as many as there are messages in flight. */
   concurrency: integer({ default: 0, min: 0 }),
-  /** Give up a message delivered more often than this: finish it without handling it again. 0 for never. */
+  /** Give up a message delivered more often than this: finish it without handling it again. 0 for never. The default is 5 when `onGiveUp` is set. */
   maxAttempts: integer({ default: 0, min: 0, max: 65_535 }),
   /** Delay before a failed message is delivered again, multiplied by its attempts so far. */
   requeueDelayMs: integer({ default: 90_000, min: 0, max: HOUR_MS }),

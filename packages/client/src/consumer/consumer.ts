@@ -30,8 +30,8 @@ import { ReadyControl, type Outcome } from './ready-control.ts'
 import { Subscription, type SubscriptionEvents } from './subscription.ts'
 import { Unheard } from '../unheard.ts'
 
-/** A message that has failed this often is worth a warning. */
-const MANY_ATTEMPTS = 5
+/** The default of `maxAttempts` when `onGiveUp` is set. */
+const GIVE_UP_ATTEMPTS = 5
 
 /**
  * Events of a {@link Consumer}, with the arguments of their listeners.
@@ -50,8 +50,8 @@ export type ConsumerEvents = {
    */
   error: [error: Error]
   /**
-   * A handler threw or rejected, and its message is requeued. Without a listener or a `logger`, the first message that
-   * has failed five times is printed on standard error.
+   * A handler threw or rejected, and its message is requeued. Without a listener or a `logger`, the first failure
+   * is printed on standard error.
    */
   handlerError: [error: Error, message: Message]
   /** A message exceeded `maxAttempts`; it is finished afterwards. */
@@ -139,7 +139,8 @@ export class Consumer
   constructor(options: ConsumerOptions) {
     super()
     const { topic, channel, nsqd = [], lookupd = [], onGiveUp, ...given } = options
-    this.#options = resolveConsumerOptions(given)
+    const maxAttempts = given.maxAttempts ?? (onGiveUp ? GIVE_UP_ATTEMPTS : 0)
+    this.#options = resolveConsumerOptions({ ...given, maxAttempts })
     this.topic = checkedTopic(topic)
     this.channel = checkedChannel(channel)
     this.#named = [nsqd].flat().map((one) => addressOf(one))
@@ -404,12 +405,11 @@ export class Consumer
   }
 
   #onHandlerError(error: Error, message: Message): void {
-    const { id, attempts } = message
+    const { id } = message
     this.#options.logger.error(`handler failed for ${id}: ${error.message}`)
-    const isHeard = this.emit('handlerError', error, message)
-    if (isHeard || attempts < MANY_ATTEMPTS) return
-    const text = `message ${id} of ${this.topic}/${this.channel} has failed ${attempts} times`
-    this.#unheard.warn('handlerError', `${text} and comes again: ${error.message}`)
+    if (this.emit('handlerError', error, message)) return
+    const text = `handler failed for message ${id} of ${this.topic}/${this.channel}: ${error.message}`
+    this.#unheard.printFirst('handlerError', text, error)
   }
 
   async #connect(address: Address, signal: AbortSignal): Promise<Subscription> {
