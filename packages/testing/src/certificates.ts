@@ -20,12 +20,16 @@ export interface Certificates {
   readonly strangerKey: string
 }
 
-/** A new folder with certificates; removed when the process ends. */
-export function makeCertificates(): Certificates {
+/**
+ * A new folder with certificates; removed when the process ends.
+ *
+ * @param authority whether `ca` is a root, or an intermediate whose root is in no file.
+ */
+export function makeCertificates(authority: 'root' | 'intermediate' = 'root'): Certificates {
   const folder = mkdtempSync(path.join(tmpdir(), 'tsq-certificates-'))
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
   const at = (name: string): string => path.join(folder, name)
-  const ca = issue('ca')
+  const ca = issue('ca', authority === 'root' ? undefined : issue('root'), true)
   const identities = [ca, issue('stranger'), issue('server', ca), issue('client', ca)]
   for (const { name, certificate, privateKey } of identities) {
     writeFileSync(at(`${name}.pem`), certificate.toString())

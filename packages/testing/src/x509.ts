@@ -44,7 +44,11 @@ function utcTime(ms: number): Buffer {
 }
 
 /** Issues a certificate for localhost, valid for two days. Without `issuer` it is a self-signed CA. */
-export function issue(name: string, issuer?: Identity): Identity {
+export function issue(
+  name: string,
+  issuer?: Identity,
+  isAuthority = issuer === undefined,
+): Identity {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' })
   const keyInfo = publicKey.export({ type: 'spki', format: 'der' })
   const serialNumber = integer(1, ...createHash('sha256').update(keyInfo).digest().subarray(0, 8))
@@ -56,7 +60,7 @@ export function issue(name: string, issuer?: Identity): Identity {
     sequence(utcTime(Date.now() - DAY_MS), utcTime(Date.now() + 2 * DAY_MS)),
     commonName(name),
     keyInfo,
-    der(0xa3, sequence(issuer === undefined ? IS_AUTHORITY : IS_LOCALHOST)),
+    der(0xa3, sequence(isAuthority ? IS_AUTHORITY : IS_LOCALHOST)),
   )
   const signature = bitString(sign('sha256', content, issuer?.privateKey ?? privateKey))
   const certificate = new X509Certificate(sequence(content, ECDSA_WITH_SHA256, signature))

@@ -254,7 +254,7 @@ export class Connection implements TransportSink {
   async #startTls(): Promise<void> {
     if (this.#reader.rest().length > 0) throw this.#unexpected('IDENTIFY', 'bytes before TLS')
     this.#socket.removeAllListeners('data')
-    const given = typeof this.#options.tls === 'object' ? this.#options.tls : {}
+    const given = typeof this.#options.tls === 'object' ? this.#options.tls : undefined
     const secure = await upgradeToTls(this.#socket, this.address, given)
     if (this.#isClosed) {
       secure.destroy()

@@ -4,6 +4,8 @@ import { Agent as HttpAgent, request as requestHttp, type IncomingMessage } from
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { isIP } from 'node:net'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
+
+import { withTrust } from '@tsq/protocol/tls'
 import { addressKey } from '../connection/address.ts'
 import { ArgumentError, asError, LookupError } from '../errors.ts'
 import { isObject, parseObject } from '../json.ts'
@@ -126,7 +128,7 @@ function get(url: URL, ip: string | undefined, options: LookupRequest): Promise<
     }
     const settings = {
       ...(ip === undefined ? {} : dialInstead(url, ip)),
-      ...(isSecure ? options.tls : {}),
+      ...(isSecure ? withTrust(options.tls) : {}),
       headers: { ...headers, Host: url.host },
       signal,
       agent: isSecure ? httpsAgent : httpAgent,

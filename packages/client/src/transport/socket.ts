@@ -2,6 +2,8 @@ import { connect as connectTcp, type NetConnectOpts } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect as connectTls, type ConnectionOptions as TlsOptions } from 'node:tls'
 import { addAbortListener } from 'node:events'
+
+import { withTrust } from '@tsq/protocol/tls'
 import type { Address } from '../connection/address.ts'
 import { asError, ClosedError, ConnectionError } from '../errors.ts'
 import type { Transport } from './transport.ts'
@@ -83,12 +85,16 @@ function connectProblem(address: string, cause: Error): string {
  *
  * @throws {ConnectionError} `ERR_TLS`.
  */
-export function upgradeToTls(socket: Duplex, address: Address, given: TlsOptions): Promise<Duplex> {
+export function upgradeToTls(
+  socket: Duplex,
+  address: Address,
+  given?: TlsOptions,
+): Promise<Duplex> {
   return new Promise((resolve, reject) => {
     // SNI takes a host name, never an IP address.
     const name = /^[\d.]+$|:/.test(address.host) ? {} : { servername: address.host }
     const host = address.host === '' ? {} : { host: address.host }
-    const secure = connectTls({ ...host, ...name, ...given, socket })
+    const secure = connectTls({ ...host, ...name, ...withTrust(given), socket })
     const onError = (cause: Error): void => {
       secure.off('secureConnect', onSecure).off('close', onClose)
       secure.on('error', () => {}).destroy()

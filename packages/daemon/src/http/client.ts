@@ -77,7 +77,7 @@ export class HttpClient {
         : { keepAlive: true, timeout: keepAliveMs, maxFreeSockets: 4 }),
     }
     this.#http = new HttpAgent(agent)
-    this.#https = new HttpsAgent({ ...options.tls, ...agent })
+    this.#https = new HttpsAgent(agent)
   }
 
   /** Sends a request. If the server wants HTTPS on another port (403 with `https_port`), asks again there. */
@@ -115,7 +115,7 @@ export class HttpClient {
 
   #send(url: URL, query: SignalledQuery, secret?: string): Promise<HttpBytes> {
     const { method, body, signal } = query
-    const { connectTimeoutMs, maxAnswerBytes = MAX_ANSWER_BYTES } = this.#options
+    const { tls, connectTimeoutMs, maxAnswerBytes = MAX_ANSWER_BYTES } = this.#options
     const headers: Record<string, string | number> = { Accept: ACCEPT, ...query.headers }
     if (body !== undefined) {
       headers['Content-Type'] ??= 'application/json'
@@ -126,7 +126,7 @@ export class HttpClient {
     }
     const agents = { http: this.#http, https: this.#https }
     const isRepeatable = method === 'GET'
-    const options = { method, headers, body, signal, agents, connectTimeoutMs, isRepeatable }
+    const options = { method, headers, body, signal, agents, tls, connectTimeoutMs, isRepeatable }
     return exchange(url, options, async (answer) => {
       const { statusCode: status = 0, headers: answered } = answer
       const bytes = await readAll(answer, maxAnswerBytes)

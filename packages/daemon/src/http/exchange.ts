@@ -3,6 +3,9 @@
 import { type Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
 import { type Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Socket } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+
+import { withTrust } from '@tsq/protocol/tls'
 import { MAX_TIMER_MS } from '../timers.ts'
 
 interface ExchangeOptions {
@@ -12,6 +15,7 @@ interface ExchangeOptions {
   /** The path in the request line, if it differs from the URL's. */
   readonly path?: string | undefined
   readonly agents: { readonly http: HttpAgent; readonly https: HttpsAgent }
+  readonly tls: ConnectionOptions | undefined
   readonly connectTimeoutMs: number
   /** Aborts at any point; the signal's reason is thrown. */
   readonly signal: AbortSignal
@@ -59,7 +63,11 @@ function exchangeOnce<T>(
     const settings = { method, headers, signal, ...(path === undefined ? {} : { path }) }
     const request =
       url.protocol === 'https:'
-        ? requestHttps(url, { ...settings, agent: agents.https }, onAnswer)
+        ? requestHttps(
+            url,
+            { ...withTrust(options.tls), ...settings, agent: agents.https },
+            onAnswer,
+          )
         : requestHttp(url, { ...settings, agent: agents.http }, onAnswer)
     request.on('error', (error: NodeJS.ErrnoException) => {
       const isStale = request.reusedSocket && error.code === 'ECONNRESET'

@@ -1,14 +1,15 @@
 // Reads PEM files one by one, so that an error can name the file that is wrong.
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs
+import { certificatesIn } from '@tsq/protocol/tls'
+
+import { readTextFile } from '../text-file.ts'
 
 /** @throws {Error} that names the flag and the file, when it can't be read or holds anything else. */
 export function readCertificates(flag: string, file: string): Buffer {
   return read(flag, file, (pem) => {
-    const found = pem.toString('latin1').match(CERTIFICATE) ?? []
+    const found = certificatesIn(pem.toString())
     if (found.length === 0) throw new Error('there is no certificate in it')
     return found.map((certificate) => new X509Certificate(certificate))
   })
@@ -21,7 +22,7 @@ export function readPrivateKey(flag: string, file: string): Buffer {
 
 function read(flag: string, file: string, check: (pem: Buffer) => unknown): Buffer {
   try {
-    const pem = readFileSync(file)
+    const pem = Buffer.from(readTextFile(file))
     check(pem)
     return pem
   } catch (cause) {

@@ -6,9 +6,12 @@ import {
   type TLSSocket,
 } from 'node:tls'
 
+import { certificatesIn, defaultAuthorities } from '@tsq/protocol/tls'
+
 import { StartupError } from '../startup-error.ts'
 import { readCertificates, readPrivateKey } from './files.ts'
 import { nodeVersion, type TlsOptions, type TlsRequired } from './options.ts'
+import { clientTrustAnchor } from './trust-anchors.ts'
 
 /** A daemon's TLS for incoming connections, over TCP and HTTPS. */
 export interface TlsSettings {
@@ -51,14 +54,14 @@ export function loadTls(options: TlsOptions): TlsSettings | undefined {
 }
 
 function serverOptions(options: TlsOptions): NodeTlsOptions {
-  const { tlsCert, tlsKey, tlsRootCaFile, tlsClientAuthPolicy, tlsMinVersion } = options
+  const { tlsCert, tlsKey, tlsClientAuthPolicy, tlsMinVersion } = options
   if (tlsCert === '') throw new Error('--tls-key is given without --tls-cert')
   if (tlsKey === '') throw new Error('--tls-cert is given without --tls-key')
   const isOld = tlsMinVersion === 'tls1.0' || tlsMinVersion === 'tls1.1'
   const server: NodeTlsOptions = {
     cert: readCertificates('tls-cert', tlsCert),
     key: readPrivateKey('tls-key', tlsKey),
-    ...(tlsRootCaFile === '' ? {} : { ca: readCertificates('tls-root-ca-file', tlsRootCaFile) }),
+    ca: clientAuthorities(options)?.map(clientTrustAnchor),
     minVersion: nodeVersion(tlsMinVersion),
     // Without this OpenSSL 3 accepts the old versions in name only.
     ...(isOld ? { ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=0` } : {}),
@@ -69,6 +72,15 @@ function serverOptions(options: TlsOptions): NodeTlsOptions {
   return server
 }
 
+function clientAuthorities({
+  tlsRootCaFile,
+  tlsClientAuthPolicy,
+}: TlsOptions): string[] | undefined {
+  if (tlsRootCaFile !== '')
+    return certificatesIn(readCertificates('tls-root-ca-file', tlsRootCaFile).toString())
+  return tlsClientAuthPolicy === 'require-verify' ? defaultAuthorities() : undefined
+}
+
 /** A file named by a flag. There is none where the name is empty. */
 interface NamedFile {
   readonly flag: string
@@ -77,7 +89,7 @@ interface NamedFile {
 
 /** The files for outgoing connections. */
 interface ClientTlsFiles {
-  /** Verifies the server; Node's own authorities by default. */
+  /** Verifies the server; see `withTrust` for the default. */
   readonly rootCa: NamedFile
   /** Shown to the server. */
   readonly cert?: NamedFile

@@ -4,6 +4,7 @@ import { checkServerIdentity, connect as connectTls, type SecureContextOptions }
 import type { Clock } from '@tsq/broker'
 import { type Logger, parseListenAddress } from '@tsq/daemon'
 import { encodeIdentify, MAGIC_V1 } from '@tsq/protocol'
+import { withTrust } from '@tsq/protocol/tls'
 
 import { AnswerReader } from './answer-reader.ts'
 import type { Endpoint } from './endpoints.ts'
@@ -118,7 +119,7 @@ export class LookupdPeer {
     const name = this.#serverName
     return connectTls({
       ...to,
-      ...tls,
+      ...withTrust(tls),
       ...(isIP(name) === 0 ? { servername: name } : {}),
       checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
     })

@@ -47,7 +47,7 @@ export class HttpClient {
     const common = { keepAlive: true, maxSockets, maxFreeSockets: maxSockets }
     this.#settings = settings
     this.#http = new HttpAgent(common)
-    this.#https = new HttpsAgent({ ...common, ...settings.tls })
+    this.#https = new HttpsAgent(common)
   }
 
   /**
@@ -86,11 +86,21 @@ export class HttpClient {
 
   #exchange(request: Request, signal: AbortSignal): Promise<Answer> {
     const { method, url, path, headers, body } = request
-    const { connectTimeoutMs } = this.#settings
+    const { tls, connectTimeoutMs } = this.#settings
     const agents = { http: this.#http, https: this.#https }
     // A message may arrive twice, but must not be lost.
     const isRepeatable = true
-    const options = { method, headers, path, body, signal, agents, connectTimeoutMs, isRepeatable }
+    const options = {
+      method,
+      headers,
+      path,
+      body,
+      signal,
+      agents,
+      tls,
+      connectTimeoutMs,
+      isRepeatable,
+    }
     return exchange(url, options, async (answer) => {
       answer.resume()
       await finished(answer)

@@ -1,8 +1,8 @@
 // Sends messages as HTTP requests. A message is finished once one endpoint, or all of them, has answered with
 // success. Otherwise it is requeued.
 
-import { readFileSync } from 'node:fs'
 import type { Consumer, Message } from '@tsq/client'
+import { readTextFile } from '@tsq/daemon'
 
 import { makeConsumer, startConsumer } from '../common/clients.ts'
 import { FatalError } from '../common/fatal-error.ts'
@@ -148,7 +148,7 @@ function tlsOf(values: NsqToHttpOptions): HttpClientSettings['tls'] {
 /** @throws {FatalError} */
 function readPem(flag: string, file: string): Buffer {
   try {
-    return readFileSync(file)
+    return Buffer.from(readTextFile(file))
   } catch (error) {
     throw new FatalError(`--${flag}: ${(error as Error).message}`, { cause: error })
   }
