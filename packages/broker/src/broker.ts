@@ -6,6 +6,7 @@ import { Alarms } from './alarms.ts'
 import { Checkpointer } from './checkpoint/checkpointer.ts'
 import { type Clock, GuardedClock } from './clock.ts'
 import type { AdoptedTopics } from './joined/adopted-topics.ts'
+import { ClosedTopic } from './joined/closed-topic.ts'
 import type { Copies } from './copies.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
@@ -153,7 +154,7 @@ export class Broker implements TopicHost {
       options.ackAfter === 'fsync' || copies !== undefined,
       (name, last) => (copies?.isCopied(name) === true ? copies.nextEpoch(last) : last + 1),
     )
-    this.#uncleanStops = this.#folders.begin()
+    this.#uncleanStops = this.#folders.begin((label) => copies?.keepsRunLabel?.(label) === true)
     if (this.#uncleanStops > 0)
       this.note('warn', 'the last nsqd on this data path did not stop in order')
     this.#watchDisk()
@@ -281,18 +282,36 @@ export class Broker implements TopicHost {
     return this.#closed.size
   }
 
+  /** The copied topics that are closed. */
+  *closedTopics(): Iterable<ClosedTopic> {
+    for (const folder of this.#closed.values()) yield new ClosedTopic(folder, this)
+  }
+
+  /**
+   * Labels this run on disk. Every version of nsqd overwrites the label before it accepts a publish, so a label that is found after
+   * a crash proves that no other kind of run came in between.
+   *
+   * @throws what the file system reports.
+   */
+  labelRun(label: string): void {
+    this.#folders.setLabel(label)
+  }
+
+  /** The label of this run, or the one it kept from a crashed run; empty if there is none. */
+  get runLabel(): string {
+    return this.#folders.label
+  }
+
   /**
    * Opens the copied topics.
    *
-   * @param isElsewhere whether somebody else delivers the messages of a topic now. Then it begins without any, under a new epoch.
+   * @param renews whether they get new epochs, because another log may use their message ids.
    * @throws what the file system reports. Those that are not open then stay closed.
    */
-  openCopied(isElsewhere: (name: TopicName) => boolean = () => false): void {
+  openCopied(renews = false): void {
     for (const closed of this.#closed.values()) {
-      const isAnew = isElsewhere(closed.name)
-      const topic = this.#open(isAnew ? this.#folders.renew(closed) : closed, this.#uncleanStops)
+      const topic = this.#open(renews ? this.#folders.renew(closed) : closed, this.#uncleanStops)
       this.#closed.delete(closed.name)
-      if (isAnew) topic.dropAll()
       this.watcher?.topicCreated(topic)
     }
     if (this.#uncleanStops > 0) settleBuried(this.list(), this.logContext.options.ackAfter)
@@ -426,6 +445,8 @@ export class Broker implements TopicHost {
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
     const isPersisted = [...this.#topics.values()].every((topic) => topic.saver.isPersisted)
     if (!isPersisted) return
+    // Topics that never opened have not recovered from the last crash yet.
+    if (this.#closed.size > 0 && this.#uncleanStops > 0) return
     try {
       this.#folders.end()
     } catch (error) {

@@ -10,6 +10,8 @@ export interface Copies {
   /** Why copied topics are closed now; undefined while they are open. */
   readonly closedBecause: string | undefined
   isCopied(name: TopicName): boolean
+  /** Whether the label of a run that was killed (`Broker.labelRun`) also describes this run. If not, it is removed. */
+  keepsRunLabel?(label: string): boolean
   /**
    * The epoch for a new topic, larger than `last`. Together with the node id it makes message ids unique, even if this disk is lost.
    *

@@ -93,3 +93,4 @@ export {
   TopicFolders,
 } from './topic-folder.ts'
 export type { NamedState, TopicState } from './topic-folder.ts'
+export type { ClosedTopic } from './joined/closed-topic.ts'

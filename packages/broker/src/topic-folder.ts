@@ -1,7 +1,7 @@
 // topics/
 //   .epoch                    how many topics were ever created here
 //   .running                  there while nsqd runs, and after a kill until the next start. Says how many times in a row
-//                             nsqd was killed
+//                             nsqd was killed, optionally followed by a space and a label
 //   <topic>/topic.json        its name, epoch, paused state, channels
 //   <topic>/settings.json     what was said of it and of its channels; missing if that is nothing
 //   <topic>/<channel>.channel a checkpoint
@@ -188,6 +188,7 @@ export class TopicFolders {
   #epoch: number
   readonly #isEpochLost: boolean
   #uncleanStops = 0
+  #label = ''
   /** Whether the file `.running` has been written. Nothing may be published before. */
   isMarked = false
 
@@ -222,16 +223,34 @@ export class TopicFolders {
   }
 
   /** Returns how many times in a row, up to now, nsqd did not stop in order. */
-  begin(): number {
+  begin(keepsLabel: (label: string) => boolean = () => false): number {
     const left = this.#files.readWhole(this.#runningFile)
-    this.#uncleanStops = left === undefined ? 0 : 1 + (Number(left.toString('latin1')) || 0)
+    const [, count, label = ''] = /^(\d+)(?: (.+))?\n?$/.exec(left?.toString('latin1') ?? '') ?? []
+    this.#uncleanStops = left === undefined ? 0 : 1 + Number(count ?? 0)
+    this.#label = keepsLabel(label) ? label : ''
     return this.#uncleanStops
+  }
+
+  get label(): string {
+    return this.#label
+  }
+
+  /** Stores one line of text in `.running`. @throws what the file system reports. */
+  setLabel(label: string): void {
+    if (label === this.#label) return
+    if (this.isMarked) this.#writeRunning(label)
+    this.#label = label
+  }
+
+  #writeRunning(label: string): void {
+    const line = `${this.#uncleanStops} ${label}`.trimEnd()
+    this.#files.replace(this.#runningFile, Buffer.from(`${line}\n`), true)
   }
 
   /** Writes down that nsqd runs here. @throws on a full disk, for example. */
   mark(): void {
     if (this.isMarked) return
-    this.#files.replace(this.#runningFile, Buffer.from(`${this.#uncleanStops}\n`), true)
+    this.#writeRunning(this.#label)
     this.isMarked = true
   }
 

@@ -406,13 +406,6 @@ export class Topic implements ChannelHost {
     for (const adopted of this.adopted) adopted.seekChannel(adopted.channel(channel.name), start)
   }
 
-  /** Owes nobody anything, since somebody else delivers all messages now. They stay as history. */
-  dropAll(): void {
-    this.releasedSequence = this.log.committedSequence
-    this.saver.saveState()
-    for (const channel of this.channels.values()) this.emptyChannel(channel)
-  }
-
   /** Looks as often for what has expired as the channels want it. Without channels, as the first one would. */
   applyTtl(): void {
     const { ttl } = this.settings.forChannel()

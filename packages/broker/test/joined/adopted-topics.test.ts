@@ -393,7 +393,10 @@ void suite('what was adopted', () => {
     consumer.leave()
     await closing
     clearInterval(working)
-    own.openCopied(() => true)
+    for (const topic of own.closedTopics()) {
+      for (const name of topic.checkpoints.keys()) topic.settleChannel(name, topic.end())
+    }
+    own.openCopied(true)
     own.advance(1_000)
     assert.equal(adopted.unsettled, 2)
     const next = own.consume()

@@ -2,8 +2,10 @@ import type { LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
 import type { HomeStream } from '../../src/replication/home/chain.ts'
-import type { Homes } from '../../src/replication/home/homes.ts'
+import type { Homes, Presence } from '../../src/replication/home/homes.ts'
 import { Replication } from '../../src/replication/replication.ts'
+
+const WAYS = new WeakMap<Homes, Way[]>()
 
 /** One node's way to the homes, which can be cut. */
 export class Way implements Homes {
@@ -11,10 +13,17 @@ export class Way implements Homes {
   /** Whether a record that is to follow number `last` gets no answer. */
   refuses: (home: string, last: number) => boolean = () => false
   reconnects = 0
+  presence: Presence
   readonly #homes: Homes
 
   constructor(homes: Homes) {
     this.#homes = homes
+    const ways = WAYS.get(homes) ?? []
+    WAYS.set(homes, ways)
+    this.presence = {
+      id: String(ways.push(this) - 1),
+      mayBeConnected: async (id) => id !== this.presence.id && ways[Number(id)]?.isCut === false,
+    }
   }
 
   get #open(): Homes {

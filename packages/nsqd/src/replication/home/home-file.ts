@@ -10,8 +10,11 @@ import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/b
 
 import { Ledger, type Messages, type Place, Stretch } from '../letting-go/ledger.ts'
 import type { Kept } from '../letting-go/kept.ts'
+import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from '../restart/coverage.ts'
 
 const INTERVAL_MS = 5_000
+/** How soon a new topic or channel is saved. Until then a crash and a takeover would duplicate its messages. */
+const SOON_MS = 250
 const VERSION = 1
 /** While the own disk syncs nothing, more of them are of no use. */
 const MAX_MARKS = 100
@@ -35,21 +38,32 @@ export interface KnownHome {
   readonly key: string
   /** `--replicated-topics` as the home knows it; undefined in files of older versions. */
   readonly patterns: string | undefined
+  /** The term of the run that wrote the file; undefined in files of older versions. */
+  readonly term?: number | undefined
   /** The own disk has all that stands in records up to this one. */
   readonly record: number
   /** Has to be given all records behind that one. */
   readonly ledger: Ledger
 }
 
+export interface SavedState extends KnownHome {
+  readonly coverage: Coverage
+}
+
 interface SavedHome extends Omit<KnownHome, 'ledger'> {
   readonly version: number
   readonly hasAll: boolean
+  /** The last acknowledged record. Missing in files of older versions. */
+  readonly last?: number
   readonly owner: Place | undefined
 }
 
 interface SavedTopic {
   readonly epoch: number
   readonly end: number
+  /** Both are missing in files of older versions, where `hasAll` applies to every topic. */
+  readonly name?: string | undefined
+  readonly isCovered?: boolean
   readonly state: Place | undefined
   readonly settings?: Place | undefined
   readonly channels: readonly (readonly [name: string, place: Place])[]
@@ -69,6 +83,10 @@ export class HomeFile {
   /** How far the home was whole, and when, oldest first. */
   #marks: { readonly ms: number; readonly record: number }[] = []
   #record: number
+  /** `ledger.revision` when the last write began. */
+  #revision = 0
+  /** Whether the next write is waiting for the full interval. */
+  #isIdle = false
   #cancel: (() => void) | undefined
 
   constructor(parts: HomeFileParts, home: KnownHome) {
@@ -102,12 +120,24 @@ export class HomeFile {
     this.#cancel?.()
   }
 
+  /** Writes the file early if the ledger has new topics or channels. */
+  refresh(): void {
+    if (!this.#isIdle || this.#revision === this.#home.ledger.revision) return
+    this.#cancel?.()
+    this.#later()
+  }
+
   #later(): void {
     if (this.#slicer.isStopped) return
-    this.#cancel = this.#parts.clock.after(INTERVAL_MS, () => void this.#run())
+    this.#isIdle = this.#revision === this.#home.ledger.revision
+    this.#cancel = this.#parts.clock.after(
+      this.#isIdle ? INTERVAL_MS : SOON_MS,
+      () => void this.#run(),
+    )
   }
 
   async #run(): Promise<void> {
+    this.#isIdle = false
     try {
       await this.#write(this.#syncedRecord())
     } catch (error) {
@@ -156,14 +186,24 @@ export class HomeFile {
   }
 
   *#content(record: number): Steps<Buffer> {
-    const { home, key, patterns, ledger } = this.#home
+    const { home, key, patterns, term, ledger } = this.#home
     const { hasAll, owner } = ledger
-    const head: SavedHome = { version: VERSION, home, key, patterns, record, hasAll, owner }
-    const lines = [JSON.stringify(head)]
+    this.#revision = ledger.revision
+    const lines: string[] = []
+    const open = new Map([...this.#parts.kept.topics()].map((topic) => [topic.epoch, topic]))
     const topics = [...ledger.topics]
     const stretches = ledger.stretches.filter(({ last }) => last <= record)
     for (const [epoch, { end, state, settings, channels }] of topics) {
-      const topic: SavedTopic = { epoch, end, state, settings, channels: [...channels] }
+      const kept = open.get(epoch)
+      const topic: SavedTopic = {
+        epoch,
+        name: kept?.name,
+        isCovered: kept !== undefined && isCovered(ledger, kept),
+        end,
+        state,
+        settings,
+        channels: [...channels],
+      }
       lines.push(JSON.stringify(topic))
       yield
     }
@@ -173,6 +213,18 @@ export class HomeFile {
       lines.push(JSON.stringify(stretch))
       yield
     }
+    const head: SavedHome = {
+      version: VERSION,
+      home,
+      key,
+      patterns,
+      term,
+      record,
+      last: ledger.last,
+      hasAll,
+      owner,
+    }
+    lines.unshift(JSON.stringify(head))
     const text = `${lines.join('\n')}\n`
     return Buffer.from(`${text}${crc32c(text)}\n`)
   }
@@ -194,7 +246,7 @@ export function readHomeFile(
   files: LogFiles,
   file: string,
   ledger = new Ledger(),
-): KnownHome | undefined {
+): SavedState | undefined {
   const content = files.readWhole(file)
   if (content === undefined) return undefined
   try {
@@ -202,13 +254,19 @@ export function readHomeFile(
     const crc = Number(lines.pop())
     if (crc !== crc32c(`${lines.join('\n')}\n`)) return undefined
     const [head, ...rest] = lines.map((line) => JSON.parse(line) as unknown)
-    const { version, home, key, patterns, record, hasAll, owner } = head as SavedHome
+    const { version, home, key, patterns, term, record, last, hasAll, owner } = head as SavedHome
     if (version !== VERSION) return undefined
     ledger.last = record
     ledger.hasAll = hasAll
     ledger.owner = owner
-    for (const line of rest) addLine(ledger, line as SavedTopic | SavedStretch)
-    return { home, key, patterns, record, ledger }
+    const topics = new Map<number, TopicCoverage>()
+    for (const line of rest as (SavedTopic | SavedStretch)[]) {
+      addLine(ledger, line)
+      if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
+      topics.set(line.epoch, topicCoverage(line.name, ledger.topics.get(line.epoch)!))
+    }
+    const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
+    return { home, key, patterns, term, record, ledger, coverage: { topics, lastRecord } }
   } catch {
     return undefined
   }
@@ -222,6 +280,8 @@ function addLine(ledger: Ledger, line: SavedTopic | SavedStretch): void {
   }
   const stretch = new Stretch(line.last, line.bytes)
   for (const [epoch, ranges] of line.messages) {
+    // Older versions kept the ranges of topics that had been removed from the stream.
+    if (!ledger.topics.has(epoch)) continue
     for (const range of ranges) stretch.add(epoch, range)
   }
   ledger.stretches.push(stretch)

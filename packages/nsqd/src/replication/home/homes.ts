@@ -27,8 +27,17 @@ export interface StoredRecord {
   readonly record: Buffer
 }
 
+/** Detects at once that a process is gone, so that a restart need not wait for missing heartbeats. */
+export interface Presence {
+  /** Identifies this process while it is connected. Undefined if others cannot check that. */
+  readonly id: string | undefined
+  /** False for this process itself, and if NATS has no connection to that one. */
+  mayBeConnected(id: string): Promise<boolean>
+}
+
 /** All homes, as a JetStream cluster keeps them. Tests put a small one in memory in its place. Every call throws without an answer. */
 export interface Homes {
+  readonly presence: Presence
   list(): Promise<HomeView[]>
   /** Creates a home without records. One that is there already, made with the same key, is fine. */
   create(home: string, nodeId: number, key: string): Promise<void>

@@ -18,6 +18,7 @@ import type { Kept } from '../letting-go/kept.ts'
 import type { Ledger } from '../letting-go/ledger.ts'
 import { LettingGo } from '../letting-go/letting-go.ts'
 import type { OwnerStatement } from '../owners/owner.ts'
+import { type Coverage, coverageOf } from '../restart/coverage.ts'
 import { Stating } from '../letting-go/stating.ts'
 
 /** What fails every few seconds, as on a full disk, is in the log this often. */
@@ -88,6 +89,7 @@ export class OwnedHome {
           if (this.#ledger === undefined) this.#early.push([number, Buffer.from(record)])
           else this.#ledger.add(number, record)
           this.#countCopies()
+          this.#file?.refresh()
         },
         onLost: () => {
           this.#abandon()
@@ -104,9 +106,9 @@ export class OwnedHome {
     return this.#slicer.isStopped
   }
 
-  /** Whether it was given every message that is owed. */
-  get hasAll(): boolean {
-    return this.#ledger?.hasAll === true
+  /** What the stream holds of the open topics. Call after {@link begin}. */
+  coverage(): Coverage {
+    return coverageOf(this.#ledger!, this.#kept!)
   }
 
   get bytes(): number {
@@ -185,7 +187,7 @@ export class OwnedHome {
     const { key, patterns, record, file } = place
     const homeFile = new HomeFile(
       { files, clock, file, syncTimeoutMs, kept, onFailure: this.#onFailure },
-      { home: this.name, key, patterns, record, ledger },
+      { home: this.name, key, patterns, term: this.home.term, record, ledger },
     )
     homeFile.start()
     return homeFile
@@ -217,6 +219,7 @@ export class OwnedHome {
     const { withoutCopyBytes } = stating
     try {
       const hasAll = await stating.run()
+      this.#file?.refresh()
       if (!hasAll)
         this.#note('error', 'some messages cannot be read from this disk, and have no copy')
       else if (withoutCopyBytes > 0) this.#note('info', 'everything has a copy now')

@@ -31,6 +31,7 @@ export class KeptTopics implements Kept {
 function keptTopic(topic: Topic): KeptTopic {
   return {
     epoch: topic.epoch,
+    name: topic.name,
     get channels() {
       return [...topic.channels.keys()].filter((name) => !isEphemeralName(name))
     },

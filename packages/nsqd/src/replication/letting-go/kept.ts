@@ -11,6 +11,7 @@ export interface Kept {
 
 export interface KeptTopic {
   readonly epoch: number
+  readonly name: string
   readonly channels: Iterable<string>
   /** Behind its newest message. */
   readonly end: number

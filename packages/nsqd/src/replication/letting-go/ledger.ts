@@ -6,8 +6,9 @@
 
 import { BATCH_HEADER_BYTES, emptyBatchHeader, Holes, readBatchHeader } from '@tsq/broker'
 
-import { channelNameIn, EntryJoiner, type WholeEntry } from '../record/entries.ts'
+import { channelEpochIn, channelNameIn, EntryJoiner, type WholeEntry } from '../record/entries.ts'
 import { ENTRY, ENTRY_HEADER_BYTES, readRecord } from '../record/record.ts'
+import type { KeptTopic } from './kept.ts'
 
 const STRETCH_BYTES = 4 * 1024 * 1024
 /** Enough of an entry for the header of a batch, or the name of a channel. */
@@ -64,6 +65,8 @@ export class Stretch {
 export interface Place {
   readonly record: number
   readonly bytes: number
+  /** Of a checkpoint. Missing in files of older versions. */
+  readonly channelEpoch?: number | undefined
 }
 
 /** What the home says of a topic. */
@@ -85,6 +88,8 @@ export class Ledger {
   last = 0
   /** Whether the home was given every message that is owed. Otherwise some are on the own disk alone. */
   hasAll = false
+  /** Increases when a topic or channel is added, a channel gets a new epoch, or the initial sync ends. */
+  revision = 0
   /** Ascending. */
   stretches: Stretch[] = []
   #isStretchOpen = false
@@ -137,6 +142,16 @@ export class Ledger {
     for (const stretch of this.stretches.toReversed()) stretch.subtract(later)
   }
 
+  /** The ranges of a topic below `end` that have pending messages which the stream does not hold. */
+  missing(topic: KeptTopic, end: number): [from: number, to: number][] {
+    const known = new Holes()
+    for (const { messages } of this.stretches) {
+      for (const { from, to } of messages.get(topic.epoch)?.values() ?? []) known.add(from, to)
+    }
+    for (const [from, to] of topic.holes) known.add(from, to)
+    return [...known.outside(1, end)].filter(([from, to]) => topic.owes(from, to))
+  }
+
   /** The records up to this one were purged. */
   purged(last: number): void {
     this.stretches = this.stretches.filter((stretch) => stretch.last > last)
@@ -171,7 +186,11 @@ export class Ledger {
         break
       case ENTRY.channel: {
         const name = channelNameIn(body)
-        if (name !== undefined) this.#topic(epoch).channels.set(name, place)
+        if (name === undefined) break
+        const { channels } = this.#topic(epoch)
+        const channelEpoch = channelEpochIn(body.subarray(1 + name.length))
+        if (channels.get(name)?.channelEpoch !== channelEpoch) this.revision += 1
+        channels.set(name, { ...place, channelEpoch })
         break
       }
       case ENTRY.channelGone:
@@ -179,6 +198,8 @@ export class Ledger {
         break
       case ENTRY.topicGone:
         this.topics.delete(epoch)
+        // Readers drop its messages here. The epoch returns if `--replicated-topics` selects the topic again.
+        for (const { messages } of this.stretches) messages.delete(epoch)
         break
     }
   }
@@ -188,6 +209,7 @@ export class Ledger {
     if (topic === undefined) {
       topic = { end: 0, state: undefined, settings: undefined, channels: new Map() }
       this.topics.set(epoch, topic)
+      this.revision += 1
     }
     return topic
   }

@@ -1,4 +1,4 @@
-import { doAll, Holes, type TimeSlicer } from '@tsq/broker'
+import { doAll, type TimeSlicer } from '@tsq/broker'
 
 import { Changes } from '../home/changes.ts'
 import { channelHead } from '../record/entries.ts'
@@ -33,13 +33,10 @@ export class Stating {
       for (const name of channels.keys()) this.#changes.addChannel(epoch, name)
       this.#changes.addTopic(epoch)
     }
-    const present = messagesIn(ledger)
     for (const topic of kept.topics()) {
-      const known = present.get(topic.epoch) ?? new Holes()
-      for (const [from, to] of topic.holes) known.add(from, to)
-      for (const [from, to] of known.outside(1, topic.end)) {
+      for (const [from, to] of ledger.missing(topic, topic.end)) {
         const bytes = topic.bytes(from, to)
-        if (bytes === 0 || !topic.owes(from, to)) continue
+        if (bytes === 0) continue
         this.#missing.push([topic.epoch, { from, to, bytes }])
         this.#missingBytes += bytes
       }
@@ -79,20 +76,8 @@ export class Stating {
     }
     await this.#owed.settled()
     this.#missingBytes = 0
+    if (hasAll !== this.#ledger.hasAll) this.#ledger.revision += 1
     this.#ledger.hasAll = hasAll
     return hasAll
   }
-}
-
-/** The sequence numbers that a home has, by epoch. */
-function messagesIn(ledger: Ledger): Map<number, Holes> {
-  const present = new Map<number, Holes>()
-  for (const { messages } of ledger.stretches) {
-    for (const [epoch, ranges] of messages) {
-      const known = present.get(epoch) ?? new Holes()
-      for (const { from, to } of ranges.values()) known.add(from, to)
-      present.set(epoch, known)
-    }
-  }
-  return present
 }

@@ -1,9 +1,16 @@
 import type { HomeStream } from '../home/chain.ts'
-import { HomeGone, type Homes, type HomeView, type StoredRecord } from '../home/homes.ts'
+import {
+  HomeGone,
+  type Homes,
+  type HomeView,
+  type Presence,
+  type StoredRecord,
+} from '../home/homes.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 
 /** What is asked of NATS. Every call throws when there is no answer. */
 export interface NatsRequests {
+  readonly presence: Presence
   request(
     subject: string,
     body: Uint8Array | string,
@@ -99,6 +106,10 @@ export class JetStreamHomes implements Homes {
   constructor(nats: NatsRequests, now = () => performance.now()) {
     this.#nats = nats
     this.#now = now
+  }
+
+  get presence(): Presence {
+    return this.#nats.presence
   }
 
   async list(): Promise<HomeView[]> {

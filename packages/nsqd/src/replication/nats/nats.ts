@@ -16,6 +16,7 @@ import {
   parseNatsAddress,
   readGreeting,
 } from './nats-server.ts'
+import { NatsPresence } from './presence.ts'
 
 /** The library passes on whatever Node's `tls.connect` takes. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
@@ -75,6 +76,7 @@ async function loadLibrary(): Promise<typeof Library> {
 
 /** The homes on a NATS cluster, and the connection to one of its servers. */
 export class NatsHomes implements NatsRequests, AsyncDisposable {
+  readonly presence = new NatsPresence()
   readonly homes = new JetStreamHomes(this)
   readonly #library: typeof Library
   readonly #options: NatsOptions
@@ -276,6 +278,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     if (signal.aborted) await connection.close()
     signal.throwIfAborted()
     void closeWhenSilent(connection)
+    this.presence.attach(connection)
     this.#connection = connection
     this.#server = address.url
     this.#maxPayload ||= greeting.max_payload

@@ -7,7 +7,7 @@ import { KeptTopics } from '../letting-go/kept-topics.ts'
 import { Ledger } from '../letting-go/ledger.ts'
 import type { OwnTopics } from './own-topics.ts'
 import { type HomeWorld, OwnedHome } from '../home/owned-home.ts'
-import { type OwnerStatement, readStatement } from './owner.ts'
+import { type OwnerStatement, readStatement, withAdoption } from './owner.ts'
 import { persist } from '../persistence.ts'
 import { HomeReader } from '../reading/reader.ts'
 import { type AdoptedHome as AdoptedView, messagesLeft } from '../stats.ts'
@@ -46,7 +46,7 @@ export class AdoptedHome implements AdoptedView {
   readonly #broker: Broker
   readonly #world: HomeWorld
   readonly #folder: string
-  readonly #owner: OwnerStatement
+  #owner: OwnerStatement
   readonly #stopping = new AbortController()
   /** Ends reading and opening. */
   readonly #signal: AbortSignal
@@ -152,6 +152,10 @@ export class AdoptedHome implements AdoptedView {
     for (const [from, to] of reader.lost) {
       this.#world.figures.lostRecords += to - from
       this.#world.note('error', `records ${from}-${to - 1} of home ${this.home} are lost`)
+    }
+    if (reader.lost.length > 0) {
+      this.#owner = withAdoption(this.#owner, this.home, 0)
+      this.#owned?.home.stateOwner()
     }
     ledger.add(claim.number, claim.record)
     const owner = Buffer.from(JSON.stringify(this.#owner))

@@ -8,7 +8,7 @@ import type { HomeView } from '../home/homes.ts'
 import { LOOK_EVERY_MS, Looks, type QuietHome } from './looks.ts'
 import type { OwnTopics } from './own-topics.ts'
 import type { HomeWorld } from '../home/owned-home.ts'
-import { FORMAT, NO_LEGACY } from './owner.ts'
+import { FORMAT, NO_LEGACY, withAdoption } from './owner.ts'
 import { type LastOwner, lastOwnerOf } from './owners.ts'
 import { pause } from '../persistence.ts'
 import { SettledHomes } from './settled.ts'
@@ -164,7 +164,7 @@ export class Adoptions {
       if (!isLed || !unasked.has(home)) continue
       const isKnown = this.#isOurs(home) || this.#taking.has(home)
       const owner = isKnown ? undefined : await lastOwnerOf(this.#world.homes, home)
-      if (owner?.statement.key === this.#own.key) {
+      if (owner !== undefined && this.#own.hasKey(owner.statement.key)) {
         void this.#whileTaking(view, () => this.#take(view, owner))
       }
       unasked.delete(home)
@@ -258,7 +258,8 @@ export class Adoptions {
     const { homes, clock } = this.#world
     const { home, last } = view
     const from = owner.statement.from ?? owner.statement.http
-    const statement = { ...this.#own.statement(owner.statement), from }
+    const previous = withAdoption(owner.statement, home, view.isWhole ? last : 0)
+    const statement = { ...this.#own.statement(previous), from }
     const claim = await claimHome(homes, clock, home, last, owner.term + 1, statement, this.#signal)
     // Its owner lives, or another node was faster.
     if (claim === undefined) return
@@ -267,7 +268,7 @@ export class Adoptions {
     // Another one each time: that of an earlier term may still be on its way out.
     const folder = path.join(this.#options.folder, `${home}-${claim.term.number}`)
     const { nodeId, bytes } = view
-    this.#serve(folder, { home, nodeId, bytes, owner: owner.statement, claim })
+    this.#serve(folder, { home, nodeId, bytes, owner: previous, claim })
   }
 
   #serve(folder: string, taken: TakenHome): void {

@@ -7,27 +7,31 @@ import type { TopicName } from '@tsq/protocol'
 
 import { claimHome } from './claim.ts'
 import { Epochs } from './epochs.ts'
-import { type KnownHome, readHomeFile } from '../home/home-file.ts'
+import { readHomeFile, type SavedState } from '../home/home-file.ts'
 import type { HomeView } from '../home/homes.ts'
 import { KeptTopics } from '../letting-go/kept-topics.ts'
 import { Ledger } from '../letting-go/ledger.ts'
 import { type HomeWorld, OwnedHome } from '../home/owned-home.ts'
-import { FORMAT, type Legacy, mergeLegacies, NO_LEGACY, type OwnerStatement } from './owner.ts'
+import {
+  FORMAT,
+  hasLostSince,
+  type Legacy,
+  mergeLegacies,
+  NO_LEGACY,
+  type OwnerStatement,
+} from './owner.ts'
 import { allOwners, type LastOwner, lastOwnerOf } from './owners.ts'
-import { topicFilter } from '../options.ts'
-import { pause, persist } from '../persistence.ts'
-import { HomeReader } from '../reading/reader.ts'
+import { listOf, topicFilter } from '../options.ts'
+import { persist } from '../persistence.ts'
+import { HomeReader, type ReadingWatcher } from '../reading/reader.ts'
+import { type Coverage, discardCovered } from '../restart/coverage.ts'
+import { Diverged, DivergenceCheck } from '../restart/divergence.ts'
+import { checkNodeId, isOwnerRunning } from '../restart/liveness.ts'
 
-/** A living owner has written by then. */
-const LIFE_MS = 6_000
 /** A look may come between a purge and the news of it, so two in a row must see the same. */
 const HARMED_LOOKS = 2
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz234567'
 const RANDOM_LETTERS = 8
-
-/** Topics by name. */
-type TopicSet = (name: string) => boolean
-const NONE: TopicSet = () => false
 
 /** What a node says of itself in the homes that it owns. */
 export interface Node {
@@ -51,7 +55,11 @@ export class OwnTopics implements Copies {
   /** What is in the home whose topics are being opened again. */
   #resumed: Ledger | undefined
   #legacy = NO_LEGACY
+  /** The entry of the own stream in `OwnerStatement.reselectedAt`, if it has one. */
+  #reselectedAt: Legacy['reselectedAt']
   #key = ''
+  /** The key under which this data path wrote a stream that it could not resume. */
+  #formerKey: string | undefined
   #harmedLooks = 0
 
   /** @param patterns as in `--replicated-topics`. */
@@ -73,6 +81,19 @@ export class OwnTopics implements Copies {
     return this.#epochs!.next(last)
   }
 
+  keepsRunLabel(label: string): boolean {
+    return label.startsWith(this.#runLabel(''))
+  }
+
+  /** Says that every publish to the selected topics goes through this stream. */
+  #runLabel(home: string): string {
+    return `replicating ${listOf(this.#patterns).join(',')} to ${home}`
+  }
+
+  #isContinuous(home: string): boolean {
+    return this.#broker.runLabel === this.#runLabel(home)
+  }
+
   // ---- What others see ------------------------------------------------------------------------------------------
 
   /** Undefined until there is one. */
@@ -80,8 +101,9 @@ export class OwnTopics implements Copies {
     return this.#owned
   }
 
-  get key(): string {
-    return this.#key
+  /** Whether an owner record with this key was written from this data path. */
+  hasKey(key: string): boolean {
+    return key === this.#key || key === this.#formerKey
   }
 
   /** Whether a home was deleted since nothing was owed any more. */
@@ -91,15 +113,30 @@ export class OwnTopics implements Copies {
   }
 
   /** What the owner record of a home says. */
-  statement({ epochs, settled }: Legacy): OwnerStatement {
+  statement({ epochs, settled, adoptedUpTo, reselectedAt }: Legacy): OwnerStatement {
     const { nodeId } = this.#node
     const identity = this.#node.identity()
-    return { key: this.#key, nodeId, ...identity, format: FORMAT, epochs, settled }
+    const process = this.#world.homes.presence.id
+    return {
+      key: this.#key,
+      nodeId,
+      ...identity,
+      process,
+      format: FORMAT,
+      epochs,
+      settled,
+      adoptedUpTo,
+      reselectedAt,
+    }
   }
 
   readonly #ownStatement = (): OwnerStatement => {
     const epochs = { [this.#node.nodeId]: this.#epochs!.wanted }
-    return this.statement(mergeLegacies(this.#legacy, { epochs, settled: [] }))
+    const legacy = mergeLegacies(this.#legacy, { epochs, settled: [] })
+    return this.statement({
+      ...legacy,
+      reselectedAt: { ...legacy.reselectedAt, ...this.#reselectedAt },
+    })
   }
 
   /** Keeps what must outlive a home that is about to be deleted. @throws {HomeLost} */
@@ -137,77 +174,108 @@ export class OwnTopics implements Copies {
   async #open(): Promise<void> {
     const { homes, files, note } = this.#world
     const known = readHomeFile(files, this.#file)
-    const views = await homes.list()
+    const view = (await homes.list()).find(({ home }) => home === known?.home)
+    if (view?.isLed === false) throw new Error(`nobody leads the stream TSQ_${view.home} yet`)
+    const owner = view && (await lastOwnerOf(homes, view.home))
+    if (known !== undefined && view !== undefined && owner?.statement.key === known.key) {
+      await this.#reopen(known, view, owner)
+      return
+    }
+    await checkNodeId(this.#world, this.#node.nodeId, this.#signal)
     if (known === undefined) {
       if (files.readWhole(this.#file) !== undefined) {
         note('error', `${this.#file} is damaged; beginning a new home with everything that is here`)
       }
-      await this.#checkNodeId(views)
-      await this.#beginHome(NONE)
-      return
-    }
-    this.#key = known.key
-    const view = views.find(({ home }) => home === known.home)
-    if (view?.isLed === false) throw new Error(`nobody leads the stream TSQ_${known.home} yet`)
-    const owner = view && (await lastOwnerOf(homes, known.home))
-    if (view !== undefined && owner?.statement.key === known.key) {
-      // NATS servers that sync late lose the newest records when all of them lose power.
-      if (view.last >= known.record) {
-        await this.#resume(known, view, owner)
-        return
-      }
-      this.#tellOfHarm(known.home, 'has lost records')
-      await this.#beginHome(NONE)
-      void this.#discardOnceWhole(known.home, known.key)
-      return
-    }
-    const isTaken = owner !== undefined || (await this.isSettled(known.home))
-    const what =
-      owner === undefined
-        ? 'was delivered by another node'
-        : `was taken over by ${owner.statement.node}`
-    if (isTaken)
+      await this.#beginHome()
+    } else if (owner !== undefined || (await this.isSettled(known.home))) {
+      const what =
+        owner === undefined
+          ? 'was delivered by another node'
+          : `was taken over by ${owner.statement.node}`
       note('error', `home ${known.home} ${what} while this one was away; beginning a new one`)
-    else this.#tellOfHarm(known.home, 'is gone')
-    await this.#beginHome(isTaken ? this.#deliveredElsewhere(known.ledger, known.patterns) : NONE)
+      await this.#leave(known)
+    } else {
+      this.#tellOfHarm(known.home, 'is gone')
+      await this.#beginHome()
+    }
   }
 
-  /** The topics of which the new owner of a home has every message that is owed here. */
-  #deliveredElsewhere(
-    { hasAll }: { readonly hasAll: boolean },
-    patterns = this.#patterns,
-  ): TopicSet {
-    // Others had no copy until `--replicated-topics` was changed.
-    if (hasAll) return topicFilter(patterns)
-    const text = 'it had not been given every message yet, so all that is here is delivered again'
-    this.#world.note('warn', text)
-    return NONE
-  }
-
-  /** @throws {StartupError} if another node has the same id. Their message ids would not be unique. */
-  async #checkNodeId(views: readonly HomeView[]): Promise<void> {
-    const { homes, clock } = this.#world
-    const { nodeId } = this.#node
-    const mine = views.filter((view) => view.nodeId === nodeId)
-    if (mine.length === 0) return
-    await pause(clock, LIFE_MS, this.#signal)
-    for (const { home, last } of await homes.list()) {
-      const before = mine.find((view) => view.home === home)
-      if (before === undefined || before.last === last) continue
-      const owner = await lastOwnerOf(homes, home)
-      // Another node may have adopted the home of a dead one.
-      if (owner?.statement.nodeId !== nodeId) continue
+  /** The stream was last written from this data path, or from a copy of it. */
+  async #reopen(known: SavedState, view: HomeView, owner: LastOwner): Promise<void> {
+    const { home, key } = known
+    if (await isOwnerRunning(this.#world, home, owner.statement, this.#signal)) {
       throw new StartupError(
-        `node id ${nodeId} is in use by ${owner.statement.node}; give each node its own --node-id`,
+        `this data path is a copy of the one that ${owner.statement.node} is running on. ` +
+          'To inspect it, start without --replicate-to. ' +
+          `To run it as another node, delete ${this.#file} and give it its own --node-id`,
       )
     }
+    this.#key = key
+    // NATS servers that sync late lose the newest records when all of them lose power.
+    if (view.last < known.record) {
+      this.#tellOfHarm(home, 'has lost records')
+      await this.#beginHome()
+      void this.#discardOnceWhole(home, key)
+      return
+    }
+    try {
+      if (owner.statement.nodeId !== this.#node.nodeId) await this.#checkNewNodeId()
+      await this.#resume(known, view, owner)
+    } catch (error) {
+      if (!(error instanceof Diverged)) throw error
+      this.#world.note(
+        'warn',
+        `cannot resume replica stream ${home} from this data path: ${error.message}. ` +
+          'Adopting the stream and starting a new one; some messages may be delivered twice',
+      )
+      this.#formerKey = key
+      const isIntact = view.isWhole && view.last >= known.coverage.lastRecord
+      await (isIntact ? this.#leave(known) : this.#beginHome(true))
+    }
   }
 
-  /** Goes on with the home that this data path had before. */
-  async #resume(known: KnownHome, view: HomeView, owner: LastOwner): Promise<void> {
+  /** @throws {Diverged} if the topics need new epochs to keep their message ids unique. */
+  async #checkNewNodeId(): Promise<void> {
+    const { nodeId } = this.#node
+    await checkNodeId(this.#world, nodeId, this.#signal)
+    const owners = await allOwners(this.#world.homes)
+    if (owners.some(({ statement }) => nodeId in statement.epochs)) {
+      throw new Diverged(`the new node id ${nodeId} has been used before`)
+    }
+  }
+
+  /** Leaves the messages in a stream to its next owner, and starts a new stream with all others. */
+  async #leave({
+    home,
+    coverage,
+    patterns,
+  }: {
+    home: string
+    coverage: Coverage
+    patterns?: string | undefined
+  }): Promise<void> {
+    const { homes, note } = this.#world
+    const owners = await allOwners(homes)
+    if (owners.some(({ statement }) => hasLostSince(statement, home, coverage.lastRecord))) {
+      note('warn', `replica stream ${home} has lost records or topics; keeping all local messages`)
+    } else {
+      const wasSelected = topicFilter(patterns ?? this.#patterns)
+      for (const topic of this.#broker.closedTopics()) {
+        if (wasSelected(topic.folder.name))
+          discardCovered(topic, coverage, this.#isContinuous(home))
+      }
+    }
+    await this.#beginHome(true)
+  }
+
+  /** Goes on with the home that this data path had before. @throws {Diverged} */
+  async #resume(known: SavedState, view: HomeView, owner: LastOwner): Promise<void> {
     const { homes, clock, note } = this.#world
     const { last } = view
     this.#legacy = owner.statement
+    const isReselected = (known.patterns ?? this.#patterns) !== this.#patterns
+    const at = isReselected ? last + 1 : owner.statement.reselectedAt?.[known.home]
+    this.#reselectedAt = at === undefined ? undefined : { [known.home]: at }
     this.#epochs = new Epochs(this.#broker.lastEpoch, 0, () => this.#stateOwner())
     const statement = this.#ownStatement()
     const term = owner.term + 1
@@ -217,12 +285,18 @@ export class OwnTopics implements Copies {
     this.#epochs.reserved()
     const owned = new OwnedHome(this.#world, claim, this.#ownStatement)
     try {
-      let { ledger } = known
-      const watcher = {
-        read: ({ number, bytes }: { number: number; bytes: Buffer }) => ledger.add(number, bytes),
-        clear: () => {
-          ledger = readHomeFile(this.#world.files, this.#file)!.ledger
+      // A ledger of its own, since the check needs the saved one unchanged.
+      const { ledger } = readHomeFile(this.#world.files, this.#file)!
+      const check = new DivergenceCheck(known, this.#isContinuous(known.home))
+      const watcher: ReadingWatcher = {
+        read: (record) => {
+          check.checkRecord(record)
+          ledger.add(record.number, record.bytes)
         },
+        clear: () => {
+          throw new Diverged('it was compacted after these files were written')
+        },
+        end: (tail) => check.checkTopics(tail, this.#broker.closedTopics()),
       }
       const reader = new HomeReader(known.home, this.#world, watcher, this.#signal)
       const first = known.record + 1
@@ -231,7 +305,7 @@ export class OwnTopics implements Copies {
       }
       ledger.add(claim.number, claim.record)
       this.#resumed = ledger
-      await this.#serve(owned, ledger, known.record, NONE)
+      await this.#serve(owned, ledger, known.record, false)
     } catch (error) {
       owned.close()
       throw error
@@ -240,8 +314,8 @@ export class OwnTopics implements Copies {
     }
   }
 
-  /** @param isElsewhere whether another node delivers the messages of a topic that are here. */
-  async #beginHome(isElsewhere: TopicSet): Promise<void> {
+  /** @param renews whether the topics get new epochs, because their old logs are continued elsewhere. */
+  async #beginHome(renews = false): Promise<void> {
     const { homes, clock } = this.#world
     const { nodeId } = this.#node
     const legacies = (await allOwners(homes)).map(({ statement }) => statement)
@@ -258,7 +332,7 @@ export class OwnTopics implements Copies {
     const ledger = new Ledger()
     ledger.add(claim.number, claim.record)
     try {
-      await this.#serve(owned, ledger, claim.number, isElsewhere)
+      await this.#serve(owned, ledger, claim.number, renews)
     } catch (error) {
       // Or each try would leave one behind. If this fails too, others adopt it, and find nothing.
       await homes.delete(name).catch(() => undefined)
@@ -267,12 +341,7 @@ export class OwnTopics implements Copies {
   }
 
   /** Opens the topics, or gives those that are open another home. */
-  async #serve(
-    owned: OwnedHome,
-    ledger: Ledger,
-    record: number,
-    isElsewhere: TopicSet,
-  ): Promise<void> {
+  async #serve(owned: OwnedHome, ledger: Ledger, record: number, renews: boolean): Promise<void> {
     this.#signal.throwIfAborted()
     // Perhaps while it was read, when nobody was told.
     if (owned.isGivenUp) throw new Error(`home ${owned.name} was taken over meanwhile`)
@@ -282,7 +351,7 @@ export class OwnTopics implements Copies {
     try {
       this.closedBecause = undefined
       if (isOpen && before !== undefined) owned.inherit(before)
-      else this.#broker.openCopied(isElsewhere)
+      else this.#broker.openCopied(renews)
       const kept = new KeptTopics(() => this.#broker.list())
       owned.begin(ledger, kept, {
         key: this.#key,
@@ -290,6 +359,7 @@ export class OwnTopics implements Copies {
         record,
         file: this.#file,
       })
+      this.#broker.labelRun(this.#runLabel(owned.name))
     } catch (error) {
       this.closedBecause = (error as Error).message
       await this.#broker.closeCopied()
@@ -315,10 +385,10 @@ export class OwnTopics implements Copies {
   async #lost(what: string): Promise<void> {
     this.#world.note('error', `home ${this.#owned!.name} ${what}; beginning a new one`)
     this.closedBecause = 'this node begins a new home for its topics'
-    const isElsewhere = this.#deliveredElsewhere(this.#owned!)
+    const lost = { home: this.#owned!.name, coverage: this.#owned!.coverage() }
     await this.#again(async () => {
       await this.#broker.closeCopied()
-      await this.#beginHome(isElsewhere)
+      await this.#leave(lost)
     })
   }
 
@@ -350,7 +420,7 @@ export class OwnTopics implements Copies {
     }
     this.#tellOfHarm(home, isGone ? 'is gone' : 'has lost records')
     const key = this.#key
-    await this.#again(() => this.#beginHome(NONE))
+    await this.#again(() => this.#beginHome())
     if (!isGone) await this.#discardOnceWhole(home, key)
   }
 

@@ -26,6 +26,15 @@ export interface OwnerStatement {
    * somebody removed, and deliver everything again.
    */
   readonly settled: readonly string[]
+  /**
+   * For this stream and the settled ones: the last record that their adopters received without a gap. NATS may have lost later ones,
+   * for example when it was restored from a backup. Older versions omit it.
+   */
+  readonly adoptedUpTo?: Readonly<Record<string, number>> | undefined
+  /** For the same streams: the record from which `--replicated-topics` last differed, which may have removed topics. */
+  readonly reselectedAt?: Readonly<Record<string, number>> | undefined
+  /** The owner's `Presence.id`. Older versions omit it. */
+  readonly process?: string | undefined
   /** Of an adopted home: where the node that made it answered HTTP. */
   readonly from?: string
   /** The owner stopped in order, and nobody should adopt the home for this long. */
@@ -47,16 +56,41 @@ export function readStatement(body: Uint8Array): OwnerStatement | undefined {
 const MAX_SETTLED = 1_000
 
 /** What must outlive the homes that say it. */
-export type Legacy = Pick<OwnerStatement, 'epochs' | 'settled'>
+export type Legacy = Pick<OwnerStatement, 'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'>
 
 export const NO_LEGACY: Legacy = { epochs: {}, settled: [] }
 
 export function mergeLegacies(...all: readonly Legacy[]): Legacy {
-  const settled = new Set(all.flatMap((legacy) => legacy.settled))
+  const settled = [...new Set(all.flatMap((legacy) => legacy.settled))].slice(-MAX_SETTLED)
+  const adoptedUpTo: Record<string, number> = {}
+  const reselectedAt: Record<string, number> = {}
+  for (const home of settled) {
+    const first = Math.max(...all.map((legacy) => legacy.reselectedAt?.[home] ?? 0))
+    if (first > 0) reselectedAt[home] = first
+    const last = Math.min(...all.map((legacy) => legacy.adoptedUpTo?.[home] ?? Infinity))
+    if (last < Infinity) adoptedUpTo[home] = last
+  }
   return {
     epochs: mergeEpochs(...all.map(({ epochs }) => epochs)),
-    settled: [...settled].slice(-MAX_SETTLED),
+    settled,
+    adoptedUpTo,
+    reselectedAt,
   }
+}
+
+/** Whether an owner record shows that a stream no longer had everything that it held at record `last`. */
+export function hasLostSince(
+  { adoptedUpTo, reselectedAt }: Legacy,
+  home: string,
+  last: number,
+): boolean {
+  return (adoptedUpTo?.[home] ?? Infinity) < last || (reselectedAt?.[home] ?? 0) > last
+}
+
+/** Records that an adopter received a stream only up to record `last`. */
+export function withAdoption(owner: OwnerStatement, home: string, last: number): OwnerStatement {
+  const upTo = Math.min(last, owner.adoptedUpTo?.[home] ?? Infinity)
+  return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [home]: upTo } }
 }
 
 /** The higher reservation of each node. */

@@ -45,6 +45,8 @@ export interface TopicContents {
  * passed over if it is none.
  */
 export class Contents {
+  /** The epochs of the topics of which a message was read. */
+  readonly withMessages = new Set<number>()
   readonly #sink: BatchSink
   readonly #header = emptyBatchHeader()
   #joiner = new EntryJoiner()
@@ -70,6 +72,7 @@ export class Contents {
    */
   clear(): void {
     this.#topics.clear()
+    this.withMessages.clear()
     this.#joiner = new EntryJoiner()
     this.#sink.clear()
   }
@@ -110,7 +113,9 @@ export class Contents {
     const header = this.#header
     if (batch.length < BATCH_HEADER_BYTES || !readBatchHeader(batch, 0, header)) return
     if (batch.length !== BATCH_HEADER_BYTES + header.framesBytes) return
-    if (isBatchSound(batch, 0, header)) this.#sink.take(topic, batch, header)
+    if (!isBatchSound(batch, 0, header)) return
+    this.withMessages.add(topic)
+    this.#sink.take(topic, batch, header)
   }
 
   #takeState(topic: number, body: Buffer): void {

@@ -100,6 +100,8 @@ function isLater(content: Buffer, onDisk: Buffer | undefined): boolean {
   const checkpoint = decodeCheckpoint(content)
   const known = onDisk && decodeCheckpoint(onDisk)
   if (checkpoint === undefined || known === undefined) return checkpoint !== undefined
+  // The channel was recreated or moved, which reaches the disk before the stream.
+  if (checkpoint.epoch !== known.epoch) return false
   const steps = [
     checkpoint.cursor - known.cursor,
     checkpoint.absorbed - known.absorbed,

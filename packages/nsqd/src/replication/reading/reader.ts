@@ -20,6 +20,8 @@ export interface ReadingWatcher {
   read(record: FedRecord): void
   /** All is read anew, from the first record that is left. */
   clear(): void
+  /** All records are read and no topic has been changed yet. Throwing prevents that. */
+  end?(contents: Contents): void
 }
 
 /**
@@ -113,6 +115,7 @@ export class HomeReader {
         await topics.relieve(slicer)
         if (slicer.isDue) await slicer.pauseIfDue()
       }
+      this.#watcher.end?.(contents)
       return await use(contents, topics, slicer, scratch)
     } finally {
       topics.close()

@@ -85,3 +85,12 @@ export function channelNameIn(body: Buffer): string | undefined {
   const name = body.toString('latin1', 1, 1 + (body[0] ?? 0))
   return isValidName(name) ? name : undefined
 }
+
+/** Where the 24 bits of the channel's epoch are in a checkpoint. */
+const CHECKPOINT_EPOCH_OFFSET = 12
+
+/** The channel's epoch, from the first bytes of a checkpoint. It changes when the channel is recreated or moved by a seek. */
+export function channelEpochIn(checkpoint: Buffer): number | undefined {
+  const isLongEnough = checkpoint.length >= CHECKPOINT_EPOCH_OFFSET + 3
+  return isLongEnough ? checkpoint.readUIntBE(CHECKPOINT_EPOCH_OFFSET, 3) : undefined
+}

@@ -20,6 +20,7 @@ interface StoredHome {
 /** The homes of a cluster, in memory. It answers at once, unless it is told to be away. */
 export class MemoryHomes implements Homes {
   readonly homes = new Map<string, StoredHome>()
+  readonly presence = { id: undefined, mayBeConnected: async () => true }
   maxRecordBytes = 1024 * 1024 - 1024
   /** Whether every request fails, as without a quorum. */
   isAway = false

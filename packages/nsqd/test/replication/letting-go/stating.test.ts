@@ -10,6 +10,7 @@ import { batchOf } from '../reading/made-entries.ts'
 
 /** It owes the messages 1 to 3, and has skipped all numbers since. */
 const TOPIC: KeptTopic = {
+  name: 't',
   epoch: 1,
   channels: [],
   end: 4_000_000,

@@ -15,6 +15,7 @@ function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []):
     request: () => Promise.resolve(Buffer.from(JSON.stringify(left.shift()))),
     requestMany: () => Promise.resolve([...many]),
     reconnect: () => {},
+    presence: { id: undefined, mayBeConnected: async () => true },
   }
 }
 

@@ -1,0 +1,87 @@
+import {
+  type ChannelCheckpoint,
+  decodeCheckpoint,
+  encodeCheckpoint,
+} from '../checkpoint/checkpoint.ts'
+import { UnsettledMessages } from '../checkpoint/unsettled.ts'
+import { Holes } from '../log/holes.ts'
+import { describeNote, recoverSegments } from '../log/recovery.ts'
+import { doAll } from '../steps.ts'
+import type { TopicFolder } from '../topic-folder.ts'
+import type { TopicHost } from '../topic-host.ts'
+
+/** The files of a replicated topic that is not open, for comparison with its replica. Methods throw file system errors. */
+export class ClosedTopic {
+  readonly folder: TopicFolder
+  readonly #host: TopicHost
+  #checkpoints: Map<string, ChannelCheckpoint | undefined> | undefined
+  #end: number | undefined
+
+  constructor(folder: TopicFolder, host: TopicHost) {
+    this.folder = folder
+    this.#host = host
+  }
+
+  /** By channel name; undefined for a missing or damaged checkpoint. */
+  get checkpoints(): ReadonlyMap<string, ChannelCheckpoint | undefined> {
+    this.#checkpoints ??= new Map(
+      [...this.folder.readChannels()].map(([name, bytes]) => [
+        name,
+        bytes && decodeCheckpoint(bytes),
+      ]),
+    )
+    return this.#checkpoints
+  }
+
+  /** The sequence number after the highest one in any of the topic's files. The first call reads the last segment. */
+  end(): number {
+    this.#end ??= this.#readEnd()
+    return this.#end
+  }
+
+  #readEnd(): number {
+    const { openFiles, clock } = this.#host.logContext
+    const { name, path, state } = this.folder
+    const { segments, notes } = recoverSegments(openFiles.files, clock, path, new Holes())
+    for (const note of notes) {
+      // Other damage stays in the file and is reported when the topic opens.
+      if (note.what === 'cut') this.#host.note('warn', `TOPIC(${name}): ${describeNote(note)}`)
+    }
+    let end = Math.max(state.releasedSequence, segments.at(-1)?.endSequence ?? 0)
+    for (const [, to] of state.holes) end = Math.max(end, to)
+    for (const checkpoint of this.checkpoints.values()) {
+      end = Math.max(end, checkpoint?.cursor ?? 0, checkpoint?.absorbed ?? 0)
+    }
+    return end
+  }
+
+  /** Settles a channel's messages below `end`. They stay in the log as history. */
+  settleChannel(name: string, end: number): void {
+    const before = this.checkpoints.get(name)
+    const after = {
+      cursor: Math.max(before?.cursor ?? 0, end),
+      absorbed: Math.max(before?.absorbed ?? 0, end),
+      isPaused: before?.isPaused ?? false,
+      epoch: before?.epoch ?? 0,
+      dropped: before?.dropped.filter((sequence) => sequence >= end) ?? [],
+      unsettled: unsettledFrom(before?.unsettled ?? new UnsettledMessages(), end),
+    }
+    doAll(this.folder.writeChannelInSteps(name, encodeCheckpoint(after), true))
+    this.#checkpoints!.set(name, after)
+  }
+
+  /** Settles the messages below `end` that the topic keeps for its first channel. */
+  settleUnreleased(end: number): void {
+    const { state } = this.folder
+    if (end > state.releasedSequence) this.folder.writeState({ ...state, releasedSequence: end })
+  }
+}
+
+function unsettledFrom(all: UnsettledMessages, first: number): UnsettledMessages {
+  const kept = new UnsettledMessages()
+  for (let i = 0; i < all.length; i++) {
+    if (all.sequence[i]! < first) continue
+    kept.push(all.sequence[i]!, all.dueMs[i]!, all.attempts[i]!, all.wasDelivered[i] === 1)
+  }
+  return kept
+}

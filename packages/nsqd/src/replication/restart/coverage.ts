@@ -1,0 +1,70 @@
+// What a replica stream provably held. A node that loses its stream discards exactly that, and nothing else.
+
+import type { ClosedTopic } from '@tsq/broker'
+
+import type { Kept, KeptTopic } from '../letting-go/kept.ts'
+import type { Ledger, TopicPlaces } from '../letting-go/ledger.ts'
+
+/** The stream held every pending message of a topic below `end`, for these channels. */
+export interface TopicCoverage {
+  /** Undefined in files of older versions. */
+  readonly name: string | undefined
+  readonly end: number
+  /** Channel epochs by name; undefined in files of older versions. */
+  readonly channels: ReadonlyMap<string, number | undefined>
+}
+
+export interface Coverage {
+  /** By topic epoch. */
+  readonly topics: ReadonlyMap<number, TopicCoverage>
+  /** The coverage is valid only if the stream's next reader gets all records up to this one. */
+  readonly lastRecord: number
+}
+
+/** Whether the stream holds all pending messages of a topic. It does not during the initial sync or a replay of local history. */
+export function isCovered(ledger: Ledger, topic: KeptTopic): boolean {
+  const places = ledger.topics.get(topic.epoch)
+  if (!ledger.hasAll || places?.state === undefined) return false
+  return ledger.missing(topic, places.end).length === 0
+}
+
+export function topicCoverage(name: string | undefined, places: TopicPlaces): TopicCoverage {
+  const channels = [...places.channels].map(([key, place]) => [key, place.channelEpoch] as const)
+  return { name, end: places.end, channels: new Map(channels) }
+}
+
+/** The current coverage of open topics. */
+export function coverageOf(ledger: Ledger, kept: Kept): Coverage {
+  const topics = new Map<number, TopicCoverage>()
+  for (const topic of kept.topics()) {
+    if (!isCovered(ledger, topic)) continue
+    topics.set(topic.epoch, topicCoverage(topic.name, ledger.topics.get(topic.epoch)!))
+  }
+  return { topics, lastRecord: ledger.last }
+}
+
+/**
+ * Settles the local messages that the stream's next owner delivers.
+ *
+ * @param isContinuous whether the topic has been replicated ever since the coverage was recorded. Later messages are then either
+ * in the stream or were never acknowledged.
+ */
+export function discardCovered(
+  topic: ClosedTopic,
+  coverage: Coverage,
+  isContinuous: boolean,
+): void {
+  const { name, epoch } = topic.folder
+  const covered = coverage.topics.get(epoch)
+  if (covered === undefined || (covered.name ?? name) !== name) return
+  const end = isContinuous ? topic.end() : covered.end
+  if (topic.checkpoints.size === 0 && covered.channels.size === 0) topic.settleUnreleased(end)
+  for (const [channel, checkpoint] of topic.checkpoints) {
+    if (!covered.channels.has(channel)) continue
+    const isSameChannel =
+      checkpoint === undefined
+        ? isContinuous
+        : checkpoint.epoch === (covered.channels.get(channel) ?? checkpoint.epoch)
+    if (isSameChannel) topic.settleChannel(channel, end)
+  }
+}

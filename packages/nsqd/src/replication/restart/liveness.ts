@@ -1,0 +1,68 @@
+// Keeps a copy of a data path, or a second node with the same id, from starting next to the running one.
+
+import type { Clock } from '@tsq/broker'
+import { StartupError } from '@tsq/daemon'
+
+import type { Homes } from '../home/homes.ts'
+import { lastOwnerOf } from '../owners/owners.ts'
+import type { OwnerStatement } from '../owners/owner.ts'
+import { pause } from '../persistence.ts'
+
+/** A running owner writes at least every three seconds. */
+const SILENT_POLLS = 5
+const POLL_MS = 1_000
+/** One record may be the last request of a dead process, arriving late. */
+const RECORDS_OF_A_LIVE_OWNER = 2
+
+interface World {
+  readonly homes: Homes
+  readonly clock: Clock
+}
+
+/** Whether the process that wrote an owner record still writes the stream. Takes up to 10 s if it may be connected. */
+export async function isOwnerRunning(
+  { homes, clock }: World,
+  home: string,
+  owner: OwnerStatement,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (owner.waitMs !== undefined) return false
+  if (owner.process !== undefined && !(await homes.presence.mayBeConnected(owner.process)))
+    return false
+  let first: number | undefined
+  let last: number | undefined
+  for (let silent = 0; ; silent++) {
+    const view = (await homes.list()).find((candidate) => candidate.home === home)
+    if (view === undefined) return false
+    if (!view.isLed) throw new Error(`replica stream ${home} has no leader yet`)
+    if (view.last !== last) silent = 0
+    if (silent === SILENT_POLLS) return false
+    last = view.last
+    first ??= last
+    if (last - first >= RECORDS_OF_A_LIVE_OWNER) {
+      // It may have been adopted, or shut down, in the meantime.
+      const now = (await lastOwnerOf(homes, home))?.statement
+      return now?.key === owner.key && now.waitMs === undefined
+    }
+    await pause(clock, POLL_MS, signal)
+  }
+}
+
+/** @throws {StartupError} if a running node has this id. Their message ids would not be unique. */
+export async function checkNodeId(
+  world: World,
+  nodeId: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const checked = new Set<string>()
+  for (const { home, isLed } of await world.homes.list()) {
+    // No stream can be created until all have a leader, and this check is repeated with each attempt.
+    const owner = isLed ? (await lastOwnerOf(world.homes, home))?.statement : undefined
+    if (owner?.nodeId !== nodeId || checked.has(owner.key)) continue
+    checked.add(owner.key)
+    if (!(await isOwnerRunning(world, home, owner, signal))) continue
+    throw new StartupError(
+      `node id ${nodeId} is in use by ${owner.node}; give each node its own --node-id`,
+    )
+  }
+}
