@@ -21,6 +21,7 @@ import { HandOut } from './delivery/hand-out.ts'
 import { Isolation } from './delivery/isolation.ts'
 import type { ChannelHost, ChannelLimits } from './host.ts'
 import type { Chunk } from '../log/chunk.ts'
+import { Holes, type Range } from '../log/holes.ts'
 import { dueAloneIn, isForAnother } from '../log/one-channel.ts'
 import type { JoinedChannel } from '../joined/joined-channel.ts'
 import type { ChannelView } from '../peek/listing.ts'
@@ -536,6 +537,31 @@ export class Channel implements TimeEvents {
     // It gets what is there, and keeps no history from being deleted.
     if (this.isEphemeral && to <= this.#replayEnd) return false
     return to > this.#window.cursor || this.#window.hasUnsettledIn(from, to)
+  }
+
+  /** Deferred messages below are in the window, or settled. */
+  get absorbedSequence(): number {
+    return this.#deferral.absorbedSequence
+  }
+
+  /**
+   * Compaction has turned messages ahead of the cursor into holes, so they must not be subtracted from the depth twice.
+   *
+   * @param deferred the deferred and single-channel messages among them.
+   * @returns those that this channel had dropped.
+   */
+  compacted(deferred: Holes): readonly Range[] {
+    const { cursor, droppedAhead } = this.#window
+    this.#deferral.aheadCount -= Math.min(
+      deferred.countIn(cursor, Infinity),
+      this.#deferral.aheadCount,
+    )
+    const gone = new Holes()
+    gone.addAll(droppedAhead)
+    droppedAhead.subtract(this.#host.log.holes)
+    gone.subtract(droppedAhead)
+    this.#changed()
+    return gone.ranges()
   }
 
   /** For looking only: nothing in it may be changed. */

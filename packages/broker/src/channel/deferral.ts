@@ -149,7 +149,7 @@ export class Deferral {
     const from = this.#window.cursor
     this.#window.jumpTo(sequence)
     if (this.aheadCount === 0) return
-    if (this.dueCount > 0) this.#releaseBelow(sequence)
+    if (this.dueCount > 0) this.#releaseBetween(from, sequence)
     // What is passed can be counted only while it is there.
     const isThere = from >= this.#log.firstSequence
     const [first, end] = isThere ? [from, sequence] : [sequence, Infinity]
@@ -161,7 +161,12 @@ export class Deferral {
     this.aheadCount = isThere ? this.aheadCount - count : count
   }
 
-  #releaseBelow(end: number): void {
+  #releaseBetween(from: number, end: number): void {
+    // A replay of a compacted segment crosses many short gaps.
+    if (end - from < this.#window.stragglers.count) {
+      for (let sequence = from; sequence < end; sequence++) this.#release(sequence)
+      return
+    }
     const passed: number[] = []
     this.#window.stragglers.forEach((sequence) => {
       if (sequence < end) passed.push(sequence)

@@ -246,7 +246,7 @@ export class TopicSaver {
 
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels } = this.#topic
-    const holes = log.holes.ranges()
+    const holes = log.holes.recorded.ranges()
     // The log has forgotten these, but the copy may still have messages with such numbers.
     if (this.#topic.isCopied) holes.unshift([1, log.firstSequence])
     return {

@@ -48,6 +48,29 @@ export class Past {
     })
   }
 
+  /** Like the end of the past, but ephemeral channels count too. */
+  get lowestCursor(): number {
+    let lowest = this.#topic.releasedSequence
+    for (const { cursor } of this.#topic.channels.values()) lowest = Math.min(lowest, cursor)
+    return lowest
+  }
+
+  /** Compaction must not touch messages from here on: history, the deduplication window, and what no channel has yet. */
+  get compactableEnd(): number {
+    const { letterHolds, releasedSequence, retention } = this.#topic
+    let end = retention.startOf(this.#end)
+    // Segments that a channel has not passed yet may become history.
+    if (end === this.#end) end = retention.startOf(releasedSequence)
+    for (const { from } of letterHolds) end = Math.min(end, from)
+    return end
+  }
+
+  /** Whether dead letters must stay until the channel they came from is saved. */
+  get hasHolds(): boolean {
+    for (const { from } of this.#topic.letterHolds) if (from < Infinity) return true
+    return false
+  }
+
   /** When the oldest segment of history was published, in Unix ms; Infinity if there is none. */
   get sinceMs(): number {
     return this.#topic.retention.oldestMs(this.#end)

@@ -3,8 +3,8 @@
 // batch  => magic("TSQB") crc(uint32) frames-bytes(uint32) count(uint32) first-sequence(uint64) due(uint64, Unix ms)
 //           flags(uint32) skipped(uint32) frames
 //
-// `skipped` is how many sequence numbers before the first one have no message, as after a write that failed. But for these
-// the numbers of a segment are consecutive.
+// `skipped` is how many sequence numbers before the first one have no message, as after a failed write or compaction.
+// Otherwise the numbers of a segment are consecutive.
 //
 // Of messages for one channel alone `due` is the CRC-32C of the channel's name. Versions that do not know this take it for a
 // time in 1970, and all channels get them.
@@ -24,6 +24,8 @@ export const BATCH_DEFERRED = 1
 export const BATCH_HEADERS = 2
 /** Only one channel gets the messages. */
 export const BATCH_FOR_ONE = 4
+/** The batch was written by compaction (see `superseded.ts`). Readers that do not know this flag ignore it. */
+const BATCH_COMPACTED = 8
 /** Messages of a batch were published within this time: the high halves of their timestamps, in ns, are the same. */
 export const BATCH_SPAN_MS = 2 ** 32 / 1e6
 export const MAX_SKIPPED = 2 ** 32 - 1
@@ -66,6 +68,7 @@ export function writeBatchHeader(
   frames: Buffer,
   { firstSequence, count, dueMs, hasHeaders }: Batched,
   skipped: number,
+  isCompacted = false,
 ): void {
   assert(
     count > 0 && skipped >= 0 && skipped <= MAX_SKIPPED,
@@ -79,6 +82,7 @@ export function writeBatchHeader(
   const flags =
     (dueMs === 0 ? 0 : BATCH_DEFERRED) |
     (dueMs < 0 ? BATCH_FOR_ONE : 0) |
+    (isCompacted ? BATCH_COMPACTED : 0) |
     (hasHeaders ? BATCH_HEADERS : 0)
   writeUint32(target, offset + FLAGS_OFFSET, flags)
   writeUint32(target, offset + SKIPPED_OFFSET, skipped)
@@ -123,6 +127,10 @@ export function isBatchSound(source: Buffer, offset: number, header: BatchHeader
     count += 1
   }
   return at === framesEnd && count === header.count
+}
+
+export function isBatchCompacted(header: Buffer): boolean {
+  return (readUint32(header, FLAGS_OFFSET) & BATCH_COMPACTED) !== 0
 }
 
 export function emptyBatchHeader(): BatchHeader {

@@ -154,6 +154,13 @@ export class Blocks implements ChunkOwner {
         this.#pool.giveBack(chunk)
         return
       }
+      if (segment.isRemoved) {
+        // Its offsets mean nothing in the file that compaction has put in its place. The readers ask again.
+        this.#pool.giveBack(chunk)
+        this.#loading.delete(sequence)
+        this.#events.onLoaded()
+        return
+      }
       try {
         this.#digest(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
       } catch (defect) {
@@ -213,7 +220,7 @@ export class Blocks implements ChunkOwner {
           break
         }
         if (chunk.count === 0) chunk.reset(header.firstSequence)
-        else if (header.skipped > 0) break
+        else if (header.skipped > 0) chunk.skip(header.skipped)
         takeFrames(chunk, at + BATCH_HEADER_BYTES, end, header)
       }
       at = end

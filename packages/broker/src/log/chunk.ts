@@ -3,6 +3,7 @@
 import { frameBytesAt, MESSAGE_FRAME_HEADER_BYTES } from '@tsq/protocol'
 
 import { assert } from '../assert.ts'
+import { countUpTo } from '../sorted.ts'
 
 /** Size of a pooled chunk, and the most that is read from disk at a time for a lagging channel. */
 export const CHUNK_BYTES = 256 * 1024
@@ -24,7 +25,8 @@ export interface Lender {
 
 /**
  * Whole message frames in one buffer, with consecutive sequence numbers. The tail of a log is made of chunks, and so
- * is what a lagging channel reads back from disk, so there is only one way to deliver messages.
+ * is what a lagging channel reads back from disk, so there is only one way to deliver messages. Only a chunk that
+ * was read back can have gaps in its numbers.
  *
  * A chunk is reused when its owner has given it up and no socket borrows from it. Its `generation` changes then, so
  * that a remembered position in it is known to be invalid.
@@ -43,6 +45,11 @@ export class Chunk implements Lender {
   readonly deferredDueMs: number[] = []
   /** Where runs of messages with headers begin and end, in turn: sequence numbers, ascending. */
   readonly #headerBounds: number[] = []
+  /** Where each gap begins and ends, in turn. */
+  readonly #gapBounds: number[] = []
+  /** For each gap, how many numbers were skipped up to its end. */
+  readonly #skippedTotals: number[] = []
+  #skipped = 0
   #borrows = 0
   #marks: Uint32Array
   readonly #recycle: (chunk: Chunk) => void
@@ -58,7 +65,7 @@ export class Chunk implements Lender {
   }
 
   get count(): number {
-    return this.endSequence - this.firstSequence
+    return this.endSequence - this.firstSequence - this.#skipped
   }
 
   isBorrowed(): boolean {
@@ -84,11 +91,22 @@ export class Chunk implements Lender {
     this.deferredSequences.length = 0
     this.deferredDueMs.length = 0
     this.#headerBounds.length = 0
+    this.#gapBounds.length = 0
+    this.#skippedTotals.length = 0
+    this.#skipped = 0
+  }
+
+  /** Skips `count` sequence numbers before the next frame. */
+  skip(count: number): void {
+    this.#gapBounds.push(this.endSequence, this.endSequence + count)
+    this.endSequence += count
+    this.#skipped += count
+    this.#skippedTotals.push(this.#skipped)
   }
 
   /** Adds a frame that the caller has written at `length`. */
   push(frameBytes: number): void {
-    const index = this.endSequence - this.firstSequence
+    const index = this.endSequence - this.firstSequence - this.#skipped
     if (index % MARK_EVERY === 0) this.#marks[index / MARK_EVERY] = this.length
     this.length += frameBytes
     this.endSequence += 1
@@ -130,36 +148,25 @@ export class Chunk implements Lender {
   }
 
   hasHeaders(sequence: number): boolean {
-    return this.#headerBounds.length > 0 && this.#boundsUpTo(sequence) % 2 === 1
+    return this.#headerBounds.length > 0 && countUpTo(this.#headerBounds, sequence) % 2 === 1
   }
 
   /** Up to where, exclusive, messages have headers like that one, or have none like it. Infinity if all that follow do. */
   alikeUntil(sequence: number): number {
     const bounds = this.#headerBounds
-    return bounds.length === 0 ? Infinity : (bounds[this.#boundsUpTo(sequence)] ?? Infinity)
-  }
-
-  /** How many bounds are at or below `sequence`. */
-  #boundsUpTo(sequence: number): number {
-    const bounds = this.#headerBounds
-    let low = 0
-    let high = bounds.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (bounds[middle]! <= sequence) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bounds.length === 0 ? Infinity : (bounds[countUpTo(bounds, sequence)] ?? Infinity)
   }
 
   has(sequence: number): boolean {
-    return sequence >= this.firstSequence && sequence < this.endSequence
+    if (sequence < this.firstSequence || sequence >= this.endSequence) return false
+    return this.#skipped === 0 || countUpTo(this.#gapBounds, sequence) % 2 === 0
   }
 
   /** Where the frame of a message begins. */
   offsetOf(sequence: number): number {
     assert(this.has(sequence), 'a message is looked for in the chunk that holds it')
-    const index = sequence - this.firstSequence
+    const gaps = this.#skipped === 0 ? 0 : countUpTo(this.#gapBounds, sequence) / 2
+    const index = sequence - this.firstSequence - (gaps === 0 ? 0 : this.#skippedTotals[gaps - 1]!)
     const mark = (index / MARK_EVERY) | 0
     return skipFrames(this.bytes, this.#marks[mark]!, index - mark * MARK_EVERY)
   }

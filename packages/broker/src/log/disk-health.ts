@@ -17,6 +17,8 @@ export class DiskHealth {
   failure: Error | undefined
   /** Deletes what can be spared of a full disk. Returns whether there was any. */
   onFull: () => boolean = () => false
+  /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
+  beforeWrite: (bytes: number) => void = () => undefined
   /** Runs when the disk works again. If this throws, the disk counts as not working. */
   onWell: () => void = () => undefined
   readonly #clock: Clock

@@ -42,6 +42,17 @@ export interface LogFiles {
   removeFolder(folder: string): void
   /** Like `removeLater`, for a folder and everything in it. */
   removeFolderLater(folder: string): void
+  /** Like `syncFolder`, without blocking the event loop. Optional where nothing blocks. */
+  syncFolderLater?(folder: string, done: (error: Error | null) => void): void
+  /** Closes the last descriptor of a large removed file without blocking the event loop. Optional likewise. */
+  closeLater?(descriptor: number): void
+  /** The size of the volume that holds a folder; undefined if it is unknown. */
+  space?(folder: string): DiskSpace | undefined
+}
+
+export interface DiskSpace {
+  readonly freeBytes: number
+  readonly totalBytes: number
 }
 
 export function isMissing(error: unknown): boolean {

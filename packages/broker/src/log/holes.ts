@@ -1,6 +1,9 @@
+/** Sequence numbers `from`…`to`, exclusive. */
+export type Range = readonly [from: number, to: number]
+
 /**
- * Sequence numbers without a readable message: skipped after an unclean stop, lost to damage, or dropped by an
- * operator. Kept as ascending ranges. Mostly there are few, but an operator may drop every other one of a hundred thousand.
+ * A set of numbers, kept as ascending ranges. Mostly used for sequence numbers without a readable message: skipped after an
+ * unclean shutdown, lost to damage, dropped by an operator, or removed by compaction.
  */
 export class Holes {
   readonly #from: number[] = []
@@ -20,6 +23,39 @@ export class Holes {
     }
     this.#from.splice(at, merged, start)
     this.#to.splice(at, merged, end)
+  }
+
+  /** Adds ascending ranges in linear time. Adding them one by one would move all later ranges each time. */
+  addSorted(ranges: readonly Range[]): void {
+    if (ranges.length === 0) return
+    const at = this.#firstTo(ranges[0]![0])
+    const laterFrom = this.#from.splice(at)
+    const laterTo = this.#to.splice(at)
+    let i = 0
+    for (const [from, to] of ranges) {
+      for (; i < laterFrom.length && laterFrom[i]! <= from; i++)
+        this.#append(laterFrom[i]!, laterTo[i]!)
+      this.#append(from, to)
+    }
+    for (; i < laterFrom.length; i++) this.#append(laterFrom[i]!, laterTo[i]!)
+  }
+
+  #append(from: number, to: number): void {
+    if (to <= from) return
+    const last = this.#to.length - 1
+    if (last >= 0 && from <= this.#to[last]!) {
+      this.#to[last] = Math.max(this.#to[last]!, to)
+    } else {
+      this.#from.push(from)
+      this.#to.push(to)
+    }
+  }
+
+  /** Removes the numbers that are in `others`. */
+  subtract(others: Holes): void {
+    const rest = this.ranges().flatMap(([from, to]) => [...others.outside(from, to)])
+    this.clear()
+    this.addSorted(rest)
   }
 
   /** The index of the first hole that ends at `sequence` or later. */
@@ -58,7 +94,7 @@ export class Holes {
   /** The parts of the range, end exclusive, that are in no hole. */
   *outside(from: number, to: number): Iterable<[from: number, to: number]> {
     let at = from
-    for (let i = 0; i < this.#from.length && at < to; i++) {
+    for (let i = this.#firstTo(from); i < this.#from.length && at < to; i++) {
       if (this.#from[i]! > at) yield [at, Math.min(this.#from[i]!, to)]
       at = Math.max(at, this.#to[i]!)
     }
@@ -100,5 +136,21 @@ export class Holes {
 
   ranges(): [number, number][] {
     return this.#from.map((from, i) => [from, this.#to[i]!])
+  }
+}
+
+/** The holes of a log. Gaps that the segments show themselves go in with `addSorted`; there may be a million of them. */
+export class LogHoles extends Holes {
+  /** The holes that came from `add`. Only these are saved in `topic.json`. */
+  readonly recorded = new Holes()
+
+  override add(from: number, to: number): void {
+    super.add(from, to)
+    this.recorded.add(from, to)
+  }
+
+  override dropBelow(sequence: number): void {
+    super.dropBelow(sequence)
+    this.recorded.dropBelow(sequence)
   }
 }

@@ -32,14 +32,17 @@ export class LogTimes {
 
   /** The first message on disk, in the order of the log, that is not older than `publishedMs`. */
   *find(publishedMs: number): Steps<number | undefined> {
-    for (const segment of this.#segments.list.slice()) {
+    // Looked up anew after each pause, in which compaction may have replaced segments.
+    for (let from = 0; ;) {
+      const segment = this.#segments.list.find(({ endSequence }) => endSequence > from)
+      if (segment === undefined) return undefined
       if (this.newestMs(segment) + BATCH_SPAN_MS >= publishedMs) {
         const found = yield* this.#findIn(segment, publishedMs)
         if (found !== undefined) return found
       }
+      if (!segment.isRemoved) from = segment.endSequence
       yield
     }
-    return undefined
   }
 
   /** Reads the time of the first and the last batch. */
@@ -73,7 +76,7 @@ export class LogTimes {
   *#findIn(segment: Segment, publishedMs: number): Steps<number | undefined> {
     try {
       let fromByte = segment.isInOrder ? this.#placeBefore(segment, publishedMs) : 0
-      while (fromByte < segment.bytes) {
+      while (fromByte < segment.bytes && !segment.isRemoved) {
         // Opened again after each pause, in which the file may have been closed.
         const scanner = this.#scan(segment, fromByte, true)
         while (scanner.endOfSound - fromByte < STEP_BYTES) {

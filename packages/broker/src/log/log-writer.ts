@@ -14,7 +14,7 @@ const MEMORY_FLUSH_BYTES = 1024 * 1024
 /** How many failed ranges are remembered for publishers that have not been told yet. */
 const MAX_FAILED_RANGES = 1_024
 /** How often a write is tried on a full disk while there is history to make room. Segments may be small. */
-const MOST_TRIES = 4
+const MOST_TRIES = 5
 /** How many syncs closing waits for at most. */
 const LAST_SYNCS = 3
 
@@ -116,9 +116,10 @@ export class LogWriter {
     else this.#startTimer()
   }
 
-  /** On a full disk history is given up before a publish fails. */
+  /** On a full disk, logs are compacted and history is deleted before a publish fails. */
   #writeRuns(): void {
-    const { runs, runCount } = this.#tail
+    const { runs, runCount, pendingBytes } = this.#tail
+    this.#context.disk.beforeWrite(pendingBytes)
     for (let triesLeft = MOST_TRIES; ; triesLeft--) {
       try {
         this.#segments.write(runs, runCount)

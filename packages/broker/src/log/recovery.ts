@@ -5,7 +5,8 @@ import { isShortage } from './disk-health.ts'
 import type { LogFiles } from './files.ts'
 import type { Holes } from './holes.ts'
 import type { Damage } from './scan.ts'
-import { GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
+import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
+import { isSuperseded } from './superseded.ts'
 import { findUnreadable } from './unreadable.ts'
 
 /** A process never hands out this many sequence numbers before it writes their messages, so an unclean stop loses fewer. */
@@ -37,8 +38,8 @@ export interface Recovered {
  * enough, or the headers of their batches if there is no index. Sequence numbers without a message are added to
  * `holes`.
  *
- * A torn end is cut off. Damage with sound batches after it, and what the device cannot read, is skipped. Nothing
- * else is changed.
+ * A torn end is cut off. Damage with sound batches after it, and what the device cannot read, is skipped. What an
+ * interrupted compaction left is removed. Nothing else is changed.
  */
 export function recoverSegments(
   files: LogFiles,
@@ -50,6 +51,7 @@ export function recoverSegments(
   for (const name of files.list(folder)) {
     const first = parseSegmentName(name)
     if (first !== undefined) firsts.push(first)
+    else if (name.endsWith(DRAFT_SUFFIX)) tidyUp(() => files.remove(path.join(folder, name)))
     else if (name.endsWith(GONE_SUFFIX)) files.removeLater(path.join(folder, name), () => undefined)
   }
   firsts.sort((a, b) => a - b)
@@ -58,15 +60,23 @@ export function recoverSegments(
   let isEndLost = false
   for (const [i, first] of firsts.entries()) {
     const segment = new Segment(folder, first)
+    const previous = segments.at(-1)
+    if (previous !== undefined && isSuperseded(files, first, previous)) {
+      tidyUp(() => {
+        // A killed process may not have synced the name of the file that replaces it.
+        files.syncFolder(folder)
+        removeFiles(files, segment)
+      })
+      continue
+    }
     openSegment(files, clock, segment, firsts[i + 1], notes)
     if (i === firsts.length - 1) isEndLost = segment.hasUnreadable
     if (segment.bytes === 0) {
-      if (!segment.hasUnreadable) removeEmpty(files, segment)
+      if (!segment.hasUnreadable) tidyUp(() => removeFiles(files, segment))
       continue
     }
-    const previous = segments.at(-1)
     if (previous !== undefined) holes.add(previous.endSequence, first)
-    for (const [from, to] of segment.gaps) holes.add(from, to)
+    holes.addSorted(segment.gaps)
     segments.push(segment)
   }
   return { segments, notes, isEndLost }
@@ -166,10 +176,14 @@ function scanAround(
   }
 }
 
-function removeEmpty(files: LogFiles, segment: Segment): void {
+function removeFiles(files: LogFiles, segment: Segment): void {
+  files.remove(segment.indexFile)
+  files.remove(segment.file)
+}
+
+function tidyUp(remove: () => void): void {
   try {
-    files.remove(segment.file)
-    files.remove(segment.indexFile)
+    remove()
   } catch {
     // The next start tries again.
   }

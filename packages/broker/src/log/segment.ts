@@ -2,6 +2,7 @@ import path from 'node:path'
 
 import { crc32c } from '@node-rs/crc32'
 
+import { countUpTo } from '../sorted.ts'
 import { type BatchHeader, readUint64, writeUint64 } from './batch.ts'
 import { isMissing, type LogFiles } from './files.ts'
 import { Holes } from './holes.ts'
@@ -14,6 +15,8 @@ const SEGMENT_SUFFIX = '.log'
 const INDEX_SUFFIX = '.index'
 /** Added to the name of a file that is being removed. */
 export const GONE_SUFFIX = '.gone'
+/** Added to the name of a segment that compaction is still writing. */
+export const DRAFT_SUFFIX = '.compacting'
 const NAME = /^(\d{16})\.log$/
 
 // index => magic("TSQI0001") crc(uint32) gaps(uint32) end-sequence bytes deferred-batches places(uint64 each)
@@ -26,6 +29,14 @@ const DOUBTFUL = 2 ** 31
 const INDEX_CHECKED_OFFSET = 16
 const INDEX_HEADER_BYTES = 48
 const INDEX_PAIR_BYTES = 16
+
+/** The batches from one index entry to the next. Ends are exclusive. */
+export interface IndexBlock {
+  readonly firstSequence: number
+  readonly endSequence: number
+  readonly fromByte: number
+  readonly toByte: number
+}
 
 /** One file of a topic's log: consecutive batches, in a file named after the first sequence number. */
 export class Segment {
@@ -52,10 +63,13 @@ export class Segment {
    * counts as doubtful too, since the disk may have refused to take the index that says so.
    */
   isDoubtful = false
+  /** Whether it was deleted, or replaced by compaction. Its file name may belong to another segment then. */
+  isRemoved = false
   /** Sequence numbers that were skipped on purpose; ends are exclusive. */
   readonly gaps: [from: number, to: number][] = []
   readonly #sequences: number[] = []
   readonly #offsets: number[] = []
+  #skipped = 0
 
   constructor(folder: string, firstSequence: number) {
     const stem = path.join(folder, segmentStem(firstSequence))
@@ -80,6 +94,11 @@ export class Segment {
     this.endSequence = firstSequence + count
     if (dueMs !== 0) this.deferredBatches += 1
     if (skipped > 0) this.gaps.push([firstSequence - skipped, firstSequence])
+    this.#skipped += skipped
+  }
+
+  get messageCount(): number {
+    return this.endSequence - this.firstSequence - this.#skipped
   }
 
   /** Notes when the batch that was added last was published. */
@@ -122,14 +141,37 @@ export class Segment {
 
   /** Where to start reading for a message: the offset of a batch that begins with it or before it. */
   offsetBefore(sequence: number): number {
-    let low = 0
-    let high = this.#sequences.length - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      if (this.#sequences[middle]! <= sequence) low = middle
-      else high = middle - 1
+    return this.#offsets[countUpTo(this.#sequences, sequence) - 1] ?? this.#offsets[0] ?? 0
+  }
+
+  blockAt(index: number): IndexBlock {
+    return {
+      firstSequence: index === 0 ? this.firstSequence : this.#sequences[index]!,
+      endSequence: this.#sequences[index + 1] ?? this.endSequence,
+      fromByte: index === 0 ? 0 : this.#offsets[index]!,
+      toByte: this.#offsets[index + 1] ?? this.bytes,
     }
-    return this.#offsets[low] ?? 0
+  }
+
+  /** About how many bytes the messages below `sequence` take, interpolated between index entries. */
+  bytesBelow(sequence: number): number {
+    if (sequence <= this.firstSequence) return 0
+    if (sequence >= this.endSequence) return this.bytes
+    const block = this.blockAt(Math.max(countUpTo(this.#sequences, sequence) - 1, 0))
+    const { firstSequence, endSequence, fromByte, toByte } = block
+    return (
+      fromByte + ((toByte - fromByte) * (sequence - firstSequence)) / (endSequence - firstSequence)
+    )
+  }
+
+  /** The inverse of {@link bytesBelow}, rounded up. */
+  sequenceAtByte(offset: number): number {
+    const block = this.blockAt(Math.max(countUpTo(this.#offsets, offset) - 1, 0))
+    const { firstSequence, endSequence, fromByte, toByte } = block
+    return (
+      firstSequence +
+      Math.ceil(((endSequence - firstSequence) * (offset - fromByte)) / (toByte - fromByte))
+    )
   }
 
   /** How many places the index has. */
@@ -208,6 +250,7 @@ export class Segment {
       const second = readUint64(content, at + 8)
       if (i >= places) {
         this.gaps.push([first, second])
+        this.#skipped += second - first
         continue
       }
       this.#sequences.push(first)
@@ -224,6 +267,7 @@ export class Segment {
     this.#sequences.length = 0
     this.#offsets.length = 0
     this.gaps.length = 0
+    this.#skipped = 0
     this.bytes = 0
     this.deferredBatches = 0
     this.oldestMs = 0

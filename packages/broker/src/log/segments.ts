@@ -4,7 +4,7 @@ import type { LogContext } from './context.ts'
 import { isFull, isShortage } from './disk-health.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
-import { isMissing } from './files.ts'
+import { isMissing, type LogFiles } from './files.ts'
 import { publishedMsAt } from './frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
 import type { Run } from './tail.ts'
@@ -68,22 +68,24 @@ export class Segments {
     return this.list.at(-1)?.endSequence ?? 0
   }
 
+  /** The segment that is being written. */
+  get active(): Segment | undefined {
+    return this.#active
+  }
+
   get bytes(): number {
     let bytes = 0
     for (const segment of this.list) bytes += segment.bytes
     return bytes
   }
 
-  /** Where the newest `bytes` below `end` begin, if messages are about as long as others in their segment. */
+  /** Where the newest `bytes` below `end` begin, if messages are about as long as their neighbours. */
   firstOfNewest(end: number, bytes: number): number {
     let left = bytes
     for (const segment of this.list.toReversed()) {
-      const { firstSequence, endSequence } = segment
-      const to = Math.min(end, endSequence)
-      if (to <= firstSequence) continue
-      const each = segment.bytes / (endSequence - firstSequence)
-      if ((to - firstSequence) * each > left) return Math.ceil(to - left / each)
-      left -= (to - firstSequence) * each
+      const below = segment.bytesBelow(end)
+      if (below > left) return segment.sequenceAtByte(below - left)
+      left -= below
     }
     return 0
   }
@@ -165,13 +167,7 @@ export class Segments {
       buffers.push(headerViews[i - from]!, frames)
       bytes += BATCH_HEADER_BYTES + frames.length
     }
-    let written = this.#open.files.writev(descriptor, buffers)
-    while (written < bytes) {
-      const rest = skipBytes(buffers, written)
-      const more = this.#open.files.writev(descriptor, rest)
-      if (more === 0) throw new Error('the file system took none of the bytes')
-      written += more
-    }
+    writeFully(this.#open.files, descriptor, buffers, bytes)
   }
 
   /**
@@ -316,6 +312,18 @@ export class Segments {
   #drop(segment: Segment, isAtOnce: boolean): void {
     if (segment === this.#active) this.#active = undefined
     this.#forget(segment)
+    this.removeFiles(segment, isAtOnce)
+  }
+
+  /** Puts the result of a compaction, if any, in place of adjacent sealed segments. Changes no file. */
+  replace(sources: readonly Segment[], result: Segment | undefined): void {
+    const at = this.list.indexOf(sources[0]!)
+    for (const source of sources) this.#forget(source)
+    if (result !== undefined) this.list.splice(at, 0, result)
+  }
+
+  /** For a segment that is no longer in the list. Retries until the disk allows it. */
+  removeFiles(segment: Segment, isAtOnce: boolean): void {
     const { files } = this.#open
     // The index first, since an index without its segment would never be removed.
     this.#leftovers.attempt(segment.indexFile, () => files.remove(segment.indexFile))
@@ -347,6 +355,7 @@ export class Segments {
   }
 
   #forget(segment: Segment): void {
+    segment.isRemoved = true
     const at = this.list.indexOf(segment)
     if (at !== -1) this.list.splice(at, 1)
     this.#unsynced = this.#unsynced.filter((other) => other !== segment)
@@ -356,6 +365,21 @@ export class Segments {
   close(): void {
     this.#activeFile = undefined
     for (const segment of this.list) this.#open.forget(segment.file)
+  }
+}
+
+/** Appends `buffers`, which hold `bytes` in all, continuing after short writes. */
+export function writeFully(
+  files: LogFiles,
+  descriptor: number,
+  buffers: readonly Uint8Array[],
+  bytes: number,
+): void {
+  let written = files.writev(descriptor, buffers)
+  while (written < bytes) {
+    const more = files.writev(descriptor, skipBytes(buffers, written))
+    if (more === 0) throw new Error('short write: the file system accepted 0 bytes')
+    written += more
   }
 }
 

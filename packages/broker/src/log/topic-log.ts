@@ -24,7 +24,7 @@ import { PublishFailure } from '../publishing/outcomes.ts'
 import { Blocks } from './blocks.ts'
 import type { Chunk } from './chunk.ts'
 import type { LogContext, LogEvents } from './context.ts'
-import { Holes } from './holes.ts'
+import { LogHoles } from './holes.ts'
 import { LogTimes } from './log-times.ts'
 import { LogWriter } from './log-writer.ts'
 import { EXACT_TO_MS, publishedMsAt } from './frame-time.ts'
@@ -55,7 +55,7 @@ const NOTHING: readonly undefined[] = []
 
 /** The durable log of one topic, or for an ephemeral topic just its tail. */
 export class TopicLog {
-  readonly holes = new Holes()
+  readonly holes = new LogHoles()
   /** Messages below may be delivered. */
   committedSequence: number
   readonly #tail: Tail
@@ -119,6 +119,11 @@ export class TopicLog {
     return this.#segments === undefined
   }
 
+  /** For compaction. Undefined for an ephemeral topic. */
+  get segments(): Segments | undefined {
+    return this.#segments
+  }
+
   get isClosed(): boolean {
     return this.#closed !== undefined
   }
@@ -176,9 +181,8 @@ export class TopicLog {
   /** About how much the messages `from`…`to` (exclusive) take on disk. */
   diskBytesBetween(from: number, to: number): number {
     let sum = 0
-    for (const { firstSequence, endSequence, bytes } of this.#segments?.list ?? []) {
-      const shared = Math.min(to, endSequence) - Math.max(from, firstSequence)
-      if (shared > 0) sum += (bytes * shared) / (endSequence - firstSequence)
+    for (const segment of this.#segments?.list ?? []) {
+      sum += Math.max(segment.bytesBelow(to) - segment.bytesBelow(from), 0)
     }
     // Never 0 where there may be a message.
     return Math.ceil(sum)
@@ -345,6 +349,8 @@ export class TopicLog {
     visit: (sequence: number, dueMs: number) => void,
     to = Infinity,
   ): boolean {
+    // A cursor that crosses a compacted segment asks this for every gap.
+    if (this.holes.skip(from) >= to) return true
     const visitInRange = (sequence: number, dueMs: number): void => {
       if (sequence < to) visit(sequence, dueMs)
     }
@@ -468,7 +474,11 @@ export class TopicLog {
       isRoomWanted,
       (segment) => {
         const isLast = segment === segments.list.at(-1) && !isRoomWanted
-        return isNeeded(segment.firstSequence, segment.endSequence, isLast)
+        const { firstSequence, endSequence, gaps } = segment
+        if (isNeeded(firstSequence, endSequence, isLast)) return true
+        // One hole instead of many, which an older segment would keep in memory.
+        if (gaps.length > 0) this.holes.addSorted([[firstSequence, endSequence]])
+        return false
       },
     )
     this.holes.dropBelow(Math.min(sequence, this.firstSequence))

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { MESSAGE_BODY_OFFSET, writeMessageHeader } from '@tsq/protocol'
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { GatheredLog } from '../../src/gathered/gathered-log.ts'
 import { TimeSlicer } from '../../src/time-slicer.ts'
@@ -124,7 +124,7 @@ test('copies of older messages are put where they belong, and nothing is doubled
   gathering.check()
 })
 
-for (const seed of [1, 2, 3, Date.now()]) {
+for (const seed of [1, 2, 3, SEED + 3]) {
   test(`any order of any batches makes the log that has each message once (seed ${seed})`, async () => {
     const random = new Random(seed)
     for (let round = 0; round < 100; round++) {

@@ -74,6 +74,29 @@ export class NodeFiles implements LogFiles {
     }
   }
 
+  syncFolderLater(folder: string, done: (error: Error | null) => void): void {
+    fs.open(folder, 'r', (openError, descriptor) => {
+      if (openError === null)
+        fs.fsync(descriptor, (error) => fs.close(descriptor, () => done(error)))
+      else done(openError)
+    })
+  }
+
+  closeLater(descriptor: number): void {
+    // The descriptor is released even if this fails.
+    fs.close(descriptor, () => {})
+  }
+
+  space(folder: string): { freeBytes: number; totalBytes: number } | undefined {
+    try {
+      const { bavail, blocks, bsize } = fs.statfsSync(folder)
+      // Some network and FUSE file systems report zeros.
+      return blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+    } catch {
+      return undefined
+    }
+  }
+
   readWhole(file: string): Buffer | undefined {
     try {
       return fs.readFileSync(file)
