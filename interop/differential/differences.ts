@@ -47,7 +47,7 @@ export const differences: readonly Difference[] = [
     },
   },
   {
-    name: 'a failed handshake is told in the words of OpenSSL',
+    name: "handshake errors use OpenSSL's wording",
     reason: 'the reference has those of Go',
     reconcile: ({ theirs, ours }) => ({
       theirs: mapAnswers(theirs, withoutHandshakeReason),
@@ -55,7 +55,7 @@ export const differences: readonly Difference[] = [
     }),
   },
   {
-    name: 'characters that are new in Unicode are quoted as they are',
+    name: 'recent Unicode characters are not escaped in errors',
     reason: 'Go 1.19 does not know them yet, and escapes them',
     reconcile: ({ theirs, ours }) => ({
       theirs: mapAnswers(theirs, withoutEscapes),
@@ -63,7 +63,7 @@ export const differences: readonly Difference[] = [
     }),
   },
   {
-    name: 'a topic that goes takes no publish with it',
+    name: 'deleting a topic fails no publish',
     reason:
       'while the reference deletes a topic, publishes to it fail with exiting; ours is gone at once and made anew',
     reconcile: ({ theirs, ours }) => {
@@ -77,7 +77,7 @@ export const differences: readonly Difference[] = [
     endsScript: true,
   },
   {
-    name: 'topology is told',
+    name: 'topology is reported',
     reason:
       'IDENTIFY, /info and /stats have the keys of topology-aware consumption, which came after the release',
     reconcile: ({ theirs, ours }) => ({
@@ -100,7 +100,7 @@ export const differences: readonly Difference[] = [
     }),
   },
   {
-    name: '/stats tells the lag in time',
+    name: '/stats reports lag',
     reason:
       'the age of the oldest message, the pace, and what the node takes are behind the keys of the reference',
     reconcile: ({ theirs, ours }) => ({
@@ -120,7 +120,7 @@ export const differences: readonly Difference[] = [
         : { theirs, ours },
   },
   {
-    name: 'plain HTTP on the HTTPS port is told so',
+    name: 'plain HTTP on the HTTPS port is explained',
     reason: 'by GET, HEAD, POST and PUT, which OpenSSL knows; the reference knows OPTIONS too',
   },
   {
@@ -129,15 +129,15 @@ export const differences: readonly Difference[] = [
       'what Go tells of itself means nothing here; only paths, methods and bad input are compared',
   },
   {
-    name: 'expressions of an auth server match whole names',
+    name: 'auth patterns match whole names',
     reason: 'in the reference any part may match; the scripts anchor theirs',
   },
   {
-    name: 'snappy chunks to be passed over may be of any length',
+    name: 'skippable snappy chunks may have any length',
     reason: 'as the format says; the reference closes for one of more than 76,490 bytes',
   },
   {
-    name: 'a deflate stream that breaks is read no further',
+    name: 'a corrupt deflate stream is read no further',
     reason: 'the reference takes what comes out before the break for a command, and answers it',
   },
   {
@@ -145,12 +145,12 @@ export const differences: readonly Difference[] = [
     reason: 'the reference may then send outside the layer',
   },
   {
-    name: "what is not quite HTTP is read by Node's parser",
+    name: "malformed HTTP follows Node's parser",
     reason:
       'requests after an empty line or without a version, other versions, a broken chunk and the target *',
   },
   {
-    name: 'topics are made by what is valid',
+    name: 'an invalid publish creates no topic',
     reason:
       'the reference makes the topic before it looks at the body of MPUB and /mpub, or at the delay of /pub',
   },
@@ -172,11 +172,11 @@ export const differences: readonly Difference[] = [
       'the reference holds them for up to output_buffer_timeout, or without end when that is -1',
   },
   {
-    name: 'timeouts and delays are kept to the millisecond',
+    name: 'timeouts and delays have millisecond precision',
     reason: 'the reference looks every 100 ms, at 20 channels, and at new ones only after 5 s',
   },
   {
-    name: 'a repeated IDENTIFY counts in full',
+    name: 'a repeated IDENTIFY takes full effect',
     reason: 'the reference reports it, but beats and delivers as the first one said',
   },
   {
