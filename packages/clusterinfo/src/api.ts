@@ -5,6 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient } from '@tsq/daemon'
 
+import type { AdminRequest } from './admin/transport.ts'
 import { codeIn, reasonIn } from './codes.ts'
 import { type Json, objectIn, ShapeError } from './shapes.ts'
 import { Silence } from './silence.ts'
@@ -15,6 +16,8 @@ const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 const KEEP_ALIVE_MS = 90_000
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
+/** Responses that contain users' JSON. The lossless parser is too slow for the others, such as `/stats`. */
+const WITH_USER_JSON = new Set(['/peek', '/dead/list'])
 const BYTES = { 'Content-Type': 'application/octet-stream' }
 
 export interface ApiOptions {
@@ -85,12 +88,38 @@ export class Api {
       },
     )
     this.#silence.delete(address)
-    return this.#readJson(`Get "${url}"`, address, text, read)
+    const parse = WITH_USER_JSON.has(path)
+      ? (await import('@tsq/daemon/json')).parseJson
+      : JSON.parse
+    return this.#readJson(`Get "${url}"`, address, text, read, parse)
   }
 
-  #readJson<T>(question: string, address: string, text: string, read: (json: Json) => T): T {
+  /** @throws {SourceError} */
+  getText(address: string, path: string): Promise<string> {
+    return this.#ask('Get', this.#reads, address, urlOf(address, path, {}), {})
+  }
+
+  /** Any request with a JSON response. A write without content gives `{}`. @throws {SourceError} */
+  async request(
+    address: string,
+    { method, path, params, body, signal }: AdminRequest,
+  ): Promise<Json> {
+    if (method === 'GET') return this.get(address, path, params, (json) => json, signal)
+    const verb = method === 'PUT' ? 'Put' : 'Post'
+    const url = urlOf(address, path, params)
+    const text = await this.#ask(verb, this.#writes, address, url, { body })
+    return this.#readJson(`${verb} "${url}"`, address, text || '{}', (json) => json)
+  }
+
+  #readJson<T>(
+    question: string,
+    address: string,
+    text: string,
+    read: (json: Json) => T,
+    parse: (text: string) => unknown = JSON.parse,
+  ): T {
     try {
-      return read(objectIn(JSON.parse(text), 'the answer'))
+      return read(objectIn(parse(text), 'the answer'))
     } catch (error) {
       if (!(error instanceof ShapeError || error instanceof SyntaxError)) throw error
       // A syntax error quotes the answer.
@@ -168,11 +197,11 @@ export class Api {
       .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
     if (answer.status === 200) return answer.text
     const reason = this.#repeatsReasons ? reasonIn(answer.text) : undefined
-    if (reason !== undefined) return fail(reason, answer.status)
     const status = `${answer.status} ${STATUS_CODES[answer.status] ?? ''}`.trimEnd()
     const code = codeIn(answer.text)
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`
-    return fail(`got response ${status}${shown} from ${url}`, answer.status)
+    const message = reason ?? `got response ${status}${shown} from ${url}`
+    throw new SourceError(message, address, answer.status, undefined, code)
   }
 
   #reason(error: unknown): string {

@@ -12,7 +12,10 @@ const CODES: ReadonlySet<string> = new Set([
   'EXITING',
   'INTERNAL_ERROR',
   'INVALID_ARG_CHANNEL',
+  'INVALID_ARG_DRY_RUN',
   'INVALID_ARG_FROM',
+  'INVALID_ARG_ID',
+  'INVALID_ARG_KEEP_UNREAD',
   'INVALID_ARG_LIMIT',
   'INVALID_ARG_MAX_BYTES',
   'INVALID_ARG_STATE',
@@ -33,6 +36,7 @@ const CODES: ReadonlySet<string> = new Set([
   'MSG_EMPTY',
   'MSG_TOO_BIG',
   'NOT_FOUND',
+  'NOT_REPLICATED',
   'NOT_SAVED',
   'TLS_REQUIRED',
   'TOO_MANY_ATTEMPTS',
@@ -41,11 +45,15 @@ const CODES: ReadonlySet<string> = new Set([
   'TOPIC_FULL',
   'TOPIC_NOT_FOUND',
   'UNAUTHORIZED',
+  'UNSUPPORTED_ARG',
 ])
 
 /** The code in an answer such as `{"message":"TOPIC_NOT_FOUND"}`, without what follows it; undefined for any other text. */
 export function codeIn(answer: string): string | undefined {
-  const code = /^\{"message": ?"([A-Z_]+)(?: (?:[^"\\]|\\.)*)?"[^{}]*\}\s*$/.exec(answer)?.[1]
+  const code =
+    /^\{"message": ?"([A-Z_]+)(?: (?:[^"\\]|\\.)*)?"(?:,"detail":".*"|[^{}]*)\}\s*$/.exec(
+      answer,
+    )?.[1]
   return code !== undefined && CODES.has(code) ? code : undefined
 }
 
@@ -54,9 +62,10 @@ const MOST_SHOWN = 500
 /** The whole text of such an answer, for a terminal: nothing in it may command that. */
 export function reasonIn(answer: string): string | undefined {
   try {
-    const { message } = JSON.parse(answer) as { message?: unknown }
+    const { message, detail } = JSON.parse(answer) as { message?: unknown; detail?: unknown }
     if (typeof message !== 'string' || message === '') return undefined
-    return message.slice(0, MOST_SHOWN).replaceAll(/\p{C}/gu, '·')
+    const text = typeof detail === 'string' ? `${message}: ${detail}` : message
+    return text.slice(0, MOST_SHOWN).replaceAll(/\p{C}/gu, '·')
   } catch {
     return undefined
   }

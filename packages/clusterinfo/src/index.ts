@@ -1,5 +1,7 @@
 // Asks nsqlookupd and nsqd over HTTP and merges the answers. Internal: for nsqadmin and the tools.
 
+export { TRANSPORT } from './admin/transport.ts'
+export type { Transport } from './admin/transport.ts'
 export type { Params } from './api.ts'
 export { ClusterInfo } from './cluster-info.ts'
 export type { ClusterInfoOptions } from './cluster-info.ts'

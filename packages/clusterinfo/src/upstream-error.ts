@@ -9,11 +9,20 @@ export class SourceError extends Error {
   readonly address: string
   /** Of the answer; 0 when there was none. */
   readonly status: number
+  /** The error code in the response, such as `TOPIC_NOT_FOUND`, if it is a known one. */
+  readonly serverCode: string | undefined
 
-  constructor(message: string, address: string, status: number, cause?: unknown) {
+  constructor(
+    message: string,
+    address: string,
+    status: number,
+    cause?: unknown,
+    serverCode?: string,
+  ) {
     super(message, { cause })
     this.address = address
     this.status = status
+    this.serverCode = serverCode
   }
 }
 

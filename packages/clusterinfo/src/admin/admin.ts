@@ -1,0 +1,295 @@
+import {
+  type ArgumentName,
+  type Arguments,
+  checkArguments,
+  invalid,
+  serversOf,
+} from './arguments.ts'
+import { AdminError } from './error.ts'
+import { incomplete, Operation } from './operation.ts'
+import { discard, setPaused } from './operations/lifecycle.ts'
+import { cancel, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
+import { copyChannel, createChannel, seek } from './operations/positions.ts'
+import { changeSettings, readSettings } from './operations/settings.ts'
+import { stats } from './operations/stats.ts'
+import { type Transport, TRANSPORT } from './transport.ts'
+import type {
+  AdminOptions,
+  AdminResult,
+  Cancellation,
+  ChannelStart,
+  ChannelSummary,
+  CopyOptions,
+  CreateChannelOptions,
+  DeadLetterList,
+  Discarded,
+  DryRunOptions,
+  EffectiveSettings,
+  ListDeadLettersOptions,
+  Position,
+  SeekOptions,
+  SettingsChange,
+  SettledDeadLetters,
+  SettleDeadLettersOptions,
+  TopicSummary,
+  TotalResult,
+} from './types.ts'
+
+const OPTIONS = [
+  'lookupd',
+  'nsqd',
+  'authSecret',
+  'tls',
+  'requestTimeoutMs',
+  'allowPartial',
+] as const
+const LIST_OPTIONS = ['ids', 'where', 'why', 'node', 'limit', 'maxBytes'] as const
+const SETTLE_OPTIONS = ['ids', 'where', 'why', 'node', 'limit', 'timeLimitMs', 'dryRun'] as const
+
+/**
+ * Manages the topics and channels of a cluster or an embedded broker.
+ *
+ * ```ts
+ * const admin = new Admin({ lookupd: 'lookupd-1:4161' })
+ * const { messages, skipped } = await admin.seek('orders', 'billing', '2h', { dryRun: true })
+ * admin.close()
+ * ```
+ *
+ * Each method acts on every nsqd that has the topic. Changes are not atomic across nodes: if one fails, the others keep
+ * the change, and the method rejects with an {@link AdminError} `INCOMPLETE` whose `result` names both groups.
+ */
+export class Admin implements Disposable {
+  readonly #connect: () => Promise<Transport>
+  readonly #allowPartial: boolean
+  #transport: Promise<Transport> | undefined
+  #isClosed = false
+
+  /** Connects on first use. @throws {AdminError} `INVALID_ARGUMENT` */
+  constructor(options: AdminOptions = {}) {
+    checkArguments({ options }, OPTIONS)
+    const servers = serversOf(options)
+    const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
+    this.#allowPartial = options.allowPartial ?? false
+    this.#connect = async () => given ?? (await import('./connect.ts')).connect(servers, options)
+  }
+
+  /** Depths and counters, per node and in total. */
+  stats(
+    options: { readonly topic?: string | undefined; readonly channel?: string | undefined } = {},
+  ): Promise<TotalResult<{ readonly topics: readonly TopicSummary[] }>> {
+    return this.#run({ options }, ['topic', 'channel'], (op) =>
+      stats(op, options.topic, options.channel),
+    )
+  }
+
+  /** Every topic that exists on at least one nsqd, sorted by name. */
+  listTopics(): Promise<TotalResult<{ readonly topics: readonly TopicSummary[] }>> {
+    return this.stats()
+  }
+
+  /** The channels of a topic, sorted by name. */
+  listChannels(
+    topic: string,
+  ): Promise<TotalResult<{ readonly channels: readonly ChannelSummary[] }>> {
+    return this.#run({ topic }, [], async (op) => {
+      const found = await stats(op, topic)
+      const nodes = found.nodes.map(({ node, topics }) => ({
+        node,
+        channels: topics[0]?.channels ?? [],
+      }))
+      return { ...op.result(nodes), channels: found.topics[0]?.channels ?? [] }
+    })
+  }
+
+  /** Creates the topic on every nsqd that lacks it. */
+  createTopic(topic: string): Promise<AdminResult> {
+    return this.#run({ topic }, [], async (op) =>
+      op.result(await op.postAll(await op.allNodes(), '/topic/create', { topic })),
+    )
+  }
+
+  /** Holds new messages back from the topic's channels. Publishing continues. */
+  pauseTopic(topic: string): Promise<AdminResult> {
+    return this.#run({ topic }, [], (op) => setPaused(op, 'pause', topic))
+  }
+
+  unpauseTopic(topic: string): Promise<AdminResult> {
+    return this.#run({ topic }, [], (op) => setPaused(op, 'unpause', topic))
+  }
+
+  /** Discards the messages that no channel has received yet. The channels keep their backlogs. */
+  emptyTopic(topic: string, options: DryRunOptions = {}): Promise<TotalResult<Discarded>> {
+    return this.#run({ topic, options }, ['dryRun'], (op) => discard(op, 'empty', options, topic))
+  }
+
+  /** Deletes the topic with its channels, history and settings. */
+  deleteTopic(topic: string, options: DryRunOptions = {}): Promise<TotalResult<Discarded>> {
+    return this.#run({ topic, options }, ['dryRun'], (op) => discard(op, 'delete', options, topic))
+  }
+
+  /** Without `from`, also creates the topic if necessary and leaves an existing channel as it is. */
+  createChannel(
+    topic: string,
+    channel: string,
+    options: CreateChannelOptions = {},
+  ): Promise<TotalResult<ChannelStart>> {
+    return this.#run({ topic, channel, options }, ['from', 'dryRun'], (op) =>
+      createChannel(op, topic, channel, options),
+    )
+  }
+
+  /** Stops delivery to the channel's consumers. */
+  pauseChannel(topic: string, channel: string): Promise<AdminResult> {
+    return this.#run({ topic, channel }, [], (op) => setPaused(op, 'pause', topic, channel))
+  }
+
+  unpauseChannel(topic: string, channel: string): Promise<AdminResult> {
+    return this.#run({ topic, channel }, [], (op) => setPaused(op, 'unpause', topic, channel))
+  }
+
+  /** Discards the channel's waiting, in-flight and deferred messages. */
+  emptyChannel(
+    topic: string,
+    channel: string,
+    options: DryRunOptions = {},
+  ): Promise<TotalResult<Discarded>> {
+    return this.#run({ topic, channel, options }, ['dryRun'], (op) =>
+      discard(op, 'empty', options, topic, channel),
+    )
+  }
+
+  /** Deletes the channel and disconnects its consumers, which create it again if they reconnect. */
+  deleteChannel(
+    topic: string,
+    channel: string,
+    options: DryRunOptions = {},
+  ): Promise<TotalResult<Discarded>> {
+    return this.#run({ topic, channel, options }, ['dryRun'], (op) =>
+      discard(op, 'delete', options, topic, channel),
+    )
+  }
+
+  /** Restarts the channel at a position. Older unfinished messages are skipped unless `keepUnread` is set. */
+  seek(
+    topic: string,
+    channel: string,
+    position: Position,
+    options: SeekOptions = {},
+  ): Promise<TotalResult<ChannelStart>> {
+    return this.#run({ topic, channel, position, options }, ['keepUnread', 'dryRun'], (op) =>
+      seek(op, topic, channel, position, options),
+    )
+  }
+
+  /** Creates a channel with the same backlog as `source`. @throws {AdminError} `CHANNEL_EXISTS` unless `force` is set. */
+  copyChannel(
+    topic: string,
+    source: string,
+    destination: string,
+    options: CopyOptions = {},
+  ): Promise<TotalResult<ChannelStart>> {
+    return this.#run({ topic, channel: source, options }, ['force', 'dryRun'], (op) => {
+      checkArguments({ channel: destination })
+      return copyChannel(op, topic, source, destination, options)
+    })
+  }
+
+  topicSettings(topic: string): Promise<AdminResult<EffectiveSettings>> {
+    return this.#run({ topic }, [], (op) => readSettings(op, topic))
+  }
+
+  channelSettings(topic: string, channel: string): Promise<AdminResult<EffectiveSettings>> {
+    return this.#run({ topic, channel }, [], (op) => readSettings(op, topic, channel))
+  }
+
+  /** If no nsqd has the topic, creates it on all of them. Check `warnings` for values that may be misread. */
+  setTopicSettings(
+    topic: string,
+    settings: SettingsChange,
+  ): Promise<AdminResult<EffectiveSettings>> {
+    return this.#run({ topic, settings }, [], (op) => changeSettings(op, settings, topic))
+  }
+
+  /** The channel must exist on every nsqd that has the topic. */
+  setChannelSettings(
+    topic: string,
+    channel: string,
+    settings: SettingsChange,
+  ): Promise<AdminResult<EffectiveSettings>> {
+    return this.#run({ topic, channel, settings }, [], (op) =>
+      changeSettings(op, settings, topic, channel),
+    )
+  }
+
+  /** Removes a message from every channel in which it is waiting or deferred. */
+  cancel(
+    topic: string,
+    id: string,
+    options: DryRunOptions = {},
+  ): Promise<TotalResult<Cancellation>> {
+    return this.#run({ topic, id, options }, ['dryRun'], (op) => cancel(op, topic, id, options))
+  }
+
+  listDeadLetters(
+    topic: string,
+    channel: string,
+    options: ListDeadLettersOptions = {},
+  ): Promise<TotalResult<DeadLetterList>> {
+    return this.#run({ topic, channel, options }, LIST_OPTIONS, (op) =>
+      listDeadLetters(op, topic, channel, options),
+    )
+  }
+
+  /** Republishes the selected dead letters to this channel only. */
+  returnDeadLetters(
+    topic: string,
+    channel: string,
+    options: SettleDeadLettersOptions = {},
+  ): Promise<TotalResult<SettledDeadLetters>> {
+    return this.#run({ topic, channel, options }, SETTLE_OPTIONS, (op) =>
+      settleDeadLetters(op, 'return', topic, channel, options),
+    )
+  }
+
+  /** Discards the selected dead letters: all of them, if there is no filter and no limit. */
+  dropDeadLetters(
+    topic: string,
+    channel: string,
+    options: SettleDeadLettersOptions = {},
+  ): Promise<TotalResult<SettledDeadLetters>> {
+    return this.#run({ topic, channel, options }, SETTLE_OPTIONS, (op) =>
+      settleDeadLetters(op, 'drop', topic, channel, options),
+    )
+  }
+
+  /** Closes its connections, which fails requests in progress. An embedded broker stays open. */
+  close(): void {
+    this.#isClosed = true
+    // A failure to connect has already been reported to the call that caused it.
+    this.#transport?.then((transport) => transport.close()).catch(() => undefined)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  async #run<R extends AdminResult>(
+    given: Arguments,
+    allowedOptions: readonly ArgumentName[],
+    work: (operation: Operation) => Promise<R>,
+  ): Promise<R> {
+    if (this.#isClosed) throw new AdminError('CLOSED', 'this Admin is closed')
+    checkArguments(given, allowedOptions)
+    this.#transport ??= this.#connect().catch((error: unknown) => {
+      this.#transport = undefined
+      throw error
+    })
+    const result = await work(new Operation(await this.#transport))
+    if (result.ok || this.#allowPartial) return result
+    const { nodes, failed } = result
+    if (nodes.length === 0 && failed.every(({ code }) => code.startsWith('INVALID_'))) {
+      invalid(failed[0]!.message)
+    }
+    throw incomplete(result)
+  }
+}

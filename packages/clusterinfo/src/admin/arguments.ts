@@ -1,0 +1,137 @@
+// Checks arguments at run time: in plain JavaScript, a misspelled `dryRun` must not delete anything.
+
+import { isValidName, parseTime } from '@tsq/protocol'
+
+import { AdminError } from './error.ts'
+import type { AdminBroker, AdminOptions, Position } from './types.ts'
+
+const MAX_IDS = 100
+
+export interface Servers {
+  readonly lookupds: readonly string[]
+  readonly nsqds: readonly string[]
+}
+
+type Rule = readonly [expected: string, test: (value: unknown) => boolean]
+
+const isText = (value: unknown): boolean => typeof value === 'string' && value.trim() !== ''
+const BOOLEAN: Rule = ['true or false', (value) => typeof value === 'boolean']
+const TEXT: Rule = ['a non-empty string', isText]
+const COUNT: Rule = [
+  'a positive integer',
+  (value) => Number.isSafeInteger(value) && Number(value) > 0,
+]
+const NAME: Rule = [
+  '1 to 64 letters, digits, ".", "_" or "-", optionally ending in #ephemeral',
+  (value) => typeof value === 'string' && isValidName(value),
+]
+const POSITION: Rule = [
+  'a non-empty string or a valid Date',
+  (value) => isText(value) || (value instanceof Date && !Number.isNaN(value.getTime())),
+]
+const OBJECT: Rule = [
+  'an object',
+  (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
+]
+const isAddressList = (value: unknown): boolean =>
+  isText(value) || (Array.isArray(value) && value.length > 0 && value.every(isText))
+
+const RULES = {
+  topic: NAME,
+  channel: NAME,
+  options: OBJECT,
+  settings: OBJECT,
+  tls: OBJECT,
+  dryRun: BOOLEAN,
+  keepUnread: BOOLEAN,
+  force: BOOLEAN,
+  allowPartial: BOOLEAN,
+  from: POSITION,
+  position: POSITION,
+  id: TEXT,
+  where: TEXT,
+  why: TEXT,
+  node: TEXT,
+  limit: COUNT,
+  maxBytes: COUNT,
+  timeLimitMs: COUNT,
+  requestTimeoutMs: COUNT,
+  authSecret: ['a string', (value) => typeof value === 'string'],
+  lookupd: ['one or more addresses', isAddressList],
+  nsqd: [
+    'one or more addresses, or a broker from openBroker()',
+    (value) => isAddressList(value) || isBroker(value),
+  ],
+  ids: [
+    `1 to ${MAX_IDS} message ids of 16 hexadecimal digits`,
+    (value) =>
+      Array.isArray(value) &&
+      value.length > 0 &&
+      value.length <= MAX_IDS &&
+      value.every((id) => /^[0-9a-f]{16}$/.test(String(id))),
+  ],
+} as const satisfies Record<string, Rule>
+
+export type ArgumentName = keyof typeof RULES
+export type Arguments = Partial<Record<ArgumentName, unknown>>
+
+export function invalid(message: string): never {
+  throw new AdminError('INVALID_ARGUMENT', message)
+}
+
+/** Checks required arguments, and `options` against the list of those allowed. */
+export function checkArguments(given: Arguments, allowed: readonly ArgumentName[] = []): void {
+  for (const [name, value] of Object.entries(given)) check(name as ArgumentName, value)
+  for (const [name, value] of Object.entries(given.options ?? {})) {
+    if (value === undefined) continue
+    const known = allowed.find((one) => one === name)
+    if (known === undefined) invalid(`unknown option "${name}": expected ${allowed.join(', ')}`)
+    check(known, value)
+  }
+}
+
+function check(name: ArgumentName, value: unknown): void {
+  const [expected, test] = RULES[name]
+  if (test(value)) return
+  const shown = typeof value === 'string' ? ` ${JSON.stringify(value)}` : ''
+  invalid(`invalid ${name}${shown}: must be ${expected}`)
+}
+
+function isBroker(value: unknown): value is AdminBroker {
+  return typeof value === 'object' && value !== null && 'request' in value
+}
+
+/** Undefined if the options name no server. */
+export function serversOf({ lookupd, nsqd }: AdminOptions): Servers | AdminBroker | undefined {
+  if (lookupd === undefined && nsqd === undefined) return undefined
+  if (lookupd !== undefined && nsqd !== undefined) {
+    invalid('give either nsqlookupd addresses or nsqd addresses, not both')
+  }
+  return isBroker(nsqd) ? nsqd : { lookupds: addressesOf(lookupd), nsqds: addressesOf(nsqd) }
+}
+
+function addressesOf(given: string | readonly string[] = []): string[] {
+  const addresses = [given]
+    .flat()
+    .flatMap((list) => list.split(','))
+    .map((text) => {
+      const address = text
+        .trim()
+        .replace(/^http:\/\//, '')
+        .replace(/\/$/, '')
+      if (/[/?#@]/.test(address) || !URL.canParse(`http://${address}`)) {
+        invalid(
+          `invalid address ${JSON.stringify(text)}: must be the host:port of an HTTP listener`,
+        )
+      }
+      return address
+    })
+  return [...new Set(addresses)]
+}
+
+/** Converts times to UTC, so that nodes in different time zones agree. */
+export function formatPosition(position: Position): string {
+  if (position instanceof Date) return position.toISOString()
+  const ms = /^\s*\d{4}-/.test(position) ? parseTime(position) : undefined
+  return ms === undefined ? position : new Date(ms).toISOString()
+}

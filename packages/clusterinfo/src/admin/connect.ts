@@ -1,0 +1,150 @@
+// Loaded on first use, so that importing Admin loads no daemon code.
+
+import { parseJson } from '@tsq/daemon/json'
+
+import { Api } from '../api.ts'
+import { codeIn, reasonIn } from '../codes.ts'
+import { gather } from '../gather.ts'
+import { gossipIn } from '../gossip-in.ts'
+import { localCluster } from '../nearest.ts'
+import { httpAddressOf, registeredNodesIn } from '../node-info.ts'
+import { type Json, objectIn } from '../shapes.ts'
+import { topicNamesIn } from '../stats-in.ts'
+import { SourceError } from '../upstream-error.ts'
+import type { Servers } from './arguments.ts'
+import { AdminError } from './error.ts'
+import {
+  type AdminRequest,
+  describeFailures,
+  type Discovered,
+  failureOf,
+  statsParams,
+  type Transport,
+} from './transport.ts'
+import type { AdminBroker, AdminOptions } from './types.ts'
+
+const REQUEST_TIMEOUT_MS = 10_000
+/** Not a valid name, so `/stats` reports on the node alone. */
+const NO_TOPIC = '*'
+
+export async function connect(
+  servers: Servers | AdminBroker | undefined,
+  { authSecret = '', tls, requestTimeoutMs = REQUEST_TIMEOUT_MS }: AdminOptions,
+): Promise<Transport> {
+  if (servers !== undefined && 'request' in servers) return embeddedTransport(servers)
+  const api = new Api({
+    nsqdSecret: authSecret,
+    requestTimeoutMs,
+    repeatsReasons: true,
+    ...(tls === undefined ? {} : { tls }),
+  })
+  try {
+    return httpTransport(api, servers ?? (await localCluster(api)))
+  } catch (error) {
+    api.close()
+    throw error
+  }
+}
+
+function embeddedTransport(broker: AdminBroker): Transport {
+  async function request(
+    address: string,
+    { method, path, params, body }: AdminRequest,
+  ): Promise<Json> {
+    const target = `${path}?${new URLSearchParams(params).toString()}`
+    const { status, text } = await broker.request(method, target, body)
+    if (status === 200) return objectIn(parseJson(text || '{}'), 'the response')
+    throw new SourceError(reasonIn(text) ?? text, address, status, undefined, codeIn(text))
+  }
+  return {
+    lookupds: [],
+    async discover(topic) {
+      const { answers, errors } = await gather([broker.address], async (address) => {
+        if (topic === undefined) return [address]
+        const stats = await request(address, {
+          method: 'GET',
+          path: '/stats',
+          params: statsParams(topic),
+        })
+        return topicNamesIn(stats).includes(topic) ? [address] : []
+      })
+      const failed = errors.map((error) => failureOf(error))
+      return { addresses: answers.flatMap(({ value }) => value), failed, warnings: [] }
+    },
+    request,
+    readAll: gather,
+    close() {},
+  }
+}
+
+function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
+  return {
+    lookupds,
+    async discover(topic) {
+      const all =
+        lookupds.length > 0
+          ? await registeredNodes(api, lookupds, topic)
+          : { addresses: nsqds, failed: [], warnings: [], unrelated: new Set<string>() }
+      // Each node is asked, because nsqlookupd hides tombstoned nodes and learns of new topics late.
+      const { answers, errors } = await gather(all.addresses, (address) =>
+        api.get(address, '/stats', statsParams(topic ?? NO_TOPIC), (stats) => ({
+          isWanted: topic === undefined || topicNamesIn(stats).includes(topic),
+          isReplicated: stats['replication'] !== undefined,
+          down: lookupds.length > 0 ? (gossipIn(stats)?.absent ?? []) : [],
+        })),
+      )
+      const missed = errors.filter(
+        ({ address }) => topic === undefined || !all.unrelated.has(address),
+      )
+      const failed = [...all.failed, ...missed.map((error) => failureOf(error))]
+      const warnings = [...all.warnings]
+      for (const { value } of answers) {
+        for (const { node } of value.down) {
+          if (all.addresses.includes(node)) continue
+          // With replication another node takes over its messages, and it may never return.
+          if (value.isReplicated) warnings.push(`${node} is down and was not contacted`)
+          else
+            failed.push({
+              node,
+              kind: 'nsqd',
+              code: 'UNREACHABLE',
+              message: 'gossip reports this node as down',
+            })
+        }
+      }
+      const addresses = answers.filter(({ value }) => value.isWanted).map(({ source }) => source)
+      return { addresses, failed, warnings }
+    },
+    request: (address, request) => api.request(address, request),
+    readAll: gather,
+    close: () => api.close(),
+  }
+}
+
+/** `unrelated` are the nodes that have not registered the topic. */
+async function registeredNodes(
+  api: Api,
+  lookupds: readonly string[],
+  topic: string | undefined,
+): Promise<Discovered & { readonly unrelated: ReadonlySet<string> }> {
+  const { answers, errors } = await gather(lookupds, (address) =>
+    api.get(address, '/nodes', {}, (json) => registeredNodesIn(json, address)),
+  )
+  const failed = errors.map((error) => failureOf(error, 'nsqlookupd'))
+  if (answers.length === 0) {
+    const result = { ok: false, nodes: [], failed, absent: [], warnings: [] }
+    const message = `failed to query any nsqlookupd: ${describeFailures(failed)}`
+    throw new AdminError('UNREACHABLE', message, result)
+  }
+  const nodes = answers.flatMap(({ value }) => value.nodes)
+  const addresses = [...new Set(nodes.map(httpAddressOf))]
+  const unrelated = new Set(addresses)
+  for (const node of nodes) {
+    if (node.topics?.some((one) => one.topic === topic) === true)
+      unrelated.delete(httpAddressOf(node))
+  }
+  const warnings = answers
+    .filter(({ value }) => value.leftOut > 0)
+    .map(({ source, value }) => `${source}: ignored ${value.leftOut} invalid nsqd registrations`)
+  return { addresses, failed, warnings, unrelated }
+}

@@ -1,0 +1,30 @@
+// The public admin API, re-exported by the `tsq` package. Importing it loads no daemon code.
+
+export { Admin } from './admin.ts'
+export { AdminError } from './error.ts'
+export type { AdminErrorCode } from './error.ts'
+export type {
+  AdminBroker,
+  AdminOptions,
+  AdminResult,
+  Cancellation,
+  ChannelStart,
+  ChannelSummary,
+  CopyOptions,
+  CreateChannelOptions,
+  DeadLetter,
+  DeadLetterFilter,
+  DeadLetterList,
+  Discarded,
+  DryRunOptions,
+  EffectiveSettings,
+  ListDeadLettersOptions,
+  NodeFailure,
+  Position,
+  SeekOptions,
+  SettingsChange,
+  SettleDeadLettersOptions,
+  SettledDeadLetters,
+  TopicSummary,
+  TotalResult,
+} from './types.ts'

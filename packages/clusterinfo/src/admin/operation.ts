@@ -1,0 +1,182 @@
+import type { Params } from '../api.ts'
+import { gather, type Gathered } from '../gather.ts'
+import { type Json, listIn, ShapeError } from '../shapes.ts'
+import { SourceError } from '../upstream-error.ts'
+import { AdminError, type AdminErrorCode } from './error.ts'
+import { describeFailures, failureOf, type Transport } from './transport.ts'
+import type { AdminResult, NodeFailure } from './types.ts'
+
+export type OnNode<T> = T & { readonly node: string }
+
+/** One call of Admin: sends requests to many nodes and records every node that drops out. */
+export class Operation {
+  readonly transport: Transport
+  readonly failed: NodeFailure[] = []
+  readonly absent: NodeFailure[] = []
+  readonly warnings: string[] = []
+  /** Error codes that mean "nothing to do on this node". */
+  readonly absentCodes = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND'])
+
+  constructor(transport: Transport) {
+    this.transport = transport
+  }
+
+  /** The nodes that have the topic, or all nodes. There may be none. */
+  async discover(topic?: string): Promise<string[]> {
+    const { addresses, failed, warnings } = await this.transport.discover(topic)
+    this.failed.push(...failed)
+    this.warnings.push(...warnings)
+    const hasFailed = (address: string): boolean =>
+      this.failed.some(({ node, kind }) => node === address && kind === 'nsqd')
+    return addresses.filter((address) => !hasFailed(address)).toSorted()
+  }
+
+  /** @throws {AdminError} `NO_CLUSTER` */
+  async allNodes(): Promise<string[]> {
+    const nodes = await this.discover()
+    this.expectSome(nodes, 'NO_CLUSTER', 'no nsqd is registered with nsqlookupd')
+    return nodes
+  }
+
+  /** @throws {AdminError} `TOPIC_NOT_FOUND` */
+  async topicNodes(topic: string): Promise<string[]> {
+    const nodes = await this.discover(topic)
+    this.expectTarget(nodes, topic)
+    return nodes
+  }
+
+  /** The features of each node that responds. NSQ's nsqd has none. */
+  async features(nodes: readonly string[]): Promise<Map<string, readonly unknown[]>> {
+    const infos = await this.read(nodes, '/info', {}, (json) => ({
+      list: listIn(json, 'features'),
+    }))
+    return new Map(infos.map(({ node, list }) => [node, list]))
+  }
+
+  /**
+   * The nodes that have a feature. Older nodes ignore unknown parameters, so this check must precede any request that
+   * relies on one.
+   *
+   * @param lacking where to record the other nodes.
+   * @throws {AdminError} `NOT_SUPPORTED` if no node has it.
+   */
+  async supporting(
+    nodes: readonly string[],
+    feature: string,
+    description: string,
+    lacking: NodeFailure[] = this.failed,
+  ): Promise<string[]> {
+    const features = await this.features(nodes)
+    const able = nodes.filter((node) => features.get(node)?.includes(feature))
+    const problem = `no nsqd with this topic supports ${description}: ${nodes.join(', ')}`
+    this.expectSome(able, 'NOT_SUPPORTED', problem)
+    for (const node of features.keys()) {
+      const message = `this nsqd does not support ${description}`
+      if (!able.includes(node)) lacking.push({ node, kind: 'nsqd', code: 'NOT_SUPPORTED', message })
+    }
+    return able
+  }
+
+  async read<T>(
+    nodes: readonly string[],
+    path: string,
+    params: Params,
+    parse: (json: Json, node: string) => T,
+    kind: NodeFailure['kind'] = 'nsqd',
+  ): Promise<OnNode<T>[]> {
+    const gathered = await this.transport.readAll(nodes, (node, signal) => {
+      const response = this.transport.request(node, { method: 'GET', path, params, kind, signal })
+      return checked(
+        node,
+        response.then((json) => parse(json, node)),
+      )
+    })
+    return this.#record(gathered, kind)
+  }
+
+  /** Runs `work` for all nodes in parallel. Returns the results of those that succeed. */
+  async each<T>(
+    nodes: readonly string[],
+    work: (node: string) => Promise<T>,
+    kind: NodeFailure['kind'] = 'nsqd',
+  ): Promise<OnNode<T>[]> {
+    return this.#record(await gather(nodes, (node) => checked(node, work(node))), kind)
+  }
+
+  post(node: string, path: string, params: Params): Promise<Json> {
+    return this.transport.request(node, { method: 'POST', path, params })
+  }
+
+  /** Sends a request whose response has no content. */
+  postAll(
+    nodes: readonly string[],
+    path: string,
+    params: Params,
+    kind: NodeFailure['kind'] = 'nsqd',
+  ): Promise<OnNode<object>[]> {
+    const request = { method: 'POST', path, params, kind } as const
+    return this.each(nodes, (node) => this.transport.request(node, request).then(() => ({})), kind)
+  }
+
+  /** Throws if nothing was found although every node responded. */
+  expectSome(found: readonly unknown[], code: AdminErrorCode, message: string): void {
+    if (found.length > 0 || this.failed.length > 0) return
+    throw new AdminError(code, message, this.result([]))
+  }
+
+  expectTarget(found: readonly unknown[], topic: string, channel?: string): void {
+    if (channel === undefined)
+      this.expectSome(found, 'TOPIC_NOT_FOUND', `no nsqd has topic ${topic}`)
+    else this.expectSome(found, 'CHANNEL_NOT_FOUND', `no nsqd has channel ${topic}/${channel}`)
+  }
+
+  result<T>(nodes: readonly OnNode<T>[]): AdminResult<T> {
+    return {
+      ok: this.failed.length === 0,
+      nodes,
+      failed: distinct(this.failed),
+      absent: distinct(this.absent),
+      warnings: [...new Set(this.warnings)],
+    }
+  }
+
+  #record<T>({ answers, errors }: Gathered<string, T>, kind: NodeFailure['kind']): OnNode<T>[] {
+    for (const error of errors) {
+      const failure = failureOf(error, kind)
+      if (!this.absentCodes.has(failure.code)) this.failed.push(failure)
+      else if (kind === 'nsqd') this.absent.push(failure)
+    }
+    return answers.map(({ source, value }) => ({ node: source, ...value }))
+  }
+}
+
+/** A failure of one node that Admin detects itself. */
+export function refusal(node: string, code: string, message: string): SourceError {
+  return new SourceError(message, node, 200, undefined, code)
+}
+
+export function incomplete(result: AdminResult): AdminError {
+  const reached = result.nodes.map(({ node }) => node).join(', ') || 'no node'
+  const message = `failed on ${describeFailures(result.failed)}; succeeded on ${reached}`
+  return new AdminError('INCOMPLETE', message, result)
+}
+
+export function sum<K extends string>(
+  items: readonly Readonly<Record<K, number>>[],
+  key: K,
+): number {
+  return items.reduce((total, item) => total + item[key], 0)
+}
+
+function checked<T>(node: string, work: Promise<T>): Promise<T> {
+  return work.catch((error: unknown) => {
+    if (!(error instanceof ShapeError)) throw error
+    throw refusal(node, 'BAD_RESPONSE', `invalid response from ${node}: ${error.message}`)
+  })
+}
+
+/** One failure per server, sorted by address. */
+function distinct(failures: readonly NodeFailure[]): NodeFailure[] {
+  const byServer = new Map(failures.map((one) => [`${one.node} ${one.kind}`, one]))
+  return [...byServer.keys()].toSorted().map((key) => byServer.get(key)!)
+}

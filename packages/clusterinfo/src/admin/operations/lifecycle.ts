@@ -1,0 +1,88 @@
+// Pausing, emptying and deleting. These use only NSQ's routes, so they work on every nsqd.
+
+import { namesIn } from '../../shapes.ts'
+import { type Operation, refusal, sum } from '../operation.ts'
+import { statsParams, targetParams } from '../transport.ts'
+import type { AdminResult, Discarded, DryRunOptions, TotalResult } from '../types.ts'
+import { topicsIn, unfinished } from './stats.ts'
+
+export async function setPaused(
+  operation: Operation,
+  verb: 'pause' | 'unpause',
+  topic: string,
+  channel?: string,
+): Promise<AdminResult> {
+  const addresses = await operation.topicNodes(topic)
+  const nodes = await operation.postAll(
+    addresses,
+    pathOf(verb, channel),
+    targetParams(topic, channel),
+  )
+  operation.expectTarget(nodes, topic, channel)
+  return operation.result(nodes)
+}
+
+/** Counts with `/stats`, so a dry run sends nothing that an older node could carry out. */
+export async function discard(
+  operation: Operation,
+  verb: 'empty' | 'delete',
+  { dryRun = false }: DryRunOptions,
+  topic: string,
+  channel?: string,
+): Promise<TotalResult<Discarded>> {
+  const { transport } = operation
+  const addresses = await operation.discover(topic)
+  let nodes = await operation.each(addresses, async (node) => {
+    const params = statsParams(topic, channel)
+    const topics = topicsIn(
+      await transport.request(node, { method: 'GET', path: '/stats', params }),
+    )
+    const channels = topics.flatMap((one) => one.channels)
+    if (channel === undefined) {
+      return { messages: sum(topics, 'depth') + (verb === 'delete' ? unfinished(channels) : 0) }
+    }
+    if (channels.length > 0) return { messages: unfinished(channels) }
+    throw refusal(node, 'CHANNEL_NOT_FOUND', `CHANNEL_NOT_FOUND on ${node}`)
+  })
+  if (
+    nodes.length === 0 &&
+    !(verb === 'delete' && (await isRegistered(operation, topic, channel)))
+  ) {
+    operation.expectTarget(addresses, topic)
+    operation.expectTarget(nodes, topic, channel)
+  }
+  if (!dryRun) {
+    const path = pathOf(verb, channel)
+    const params = targetParams(topic, channel)
+    // nsqlookupd goes first, or a node could recreate the channel from its list.
+    if (verb === 'delete') await operation.postAll(transport.lookupds, path, params, 'nsqlookupd')
+    const done = await operation.postAll(
+      nodes.map(({ node }) => node),
+      path,
+      params,
+    )
+    nodes = nodes.filter(({ node }) => done.some((one) => one.node === node))
+  }
+  return { ...operation.result(nodes), messages: sum(nodes, 'messages') }
+}
+
+/** nsqlookupd remembers names that no node has any more. */
+async function isRegistered(
+  operation: Operation,
+  topic: string,
+  channel: string | undefined,
+): Promise<boolean> {
+  const list = channel === undefined ? 'topics' : 'channels'
+  const found = await operation.read(
+    operation.transport.lookupds,
+    `/${list}`,
+    { topic },
+    (json) => ({ names: namesIn(json, list) }),
+    'nsqlookupd',
+  )
+  return found.some(({ names }) => names.includes(channel ?? topic))
+}
+
+function pathOf(verb: string, channel: string | undefined): string {
+  return `/${channel === undefined ? 'topic' : 'channel'}/${verb}`
+}

@@ -1,0 +1,193 @@
+// Dead letters and cancellation.
+
+import type { Params } from '../../api.ts'
+import {
+  type Json,
+  listIn,
+  namesIn,
+  numberIn,
+  objectIn,
+  ShapeError,
+  textLike,
+} from '../../shapes.ts'
+import { SourceError } from '../../upstream-error.ts'
+import { type OnNode, type Operation, sum } from '../operation.ts'
+import type {
+  Cancellation,
+  DeadLetter,
+  DeadLetterFilter,
+  DeadLetterList,
+  DryRunOptions,
+  ListDeadLettersOptions,
+  SettledDeadLetters,
+  SettleDeadLettersOptions,
+  TotalResult,
+} from '../types.ts'
+
+/** Dead letters per request: few enough for a response within the timeout. */
+const BATCH = 5_000
+
+export async function cancel(
+  operation: Operation,
+  topic: string,
+  id: string,
+  { dryRun = false }: DryRunOptions,
+): Promise<TotalResult<Cancellation>> {
+  operation.absentCodes.add('MESSAGE_NOT_FOUND')
+  const having = await operation.topicNodes(topic)
+  const able = dryRun
+    ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
+    : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
+  const params = { topic, id, ...(dryRun ? { dry_run: 'true' } : {}) }
+  const nodes = await operation.each(able, async (node) => {
+    const json = await operation.post(node, '/message/cancel', params)
+    return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
+  })
+  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no such message in topic ${topic}: ${id}`)
+  return {
+    ...operation.result(nodes),
+    cancelled: nodes.flatMap(({ cancelled }) => cancelled),
+    late: nodes.flatMap(({ late }) => late),
+  }
+}
+
+export async function listDeadLetters(
+  operation: Operation,
+  topic: string,
+  channel: string,
+  { limit = 10, maxBytes = 4_096, ...filter }: ListDeadLettersOptions,
+): Promise<TotalResult<DeadLetterList>> {
+  const addresses = await nodesOf(operation, topic, filter)
+  const params = {
+    ...paramsOf(topic, channel, filter),
+    limit: `${limit}`,
+    max_bytes: `${maxBytes}`,
+  }
+  const nodes = await operation.read(addresses, '/dead/list', params, (json, node) => ({
+    letters: listIn(json, 'messages').map((one) =>
+      letterIn(objectIn(one, 'a message'), node, maxBytes),
+    ),
+    count: countIn(json),
+  }))
+  operation.expectTarget(nodes, topic, channel)
+  const letters = nodes
+    .flatMap((node) => node.letters)
+    .toSorted((a, b) => Number(a.timestampNs) - Number(b.timestampNs))
+  return { ...operation.result(nodes), letters, count: sum(nodes, 'count') }
+}
+
+export async function settleDeadLetters(
+  operation: Operation,
+  verb: 'return' | 'drop',
+  topic: string,
+  channel: string,
+  { limit = Infinity, timeLimitMs = Infinity, dryRun = false, ...filter }: SettleDeadLettersOptions,
+): Promise<TotalResult<SettledDeadLetters>> {
+  const addresses = await nodesOf(operation, topic, filter)
+  const params = paramsOf(topic, channel, filter)
+  const deadline = performance.now() + timeLimitMs
+  const settle = (node: string, most: number): Promise<SettledDeadLetters> =>
+    settleOnNode(operation, node, verb, params, most, deadline)
+  let nodes: OnNode<SettledDeadLetters>[]
+  if (limit === Infinity && !dryRun) {
+    nodes = await operation.each(addresses, (node) => settle(node, Infinity))
+  } else {
+    const plan = await planShares(operation, addresses, params, limit)
+    nodes = await operation.each([...plan.keys()], async (node) => {
+      const share = plan.get(node)!
+      return dryRun || share.count === 0 ? share : settle(node, share.count)
+    })
+  }
+  operation.expectTarget(nodes, topic, channel)
+  return { ...operation.result(nodes), count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+}
+
+/** Divides the limit before anything changes, so that it holds even if a response is lost. */
+async function planShares(
+  operation: Operation,
+  addresses: readonly string[],
+  params: Params,
+  limit: number,
+): Promise<Map<string, SettledDeadLetters>> {
+  const query = { ...params, limit: '1', max_bytes: '1' }
+  const found = await operation.read(addresses, '/dead/list', query, (json) => ({
+    matching: countIn(json),
+  }))
+  const plan = new Map<string, SettledDeadLetters>()
+  let remaining = limit
+  for (const { node, matching } of found) {
+    const count = Math.min(matching, remaining)
+    plan.set(node, { count, left: matching - count })
+    remaining -= count
+  }
+  return plan
+}
+
+/** Takes no more than matched at the start, so a returned message that fails again is not returned twice. */
+async function settleOnNode(
+  operation: Operation,
+  node: string,
+  verb: 'return' | 'drop',
+  params: Params,
+  limit: number,
+  deadline: number,
+): Promise<SettledDeadLetters> {
+  const field = verb === 'return' ? 'returned' : 'dropped'
+  let goal = limit
+  let count = 0
+  const addProgress = (error: unknown): never => {
+    if (count === 0 || !(error instanceof SourceError)) throw error
+    const message = `${error.message} (after ${count} were ${field})`
+    throw new SourceError(message, node, error.status, error, error.serverCode)
+  }
+  for (;;) {
+    const batch = { ...params, limit: String(Math.min(BATCH, goal - count)) }
+    const json = await operation.post(node, `/dead/${verb}`, batch).catch(addProgress)
+    const taken = numberIn(json, field)
+    const left = numberIn(json, 'left')
+    count += taken
+    goal = Math.min(goal, count + left)
+    if (taken <= 0 || count >= goal || performance.now() >= deadline) return { count, left }
+  }
+}
+
+async function nodesOf(
+  operation: Operation,
+  topic: string,
+  { node }: DeadLetterFilter,
+): Promise<string[]> {
+  const having = await operation.topicNodes(topic)
+  const chosen = having.filter((address) => node === undefined || address === node)
+  operation.expectSome(chosen, 'NODE_NOT_FOUND', `${node} is not an nsqd with topic ${topic}`)
+  return operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
+}
+
+function paramsOf(topic: string, channel: string, { ids, where, why }: DeadLetterFilter): Params {
+  return {
+    topic,
+    channel,
+    ...(ids === undefined ? {} : { id: ids.join(',') }),
+    ...(where === undefined ? {} : { where }),
+    ...(why === undefined ? {} : { why }),
+  }
+}
+
+function countIn(list: Json): number {
+  return listIn(list, 'messages').length + numberIn(list, 'left')
+}
+
+function letterIn(json: Json, node: string, maxBytes: number): DeadLetter {
+  const body = json['body_base64']
+  if (typeof body !== 'string' || Buffer.byteLength(body, 'base64') > maxBytes) {
+    throw new ShapeError('body_base64 is missing or longer than requested')
+  }
+  return {
+    node,
+    id: textLike(json, 'id', /^[0-9a-f]{16}$/),
+    timestampNs: textLike(json, 'timestamp_ns', /^\d{1,20}$/),
+    attempts: numberIn(json, 'attempts'),
+    headers: objectIn(json['headers'] ?? {}, 'headers'),
+    body: Buffer.from(body, 'base64'),
+    bodyBytes: numberIn(json, 'body_bytes'),
+  }
+}

@@ -1,0 +1,79 @@
+import { isValidName } from '@tsq/protocol'
+
+import { flagIn, type Json, listIn, objectIn, textIn } from '../../shapes.ts'
+import { invalid } from '../arguments.ts'
+import type { Operation } from '../operation.ts'
+import { targetParams } from '../transport.ts'
+import type { AdminResult, EffectiveSettings, SettingsChange } from '../types.ts'
+
+const PATH = '/topic/settings'
+const SETTING_NAME = /^[a-z_]{1,64}$/
+
+export async function readSettings(
+  operation: Operation,
+  topic: string,
+  channel?: string,
+): Promise<AdminResult<EffectiveSettings>> {
+  const able = await operation.supporting(await operation.topicNodes(topic), 'settings', 'settings')
+  const nodes = await operation.read(able, PATH, targetParams(topic, channel), settingsIn)
+  operation.expectTarget(nodes, topic, channel)
+  return operation.result(nodes)
+}
+
+export async function changeSettings(
+  operation: Operation,
+  change: SettingsChange,
+  topic: string,
+  channel?: string,
+): Promise<AdminResult<EffectiveSettings>> {
+  for (const [name, value] of Object.entries(change)) {
+    // JSON would turn it into null, which removes the setting.
+    if (typeof value === 'number' && !Number.isFinite(value)) invalid(`invalid ${name}: ${value}`)
+  }
+  let addresses = await operation.discover(topic)
+  // A producer may publish to any node, so a new topic is created on all of them.
+  if (addresses.length === 0 && channel === undefined) addresses = await operation.allNodes()
+  operation.expectTarget(addresses, topic)
+  const able = await operation.supporting(addresses, 'settings', 'settings')
+  const params = targetParams(topic, channel)
+  const body = JSON.stringify(change)
+  const nodes = await operation.each(able, async (node) => {
+    const json = await operation.transport.request(node, {
+      method: 'PUT',
+      path: PATH,
+      params,
+      body,
+    })
+    operation.warnings.push(
+      ...listIn(json, 'warnings').map((warning) => textIn({ warning }, 'warning')),
+    )
+    return settingsIn(json)
+  })
+  operation.expectTarget(nodes, topic, channel)
+  // A node that gets the channel later would run it without these settings.
+  operation.failed.push(...operation.absent.splice(0))
+  return operation.result(nodes)
+}
+
+function settingsIn(json: Json): EffectiveSettings {
+  const channels = objectIn(json['channels'] ?? {}, 'channels')
+  const names = Object.keys(channels).filter(isValidName)
+  return {
+    settings: valuesIn(json, 'settings'),
+    own: valuesIn(json, 'own'),
+    from: valuesIn(json, 'from'),
+    channels: Object.fromEntries(names.map((name) => [name, valuesIn(channels, name)])),
+    damaged: flagIn(json, 'damaged'),
+  }
+}
+
+function valuesIn(json: Json, field: string): Record<string, string> {
+  const values = objectIn(json[field] ?? {}, field)
+  const names = Object.keys(values).filter((name) => SETTING_NAME.test(name))
+  return Object.fromEntries(
+    names.map((name) => {
+      const value = values[name]
+      return [name, typeof value === 'number' ? String(value) : textIn(values, name)]
+    }),
+  )
+}

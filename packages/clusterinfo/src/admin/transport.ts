@@ -1,0 +1,61 @@
+import type { Params } from '../api.ts'
+import type { Gathered } from '../gather.ts'
+import type { Json } from '../shapes.ts'
+import type { SourceError } from '../upstream-error.ts'
+import type { NodeFailure } from './types.ts'
+
+/** The key of the internal option by which nsqadmin gives Admin its own transport. */
+export const TRANSPORT = Symbol('transport')
+
+export interface AdminRequest {
+  readonly method: 'GET' | 'POST' | 'PUT'
+  readonly path: string
+  readonly params: Params
+  readonly body?: string
+  /** `nsqd` by default. */
+  readonly kind?: NodeFailure['kind']
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface Discovered {
+  readonly addresses: readonly string[]
+  readonly failed: readonly NodeFailure[]
+  readonly warnings: readonly string[]
+}
+
+/** How Admin finds and reaches servers. */
+export interface Transport {
+  readonly lookupds: readonly string[]
+  /** The nsqds that have the topic, or all of them. */
+  discover(topic?: string): Promise<Discovered>
+  /** An empty response is `{}`. @throws {SourceError} */
+  request(address: string, request: AdminRequest): Promise<Json>
+  /** Runs reads in parallel. It may abort slow ones. */
+  readAll<T>(
+    addresses: readonly string[],
+    read: (address: string, signal?: AbortSignal) => Promise<T>,
+  ): Promise<Gathered<string, T>>
+  close(): void
+}
+
+export function failureOf(error: SourceError, kind: NodeFailure['kind'] = 'nsqd'): NodeFailure {
+  const code = error.serverCode ?? (error.status === 0 ? 'UNREACHABLE' : 'BAD_RESPONSE')
+  return { node: error.address, kind, code, message: error.message }
+}
+
+export function describeFailures(failures: readonly NodeFailure[]): string {
+  return failures.map(({ node, message }) => `${node}: ${message}`).join('; ')
+}
+
+export function statsParams(topic?: string, channel?: string): Params {
+  return {
+    format: 'json',
+    include_clients: 'false',
+    include_mem: 'false',
+    ...(topic === undefined ? {} : targetParams(topic, channel)),
+  }
+}
+
+export function targetParams(topic: string, channel: string | undefined): Params {
+  return channel === undefined ? { topic } : { topic, channel }
+}

@@ -1,0 +1,195 @@
+// The public types of Admin. They ship in the `tsq` package, so this file imports only from Node.
+
+import type { ConnectionOptions } from 'node:tls'
+
+/** A broker from `openBroker()`. */
+export interface AdminBroker {
+  readonly address: string
+  /** Runs a request of nsqd's HTTP API in this process. For {@link Admin}, not for applications. */
+  request(method: string, target: string, body?: string): Promise<{ status: number; text: string }>
+}
+
+/** Give `lookupd` or `nsqd`. With neither, Admin uses the nsqlookupd or nsqd on this machine's default ports. */
+export interface AdminOptions {
+  /** HTTP address (`host:port`) of every nsqlookupd, or of any nsqd that gossips. */
+  readonly lookupd?: string | readonly string[] | undefined
+  /** HTTP addresses (`host:port`) of the only nsqds to act on, or an embedded broker. */
+  readonly nsqd?: string | readonly string[] | AdminBroker | undefined
+  /** The secret for nsqds that run with `--http-auth`. */
+  readonly authSecret?: string | undefined
+  /** Certificates for servers that require HTTPS. */
+  readonly tls?: ConnectionOptions | undefined
+  /** Timeout of each HTTP request; 10 s by default. */
+  readonly requestTimeoutMs?: number | undefined
+  /** Resolve with `ok: false` when nodes fail, instead of rejecting with `INCOMPLETE`. */
+  readonly allowPartial?: boolean | undefined
+}
+
+/** A server that could not be reached or refused the request. */
+export interface NodeFailure {
+  readonly node: string
+  readonly kind: 'nsqd' | 'nsqlookupd'
+  /** The server's error code, or `UNREACHABLE`, `BAD_RESPONSE`, `NOT_SUPPORTED` or `CHANNEL_EXISTS`. */
+  readonly code: string
+  readonly message: string
+}
+
+/** The outcome of an operation, node by node. Lists are sorted by address. */
+export interface AdminResult<T = object> {
+  /** Whether `failed` is empty. */
+  readonly ok: boolean
+  /** The nsqds on which the operation succeeded. */
+  readonly nodes: readonly (T & { readonly node: string })[]
+  /** After a timeout the operation may still have taken effect on that node. */
+  readonly failed: readonly NodeFailure[]
+  /** The nsqds that have the topic but not the channel or message, so there was nothing to do. */
+  readonly absent: readonly NodeFailure[]
+  readonly warnings: readonly string[]
+}
+
+/** A result with the fields of `T` both per node and combined over all nodes. */
+export type TotalResult<T> = AdminResult<T> & T
+
+export interface DryRunOptions {
+  /** Report the effect and change nothing. */
+  readonly dryRun?: boolean | undefined
+}
+
+export interface Discarded {
+  /** Unfinished messages (waiting, in flight and deferred) just before the operation, counted once per channel. */
+  readonly messages: number
+}
+
+export interface ChannelSummary {
+  readonly name: string
+  readonly depth: number
+  readonly inFlight: number
+  readonly deferred: number
+  readonly consumers: number
+  /** This and the other counters start at 0 when nsqd starts. */
+  readonly messageCount: number
+  readonly requeueCount: number
+  readonly timeoutCount: number
+  readonly expiredCount: number
+  readonly deadCount: number
+  /** In a total: paused on at least one node. */
+  readonly paused: boolean
+}
+
+export interface TopicSummary {
+  readonly name: string
+  /** Messages that no channel has received yet, because there is none or the topic is paused. */
+  readonly depth: number
+  readonly messageCount: number
+  readonly messageBytes: number
+  /** In a total: paused on at least one node. */
+  readonly paused: boolean
+  readonly channels: readonly ChannelSummary[]
+}
+
+/** New values by setting name, such as `{ retain_for: '7d' }`. `null` removes an override. */
+export type SettingsChange = Readonly<Record<string, string | number | boolean | null>>
+
+/** The settings of a topic or channel on one node. Values are text, and empty where a setting has none. */
+export interface EffectiveSettings {
+  readonly settings: Readonly<Record<string, string>>
+  /** The overrides on this topic or channel itself. */
+  readonly own: Readonly<Record<string, string>>
+  /** The source of each inherited value. */
+  readonly from: Readonly<Record<string, string>>
+  /** The overrides on the topic's channels. */
+  readonly channels: Readonly<Record<string, Readonly<Record<string, string>>>>
+  /** Whether the node could not read its stored settings. */
+  readonly damaged: boolean
+}
+
+/** A position in a topic's log: `'beginning'`, `'end'`, a duration ago (`'2h'`), a time, a message id or `'channel:name'`. */
+export type Position = string | Date
+
+export interface CreateChannelOptions extends DryRunOptions {
+  /** Where the channel starts. With it, the topic must exist and the channel must not. */
+  readonly from?: Position | undefined
+}
+
+export interface SeekOptions extends DryRunOptions {
+  /** Keep unfinished messages that are older than the position, so that nothing is skipped. */
+  readonly keepUnread?: boolean | undefined
+}
+
+export interface CopyOptions extends DryRunOptions {
+  /** Replace the backlog of the destination channel if it exists. */
+  readonly force?: boolean | undefined
+}
+
+/** A channel after a seek, a copy or its creation. */
+export interface ChannelStart {
+  /** The channel's backlog at its new position. */
+  readonly messages: number
+  /** Unfinished messages that the channel loses. `null` if an nsqd is too old to report it. */
+  readonly skipped: number | null
+  /** The id of the first message at the position; `null` if there is none. */
+  readonly from: string | null
+  /** When that message was published, in ISO 8601. */
+  readonly time: string | null
+}
+
+export interface Cancellation {
+  /** The channels that will not deliver the message. */
+  readonly cancelled: readonly string[]
+  /** The channels that have it in flight or have finished it. */
+  readonly late: readonly string[]
+}
+
+/** Selects the dead letters that match every field given. Empty values are refused. */
+export interface DeadLetterFilter {
+  /** Ids of dead letters or of the original messages; at most 100. */
+  readonly ids?: readonly string[] | undefined
+  /** A value in the JSON body: `json:/customer/id=c7`. */
+  readonly where?: string | undefined
+  /** How the last delivery failed: `requeued`, `timed out` or `connection lost`. */
+  readonly why?: string | undefined
+  /** Only on this nsqd, named as in results. */
+  readonly node?: string | undefined
+}
+
+export interface ListDeadLettersOptions extends DeadLetterFilter {
+  /** Maximum number to list per nsqd, 1 to 100; 10 by default. */
+  readonly limit?: number | undefined
+  /** Bodies are truncated to this length, at most 1 MiB; 4 KiB by default. */
+  readonly maxBytes?: number | undefined
+}
+
+export interface SettleDeadLettersOptions extends DeadLetterFilter, DryRunOptions {
+  /** Maximum number in the whole cluster, taken node by node and oldest first; unlimited by default. */
+  readonly limit?: number | undefined
+  /** Start no further batch after this time. The rest is reported as `left`. */
+  readonly timeLimitMs?: number | undefined
+}
+
+export interface DeadLetter {
+  readonly node: string
+  readonly id: string
+  /** When the dead letter was written, in Unix nanoseconds. */
+  readonly timestampNs: string
+  /** Deliveries of the dead letter itself. Those of the original are in the header `##dead_attempts`. */
+  readonly attempts: number
+  /** The message's headers and the `##dead_*` ones. A number that JavaScript would change is an object: use `String(value)`. */
+  readonly headers: Readonly<Record<string, unknown>>
+  readonly body: Buffer
+  /** The length before truncation. */
+  readonly bodyBytes: number
+}
+
+export interface DeadLetterList {
+  /** Oldest first. */
+  readonly letters: readonly DeadLetter[]
+  /** All that match, listed or not. */
+  readonly count: number
+}
+
+export interface SettledDeadLetters {
+  /** How many were returned or dropped. */
+  readonly count: number
+  /** How many matching dead letters remain. */
+  readonly left: number
+}
