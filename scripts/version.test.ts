@@ -11,6 +11,7 @@ const root = path.resolve(import.meta.dirname, '../..')
 
 interface Manifest {
   readonly version: string
+  readonly bin?: Readonly<Record<string, string>>
   readonly dependencies?: Readonly<Record<string, string>>
 }
 
@@ -27,5 +28,13 @@ test('all packages, and what they depend on of ours, have one version', () => {
     for (const [other, wanted] of Object.entries(manifest.dependencies ?? {})) {
       if (other.startsWith('@tsq/')) assert.equal(wanted, version, `${name} wants ${other}`)
     }
+  }
+})
+
+test('the root, which a git URL installs, has the commands and dependency versions of the packages', () => {
+  const { bin = {}, dependencies = {} } = manifestOf('.')
+  assert.deepEqual(Object.keys(bin), Object.keys(manifestOf('packages/tsq').bin!))
+  for (const [name, version] of Object.entries(dependencies)) {
+    assert.equal(version, manifestOf('packages/nsqd').dependencies![name], name)
   }
 })

@@ -6,28 +6,12 @@ import path from 'node:path'
 
 import { build } from 'vite'
 
-/**
- * What npm installs beside the bundle: native code, of which it chooses the right one for each platform, and the client of
- * NATS, which only nodes with `--replicate-to` load.
- */
-export const INSTALLED = ['@nats-io/transport-node', '@node-rs/crc32', 'snappy']
+import { type Bundled, INSTALLED } from './manifests.ts'
+import { copyLevelAddon, nativeAddons } from './native-addons.ts'
 
-/** What users install themselves, because few need it: the stores of feeds. */
-export const LEFT_OUT = ['classic-level', 'pg']
-
-/** A package of someone else that is bundled in ours. */
-export interface Bundled {
-  readonly name: string
-  readonly version: string
-  readonly identifier: string
-  readonly text: string
-}
-
-/** Loaded by the package's index when a program opens a broker. */
-const EMBEDDED = 'open-broker'
 const LICENSES = 'licenses.json'
 
-/** Writes `bin/` and `dist/lib/` of the package into a folder. Returns the packages of others in them. */
+/** Writes `bin/` and the code under `dist/` of the package into a folder. Returns the packages of others in them. */
 export async function bundle(packageFolder: string, into: string): Promise<Bundled[]> {
   const manifest = readFileSync(path.join(packageFolder, 'package.json'), 'utf8')
   const { bin } = JSON.parse(manifest) as { readonly bin: Readonly<Record<string, string>> }
@@ -36,7 +20,8 @@ export async function bundle(packageFolder: string, into: string): Promise<Bundl
     root: packageFolder,
     publicDir: false,
     logLevel: 'warn',
-    ssr: { noExternal: true, external: [...INSTALLED, ...LEFT_OUT] },
+    plugins: [nativeAddons()],
+    ssr: { noExternal: true, external: INSTALLED },
     build: {
       ssr: true,
       outDir: into,
@@ -46,15 +31,15 @@ export async function bundle(packageFolder: string, into: string): Promise<Bundl
       minify: false,
       license: { fileName: LICENSES },
       rolldownOptions: {
-        input: { ...bin, [EMBEDDED]: `dist/src/${EMBEDDED}.js` },
+        input: { ...bin, index: 'dist/src/index.js' },
         output: {
-          entryFileNames: ({ name }) => `${name === EMBEDDED ? 'dist/src' : 'bin'}/${name}.js`,
+          entryFileNames: ({ name }) => `${name === 'index' ? 'dist/src' : 'bin'}/${name}.js`,
           chunkFileNames: 'dist/lib/[name]-[hash].js',
         },
       },
     },
   })
-  return takeLicenses(into)
+  return [...takeLicenses(into), ...copyLevelAddon(into)]
 }
 
 /** Reads the licence list that Vite wrote beside the bundle, and removes it. */

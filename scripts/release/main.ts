@@ -5,8 +5,8 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { type Bundled, INSTALLED } from './bundle.ts'
-import { manifestOf, packAll, root } from './packages.ts'
+import { type Bundled, INSTALLED, manifestOf, root } from './manifests.ts'
+import { packAll } from './packages.ts'
 
 const output = path.join(root, 'release')
 /** By what is installed, on every platform. */

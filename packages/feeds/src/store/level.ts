@@ -87,13 +87,13 @@ export class LevelStore implements Store {
   }
 }
 
-/** It is machine code, which whoever installs tsq without feeds doesn't need. */
+/** Loaded on demand, because the native addon does not exist for every platform. */
 async function loadLevel(): Promise<typeof ClassicLevel> {
   try {
     return (await import('classic-level')).ClassicLevel
   } catch (error) {
     throw new StartupError(
-      'feeds are kept in LevelDB, which is not installed: npm install classic-level@3, with --global if tsq is',
+      `cannot load LevelDB on ${process.platform}-${process.arch}; use --postgres-url instead (${String(error)})`,
       { cause: error },
     )
   }

@@ -47,7 +47,7 @@ export class PostgresStore implements Store {
    * @throws {StartupError} with a sentence for the operator, also where another process uses the table
    */
   static async open(url: string): Promise<PostgresStore> {
-    const store = new PostgresStore(await loadLibrary(), url)
+    const store = new PostgresStore(await import('pg'), url)
     try {
       const writer = await store.#connected()
       await writer.query(CREATE)
@@ -139,17 +139,5 @@ export class PostgresStore implements Store {
     }
     await client.end()
     throw new Error(`another process uses the table ${TABLE}; give each tsq feeds its own database`)
-  }
-}
-
-/** Whoever keeps feeds in LevelDB doesn't need it. */
-async function loadLibrary(): Promise<typeof Postgres> {
-  try {
-    return await import('pg')
-  } catch (error) {
-    throw new StartupError(
-      'for --postgres-url the client of PostgreSQL is needed: npm install pg@8, with --global if tsq is',
-      { cause: error },
-    )
   }
 }

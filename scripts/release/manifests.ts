@@ -1,0 +1,29 @@
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+
+export const root = path.resolve(import.meta.dirname, '../../..')
+
+/** A package of someone else that is bundled in ours. */
+export interface Bundled {
+  readonly name: string
+  readonly version: string
+  readonly identifier: string
+  readonly text: string
+}
+
+export interface Manifest {
+  readonly name: string
+  readonly version: string
+  readonly dependencies?: Readonly<Record<string, string>>
+  readonly [field: string]: unknown
+}
+
+export function manifestOf(folder: string): Manifest {
+  return JSON.parse(readFileSync(path.join(root, folder, 'package.json'), 'utf8')) as Manifest
+}
+
+/**
+ * What npm installs beside the bundle: native addons, which it selects by platform, and the NATS client. The root's
+ * package.json lists them, because an installation from a git URL reads that file.
+ */
+export const INSTALLED: string[] = Object.keys(manifestOf('.').dependencies ?? {})
