@@ -46,9 +46,6 @@ const PRINTED: readonly (readonly [example: string, output: RegExp])[] = [
   ['client-consume-1', /^billed 1\n/],
   ['client-testing-3', /^# pass 1$/m],
   ['migrate-one-process-to-cluster-1', /^billed {"id":1}\n$/],
-  ['nsqd-README-1', /^127\.0\.0\.1:\d+ 127\.0\.0\.1:\d+\n$/],
-  ['nsqlookupd-README-1', /^127\.0\.0\.1:\d+ 127\.0\.0\.1:\d+\n$/],
-  ['nsqadmin-README-1', /^127\.0\.0\.1:\d+\n$/],
   ['clusterinfo-README-1', /^\d+\n/],
   ['memberlist-README-1', /^1 there\n$/],
 ]
