@@ -1,4 +1,4 @@
-import { integer } from './options/kinds.ts'
+import { size } from './options/kinds.ts'
 import type { Option } from './options/option.ts'
 
 const MIB = 1024 * 1024
@@ -54,7 +54,7 @@ export class ConnectionMemory {
 
 /** The option that sets the limit, the same for every daemon. */
 export function connectionBytesOption(group: string): Option<number> {
-  return integer({
+  return size({
     flag: 'connection-bytes',
     default: 256 * MIB,
     min: 16 * MIB,

@@ -2,7 +2,7 @@
 
 export { formatGoDuration, parseGoDuration } from './go/duration.ts'
 export { goJson } from './go/json.ts'
-export { parseGoBoolean, parseGoFloat, parseGoInteger } from './go/scalars.ts'
+export { parseGoFloat, parseGoInteger } from './go/scalars.ts'
 
 export {
   addressList,
@@ -74,8 +74,8 @@ export { processFigures } from './process-figures.ts'
 export { exitWithoutStart, runForLife } from './process-life.ts'
 export type { LastWords, Running, SignalHandlers } from './process-life.ts'
 export { runDaemon } from './run-daemon.ts'
-export { Pattern, PatternBudget } from './pattern/pattern.ts'
-export { PatternError } from './pattern/pattern-syntax.ts'
+export { Pattern, PatternBudget, PatternError } from './pattern.ts'
+export { strftime, unknownTimeCode } from './strftime.ts'
 
 export { ConnectionMemory, connectionBytesOption } from './connection-memory.ts'
 export type { MemoryHolder } from './connection-memory.ts'

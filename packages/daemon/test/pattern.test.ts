@@ -3,8 +3,7 @@ import { suite, test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { PatternError } from '../src/pattern/pattern-syntax.ts'
-import { Pattern, PatternBudget } from '../src/pattern/pattern.ts'
+import { Pattern, PatternBudget, PatternError } from '../src/pattern.ts'
 
 function matches(expression: string, name: string): boolean {
   return new Pattern(expression).matches(name)
@@ -52,6 +51,8 @@ void suite('an expression of an auth server', () => {
     ['ä', [], ['a', '', 'ä'.normalize('NFD')]],
     ['[ä-ö]|x', ['x'], ['a']],
     ['😀?a', ['a'], ['']],
+    ['\\p{L}\\Q.b\\E', ['a.b'], ['aab', '1.b']],
+    ['a\\.b', ['a.b'], ['aab']],
     ['a{', ['a{'], ['a']],
     ['a]}', ['a]}'], []],
     ['x^', [], ['x', 'x^']],
@@ -94,14 +95,13 @@ void suite('an expression of an auth server', () => {
     '(?#x)',
     '(a)\\1',
     '\\k<x>',
-    '\\p{L}',
-    '\\Qa.b\\E',
     '\\8',
     '\\y',
     '\\ü',
     '\\x{110000}',
     '[a-\\d]',
     '((a{1000}){1000}){1000}',
+    '((((){1000}){1000}){1000}){1000}',
     'a'.repeat(1_001),
     '('.repeat(600) + ')'.repeat(600),
   ]
@@ -161,6 +161,24 @@ void suite('an expression of an auth server', () => {
       }),
       { numRuns: 3_000 },
     )
+  })
+
+  void test('is refused for its cost before it is compiled', () => {
+    // The final parenthesis is a syntax error, which compiling would report instead.
+    for (const expression of [
+      `(${'ab.'.repeat(300)}){1000}(`,
+      `(?i)${'[b-\u{1e900}]'.repeat(100)}(`,
+    ]) {
+      assert.throws(() => new Pattern(expression), /too large/)
+    }
+    assert.ok(
+      matches('[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}', '123e4567-e89b-12d3-a456-426614174000'),
+    )
+  })
+
+  void test('can be searched for in any text', () => {
+    assert.ok(new Pattern('(?i)josé').occursIn('a\nJOSÉ b'))
+    assert.ok(!new Pattern('^b').occursIn('ab'))
   })
 
   void test('never does anything but compile or be refused', () => {

@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import {
   ConnectionMemory,
   HttpServer,
   type Logger,
+  readTextFile,
   silentLogger,
   StartupError,
   withDefaults,
@@ -128,7 +128,7 @@ export class Feeds implements AsyncDisposable {
 
   async #listen(options: FeedsOptions): Promise<void> {
     const { apiSecretFile: file, httpAddress: address, connectionBytes } = options
-    const secrets = parseSecrets(file === '' ? '' : readFileSync(file, 'utf8'))
+    const secrets = parseSecrets(file === '' ? '' : readTextFile(file))
     const logger = this.#logger
     const context = {
       store: this.#kept,

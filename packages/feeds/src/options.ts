@@ -1,15 +1,14 @@
-import { readFileSync } from 'node:fs'
-
 import {
+  addressList,
   connectionBytesOption,
   defineOptions,
   duration,
   integer,
   logOptions,
   type OptionsOf,
+  readTextFile,
   tables,
   text,
-  textList,
 } from '@tsq/daemon'
 
 import { Groups } from './groups.ts'
@@ -39,7 +38,7 @@ export const feedsOptions = defineOptions({
     doc: 'file with a line key:secret for each application, whose tokens are then asked for; without it anyone may read and write',
     check: (file) => {
       try {
-        return file !== '' && parseSecrets(readFileSync(file, 'utf8')).size === 0
+        return file !== '' && parseSecrets(readTextFile(file)).size === 0
           ? 'has no secret in it'
           : undefined
       } catch (error) {
@@ -49,7 +48,7 @@ export const feedsOptions = defineOptions({
   }),
   connectionBytes: connectionBytesOption(LISTENING),
 
-  nsqdTcpAddresses: textList({
+  nsqdTcpAddresses: addressList({
     flag: 'nsqd-tcp-address',
     key: 'nsqd_tcp_addresses',
     group: QUEUE,

@@ -1,5 +1,6 @@
 import { nsqdSecretOption } from '@tsq/clusterinfo'
 import {
+  addressList,
   boolean,
   connectionBytesOption,
   defineOptions,
@@ -58,13 +59,13 @@ export const nsqadminOptions = defineOptions({
     doc: "serve /static and /fonts from this folder, for work on the page's files",
   }),
 
-  lookupdHttpAddresses: textList({
+  lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
     key: 'nsqlookupd_http_addresses',
     group: CLUSTER,
     doc: 'find the cluster by the nsqlookupd at this host:port',
   }),
-  nsqdHttpAddresses: textList({
+  nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     key: 'nsqd_http_addresses',
     group: CLUSTER,

@@ -1,13 +1,12 @@
 // All checks before nsqadmin listens. The texts are those of nsqadmin 1.3.0 where it has the same.
 
 import { lookup } from 'node:dns/promises'
-import { readFileSync } from 'node:fs'
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { createSecureContext, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
 import { readNsqdSecret } from '@tsq/clusterinfo'
-import { maskSecrets, parseListenAddress, StartupError } from '@tsq/daemon'
+import { maskSecrets, parseListenAddress, readTextFile, StartupError } from '@tsq/daemon'
 
 import { parseUser, type User } from './auth/users.ts'
 import { Cidr } from './cidr.ts'
@@ -78,7 +77,10 @@ function isUpstreamTlsSet(options: NsqadminOptions): boolean {
 
 function loadPair(certFile: string, keyFile: string): SecureContextOptions {
   try {
-    const pair = { cert: readFileSync(certFile), key: readFileSync(keyFile) }
+    const pair = {
+      cert: Buffer.from(readTextFile(certFile)),
+      key: Buffer.from(readTextFile(keyFile)),
+    }
     createSecureContext(pair)
     return pair
   } catch (cause) {
@@ -90,7 +92,7 @@ function loadPair(certFile: string, keyFile: string): SecureContextOptions {
 function loadAuthorities(file: string): Buffer {
   let bytes: Buffer
   try {
-    bytes = readFileSync(file)
+    bytes = Buffer.from(readTextFile(file))
   } catch (cause) {
     const text = `failed to read TLS root CA file ${file} - ${reasonOf(cause)}`
     throw new StartupError(text, { cause })

@@ -1,7 +1,13 @@
-import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 
-import { isHostPort, parseListenAddress, StartupError, text, textList } from '@tsq/daemon'
+import {
+  isHostPort,
+  parseListenAddress,
+  readTextFile,
+  StartupError,
+  text,
+  textList,
+} from '@tsq/daemon'
 
 const GROUP = 'Gossip'
 const KEY_BYTES = [16, 24, 32]
@@ -97,7 +103,7 @@ export function readKeys(file: string): Buffer[] {
   }
   let lines: string[]
   try {
-    lines = readFileSync(file, 'utf8').split('\n')
+    lines = readTextFile(file).split('\n')
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     return refuse(code === 'ENOENT' ? 'there is no such file' : message, error)

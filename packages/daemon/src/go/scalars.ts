@@ -1,4 +1,4 @@
-// Numbers and truth values as Go's flag package and strconv read them, because NSQ's command lines are
+// Numbers as Go's flag package and strconv read them, because NSQ's command lines are
 // written that way.
 
 /** Why a number was refused, in the words of Go's flag package. */
@@ -27,15 +27,6 @@ export function parseGoFloat(text: string): number | GoNumberProblem {
   if (!GO_FLOAT.test(text)) return 'parse error'
   const value = Number(text.replaceAll('_', ''))
   return Number.isFinite(value) ? value : 'value out of range'
-}
-
-const TRUE_WORDS: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
-const FALSE_WORDS: ReadonlySet<string> = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
-
-/** Reads one of the twelve words Go takes for true and false; undefined for any other. */
-export function parseGoBoolean(text: string): boolean | undefined {
-  if (TRUE_WORDS.has(text)) return true
-  return FALSE_WORDS.has(text) ? false : undefined
 }
 
 /** Text in double quotes with what would garble a terminal escaped, like Go's `%q`. */

@@ -81,7 +81,13 @@ const ARRAY = /^\[\s*(?:["'\]]|[\d.,\s]+\]$)/
 
 function parse(option: Option<unknown>, text: string): unknown {
   if (option.isFileOnly || (option.isList && ARRAY.test(text))) {
-    return option.fromConfig(parseToml(`value = ${text}`)['value'])
+    const { value: items } = parseToml(`value = ${text}`)
+    if (option.kind !== 'custom' || !Array.isArray(items)) return option.fromConfig(items)
+    // Such as `--consumer-opt`: each item is one use of the flag.
+    return items.reduce(
+      (all: unknown, item: unknown) => option.append(all, option.fromConfig(item)),
+      option.default,
+    )
   }
   const value = text === '""' ? '' : text
   return option.isList ? option.fromConfig(value) : option.parse(value)

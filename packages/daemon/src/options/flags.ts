@@ -1,7 +1,9 @@
 // Command lines in the manner of Go's flag package: one dash or two, `-x=v` or `-x v`, a bare boolean. Flags end at
 // `--` or at the first word that isn't one.
 
-import { goQuote, parseGoBoolean } from '../go/scalars.ts'
+import { parseBoolean } from '@tsq/protocol'
+
+import { goQuote } from '../go/scalars.ts'
 import { OptionValueError } from './option.ts'
 import type { Option } from './option.ts'
 import { suggestion } from './nearest.ts'
@@ -120,7 +122,7 @@ function readValue(option: Option<unknown>, text: string): unknown {
 }
 
 function readBoolean(name: string, text: string): boolean {
-  const value = parseGoBoolean(text)
+  const value = parseBoolean(text)
   if (value === undefined) {
     throw new FlagError(`invalid boolean value ${goQuote(text)} for -${name}: parse error`)
   }

@@ -5,12 +5,12 @@
 //   test     => both { "or" both }     both => one { "and" one }     one => "not" one | value [ ( "==" | "!=" ) value ] | "(" test ")"
 //   value    => text in quotes | number | name { "." name } [ ".strftime(" text in quotes ")" ]
 
+import { strftime, unknownTimeCode } from '@tsq/daemon'
 import { ExpressionError } from '@tsq/expression'
 import { stringifyJson } from '@tsq/daemon/json'
 
 import { type Activity, isObject } from '../activity/activity.ts'
 import { parseTime } from '../activity/time.ts'
-import { strftime, unknownPart } from './strftime.ts'
 
 /** Makes the text for an activity. Fields that it doesn't have are empty. */
 export type Template = (activity: Activity) => string
@@ -143,13 +143,13 @@ class Parser {
     const format = this.#next()
     if (format.kind !== 'quoted') this.#fail(format, 'expected a format such as "%Y-%m-%d"')
     const text = format.text.slice(1, -1)
-    const unknown = unknownPart(text)
+    const unknown = unknownTimeCode(text)
     if (unknown !== undefined) this.#fail(format, `${unknown} means nothing in a time`)
     this.#expect(')')
     return (activity) => {
       const time = fieldOf(activity, path)
       const micros = typeof time === 'string' ? parseTime(time) : undefined
-      return micros === undefined ? '' : strftime(new Date(micros / 1_000), text)
+      return micros === undefined ? '' : strftime(text, new Date(micros / 1_000), 'utc')
     }
   }
 

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 
+import { strftime, unknownTimeCode } from '@tsq/daemon'
 import { LINUX_ONLY } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import type { Activity } from '../../src/activity/activity.ts'
-import { strftime, unknownPart } from '../../src/aggregate/strftime.ts'
 import { parseTemplate } from '../../src/aggregate/template.ts'
 import { DEFAULT_AGGREGATION } from '../../src/groups.ts'
 
@@ -91,11 +91,11 @@ test('any text is a template or has a mistake with a place', () => {
 
 test('times are written as date does it', { skip: LINUX_ONLY }, () => {
   const format = '%Y %m %d %H %M %S %j %y %U %W %u %w %V %G %a %b %%'
-  assert.equal(unknownPart(format), undefined)
+  assert.equal(unknownTimeCode(format), undefined)
   const days = Array.from({ length: 400 }, (_, at) => 1_700_000_000 + at * 86_400 * 11)
   const input = days.map((seconds) => `@${seconds}\n`).join('')
   const env = { ...process.env, TZ: 'UTC', LC_ALL: 'C' }
   const told = execFileSync('date', ['-f', '-', `+${format}`], { input, encoding: 'utf8', env })
-  const ours = days.map((seconds) => `${strftime(new Date(seconds * 1_000), format)}\n`)
+  const ours = days.map((seconds) => `${strftime(format, new Date(seconds * 1_000), 'utc')}\n`)
   assert.equal(ours.join(''), told)
 })

@@ -1,12 +1,12 @@
 import type { SecureContextOptions } from 'node:tls'
 
-import { boolean, isHostPort, loadClientTls, text, textList } from '@tsq/daemon'
+import { addressList, boolean, isHostPort, loadClientTls, text } from '@tsq/daemon'
 
 const DISCOVERY = 'Discovery'
 
 /** The options for connecting to nsqlookupd. */
 export const lookupOptions = {
-  nsqlookupdTcpAddresses: textList({
+  nsqlookupdTcpAddresses: addressList({
     flag: 'lookupd-tcp-address',
     key: 'nsqlookupd_tcp_addresses',
     group: DISCOVERY,

@@ -5,6 +5,7 @@ import { crc32 } from 'node:zlib'
 import { BROKER_DEFAULTS } from '@tsq/broker'
 import { gossipOptions, gossipRules } from '@tsq/clusterinfo/gossip'
 import {
+  addressList,
   boolean,
   choice,
   connectionBytesOption,
@@ -14,6 +15,7 @@ import {
   logOptions,
   maskSecrets,
   type OptionsOf,
+  size,
   text,
   textList,
 } from '@tsq/daemon'
@@ -101,7 +103,7 @@ export const nsqdOptions = defineOptions({
     group: STORAGE,
     doc: 'answer OK when a message is in memory, handed to the operating system, or synced to the device',
   }),
-  maxBytesPerFile: integer({
+  maxBytesPerFile: size({
     flag: 'max-bytes-per-file',
     default: BROKER_DEFAULTS.maxBytesPerFile,
     min: 1024,
@@ -122,14 +124,14 @@ export const nsqdOptions = defineOptions({
     group: STORAGE,
     doc: 'longest time a written message stays unsynced',
   }),
-  tailBytesPerTopic: integer({
+  tailBytesPerTopic: size({
     flag: 'tail-bytes-per-topic',
     default: BROKER_DEFAULTS.tailBytesPerTopic,
     min: MIB,
     group: STORAGE,
     doc: "bytes of a topic's newest messages kept in memory",
   }),
-  tailBytes: integer({
+  tailBytes: size({
     flag: 'tail-bytes',
     default: BROKER_DEFAULTS.tailBytes,
     min: 2 * MIB,
@@ -165,7 +167,7 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'longest time a message may stay unanswered, touched or not',
   }),
-  maxMsgSize: integer({
+  maxMsgSize: size({
     flag: 'max-msg-size',
     default: MIB,
     min: 1,
@@ -180,7 +182,7 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'longest delay of a requeued or deferred message',
   }),
-  maxBodySize: integer({
+  maxBodySize: size({
     flag: 'max-body-size',
     default: 5 * MIB,
     min: 1,
@@ -215,7 +217,7 @@ export const nsqdOptions = defineOptions({
     group: CLIENTS,
     doc: 'highest RDY count a client may ask for',
   }),
-  maxOutputBufferSize: integer({
+  maxOutputBufferSize: size({
     flag: 'max-output-buffer-size',
     default: 65_536,
     min: 64,
@@ -280,7 +282,7 @@ export const nsqdOptions = defineOptions({
     doc: 'how long an HTTP request to an nsqlookupd or auth server may take in all',
   }),
 
-  authHttpAddresses: textList({
+  authHttpAddresses: addressList({
     flag: 'auth-http-address',
     key: 'auth_http_addresses',
     group: AUTH,

@@ -1,4 +1,13 @@
-import { boolean, duration, floatList, integer, isHostPort, type Option, text } from '@tsq/daemon'
+import {
+  boolean,
+  duration,
+  floatList,
+  integer,
+  isHostPort,
+  type Option,
+  size,
+  text,
+} from '@tsq/daemon'
 
 const GROUP = 'Statistics'
 /** The largest payload of a UDP packet. */
@@ -32,7 +41,7 @@ export const statisticsOptions = {
     group: GROUP,
     doc: 'goes before every name; %s stands for broadcast address and HTTP port',
   }),
-  statsdUdpPacketSize: integer({
+  statsdUdpPacketSize: size({
     flag: 'statsd-udp-packet-size',
     default: 508,
     min: 1,

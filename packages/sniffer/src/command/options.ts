@@ -1,16 +1,17 @@
 import {
+  addressList,
   boolean,
+  custom,
   defineOptions,
   duration,
   integer,
   isHostPort,
-  OptionValueError,
-  parseGoDuration,
   type OptionsOf,
-  custom,
+  OptionValueError,
   text,
   textList,
 } from '@tsq/daemon'
+import { parseDuration } from '@tsq/protocol'
 
 const NSQD_PORT = 4150
 const LIVE = 'Live'
@@ -35,7 +36,7 @@ export const sniffOptions = defineOptions({
     group: LIVE,
     doc: 'capture the first 128 bytes of each packet: a hundredth of the work, without most bodies',
   }),
-  nsqdHttpAddresses: textList({
+  nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     group: LIVE,
     doc: 'an nsqd to ask who was subscribed before the capture began, host:port. Unless given, the one on this machine, if it answers',
@@ -142,7 +143,7 @@ export function clocksAhead(
 
 function clockIn(given: string): [path: string, us: number] {
   const at = given.lastIndexOf('=')
-  return [given.slice(0, at), (parseGoDuration(given.slice(at + 1)) ?? Number.NaN) * 1_000]
+  return [given.slice(0, at), (parseDuration(given.slice(at + 1)) ?? Number.NaN) * 1_000]
 }
 
 function clocksProblem(given: readonly string[]): string | undefined {

@@ -20,11 +20,6 @@ function valueOf(path: readonly string[]): Name<BodyView> {
 
 /** Looks for the pattern anywhere in a text, in time that grows only with their lengths. */
 function matcher(pattern: string): (text: string) => boolean {
-  // Alone first, so that a mistake is shown as it was written.
-  void new Pattern(pattern)
-  const anywhere = new Pattern(`(?s:.*)(?:${pattern})(?s:.*)`)
-  return (text) => {
-    // The engine knows only ASCII. All other characters count as one that no name has.
-    return anywhere.matches(text.replace(/[^\0-\x7f]/g, '\x7f'))
-  }
+  const compiled = new Pattern(pattern)
+  return (text) => compiled.occursIn(text)
 }

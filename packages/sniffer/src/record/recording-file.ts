@@ -1,6 +1,8 @@
 import { closeSync, existsSync, openSync, writeSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
+import { strftime } from '@tsq/daemon'
+
 import { encodeFileHeader, type RecordingHeader } from './format/format.ts'
 
 export interface RecordingFileOptions {
@@ -93,20 +95,8 @@ export class RecordingFile {
   }
 }
 
-function two(value: number): string {
-  return String(value).padStart(2, '0')
-}
-
 function nameFor(path: string, date: Date): string {
-  const parts: Readonly<Record<string, string>> = {
-    Y: String(date.getFullYear()),
-    m: two(date.getMonth() + 1),
-    d: two(date.getDate()),
-    H: two(date.getHours()),
-    M: two(date.getMinutes()),
-    S: two(date.getSeconds()),
-  }
-  return path.replace(/%([YmdHMS])/g, (_, letter: string) => parts[letter]!)
+  return strftime(path, date, 'local', 'YmdHMS')
 }
 
 /** `a.tsqrec` becomes `a-2.tsqrec`. */

@@ -1,10 +1,9 @@
 // `--consumer-opt` and `--producer-opt`: options of the client library as `key,value`, with go-nsq's names.
 
-import { readFileSync } from 'node:fs'
 import type { ConnectionOptions as TlsOptions, SecureVersion } from 'node:tls'
 
 import type { ConsumerOptions, ProducerOptions } from '@tsq/client'
-import { custom, formatGoDuration, type Option, OptionValueError } from '@tsq/daemon'
+import { custom, formatGoDuration, type Option, OptionValueError, readTextFile } from '@tsq/daemon'
 
 import { parseBoolean, parseDuration, parseFloat, parseInteger, refuse } from './client-values.ts'
 import { FatalError } from './fatal-error.ts'
@@ -313,7 +312,7 @@ function checkRange(
 
 function readPem(what: string, file: string): Buffer {
   try {
-    return readFileSync(file)
+    return Buffer.from(readTextFile(file))
   } catch (error) {
     throw new OptionValueError(`ERROR: failed to read ${what} file ${(error as Error).message}`)
   }

@@ -1,6 +1,7 @@
 // Reads the values of client options like go-nsq, with its error texts.
 
-import { OptionValueError, parseGoBoolean, parseGoDuration, parseGoFloat } from '@tsq/daemon'
+import { OptionValueError, parseGoFloat } from '@tsq/daemon'
+import { parseBoolean as readBoolean, parseDuration as readDuration } from '@tsq/protocol'
 
 type Given = string | true
 
@@ -11,7 +12,7 @@ export function refuse(name: string, value: Given, reason: string): never {
 
 export function parseBoolean(name: string, value: Given): boolean {
   if (value === true) return true
-  return parseGoBoolean(value) ?? refuse(name, value, syntax('ParseBool', value))
+  return readBoolean(value) ?? refuse(name, value, syntax('ParseBool', value))
 }
 
 /** Decimal only. */
@@ -36,7 +37,7 @@ export function parseFloat(name: string, value: Given): number {
 /** Milliseconds. A unit is needed. */
 export function parseDuration(name: string, value: Given): number {
   if (value === true) return refuse(name, value, 'invalid value type')
-  return parseGoDuration(value) ?? refuse(name, value, durationProblem(value))
+  return readDuration(value) ?? refuse(name, value, durationProblem(value))
 }
 
 function syntax(parser: string, value: string): string {

@@ -9,10 +9,11 @@ import {
   Producer,
   type ProducerOptions,
 } from '@tsq/client'
+import { formatTime } from '@tsq/protocol'
 
 import { type ClientOptions, connectionOptionsOf } from './client-options.ts'
 import { connectProblem, FatalError } from './fatal-error.ts'
-import { libraryLogger } from './go-log.ts'
+import { libraryLogger, logLine } from './go-log.ts'
 import { userAgent } from './identity.ts'
 import type { SourceOptions } from './sources.ts'
 
@@ -39,6 +40,9 @@ export function makeConsumer(
   defaults: Partial<ConsumerOptions> = {},
   overrides: Partial<ConsumerOptions> = {},
 ): Consumer {
+  const { since } = source
+  if (since !== undefined)
+    logLine(`${topic}: --since=${since.text} is ${formatTime(since.at.getTime())}`)
   try {
     return new Consumer({
       maxFrameBytes: ANY_SIZE_BYTES,
@@ -51,7 +55,7 @@ export function makeConsumer(
       nsqd: source.nsqdTcpAddresses,
       lookupd: source.lookupdHttpAddresses,
       maxInFlight: source.maxInFlight,
-      from: source.since?.at.toISOString(),
+      from: since?.at.toISOString(),
       userAgent: userAgent(program),
       logger: libraryLogger(`${topic}/${channel}`),
       ...overrides,

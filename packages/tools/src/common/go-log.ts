@@ -1,6 +1,7 @@
 // Lines as Go's log package writes them: `2026/01/31 07:47:37 TEXT`, local time, on standard error.
 
 import type { Logger } from '@tsq/client'
+import { strftime } from '@tsq/daemon'
 
 /** Erases a status line on the current line of the terminal. */
 const CLEAR_LINE = '\r\u001B[K'
@@ -9,12 +10,7 @@ const CLEAR_LINE = '\r\u001B[K'
 export function logLine(text: string): void {
   const { stderr } = process
   const start = stderr.isTTY ? CLEAR_LINE : ''
-  stderr.write(`${start}${goTimestamp(new Date())} ${oneLine(text)}\n`)
-}
-
-function goTimestamp(date: Date): string {
-  const day = `${date.getFullYear()}/${two(date.getMonth() + 1)}/${two(date.getDate())}`
-  return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`
+  stderr.write(`${start}${strftime('%Y/%m/%d %H:%M:%S', new Date(), 'local')} ${oneLine(text)}\n`)
 }
 
 let instances = 0
@@ -46,8 +42,4 @@ function oneLine(text: string): string {
     /[\u0000-\u0008\u000a-\u001f\u007f-\u009f]/g,
     (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`,
   )
-}
-
-function two(value: number): string {
-  return String(value).padStart(2, '0')
 }

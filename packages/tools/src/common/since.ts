@@ -1,11 +1,10 @@
 // `--since`: a new channel begins in the past.
 
 import { type Consumer, NotSupportedError } from '@tsq/client'
-import { custom, OptionValueError, parseGoDuration } from '@tsq/daemon'
+import { custom, OptionValueError } from '@tsq/daemon'
+import { parseDuration, parseTime } from '@tsq/protocol'
 
 import { FatalError } from './fatal-error.ts'
-
-const HOURS_A_DAY = 24
 
 /** A moment in the past. */
 export interface Since {
@@ -16,14 +15,14 @@ export interface Since {
 
 /** Reads a span before `now`, such as `7d` or `1h30m`, or a date and time. @throws {OptionValueError} */
 export function parseSince(text: string, now = Date.now()): Since {
-  const inHours = text.replace(/^(\d+)d/, (_, days) => `${Number(days) * HOURS_A_DAY}h`)
-  const agoMs = parseGoDuration(inHours)
-  const at = new Date(agoMs === undefined ? text : now - agoMs)
-  const isTime = agoMs !== undefined || /^\d{4}-\d\d-\d\d/.test(text)
-  if (!isTime || Number.isNaN(at.getTime())) {
+  const agoMs = parseDuration(text)
+  // For compatibility, a date alone means midnight UTC in this option.
+  const time = text.trim().replace(/^\d{4}-\d\d-\d\d$/, '$&Z')
+  const ms = agoMs === undefined ? parseTime(time, now) : now - agoMs
+  if (ms === undefined) {
     throw new OptionValueError('must be a duration such as 10m, or a time such as 2026-01-31T07:00')
   }
-  return { text, at }
+  return { text, at: new Date(ms) }
 }
 
 export function sinceOption(group: string) {

@@ -1,6 +1,6 @@
 // The flags that say where messages come from. Every consuming tool has them.
 
-import { integer, textList } from '@tsq/daemon'
+import { addressList, integer } from '@tsq/daemon'
 import type { OptionsOf } from '@tsq/daemon'
 
 import { clientOptions } from './client-options.ts'
@@ -11,12 +11,12 @@ const GROUP = 'Source'
 /** The flags of a tool that consumes; spread them into its table. */
 export function sourceOptions(maxInFlightDoc = 'most messages in hand at once') {
   return {
-    nsqdTcpAddresses: textList({
+    nsqdTcpAddresses: addressList({
       flag: 'nsqd-tcp-address',
       group: GROUP,
       doc: 'nsqd to consume from, host:port',
     }),
-    lookupdHttpAddresses: textList({
+    lookupdHttpAddresses: addressList({
       flag: 'lookupd-http-address',
       group: GROUP,
       doc: 'nsqlookupd to ask which nsqd have the topic, host:port or URL',

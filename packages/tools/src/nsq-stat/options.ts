@@ -1,13 +1,13 @@
 import { nsqdSecretOption } from '@tsq/clusterinfo'
 import {
+  addressList,
   boolean,
   custom,
   defineOptions,
   duration,
-  OptionValueError,
   type OptionsOf,
+  OptionValueError,
   text,
-  textList,
 } from '@tsq/daemon'
 
 import { addressProblem } from '../common/sources.ts'
@@ -17,11 +17,11 @@ const MOST_ROWS = 0x7fff_ffff
 export const nsqStatOptions = defineOptions({
   topic: text({ flag: 'topic', default: '', doc: 'topic to look at' }),
   channel: text({ flag: 'channel', default: '', doc: 'channel to look at' }),
-  nsqdHttpAddresses: textList({
+  nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     doc: 'HTTP address of an nsqd, host:port',
   }),
-  lookupdHttpAddresses: textList({
+  lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
     doc: 'HTTP address of an nsqlookupd to ask which nsqd have the topic, host:port',
   }),

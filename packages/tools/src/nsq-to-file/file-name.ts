@@ -2,10 +2,16 @@
 
 import os from 'node:os'
 
+import { strftime } from '@tsq/daemon'
+
 import { FatalError } from '../common/fatal-error.ts'
 import { EXTENSIONS } from './compression.ts'
 import { compressionOf, type NsqToFileOptions } from './options.ts'
-import { strftime } from './strftime.ts'
+
+/** Formats `--datetime-format`. Like NSQ's, it leaves other codes than these as they are. */
+export function formatDatetime(format: string, date: Date): string {
+  return strftime(format, date, 'local', 'YymdHIMSpBbAaZz%')
+}
 
 const REV = '<REV>'
 
@@ -49,7 +55,7 @@ export class FileNames {
     const second = Math.floor(nowMs / 1_000)
     if (second !== this.#second) {
       this.#second = second
-      const datetime = strftime(this.#datetimeFormat, new Date(nowMs))
+      const datetime = formatDatetime(this.#datetimeFormat, new Date(nowMs))
       this.#current = this.#format.replaceAll('<DATETIME>', () => datetime)
     }
     return this.#current

@@ -8,6 +8,7 @@ import {
   type OptionsOf,
   Pattern,
   PatternError,
+  size,
   text,
   textList,
 } from '@tsq/daemon'
@@ -114,7 +115,7 @@ export const nsqToFileOptions = defineOptions({
     group: ROTATION,
     doc: 'messages wait at most this long to be synced and finished',
   }),
-  rotateSize: integer({
+  rotateSize: size({
     flag: 'rotate-size',
     default: 0,
     group: ROTATION,
@@ -201,7 +202,6 @@ export function levelOf(word: string): LogLevel | undefined {
 /** @throws {PatternError} */
 export function topicFilter(expression: string): (topic: string) => boolean {
   if (expression === '') return () => true
-  // It may match anywhere in the name, but a pattern matches whole names.
-  const pattern = new Pattern(`.*(?:${expression}).*`)
-  return (topic) => pattern.matches(topic)
+  const pattern = new Pattern(expression)
+  return (topic) => pattern.occursIn(topic)
 }

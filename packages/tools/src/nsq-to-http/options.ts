@@ -1,4 +1,5 @@
 import {
+  addressList,
   boolean,
   defineOptions,
   duration,
@@ -29,12 +30,12 @@ export const nsqToHttpOptions = defineOptions({
     group: REQUESTS,
     doc: 'most messages being sent at once',
   }),
-  post: textList({
+  post: addressList({
     flag: 'post',
     group: REQUESTS,
     doc: 'URL to post messages to; the body is the message as it is',
   }),
-  get: textList({
+  get: addressList({
     flag: 'get',
     group: REQUESTS,
     doc: 'URL to get for each message; %s in its path or query stands for the message, %% for a percent sign',

@@ -1,5 +1,5 @@
 import { parseChannelName, parseTopicName } from '@tsq/protocol'
-import { defineOptions, integer, type OptionsOf, text, textList } from '@tsq/daemon'
+import { addressList, defineOptions, integer, type OptionsOf, text, textList } from '@tsq/daemon'
 
 import { clientOptions } from '../common/client-options.ts'
 import { addressProblem, sourceOptions } from '../common/sources.ts'
@@ -17,7 +17,7 @@ export const nsqToNsqOptions = defineOptions({
     group: DESTINATION,
     doc: 'topic to publish to, instead of one with the name of the source',
   }),
-  destinations: textList({
+  destinations: addressList({
     flag: 'destination-nsqd-tcp-address',
     group: DESTINATION,
     doc: 'nsqd to publish to, host:port',

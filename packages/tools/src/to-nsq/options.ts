@@ -1,4 +1,4 @@
-import { defineOptions, integer, type OptionsOf, text, textList } from '@tsq/daemon'
+import { addressList, defineOptions, integer, type OptionsOf, text } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
 import { clientOptions } from '../common/client-options.ts'
@@ -9,7 +9,7 @@ const INPUT = 'Input'
 /** Every flag of to_nsq. */
 export const toNsqOptions = defineOptions({
   topic: text({ flag: 'topic', default: '', group: DESTINATION, doc: 'topic to publish to' }),
-  nsqdTcpAddresses: textList({
+  nsqdTcpAddresses: addressList({
     flag: 'nsqd-tcp-address',
     group: DESTINATION,
     doc: 'nsqd to publish to, host:port; every record goes to each of them',
