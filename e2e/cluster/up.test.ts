@@ -258,7 +258,7 @@ describe('signals to tsq up', () => {
         // A process that is stopped takes no notice of SIGTERM.
         process.kill(state.daemons.at(-1)!.pid!, 'SIGSTOP')
         up.kill('SIGINT')
-        await eventually('it is stopping', () => output().includes('once more to kill'))
+        await eventually('it is stopping', () => output().includes('again to kill'))
         // npm passes on the one that the terminal has sent already.
         up.kill('SIGINT')
         await pause(600)

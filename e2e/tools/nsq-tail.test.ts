@@ -99,15 +99,12 @@ void suite('nsq_tail', () => {
       `--nsqd-tcp-address=${nsqd.address}`,
       `--channel=${CHANNEL}`,
       '--n=1',
-      '--pretty-json',
       topic,
+      '--pretty-json',
     ])
     t.after(() => tool.end('SIGKILL'))
     assert.deepEqual(await tool.ended(), { code: 0, signal: null })
     assert.equal(tool.stdout, '{\n  "a": [\n    1\n  ]\n}\n')
-    const late = await runTool('tsq', ['tail', topic, '--n=1'])
-    assert.equal(late.code, 1)
-    assert.match(late.stderr, /flags come first: tsq tail \[flags\] <topic>/)
   })
 
   void test('ends with 1 when an nsqd refuses', async () => {

@@ -25,12 +25,12 @@ test('no message is missing after a drill', async (t) => {
   assert.equal(status.match(/ OK /g)?.length, 8, status)
 
   const unasked = run(process.execPath, [TSQ, 'drill', data])
-  await assert.rejects(unasked, /nobody is there to be asked; add --yes/)
+  await assert.rejects(unasked, /without a terminal; add --yes/)
 
   const { stdout } = await run(process.execPath, [TSQ, 'drill', data, '--yes', '--messages=30000'])
   t.diagnostic(stdout)
   assert.match(stdout, /^ +all +30,000 +30,000 +[\d,]+ +0$/m)
-  assert.match(stdout, /nsqd-\d delivers what nsqd-3 had, \d+ s after its end/)
+  assert.match(stdout, /nsqd-\d delivers the backlog of nsqd-3, \d+ s after the kill/)
   assert.match(stdout, /^missing 0: /m)
   assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
 })

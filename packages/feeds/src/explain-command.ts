@@ -3,14 +3,13 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { defineOptions, resolveOptions, text } from '@tsq/daemon'
-import { toMoment } from '@tsq/expression'
+import { boolean, defineOptions, type OptionsOf, text } from '@tsq/daemon'
+import { argument, defineVerb, print, printJson, repeated, UsageError } from '@tsq/daemon/command'
+import { explain, toMoment } from '@tsq/expression'
 
 import { type Activity, isObject } from './activity/activity.ts'
 import { explainScores } from './rank/explain.ts'
 import { parseRanking, parseVariables, type Ranking } from './rank/ranking.ts'
-
-const USAGE = 'tsq feeds explain [flags] <score> <activity.json>...'
 
 /** The flags of `tsq feeds explain`. */
 const options = defineOptions({
@@ -29,56 +28,38 @@ const options = defineOptions({
     default: '',
     doc: 'what the score calls external, as JSON: {"X": 42}',
   }),
+  json: boolean({ flag: 'json', default: false, doc: 'print JSON' }),
 })
 
-/** The command line can't be used as it is. */
-class UsageError extends Error {}
+export const explainCommand = defineVerb({
+  options,
+  args: { input: repeated(argument('a score expression, and .json files of activities')) },
+  examples: [
+    `'decay_gauss(time) * log(likes + 1)' ann.json bob.json`,
+    '--ranking=hot.json ann.json',
+  ],
+  run: (invocation) => explainFiles(invocation.args.input, invocation.options),
+})
 
-/** Exit code 1 when a score or a file is wrong, 2 for a command line that can't be used. */
-export function explainCommand(argv: readonly string[]): void {
-  // Flags may also stand behind the words.
-  const first = argv.findIndex((word) => /^--?(?:at|ranking|vars|help)\b/.test(word))
-  const given = resolveOptions(options, {
-    program: 'tsq feeds explain',
-    argv: first === -1 ? argv : [...argv.slice(first), ...argv.slice(0, first)],
-    builtIn: { config: false, version: false },
-  })
-  if (given.kind === 'help') {
-    process.stdout.write(`Usage: ${USAGE}\n\n${given.text}\n`)
-    return
-  }
-  if (given.kind !== 'options') {
-    process.stderr.write(`${given.kind === 'error' ? given.message : `usage: ${USAGE}`}\n`)
-    process.exitCode = 2
-    return
-  }
-  try {
-    process.stdout.write(explainFiles(given.positional, given.values))
-  } catch (error) {
-    process.stderr.write(`tsq feeds explain: ${(error as Error).message}\n`)
-    process.exitCode = error instanceof UsageError ? 2 : 1
-  }
-}
-
-interface Values {
-  readonly at: string
-  readonly ranking: string
-  readonly variables: string
-}
-
-function explainFiles(words: readonly string[], { at, ranking, variables }: Values): string {
+function explainFiles(words: readonly string[], values: OptionsOf<typeof options>): void {
+  const { at, ranking, variables, json } = values
   const [score, ...others] = words.filter((word) => !isFile(word))
   const files = words.filter(isFile)
   if (others.length > 0) throw new UsageError(`there is more than one score: ${others[0]}`)
   if (files.length === 0 || (score === undefined && ranking === '')) {
-    throw new UsageError(`usage: ${USAGE}`)
+    throw new UsageError('needs a score or --ranking, and at least one .json file')
   }
   const now =
     at === '' ? Date.now() / 1_000 : toMoment(/^\d+(?:\.\d+)?$/.test(at) ? Number(at) : at)
   if (Number.isNaN(now)) throw new UsageError(`--at ${at} is no time: write 2026-07-01T12:00:00`)
   const asked = { now, external: parseVariables(variables), seed: 0 }
-  const activities = new Map(files.flatMap((file) => activitiesIn(file)))
-  return explainScores(rankingOf(ranking, score), activities, asked)
+  const activities = files.flatMap((file) => activitiesIn(file))
+  const expression = rankingOf(ranking, score).score
+  const trees = new Map(
+    activities.map(([name, activity]) => [name, explain(expression, { activity, asked })]),
+  )
+  if (json) printJson(Object.fromEntries(trees))
+  else print(...explainScores(trees))
 }
 
 function rankingOf(file: string, score: string | undefined): Ranking {

@@ -1,20 +1,43 @@
 import { runDaemon } from '@tsq/daemon'
+import type { Service } from '@tsq/daemon/command'
 
-import { demoCommand } from './demo/command.ts'
-import { explainCommand } from './explain-command.ts'
+import { Demo } from './demo/demo.ts'
+import { demoOptions } from './demo/options.ts'
 import { Feeds } from './feeds.ts'
 import { feedsOptions } from './options.ts'
 import { VERSION_TEXT } from './version.ts'
 
-/** Runs feeds for the life of the process, with the words that follow its name. `explain` and `demo` are commands of their own. */
-export async function main(argv: readonly string[]): Promise<void> {
-  if (argv[0] === 'explain') return explainCommand(argv.slice(1))
-  if (argv[0] === 'demo') return demoCommand(argv.slice(1))
-  return runDaemon({
-    program: 'feeds',
-    table: feedsOptions,
-    versionText: VERSION_TEXT,
-    argv,
-    start: (values, logger, { stop }) => Feeds.start(values, logger, stop),
-  })
+export const feedsCommand: Service = {
+  options: feedsOptions,
+  hasConfig: true,
+  hasVersion: true,
+  examples: ['--config=feeds.toml'],
+  notes: [
+    "It implements part of version 1.0 of Stream's API (getstream.io), for use with Stream's clients; see [the feeds guide](../../guides/feeds/feeds.md). Feeds are stored in LevelDB, in `feeds.level` under the data path, or with `--postgres-url` in the table `tsq_feeds`.",
+    'SIGINT and SIGTERM complete current requests and in-flight messages, then close the store. Messages left in nsqd are processed after the next start.',
+  ],
+  main: (argv) =>
+    runDaemon({
+      program: 'feeds',
+      table: feedsOptions,
+      versionText: VERSION_TEXT,
+      argv,
+      start: (values, logger, { stop }) => Feeds.start(values, logger, stop),
+    }),
+}
+
+export const demoCommand: Service = {
+  options: demoOptions,
+  hasConfig: true,
+  hasVersion: true,
+  examples: ['--feeds-http-address=127.0.0.1:4190'],
+  notes: ['`tsq up --demo=feeds` starts it together with a cluster and the feeds service.'],
+  main: (argv) =>
+    runDaemon({
+      program: 'tsq feeds demo',
+      table: demoOptions,
+      versionText: VERSION_TEXT,
+      argv,
+      start: (values, logger) => Demo.start(values, logger),
+    }),
 }

@@ -1,4 +1,5 @@
 import { runDaemon } from '@tsq/daemon'
+import { runCommand } from '@tsq/daemon/command'
 
 import { hashPasswordCommand } from './auth/hash-password.ts'
 import { Nsqadmin } from './nsqadmin.ts'
@@ -8,7 +9,8 @@ import { VERSION_TEXT } from './version.ts'
 /** Runs nsqadmin for the life of the process, or `hash-password`, with the words that follow its name. */
 export async function main(argv: readonly string[]): Promise<void> {
   if (argv[0] === 'hash-password') {
-    await hashPasswordCommand(argv.slice(1))
+    const entry = { name: 'nsqadmin hash-password', summary: 'hash a password for --user' }
+    await runCommand([{ ...entry, load: async () => hashPasswordCommand }], argv.slice(1))
     return
   }
   await runDaemon({

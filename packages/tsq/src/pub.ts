@@ -1,64 +1,59 @@
 // `tsq pub`: enough to try a broker without installing anything else.
 
 import { Producer, type PublishOptions, QueueTimeoutError } from '@tsq/client'
-import {
-  defineOptions,
-  duration,
-  type OptionsOf,
-  resolveOptions,
-  text,
-  textList,
-} from '@tsq/daemon'
+import { defineOptions, duration, type OptionsOf, text, textList } from '@tsq/daemon'
+import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/daemon/command'
 
 const LIMIT_MS = 3_000
 
-const USAGE = 'tsq pub [flags] <topic> <message>...'
-const PROGRAM = 'tsq pub'
 const MESSAGE = 'Message'
 
-export const pubOptions = defineOptions({
+const pubOptions = defineOptions({
   nsqdTcpAddress: text({
     flag: 'nsqd-tcp-address',
     default: '127.0.0.1:4150',
-    doc: 'the nsqd to talk to',
+    group: CONNECTION,
+    doc: 'host:port of the nsqd to publish to',
   }),
   key: text({
     flag: 'key',
     default: '',
     group: MESSAGE,
-    doc: 'what the message is about: channels with order_by=key handle those of one key one by one',
+    doc: 'ordering key: channels with order_by=key deliver messages with the same key one at a time',
   }),
   id: text({
     flag: 'id',
     default: '',
     group: MESSAGE,
-    doc: 'tells it from others: topics with dedupe_by=id store it once. For a single message',
+    doc: 'deduplication id of a single message: topics with dedupe_by=id store it once',
   }),
   ttlMs: duration({
     flag: 'ttl',
     default: 0,
     group: MESSAGE,
-    doc: 'not delivered when it is older; 0 for no limit',
+    doc: 'time after which the message expires; 0 for no limit',
   }),
   headers: textList({
     flag: 'header',
     group: MESSAGE,
-    doc: 'what consumers get beside the body if they ask for it, "name: value"',
+    doc: 'message header, as "name: value"',
+    check: (headers) =>
+      headers.every((one) => one.includes(':')) ? undefined : 'must be "name: value"',
   }),
 })
 
-/** `tsq pub <topic> <message>...`: publishes each word as a message. */
-export async function pub(argv: readonly string[]): Promise<void> {
-  const given = resolve(argv)
-  if (given === undefined) return
-  const [topic = '', ...bodies] = given.positional
-  try {
-    await publish(given.values.nsqdTcpAddress, topic, bodies, messageOptions(given.values))
-  } catch (error) {
-    process.stderr.write(`${PROGRAM}: ${(error as Error).message}\n`)
-    process.exitCode = 1
-  }
-}
+export const pub = defineVerb({
+  options: pubOptions,
+  args: {
+    topic: argument('the name of the topic'),
+    message: repeated(argument('one body per argument; put -- before bodies that look like flags')),
+  },
+  examples: ['greetings "hello world"', `orders '{"total":42}' --key=c7 --ttl=1d`],
+  run({ options, args: { topic, message: bodies } }) {
+    if (options.id !== '' && bodies.length > 1) throw new UsageError('--id is for a single message')
+    return publish(options.nsqdTcpAddress, topic, bodies, messageOptions(options))
+  },
+})
 
 function messageOptions({ key, id, ttlMs, headers }: OptionsOf<typeof pubOptions>): PublishOptions {
   return {
@@ -90,37 +85,4 @@ async function publish(
     const hint = 'is an nsqd running there? "tsq up" starts one'
     throw new Error(`${error.message}; ${hint}`, { cause: error })
   }
-}
-
-function resolve(argv: readonly string[]) {
-  const resolution = resolveOptions(pubOptions, {
-    program: PROGRAM,
-    argv,
-    rules: ({ headers }) =>
-      headers
-        .filter((one) => !one.includes(':'))
-        .map((one) => `--header=${one}: write "name: value"`),
-    builtIn: { config: false, version: false },
-  })
-  if (resolution.kind === 'options' && resolution.positional.length >= 2) {
-    const problem = problemOf(resolution.positional, resolution.values.id)
-    if (problem === undefined) return resolution
-    process.stderr.write(`${PROGRAM}: ${problem}\n`)
-    process.exitCode = 2
-    return undefined
-  }
-  if (resolution.kind === 'help') {
-    process.stdout.write(`Usage: ${USAGE}\n\n${resolution.text}\n`)
-    return undefined
-  }
-  const problem = resolution.kind === 'error' ? resolution.message : `usage: ${USAGE}`
-  process.stderr.write(`${problem}\n`)
-  process.exitCode = 2
-  return undefined
-}
-
-function problemOf(positional: readonly string[], id: string): string | undefined {
-  const late = positional.find((word) => word.startsWith('--'))
-  if (late !== undefined) return `flags come first: ${USAGE}; found ${late} after them`
-  return id !== '' && positional.length > 2 ? '--id is for a single message' : undefined
 }

@@ -41,22 +41,25 @@ test('tsq channel create begins in the past, but leaves a channel that is there'
   assert.equal(depthOf(nsqd, 'reports'), 3)
   const [refused, why] = await channel(nsqd, 'create', 'orders', 'reports', 'end')
   assert.equal(refused, 1)
-  assert.match(why, /there is a channel reports already/)
+  assert.match(why, /channel reports already exists/)
   assert.equal(depthOf(nsqd, 'reports'), 3)
   assert.equal((await channel(nsqd, 'create', 'orders', 'reports', 'soon'))[0], 2)
 })
 
-test('tsq channel copy makes a channel, or moves it, but leaves none behind if it fails', async (t) => {
+test('tsq channel copy replaces a channel only with --force, and creates none if it fails', async (t) => {
   const nsqd = await start(t)
   const [code, why] = await channel(nsqd, 'copy', 'orders', 'slwo', 'test')
   assert.equal(code, 1)
-  assert.match(why, /: CHANNEL_NOT_FOUND\n$/)
+  assert.match(why, /no nsqd has channel orders\/slwo\n$/)
   assert.equal(depthOf(nsqd, 'test'), undefined)
   assert.match((await channel(nsqd, 'copy', 'orders', 'slow', 'test'))[1], /: 3 messages, from /)
   nsqd.broker
     .find('orders')!
     .channels.get('test' as never)!
     .empty()
-  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test'))[0], 0)
+  const [refused, advice] = await channel(nsqd, 'copy', 'orders', 'test', 'slow')
+  assert.deepEqual([refused, depthOf(nsqd, 'slow')], [1, 3])
+  assert.match(advice, /already exists.*--force/)
+  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force'))[0], 0)
   assert.equal(depthOf(nsqd, 'test'), 3)
 })

@@ -2,14 +2,17 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { suite, test } from 'node:test'
 
+import { commands } from '../src/commands.ts'
 import { bashScript } from '../src/manual/bash.ts'
 import { fishScript } from '../src/manual/fish.ts'
 import { commandWords } from '../src/manual/words.ts'
 import { zshScript } from '../src/manual/zsh.ts'
 
+const all = await commandWords(commands)
+
 /** What bash offers as completions of the last word. */
 function offered(...words: readonly string[]): string[] {
-  const script = `${bashScript()}
+  const script = `${bashScript(all)}
 COMP_WORDS=("$@")
 COMP_CWORD=$(($# - 1))
 _tsq
@@ -18,7 +21,7 @@ printf '%s\\n' "\${COMPREPLY[@]}"`
   return output.split('\n').filter((line) => line !== '')
 }
 
-const shells: readonly (readonly [string, () => string])[] = [
+const shells: readonly (readonly [string, typeof bashScript])[] = [
   ['bash', bashScript],
   ['zsh', zshScript],
   ['fish', fishScript],
@@ -37,15 +40,18 @@ void suite('tsq completion', () => {
     assert.deepEqual(offered('nsqd', '-log-format', 'j'), ['json'])
     assert.deepEqual(offered('nsq_tail', '--consumer-opt', '=', 'max_a'), ['max_attempts,'])
     assert.deepEqual(offered('tsq', 'completion', 'z'), ['zsh'])
-    assert.deepEqual(offered('tsq', 'nothing', '--'), [])
+    assert.deepEqual(offered('tsq', 'channel', 'se'), ['seek', 'set'])
+    assert.deepEqual(offered('tsq', 'channel', 'seek', 'a', 'b', '--k'), ['--keep-unread'])
+    assert.deepEqual(offered('tsq', 'channel', 'show', '--k'), [])
+    assert.deepEqual(offered('tsq', 'topic', 'set', 'orders', 'max_d'), ['max_depth='])
   })
 
   for (const [shell, script] of shells) {
     void test(`${shell} is told of every command and every flag`, () => {
-      const text = script()
-      for (const { typed, flags } of commandWords()) {
+      const text = script(all)
+      for (const { typed, flags } of all) {
         assert.ok(text.includes(typed.replace(/^tsq /, '')), typed)
-        for (const { name } of flags) assert.ok(text.includes(name), `${typed} --${name}`)
+        for (const { flag: name } of flags) assert.ok(text.includes(name), `${typed} --${name}`)
       }
       assert.doesNotMatch(text, /undefined|\[object/)
     })
@@ -53,10 +59,10 @@ void suite('tsq completion', () => {
 
   void test('a description cannot end the words it stands in', () => {
     // Outside of quotes there is nothing but what the script itself says.
-    const unquoted = zshScript()
+    const unquoted = zshScript(all)
       .replaceAll(String.raw`'\''`, '')
       .replace(/'(?:[^'])*'/g, '')
     assert.doesNotMatch(unquoted, /\[[a-z]|\]--|<TOPIC>/)
-    execFileSync('bash', ['-n', '-c', bashScript()])
+    execFileSync('bash', ['-n', '-c', bashScript(all)])
   })
 })

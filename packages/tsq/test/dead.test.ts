@@ -50,7 +50,10 @@ test('tsq dead lists, returns and drops the dead letters of a channel', async (t
     /^ {2}[0-9a-f]{16} {2}\d{4}-\S+Z {2}.* \(127\.0\.0\.1:\d+\) {2}requeued at delivery 1 {2}\{"id":3\}·\[2J$/,
   )
   assert.equal(more, '  … 1 more')
-  assert.deepEqual(await run(nsqd, 'dead list', 'orders', 'biling'), [1, 'CHANNEL_NOT_FOUND'])
+  assert.deepEqual(await run(nsqd, 'dead list', 'orders', 'biling'), [
+    1,
+    'tsq dead list: no nsqd has channel orders/biling',
+  ])
   const which = ['orders', 'billing']
   assert.deepEqual(await run(nsqd, 'dead return', ...which, ids[0]!), [0, '1 message returned'])
   assert.deepEqual(await run(nsqd, 'dead drop', '--where=json:/id=2', ...which), [
@@ -70,12 +73,25 @@ test('tsq dead says what is wrong about its words and flags', async (t) => {
   for (const words of [[], ['orders'], ['orders', 'billing', 'x', 'y']]) {
     const [code, text] = await run(nsqd, 'dead list', ...words)
     assert.equal(code, 2)
-    assert.match(text, /^usage: tsq dead list\|return\|drop /)
+    assert.match(text, /^Usage: tsq dead list /m)
   }
-  const [code, text] = await run(nsqd, 'dead list', '--where=id=7', '--why=bored', 'a', 'b')
-  assert.equal(code, 2)
-  assert.match(text, /--where=id=7: must be json:\/path=value/)
-  assert.match(text, /--why=bored: must be requeued, timed out or connection lost/)
+})
+
+test('tsq dead drop honours or refuses every selector', async (t) => {
+  const nsqd = await startNsqd(t)
+  const big = '{"id":9007199254740993}'
+  await letDie(nsqd, ['first', '{"id":9007199254740992}', big])
+  const drop = (word: string) => run(nsqd, 'dead drop', 'orders', 'billing', word)
+  for (const word of ['', ',', '--where=', '--why=', '--limit=0', '--where=id=7', '--why=bored']) {
+    assert.equal((await drop(word))[0], 2, word)
+  }
+  assert.match((await drop('--dry-run'))[1], /^3 messages .*\ndry run/)
+  assert.deepEqual(await drop('--limit=1'), [0, '1 message dropped, 2 left'])
+  assert.deepEqual(await drop('--where=json:/id=9007199254740992'), [0, '1 message dropped'])
+  const { count, letters } = JSON.parse(
+    (await run(nsqd, 'dead list', 'orders', 'billing', '--json'))[1],
+  )
+  assert.deepEqual([count, letters[0].body], [1, big])
 })
 
 test('tsq cancel takes back a message, and says where it is too late', async (t) => {
@@ -89,6 +105,10 @@ test('tsq cancel takes back a message, and says where it is too late', async (t)
   await client.subscribe('orders', 'mail', 1)
   await client.next()
   const answer = [0, 'cancelled for billing; too late for mail']
+  assert.match((await run(nsqd, 'cancel', 'orders', id, '--dry-run'))[1], /billing.*\ndry run/)
   assert.deepEqual(await run(nsqd, 'cancel', 'orders', id), answer)
-  assert.deepEqual(await run(nsqd, 'cancel', 'orders', '0123456789abcdef'), [1, 'no such message'])
+  assert.deepEqual(await run(nsqd, 'cancel', 'orders', '0123456789abcdef'), [
+    1,
+    'tsq cancel: no nsqd has message 0123456789abcdef',
+  ])
 })

@@ -33,5 +33,5 @@ test('tsq pub gives a message its key, id, time to live and headers', async () =
     [{ source: 'web', a: '', '##key': 'c7', '##id': 'i', '##ttl': '60000' }],
   )
   await assert.rejects(pub('--id=i', 't', 'x', 'y'), /--id is for a single message/)
-  await assert.rejects(pub('--header=source', 't', 'x'), /--header=source: write "name: value"/)
+  await assert.rejects(pub('--header=source', 't', 'x'), /--header must be "name: value"/)
 })

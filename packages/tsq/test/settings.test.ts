@@ -21,18 +21,18 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   const mail = await tsq('channel', 'set', ...flags, 'orders', 'mail', 'rate=2')
   assert.equal(mail.code, 1)
   assert.match(mail.out, /: OK\n/)
-  assert.match(mail.out, /CHANNEL_NOT_FOUND/)
-  assert.match(mail.err, /make one first: tsq channel create orders mail end\n$/)
+  assert.match(mail.err, /CHANNEL_NOT_FOUND/)
+  assert.match(mail.err, /create it first: tsq channel create orders mail\n/)
   const ofChannel = await tsq('channel', 'show', flags[0]!, flags[1]!, 'orders', 'mail')
   assert.match(ofChannel.out, /max_depth +1GB {2}\(the topic\)\n.*\n {2}rate +2 {2}\(set here\)/)
 
   const long = await tsq('topic', 'set', ...flags, 'orders', 'retry=1s..2h')
-  assert.match(long.out, /: INVALID_SETTING retry="1s..2h": must be off, or min..max such as/)
+  assert.match(long.err, /: INVALID_SETTING retry="1s..2h": must be off, or min..max such as/)
   const missing = await tsq('topic', 'show', ...flags, 'nosuch')
-  assert.deepEqual(missing, { code: 1, out: '', err: 'tsq topic: no nsqd has topic nosuch\n' })
+  assert.deepEqual(missing, { code: 1, out: '', err: 'tsq topic show: no nsqd has topic nosuch\n' })
 
   const risky = await tsq('topic', 'set', ...flags, 'orders', 'max_attempts=10')
-  assert.match(risky.err, /^max_attempts=10: go-nsq and pynsq finish .*\n$/)
+  assert.match(risky.err, /^tsq topic set: warning: max_attempts=10: go-nsq and pynsq finish .*\n$/)
   assert.deepEqual([risky.code, risky.out], [0, all])
 
   const unset = await tsq('topic', 'unset', flags[0]!, 'orders', 'max-depth')
@@ -43,13 +43,11 @@ test('tsq topic and tsq channel change and show settings on every node', async (
 
 test('a wrong setting is refused before any node is told', async () => {
   const wrong = await tsq('topic', 'set', 'orders', 'rate=fast', 'max_dept=5')
-  assert.deepEqual(wrong, {
-    code: 2,
-    out: '',
-    err:
-      'rate="fast": must be 0.1 to 1000000, or 0 for any number\n' +
-      'max_dept: unknown, did you mean max_depth?\n',
-  })
+  assert.deepEqual([wrong.code, wrong.out], [2, ''])
+  assert.match(
+    wrong.err,
+    /rate="fast": must be .*0.1 to 1000000.*\nmax_dept: .*did you mean max_depth/,
+  )
   for (const words of [
     ['show'],
     ['set', 'orders'],
@@ -58,6 +56,6 @@ test('a wrong setting is refused before any node is told', async () => {
   ]) {
     const { code, err } = await tsq('topic', ...words)
     assert.equal(code, 2)
-    assert.match(err, /^usage: tsq topic show\|set\|unset /)
+    assert.match(err, /^Usage: tsq topic /m)
   }
 })

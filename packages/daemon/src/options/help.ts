@@ -22,6 +22,20 @@ export function helpText(
   return `${lines.join('\n')}\n`
 }
 
+/** The flags by group, for the help of a `tsq` command. @param layOut wraps and indents a description. */
+export function flagsText(table: OptionTable, layOut: (text: string) => string): string {
+  const sections = [...grouped(table)].flatMap(([group, options]) => {
+    const lines = options
+      .filter(({ isFileOnly }) => !isFileOnly)
+      .map(flagLines)
+      .map(([flag, doc]) => `${flag.replace(/-(?=\S\S)/, '--')}\n${layOut(doc)}`)
+    return lines.length === 0
+      ? []
+      : [`${group === DEFAULT_GROUP ? 'Flags' : group}:`, ...lines].join('\n')
+  })
+  return sections.join('\n\n')
+}
+
 /**
  * The reference page's body: one table per group.
  *
@@ -71,7 +85,7 @@ function builtInLines(builtIn: BuiltInFlags): readonly string[] {
   ]
 }
 
-function flagLines(option: Option<unknown>): readonly string[] {
+function flagLines(option: Option<unknown>): readonly [flag: string, doc: string] {
   const shown = option.defaultText === '' ? '' : ` (default ${option.defaultText})`
   return [
     `  -${option.flag}${option.typeName === '' ? '' : ` ${option.typeName}`}`,

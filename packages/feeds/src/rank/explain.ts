@@ -1,26 +1,13 @@
-import { type Explained, explain } from '@tsq/expression'
-
-import type { Activity } from '../activity/activity.ts'
-import type { Asked } from './language.ts'
-import type { Ranking } from './ranking.ts'
+import { alignColumns } from '@tsq/daemon/command'
+import type { Explained } from '@tsq/expression'
 
 const MOST_TEXT = 60
 const DIGITS = 6
 
 /** A table with a line for each part of the score, and a column for each activity: why one is above the other. */
-export function explainScores(
-  { score }: Ranking,
-  activities: ReadonlyMap<string, Activity>,
-  asked: Asked,
-): string {
-  const trees = [...activities.values()].map((activity) => explain(score, { activity, asked }))
-  const rows = [['', ...activities.keys()], ...rowsOf(trees, 0)]
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)))
-  const lines = rows.map(([part = '', ...values]) => {
-    const numbers = values.map((value, index) => value.padStart(widths[index + 1]!))
-    return [part.padEnd(widths[0]!), ...numbers].join('  ')
-  })
-  return `${lines.join('\n')}\n`
+export function explainScores(trees: ReadonlyMap<string, Explained>): string[] {
+  const rows = [['', ...trees.keys()], ...rowsOf([...trees.values()], 0)]
+  return alignColumns(rows, (column) => column > 0)
 }
 
 /** The trees have the same parts. */

@@ -17,7 +17,9 @@ function fileOf(name: string, content: unknown): string {
 const COMMAND = new URL('../../src/explain-command.js', import.meta.url).href
 
 function run(...words: readonly string[]): { status: number | null; out: string; err: string } {
-  const program = `import { explainCommand } from ${JSON.stringify(COMMAND)}; explainCommand(process.argv.slice(1))`
+  const program = `import { explainCommand } from ${JSON.stringify(COMMAND)}
+    import { runCommand } from '${import.meta.resolve('@tsq/daemon/command')}'
+    await runCommand([{ name: 'tsq feeds explain', summary: '', load: () => explainCommand }], process.argv.slice(1))`
   const args = ['--input-type=module', '-e', program, '--', ...words]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   return { status, out: stdout, err: stderr }
@@ -65,7 +67,7 @@ test('it says what is wrong', () => {
   const wrong = run('likez(1)', ann)
   assert.deepEqual([wrong.status, wrong.out], [1, ''])
   assert.match(wrong.err, /column 1: there is no function likez/)
-  assert.match(run('likes').err, /usage: tsq feeds explain/)
+  assert.match(run('likes').err, /Usage: tsq feeds explain/)
   assert.equal(run('likes').status, 2)
   assert.match(run('likes', ann, '--at=soon').err, /--at soon is no time/)
   assert.match(run('likes', fileOf('broken', '{')).err, /broken.json can't be read/)

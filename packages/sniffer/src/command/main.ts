@@ -10,7 +10,7 @@ import { KnownClients } from './known-clients.ts'
 import { clocksAhead, portsOf, type SniffOptions } from './options.ts'
 import { Printer } from './printer.ts'
 import { type AfterPiece, Reading } from './reading.ts'
-import { type Request, understand } from './request.ts'
+import type { Request } from './request.ts'
 import { viewFor } from './views.ts'
 
 const PROGRAM = 'tsq sniff'
@@ -20,29 +20,10 @@ const USUAL_LIMIT_MS = 300
 /** Bodies are kept up to here when something is looked for in them. */
 const SEARCHED_BYTES = 1 << 20
 
-/** `tsq sniff [verb] [flags] [capture...] [filter]` */
-export async function sniff(argv: readonly string[]): Promise<void> {
-  const request = understand(argv)
-  if ('isHelp' in request) {
-    if (request.isHelp) process.stdout.write(`${request.text}\n`)
-    else process.stderr.write(`${request.text}\n`)
-    process.exitCode = request.isHelp ? 0 : 2
-    return
-  }
+export async function runSniff(request: Request): Promise<void> {
   const stop = new AbortController()
   // A second signal ends the process at once.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stop.abort())
-  // The reader is gone, like `head` after its last line.
-  process.stdout.on('error', () => process.exit(0))
-  try {
-    await run(request, stop)
-  } catch (error) {
-    process.stderr.write(`${PROGRAM}: ${(error as Error).message}\n`)
-    process.exitCode = 1
-  }
-}
-
-async function run(request: Request, stop: AbortController): Promise<void> {
   const { values, files, filter } = request
   const printer = new Printer(process.stdout)
   const view = viewFor(request, printer)

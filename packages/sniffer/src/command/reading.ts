@@ -2,11 +2,12 @@
 
 import { once } from 'node:events'
 
+import { painterFor } from '@tsq/daemon/command'
+
 import { readFileInto, readStreamInto } from '../capture/input.ts'
 import { DEFAULT_INTERFACE, LiveCapture } from '../capture/live.ts'
 import { PartError, readMerged } from '../capture/merged.ts'
 import { Proxy } from '../capture/proxy.ts'
-import { coloured, plain } from '../show/paint.ts'
 import { counted, size } from '../show/units.ts'
 import type { Totals } from '../show/view.ts'
 import type { Sniffer } from '../sniffer.ts'
@@ -140,7 +141,7 @@ export class Reading {
     }
     if (lost > 0) {
       const text = `${counted(lost, 'packet')} lost by the capture: counts are too low`
-      this.#say(process.stderr.isTTY ? coloured(text, 'red') : plain(text, 'red'))
+      this.#say(painterFor(process.stderr)(text, 'red'))
     }
   }
 

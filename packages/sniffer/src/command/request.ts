@@ -2,20 +2,13 @@
 
 import { existsSync } from 'node:fs'
 
-import { resolveOptions } from '@tsq/daemon'
+import { argument, repeated, UsageError } from '@tsq/daemon/command'
 
 import { compileFilter, type Filter } from '../filter/filter.ts'
-import { type SniffOptions, sniffOptions } from './options.ts'
-
-export const SNIFF_VERBS = ['summary', 'top', 'conn', 'trace'] as const
-export type SniffVerb = (typeof SNIFF_VERBS)[number]
-
-const PROGRAM = 'tsq sniff'
-const ID_LENGTH = 16
-export const USAGE = `tsq sniff [${SNIFF_VERBS.join('|')}] [flags] [capture... or -] [filter]`
+import type { SniffOptions } from './options.ts'
 
 export interface Request {
-  readonly verb: SniffVerb | 'lines'
+  readonly verb: 'lines' | 'summary' | 'top' | 'conn' | 'trace'
   /** The number of a connection for `conn`, the id of a message for `trace`. */
   readonly subject: string
   /** Captures to read; `-` is standard input. None for a live one. */
@@ -24,59 +17,39 @@ export interface Request {
   readonly values: SniffOptions
 }
 
-/** The command line can't be understood, or asks for help. */
-export interface Refusal {
-  readonly text: string
-  readonly isHelp: boolean
-}
+export const inputArgument = repeated(
+  argument(
+    `capture files (- for standard input) and at most one filter, such as 'topic == "orders"'; without a file, traffic is captured live`,
+  ),
+  0,
+)
 
-export function understand(argv: readonly string[]): Request | Refusal {
-  const verb = SNIFF_VERBS.find((known) => known === argv[0])
-  const given = resolveOptions(sniffOptions, {
-    program: PROGRAM,
-    argv: verb === undefined ? argv : argv.slice(1),
-    builtIn: { config: false, version: false },
-  })
-  if (given.kind === 'help') return { text: `Usage: ${USAGE}\n\n${given.text}`, isHelp: true }
-  if (given.kind !== 'options') {
-    return { text: given.kind === 'error' ? given.message : USAGE, isHelp: false }
-  }
-  const words = [...given.positional]
-  const late = words.find((word) => /^--?[a-z]/.test(word))
-  if (late !== undefined) return refuse(`flags come first; found ${late} after other words`)
-  const subject = verb === 'conn' || verb === 'trace' ? words.shift() : ''
-  if (subject === undefined)
-    return refuse(`say which: ${PROGRAM} ${verb === 'conn' ? 'conn 2' : 'trace 18a423ccc1669000'}`)
-  if (verb === 'conn' && !/^#?\d+$/.test(subject)) {
-    return refuse(`"${subject}" is no number of a connection, such as the 2 of "#2"`)
-  }
-  if (given.values.html && verb !== 'summary') return refuse('--html is for the summary')
-  if (verb === 'trace' && subject.length !== ID_LENGTH) {
-    return refuse(`"${subject}" is no id of a message: these have ${ID_LENGTH} characters`)
-  }
-  const files = words.filter(isFile)
-  if (verb === 'top' && files.some((file) => file !== '-')) {
-    return refuse(`top shows what happens now; for a file there is "${PROGRAM} summary"`)
-  }
-  if (given.values.metricsAddress !== '' && files.some((file) => file !== '-')) {
-    return refuse('--metrics-address is for what happens now, not for a file')
-  }
-  const expressions = words.filter((word) => !isFile(word))
-  const [expression] = expressions
-  if (expressions.length > 1) return refuse(`there is more than one filter: ${expressions[1]}`)
+/** @throws {UsageError} */
+export function filesAndFilter(words: readonly string[]): Pick<Request, 'files' | 'filter'> {
+  const [expression, second] = words.filter((word) => !isFile(word))
+  if (second !== undefined) throw new UsageError(`there is more than one filter: ${second}`)
   try {
     const filter = expression === undefined ? undefined : compileFilter(expression)
-    return { verb: verb ?? 'lines', subject, files, filter, values: given.values }
+    return { files: words.filter(isFile), filter }
   } catch (error) {
-    return refuse((error as Error).message)
+    throw new UsageError((error as Error).message, { cause: error })
   }
+}
+
+/** Reports flags that do not apply to the chosen source: files, a proxy or a live capture. */
+export function ignoreOtherSources(
+  files: readonly string[],
+  proxy: string,
+  ignore: (names: readonly string[], when: string) => void,
+): void {
+  const live = ['interface', 'bpf', 'headersOnly', 'nsqdHttpAddresses']
+  if (files.length > 0) ignore([...live, 'forMs', 'proxy', 'proxyTo'], 'when reading a capture')
+  else if (proxy === '') ignore(['proxyTo'], 'without --proxy')
+  else ignore(live, 'with --proxy')
+  if (files.length < 2 || files.includes('-')) ignore(['clocksAhead'], 'without several files')
 }
 
 /** Filters have an operator, and a file has the name of one. */
-export function isFile(word: string): boolean {
+function isFile(word: string): boolean {
   return word === '-' || existsSync(word) || !/[\s=<>!~()]/.test(word)
-}
-
-function refuse(problem: string): Refusal {
-  return { text: `${PROGRAM}: ${problem}`, isHelp: false }
 }

@@ -1,8 +1,9 @@
 // Which view a command line asks for.
 
+import { painterFor } from '@tsq/daemon/command'
+
 import { EventLines } from '../show/event-line.ts'
 import { ChosenView, LinesView } from '../show/lines-view.ts'
-import { coloured, type Painter, plain } from '../show/paint.ts'
 import { PageView } from '../show/page-view.ts'
 import { SummaryView } from '../show/summary/summary-view.ts'
 import { TopView } from '../show/top-view.ts'
@@ -13,19 +14,22 @@ import type { Request } from './request.ts'
 
 export function viewFor({ verb, subject, values }: Request, printer: Printer): View {
   if (verb === 'summary' && values.html) return new PageView(printer.line)
-  if (verb === 'summary') return new SummaryView(printer.line, painter(), values.json)
+  if (verb === 'summary') return new SummaryView(printer.line, painterFor(), values.json)
   const bodies = { maxBytes: values.maxShownBytes, redacted: values.redacted }
   if (verb === 'trace' && !values.json) {
-    return new TraceView(subject, printer.line, new EventLines(painter(), bodies))
+    return new TraceView(subject, printer.line, new EventLines(painterFor(), bodies))
   }
   if (verb === 'top') {
     const { stdout } = process
     const rows = stdout.isTTY && process.env['TERM'] !== 'dumb' ? stdout.rows : undefined
-    return new TopView({ rows, paint: painter(), write: printer.write }, () => Date.now() * 1_000)
+    return new TopView(
+      { rows, paint: painterFor(), write: printer.write },
+      () => Date.now() * 1_000,
+    )
   }
   const lines = values.json
     ? LinesView.forPrograms(printer.line, bodies)
-    : LinesView.forPeople(printer.line, painter(), bodies)
+    : LinesView.forPeople(printer.line, painterFor(), bodies)
   if (verb === 'conn') {
     const number = Number(subject.replace('#', ''))
     return new ChosenView(lines, ({ session }) => session.connection.number === number)
@@ -33,9 +37,4 @@ export function viewFor({ verb, subject, values }: Request, printer: Printer): V
   if (verb !== 'trace') return lines
   const id = new MessageId(subject)
   return new ChosenView(lines, (event) => id.isOf(event))
-}
-
-function painter(): Painter {
-  const isColoured = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === ''
-  return isColoured ? coloured : plain
 }

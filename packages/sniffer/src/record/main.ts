@@ -1,13 +1,14 @@
 // `tsq record`: keeps what is published, to play it back later.
 
 import type { OptionsOf } from '@tsq/daemon'
+import { defineVerb } from '@tsq/daemon/command'
 
-import { filesAndFilter, runCommand } from '../command/command-line.ts'
 import { readKeyLog } from '../command/key-log-file.ts'
 import { Reading } from '../command/reading.ts'
+import { filesAndFilter, ignoreOtherSources, inputArgument } from '../command/request.ts'
 import { counted, size } from '../show/units.ts'
 import { Sniffer } from '../sniffer.ts'
-import { publishPorts, RECORD_USAGE, recordOptions } from './options.ts'
+import { publishPorts, recordOptions } from './options.ts'
 import { Recorder } from './recorder.ts'
 import { RecordingFile } from './recording-file.ts'
 
@@ -16,67 +17,70 @@ const PROGRAM = 'tsq record'
 const LAST_PACKETS_MS = 1_200
 const LONGEST_BODY = 64 * 1024 * 1024
 
-/** `tsq record [flags] [capture...] [filter]` */
-export async function record(argv: readonly string[]): Promise<void> {
-  await runCommand(
-    { name: PROGRAM, usage: RECORD_USAGE, table: recordOptions },
-    argv,
-    async ({ values, words }) => {
-      const { files, filter } = filesAndFilter(words)
-      const isLive = files.length === 0 && values.proxy === ''
-      const ports = publishPorts(values)
-      const stop = new AbortController()
-      // A second signal ends the process at once.
-      const end = (): void => {
-        setTimeout(() => stop.abort(), isLive ? LAST_PACKETS_MS : 0)
+export const record = defineVerb({
+  options: recordOptions,
+  args: { input: inputArgument },
+  examples: [`--for=1h 'topic == "orders" && bytes < 1MB'`, 'nsq.pcap --redact=customer.name'],
+  notes: [
+    "It captures like [tsq sniff](tsq-sniff.md) and records PUB, MPUB, DPUB, their forms with headers, and HTTP publishes, together with nsqd's responses.",
+    'Recordings contain message bodies, so only their owner can read the files. `--redact` masks a field before anything is written. AUTH secrets are never recorded.',
+    'The file is flushed every second or after 1 MiB. A publish that was not captured completely is omitted and counted.',
+  ],
+  async run({ options: values, args, ignore }) {
+    const { files, filter } = filesAndFilter(args.input)
+    ignoreOtherSources(files, values.proxy, ignore)
+    const isLive = files.length === 0 && values.proxy === ''
+    const ports = publishPorts(values)
+    const stop = new AbortController()
+    // A second signal ends the process at once.
+    const end = (): void => {
+      setTimeout(() => stop.abort(), isLive ? LAST_PACKETS_MS : 0)
+    }
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, end)
+    const recorder = new Recorder((block) => file.write(block), filter, values.redacted)
+    const sniffer = new Sniffer(
+      { ports, keptBytes: LONGEST_BODY, looksIntoTunnels: values.decapsulate },
+      recorder.event,
+    )
+    if (values.tlsKeyLog !== '') {
+      const isGrowing = files.every((path) => path === '-')
+      readKeyLog(sniffer.keyLog, values.tlsKeyLog, isGrowing)
+    }
+    // Only made when nothing else can be wrong: it must not be there before.
+    const file = new RecordingFile({
+      path: values.output,
+      source: sourceOf(files, values),
+      filter: filter?.text,
+      redacted: values.redacted,
+      maxBytes: values.maxBytes,
+      maxAgeMs: values.maxAgeMs,
+      onFailure: ({ message }) => {
+        // Who goes through a proxy must not suffer.
+        if (values.proxy === '') stop.abort()
+        else tell(`nothing more is recorded, only passed on: ${message}`)
+      },
+    })
+    try {
+      const afterPiece = (): undefined => {
+        // What was published lately is in the file, though nothing follows it.
+        if (files.length === 0) recorder.tick(Date.now() * 1_000)
       }
-      for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, end)
-      const recorder = new Recorder((block) => file.write(block), filter, values.redacted)
-      const sniffer = new Sniffer(
-        { ports, keptBytes: LONGEST_BODY, looksIntoTunnels: values.decapsulate },
-        recorder.event,
-      )
-      if (values.tlsKeyLog !== '') {
-        const isGrowing = files.every((path) => path === '-')
-        readKeyLog(sniffer.keyLog, values.tlsKeyLog, isGrowing)
-      }
-      // Only made when nothing else can be wrong: it must not be there before.
-      const file = new RecordingFile({
-        path: values.output,
-        source: sourceOf(files, values),
-        filter: filter?.text,
-        redacted: values.redacted,
-        maxBytes: values.maxBytes,
-        maxAgeMs: values.maxAgeMs,
-        onFailure: ({ message }) => {
-          // Who goes through a proxy must not suffer.
-          if (values.proxy === '') stop.abort()
-          else tell(`nothing more is recorded, only passed on: ${message}`)
-        },
-      })
-      try {
-        const afterPiece = (): undefined => {
-          // What was published lately is in the file, though nothing follows it.
-          if (files.length === 0) recorder.tick(Date.now() * 1_000)
-        }
-        const reading = new Reading(PROGRAM, sniffer, afterPiece, stop.signal)
-        if (isLive) await reading.live({ ...values, ports: ports.nsqd, headersOnly: false }, stop)
-        else if (files.length === 0) await reading.proxy(values, stop)
-        for (const path of files) await reading.file(path)
-        sniffer.end()
-        const { lost } = reading.totals
-        if (lost > 0) recorder.note(`the capture lost ${counted(lost, 'packet')}`)
-        recorder.end()
-        reading.report()
-        if (file.failure !== undefined) throw file.failure
-        say(recorder, file.paths)
-        return true
-      } finally {
-        file.close()
-      }
-    },
-  )
-}
+      const reading = new Reading(PROGRAM, sniffer, afterPiece, stop.signal)
+      if (isLive) await reading.live({ ...values, ports: ports.nsqd, headersOnly: false }, stop)
+      else if (files.length === 0) await reading.proxy(values, stop)
+      for (const path of files) await reading.file(path)
+      sniffer.end()
+      const { lost } = reading.totals
+      if (lost > 0) recorder.note(`the capture lost ${counted(lost, 'packet')}`)
+      recorder.end()
+      reading.report()
+      if (file.failure !== undefined) throw file.failure
+      say(recorder, file.paths)
+    } finally {
+      file.close()
+    }
+  },
+})
 
 function sourceOf(
   files: readonly string[],

@@ -53,8 +53,6 @@ export function publishPorts(given: Pick<SniffOptions, 'ports'>): Ports {
   return given.ports.length === 0 ? { nsqd: [4150, 4151], others: true } : portsOf(given)
 }
 
-export const RECORD_USAGE = 'tsq record [flags] [capture...] [filter]'
-
 /** Such as 100MB or 5G. */
 export function parseSize(given: string): number {
   const [, digits, unit = ''] = /^(\d+)([KMG]?)(?:i?B)?$/.exec(given) ?? []

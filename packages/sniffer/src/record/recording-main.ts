@@ -1,56 +1,96 @@
 // `tsq recording`: says what is in recordings, and makes new ones of them.
 
-import { runCommand, UsageError } from '../command/command-line.ts'
+import { defineOptions, duration as durationOption, text as textOption } from '@tsq/daemon'
+import {
+  argument,
+  defineVerb,
+  type Invocation,
+  print,
+  printJson,
+  repeated,
+  UsageError,
+  tableLines,
+} from '@tsq/daemon/command'
+
+import { sniffOptions } from '../command/options.ts'
 import { Printer } from '../command/printer.ts'
 import { messagesIn } from './messages.ts'
 import { openSource } from '../replay/source/open-source.ts'
 import type { PublishFilter } from '../filter/publish-filter.ts'
 import { inOrder, type Publishes, together } from '../replay/source/ordered.ts'
-import { coloured, plain } from '../show/paint.ts'
-import { tableLines } from '../show/table.ts'
 import { counted, duration, size, whole } from '../show/units.ts'
 import { BlockWriter } from './format/block-writer.ts'
-import { publishPorts } from './options.ts'
+import { publishPorts, recordOptions } from './options.ts'
 import { publishLine } from './publish-line.ts'
 import type { Damage, Recorded, RecordedConnection, RecordedPublish } from './format/recorded.ts'
 import { RecordingFile } from './recording-file.ts'
-import { RECORDING_USAGE, RECORDING_VERBS, recordingOptions } from './recording-options.ts'
+import { replayOptions } from '../replay/options.ts'
 
 const PROGRAM = 'tsq recording'
 const SHOWN_NOTES = 20
 
-/** `tsq recording info|cat|verify|cut|merge [flags] <recording or capture>...` */
-export async function recording(argv: readonly string[]): Promise<void> {
-  const verb = RECORDING_VERBS.find((known) => known === argv[0])
-  await runCommand(
-    { name: PROGRAM, usage: RECORDING_USAGE, table: recordingOptions },
-    verb === undefined ? argv : argv.slice(1),
-    async ({ values, words }) => {
-      if (verb === undefined) throw new UsageError(`say what to do: ${RECORDING_VERBS.join(', ')}`)
-      if (words.length === 0) throw new UsageError('say which recording')
-      const damages: Damage[] = []
-      const notes: string[] = []
-      const onOther = (record: Exclude<Recorded, RecordedPublish>): void => {
-        if (record.kind === 'damage') damages.push(record)
-        else if (record.kind === 'note') notes.push(record.text)
-      }
-      const sources = words.map((path, source) =>
-        inOrder(openSource(path, publishPorts(values)), { source, onOther }),
-      )
-      const publishes = chosen(together(sources), values.filter?.accepts)
-      if (verb === 'cat') await cat(publishes)
-      else if (verb === 'cut' || verb === 'merge') await cut(publishes, words, values)
-      else {
-        await info(publishes, verb === 'info')
-        for (const text of notes.slice(0, SHOWN_NOTES)) process.stdout.write(`note: ${text}\n`)
-      }
-      for (const { offset, bytes, isTail } of damages) {
-        const what = isTail ? 'the end is cut off' : 'damaged'
-        process.stderr.write(`${PROGRAM}: from byte ${offset}, ${bytes} bytes: ${what}\n`)
-      }
-      return verb !== 'verify' || damages.length === 0
-    },
+const options = defineOptions({
+  output: textOption({ flag: 'output', default: '', doc: 'path of the new recording (required)' }),
+  skipMs: durationOption({ flag: 'skip', default: 0, doc: 'time to omit from the beginning' }),
+  lengthMs: durationOption({ flag: 'for', default: 0, doc: 'time to keep; 0 for all' }),
+  filter: { ...replayOptions.filter, group: 'General' },
+  ports: recordOptions.ports,
+  json: sniffOptions.json,
+})
+const args = {
+  file: repeated(
+    argument('recordings, captures or output of "tsq recording cat"; - for standard input'),
+  ),
+}
+const reading = {
+  options,
+  args,
+  ignored: ['output', 'skipMs', 'lengthMs'],
+  examples: ['monday.tsqrec'],
+} as const
+type Input = Invocation<typeof options, typeof args>
+
+export const recordingInfo = defineVerb({ ...reading, run: (input) => info(input, false) })
+
+export const recordingVerify = defineVerb({ ...reading, run: (input) => info(input, true) })
+
+export const recordingCat = defineVerb({
+  ...reading,
+  isStreaming: true,
+  notes: [
+    'The output, edited or not, is accepted wherever a recording is: `tsq recording cat a.tsqrec | jq -c … | tsq replay --to=127.0.0.1:4150 -`.',
+  ],
+  run: (input) => cat(open(input).publishes),
+})
+
+export const recordingCut = defineVerb({
+  options,
+  args,
+  ignored: ['json'],
+  examples: ['monday.tsqrec --skip=1h --for=10m --output=part.tsqrec'],
+  run: (input) => cut(open(input).publishes, input.args.file, input.options),
+})
+
+export const recordingMerge = {
+  ...recordingCut,
+  examples: ['a.tsqrec b.tsqrec --output=both.tsqrec'],
+}
+
+/** The lists fill up while the publishes are read. */
+function open(input: Input): { publishes: Publishes; damages: Damage[]; notes: string[] } {
+  const damages: Damage[] = []
+  const notes: string[] = []
+  const onOther = (record: Exclude<Recorded, RecordedPublish>): void => {
+    if (record.kind === 'note' && notes.length < SHOWN_NOTES) notes.push(record.text)
+    if (record.kind !== 'damage') return
+    damages.push(record)
+    const what = record.isTail ? 'the end is cut off' : 'damaged'
+    input.warn(`from byte ${record.offset}, ${record.bytes} bytes: ${what}`)
+  }
+  const sources = input.args.file.map((path, source) =>
+    inOrder(openSource(path, publishPorts(input.options)), { source, onOther }),
   )
+  return { publishes: chosen(together(sources), input.options.filter?.accepts), damages, notes }
 }
 
 async function* chosen(publishes: Publishes, accepts: PublishFilter | undefined): Publishes {
@@ -76,7 +116,8 @@ interface Sums {
   refused: number
 }
 
-async function info(publishes: Publishes, isLong: boolean): Promise<void> {
+async function info(input: Input, isVerify: boolean): Promise<boolean> {
+  const { publishes, damages, notes } = open(input)
   const topics = new Map<string, Sums>()
   const connections = new Set<number>()
   let first = Number.NaN
@@ -103,12 +144,16 @@ async function info(publishes: Publishes, isLong: boolean): Promise<void> {
     { name: 'refused', of: ({ refused }: Sums) => whole(refused) },
   ]
   const rows = [...topics.values()].toSorted((one, other) => other.bytes - one.bytes)
-  const table = isLong ? tableLines(columns, rows, process.stdout.isTTY ? coloured : plain) : []
+  const table = isVerify ? [] : tableLines(columns, rows)
   const all = rows.reduce((sum, { messages }) => sum + messages, 0)
-  const span =
-    count === 0 ? 'nothing' : `${new Date(first / 1_000).toISOString()}, ${duration(last - first)}`
+  const start = count === 0 ? null : new Date(first / 1_000).toISOString()
+  const span = start === null ? 'nothing' : `${start}, ${duration(last - first)}`
   const text = `${counted(all, 'message')} on ${counted(connections.size, 'connection')}: ${span}`
-  process.stdout.write(`${[...table, text].join('\n')}\n`)
+  const durationMs = (last - first) / 1_000 || 0
+  const totals = { messages: all, connections: connections.size, start, durationMs }
+  if (input.options.json) printJson({ ...totals, topics: rows, notes, damages })
+  else print(...table, text, ...notes.map((note) => `note: ${note}`))
+  return !isVerify || damages.length === 0
 }
 
 interface CutValues {
@@ -123,7 +168,7 @@ async function cut(
   words: readonly string[],
   { output, skipMs, lengthMs }: CutValues,
 ): Promise<void> {
-  if (output === '') throw new UsageError('say where to write: --output=part.tsqrec')
+  if (output === '') throw new UsageError('--output is required')
   const file = new RecordingFile({
     path: output,
     source: words.join(' '),

@@ -2,13 +2,14 @@
 
 import path from 'node:path'
 
-import { runCommand, UsageError } from '../command/command-line.ts'
+import { argument, defineVerb, repeated, UsageError } from '@tsq/daemon/command'
+
 import { publishPorts } from '../record/options.ts'
 import { chooser } from './choice.ts'
 import { guardAgainst } from './target/guard.ts'
 import { BEHIND_MS, DROP_AFTER_MS, LiveSource } from './source/live.ts'
 import { openSource } from './source/open-source.ts'
-import { REPLAY_USAGE, replayOptions, type ReplayValues } from './options.ts'
+import { replayOptions, type ReplayValues } from './options.ts'
 import { type Answered, inOrder, type Publishes, together } from './source/ordered.ts'
 import { nsqdsOf, reach } from './target/reach.ts'
 import { Replayer } from './replayer.ts'
@@ -22,35 +23,43 @@ import { ThreadWaiting, TimerWaiting } from './waiting.ts'
 const PROGRAM = 'tsq replay'
 const TOLD_EVERY_MS = 5_000
 
-/** `tsq replay --to host:port [flags] <recording or capture>...` */
-export async function replay(argv: readonly string[]): Promise<void> {
-  await runCommand(
-    { name: PROGRAM, usage: REPLAY_USAGE, table: replayOptions },
-    argv,
-    async ({ values, words }) => {
-      const problem = problemOf(values, words)
-      if (problem !== undefined) throw new UsageError(problem)
-      const live = values.isLive ? new LiveSource(PROGRAM, values) : undefined
-      const open = (): Publishes => live?.publishes() ?? together(words.map(opener(values)))
-      if (!values.isDryRun) return play(open, values, words, live)
-      process.stdout.write(await forecast(open(), chooser(values), timesOf(values)))
-      return true
-    },
-  )
-}
+export const replay = defineVerb({
+  options: replayOptions,
+  args: {
+    file: repeated(argument('recordings or captures, merged by time; - for standard input'), 0),
+  },
+  examples: ['monday.tsqrec --to=staging:4150 --speed=10', '--live --to=staging:4150'],
+  notes: [
+    'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged.',
+    'With `--state`, repeating the command resumes it. After a kill, the last second may be published twice.',
+    '`--live` mirrors publishes to the local nsqd with a delay of three seconds. Publishes more than ten seconds late are dropped and counted, and publishes to the target itself are skipped.',
+    'Publishing to an nsqd that the recording came from requires `--same-cluster`. To redeliver messages that a topic still has, use `tsq channel seek` instead.',
+    'SIGINT waits for outstanding responses; a second SIGINT gives up on them after one second.',
+  ],
+  async run({ options: values, args: { file: words }, ignore }) {
+    const problem = problemOf(values, words)
+    if (problem !== undefined) throw new UsageError(problem)
+    if (!values.isLive) ignore(['interface', 'bpf'], 'without --live')
+    const live = values.isLive ? new LiveSource(PROGRAM, values) : undefined
+    const open = (): Publishes => live?.publishes() ?? together(words.map(opener(values)))
+    if (!values.isDryRun) return play(open, values, words, live)
+    process.stdout.write(await forecast(open(), chooser(values), timesOf(values)))
+    return true
+  },
+})
 
 function problemOf(values: ReplayValues, words: readonly string[]): string | undefined {
   const { isLive, isDryRun, targets, lookupdHttpAddresses, state, rounds, speed } = values
-  if (isLive && words.length > 0) return `--live plays no recording, but there is ${words[0]}`
+  if (isLive && words.length > 0) return `--live takes no recording, but got ${words[0]}`
   if (!isLive && words.length === 0) {
-    return 'say which recording to play, or --live. To give a channel the past of its topic again, use "tsq channel seek"'
+    return 'give a recording or --live; to redeliver messages that a topic still has, use "tsq channel seek"'
   }
   if (isLive && (isDryRun || state !== '' || rounds > 1 || speed !== 1)) {
-    return '--live plays what happens now: --dry-run, --state, --loop and --speed are for recordings'
+    return '--dry-run, --state, --loop and --speed cannot be used with --live'
   }
   const places = Number(targets.length > 0) + Number(lookupdHttpAddresses.length > 0)
   if (places === 0 && !isDryRun) {
-    return 'say where to publish: --to=host:port, or --lookupd-http-address=host:port'
+    return 'missing target: give --to=host:port, or --lookupd-http-address=host:port'
   }
   return places > 1 ? 'give --to or --lookupd-http-address, not both' : undefined
 }

@@ -278,7 +278,6 @@ export const replayOptions = defineOptions({
   ports: recordOptions.ports,
 })
 
-export const REPLAY_USAGE = 'tsq replay --to host:port [flags] <recording or capture>...'
 export type ReplayValues = OptionsOf<typeof replayOptions>
 
 function problemOfTarget(given: string): string | undefined {

@@ -1,9 +1,8 @@
 // What a replay says of itself.
 
+import { tableLines } from '@tsq/daemon/command'
 import { isValidName } from '@tsq/protocol'
 
-import { coloured, plain } from '../show/paint.ts'
-import { tableLines } from '../show/table.ts'
 import { counted, duration, size, whole } from '../show/units.ts'
 import type { Account, Tally } from './account.ts'
 import { messagesIn } from '../record/messages.ts'
@@ -41,7 +40,7 @@ export function report(account: Account, isTimed: boolean): string {
   const rate = (total.acked / account.tookMs) * 1_000
   const [p50, p99] = [lateness.quantile(0.5), lateness.quantile(0.99)].map(duration)
   const lines = [
-    ...table(COLUMNS, account.tallies),
+    ...tableLines(COLUMNS, account.tallies),
     '',
     `${whole(recorded)} recorded, ${whole(leftOut)} left out`,
     ...(isTimed && lateness.count > 0
@@ -97,17 +96,10 @@ export async function forecast(
   const time = times.speed === Infinity ? 'as fast as the targets answer' : duration(endMs * 1_000)
   const wrong = rows.filter(({ topic }) => !isValidName(topic))
   const lines = [
-    ...table(columns, rows),
+    ...tableLines(columns, rows),
     '',
     `${counted(all, 'message')}, ${time}`,
     ...wrong.map(({ topic }) => `no nsqd takes it, since it is no name of a topic: ${topic}`),
   ]
   return `${lines.join('\n')}\n`
-}
-
-function table<Row>(
-  columns: Parameters<typeof tableLines<Row>>[0],
-  rows: readonly Row[],
-): string[] {
-  return [...tableLines(columns, rows, process.stdout.isTTY ? coloured : plain)]
 }

@@ -1,9 +1,10 @@
 // Events as lines for people.
 
+import type { Colour, Painter } from '@tsq/daemon/command'
+
 import type { EventKind, NsqEvent } from '../nsq/event.ts'
 import type { Session } from '../nsq/session.ts'
 import { address } from './json-line.ts'
-import type { Colour, Painter } from './paint.ts'
 import { safe } from './safe-text.ts'
 import { type BodyOptions, shownBodies } from './shown-body.ts'
 import { counted, duration, size } from './units.ts'

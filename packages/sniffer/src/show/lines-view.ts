@@ -1,7 +1,8 @@
+import type { Painter } from '@tsq/daemon/command'
+
 import type { NsqEvent } from '../nsq/event.ts'
 import { EventLines } from './event-line.ts'
 import { jsonLine } from './json-line.ts'
-import type { Painter } from './paint.ts'
 import type { BodyOptions } from './shown-body.ts'
 import type { View } from './view.ts'
 

@@ -1,7 +1,7 @@
+import { type Painter, tableLines } from '@tsq/daemon/command'
+
 import { Traffic } from '../measure/traffic.ts'
 import type { NsqEvent } from '../nsq/event.ts'
-import type { Painter } from './paint.ts'
-import { tableLines } from './table.ts'
 import {
   channelColumns,
   channelsOf,

@@ -104,10 +104,14 @@ test('a capture that is cut off is read up to there, and that is said', () => {
 const wrong: readonly (readonly [words: readonly string[], status: number, stderr: RegExp])[] = [
   [['missing.pcap'], 1, /^tsq sniff: missing\.pcap: there is no such file\n$/],
   [['-', 'topik == "a"'], 2, /topik/],
-  [['-', '--json'], 2, /flags come first; found --json/],
+  [
+    ['missing.pcap', '--json', '--for=1s'],
+    1,
+    /^tsq sniff: --for has no effect when reading a capture\n/,
+  ],
   [['--port=0'], 2, /must be a port/],
-  [['conn'], 2, /say which: tsq sniff conn 2/],
-  [['conn', 'x'], 2, /"x" is no number/],
+  [['conn'], 2, /missing <number>/],
+  [['conn', 'x'], 2, /invalid number "x"/],
 ]
 for (const [words, expected, text] of wrong) {
   test(`tsq sniff ${words.join(' ')}`, () => {

@@ -3,12 +3,12 @@
 
 import assert from 'node:assert/strict'
 
+import { plain } from '@tsq/daemon/command'
 import { Random, runInParts } from '@tsq/testing'
 
 import { CaptureError } from '../../src/capture/capture-error.ts'
 import type { NsqEvent } from '../../src/nsq/event.ts'
 import { LinesView } from '../../src/show/lines-view.ts'
-import { plain } from '../../src/show/paint.ts'
 import { SummaryView } from '../../src/show/summary/summary-view.ts'
 import type { View } from '../../src/show/view.ts'
 import { Traffic } from '../nsq/support/traffic.ts'

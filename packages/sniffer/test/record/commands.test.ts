@@ -137,12 +137,12 @@ test('nothing is played into the nsqd that it was recorded from, unless that is 
 })
 
 const MISTAKES: readonly (readonly [words: readonly string[], status: number, text: RegExp])[] = [
-  [['replay'], 2, /say which recording.*tsq channel seek/],
-  [['replay', 'a'], 2, /say where to publish: --to=host:port/],
+  [['replay'], 2, /give a recording.*tsq channel seek/],
+  [['replay', 'a'], 2, /missing target: give --to=host:port/],
   [['replay', '--to=127.0.0.1:1', 'a'], 1, /there is no nsqd at 127.0.0.1:1 \(ECONNREFUSED\)/],
   [['replay', '--dry-run', 'missing'], 1, /missing: there is no such file/],
   [['replay', '--map=a=b!', 'a'], 2, /b! is no name of a topic/],
-  [['recording'], 2, /say what to do: info, cat, verify, cut, merge/],
+  [['recording'], 2, /missing or unknown command[^]*verify/],
   [['record', '--output=/nowhere/a', '-'], 1, /ENOENT/],
 ]
 for (const [words, expected, text] of MISTAKES) {
@@ -189,7 +189,7 @@ test('an empty file is no recording', () => {
   const empty = folder.at('empty.tsqrec')
   writeFileSync(empty, '')
   const { status, stderr } = run('recording', 'verify', empty)
-  assert.deepEqual([status, stderr], [1, `tsq recording: ${empty}: it is empty\n`])
+  assert.deepEqual([status, stderr], [1, `tsq recording verify: ${empty}: it is empty\n`])
 })
 
 test('a packed recording whose end is missing is read as far as it goes', () => {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { plain } from '@tsq/daemon/command'
+
 import { PageView } from '../../src/show/page-view.ts'
-import { plain } from '../../src/show/paint.ts'
 import { SummaryView } from '../../src/show/summary/summary-view.ts'
 import { Conversation, START } from '../support/conversation.ts'
 import { pcap, pcapng } from '../support/files.ts'

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { plain } from '../../src/show/paint.ts'
+import { plain } from '@tsq/daemon/command'
+
 import { TopView } from '../../src/show/top-view.ts'
 import { Sniffer } from '../../src/sniffer.ts'
 import { pcap } from '../support/files.ts'

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { plain } from '@tsq/daemon/command'
+
 import { EventLines } from '../../src/show/event-line.ts'
-import { plain } from '../../src/show/paint.ts'
 import { TraceView } from '../../src/show/trace-view.ts'
 import { pcap } from '../support/files.ts'
 import { BODIES, show } from '../support/shown.ts'

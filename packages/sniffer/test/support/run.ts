@@ -1,14 +1,12 @@
-// The commands `sniff`, `record`, `recording` and `replay` as a program of their own. The first word says which.
+// The sniffer's commands as a program of their own: the export `sniffTop` is `sniff top`.
 
-type Command = (argv: readonly string[]) => Promise<void>
+import { runCommand } from '@tsq/daemon/command'
 
-/** Tests start them often, so each loads only what it needs. */
-const commands: Readonly<Record<string, () => Promise<Command>>> = {
-  record: async () => (await import('../../src/record/main.ts')).record,
-  recording: async () => (await import('../../src/record/recording-main.ts')).recording,
-  sniff: async () => (await import('../../src/command/main.ts')).sniff,
-  replay: async () => (await import('../../src/replay/main.ts')).replay,
-}
-const [word = '', ...words] = process.argv.slice(2)
-const command = await commands[word]!()
-await command(words)
+import * as sniffer from '../../src/index.ts'
+
+const verbs = Object.entries(sniffer).flatMap(([key, verb]) => {
+  const name = `tsq ${key.replace(/[A-Z]/, ' $&').toLowerCase()}`
+  return 'run' in verb ? [{ name, summary: '', load: () => Promise.resolve(verb) }] : []
+})
+const groups = ['tsq', 'tsq recording'].map((name) => ({ name, summary: '' }))
+await runCommand([...groups, ...verbs], process.argv.slice(2))

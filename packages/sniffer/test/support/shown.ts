@@ -1,5 +1,6 @@
+import { plain } from '@tsq/daemon/command'
+
 import { LinesView } from '../../src/show/lines-view.ts'
-import { plain } from '../../src/show/paint.ts'
 import type { BodyOptions } from '../../src/show/shown-body.ts'
 import type { View } from '../../src/show/view.ts'
 import { Sniffer } from '../../src/sniffer.ts'

@@ -1,5 +1,4 @@
 // `tsq sniff` as a program of its own.
 
-import { sniff } from '../../src/command/main.ts'
-
-await sniff(process.argv.slice(2))
+process.argv.splice(2, 0, 'sniff')
+await import('./run.ts')

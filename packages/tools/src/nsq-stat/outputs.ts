@@ -1,5 +1,7 @@
+import { coloured, type Painter, plain } from '@tsq/daemon/command'
+
 import type { Figures } from './figures.ts'
-import { coloured, HEADER, jsonLine, type Painter, plain, row } from './table.ts'
+import { HEADER, jsonLine, row } from './table.ts'
 
 const HEADER_EVERY = 25
 /** Lines of the live table that aren't nodes: title, header, total. */

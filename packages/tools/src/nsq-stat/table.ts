@@ -1,5 +1,7 @@
 // The columns of nsq_stat: as NSQ's prints them, as JSON, and as a table on the terminal.
 
+import { type Colour, type Painter, plain } from '@tsq/daemon/command'
+
 import type { Figures } from './figures.ts'
 
 export const HEADER = [
@@ -15,10 +17,8 @@ interface Column {
   readonly bar?: string
   readonly value: (figures: Figures) => number
   /** The column's colour on a terminal, if it has one. */
-  readonly paint?: (figures: Figures) => Paint | undefined
+  readonly paint?: (figures: Figures) => Colour | undefined
 }
-
-type Paint = 'bold' | 'dim' | 'red' | 'yellow' | 'green'
 
 const columns: readonly Column[] = [
   { width: 7, value: ({ ingress }) => ingress },
@@ -52,7 +52,7 @@ const columns: readonly Column[] = [
 ]
 
 /** Waiting messages are a problem when they grow. */
-function paintDepth({ now, ingress, egress }: Figures): Paint | undefined {
+function paintDepth({ now, ingress, egress }: Figures): Colour | undefined {
   if (now.depth === 0) return undefined
   return ingress > egress ? 'red' : 'yellow'
 }
@@ -67,21 +67,6 @@ export function row(figures: Figures, paint: Painter = plain): string {
     })
     .join('')
 }
-
-export type Painter = (text: string, paint: Paint | undefined) => string
-
-export const plain: Painter = (text) => text
-
-const CODES: Readonly<Record<Paint, string>> = {
-  bold: '1',
-  dim: '2',
-  red: '31',
-  yellow: '33',
-  green: '32',
-}
-
-export const coloured: Painter = (text, paint) =>
-  paint === undefined ? text : `\u001B[${CODES[paint]}m${text}\u001B[0m`
 
 /** One line of JSON, with the names of nsqd's own statistics. */
 export function jsonLine(time: Date, total: Figures, nodes: readonly Figures[]): string {

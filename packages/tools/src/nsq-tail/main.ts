@@ -30,8 +30,6 @@ export function tsqTail(argv: readonly string[]): Promise<void> {
     table: nsqTailOptions,
     argv,
     check: (values, words) => {
-      const late = words.find((word) => word.startsWith('-'))
-      if (late !== undefined) return `flags come first: tsq tail [flags] <topic>...; found ${late}`
       const { nsqdTcpAddresses, lookupdHttpAddresses } = values
       const hasTopic = values.topics.length + words.length > 0
       if (!hasTopic) return 'usage: tsq tail [flags] <topic>...'

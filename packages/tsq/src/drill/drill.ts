@@ -1,23 +1,37 @@
 // `tsq drill`: loses a node with its disk while messages are published, and counts whether one is missing.
 
 import path from 'node:path'
-import { createInterface } from 'node:readline/promises'
 
-import { hostPort } from '@tsq/daemon'
+import { hostPort, integer } from '@tsq/daemon'
+import { defineVerb } from '@tsq/daemon/command'
 
+import { confirm, isInteractive, safetyOptions } from '../safety.ts'
 import type { ClusterState } from '../up/cluster.ts'
-import { resolveFlags } from '../up/flags.ts'
+import { upOptions } from '../up/options.ts'
 import { readState } from '../up/state.ts'
 import { ClusterNode, START_CLUSTER } from './node.ts'
-import { drillOptions } from './options.ts'
 import { inWords } from './report.ts'
 import { Story } from './story.ts'
 
-/** Exit code 1 when a message is missing, or the drill could not be held. */
-export async function drill(argv: readonly string[]): Promise<void> {
-  const options = resolveFlags(drillOptions, 'tsq drill', argv)
-  if (options === undefined) return
-  try {
+export const drill = defineVerb({
+  options: {
+    messages: integer({
+      flag: 'messages',
+      default: 100_000,
+      min: 1_000,
+      max: 10_000_000,
+      doc: 'number of messages to publish',
+    }),
+    ...safetyOptions,
+    data: upOptions.data,
+  },
+  isDestructive: true,
+  examples: ['--dry-run', '--messages=10000 --yes'],
+  notes: [
+    `It publishes numbered messages to a cluster started with \`${START_CLUSTER}\`. Halfway through, it kills the last nsqd and deletes its data; that nsqd restarts empty and another takes over its backlog.`,
+    'Without a terminal it requires `--yes`. The exit code is 1 if an acknowledged message is not delivered.',
+  ],
+  async run({ options }) {
     const dataFolder = path.resolve(options.data)
     const state = await stateOf(dataFolder)
     const nodes = state.daemons
@@ -26,7 +40,12 @@ export async function drill(argv: readonly string[]): Promise<void> {
     await checkNodes(nodes)
     const victim = nodes.at(-1)!
     process.stdout.write(plan(options.messages, nodes, victim))
-    if (!options.yes && !(await isWanted(victim.folder))) return
+    if (options.dryRun) return true
+    if (!options.yes) {
+      if (!isInteractive())
+        throw new Error('cannot ask for confirmation without a terminal; add --yes')
+      await confirm(`Kill ${victim.name} and delete its data?`)
+    }
     const lookupds = state.daemons.filter(({ name }) => name.startsWith('nsqlookupd-'))
     const story = new Story({
       nodes,
@@ -34,12 +53,9 @@ export async function drill(argv: readonly string[]): Promise<void> {
       lookupds: lookupds.map(({ host, http = 0 }) => hostPort(host, http)),
       messages: options.messages,
     })
-    if (!(await story.run())) process.exitCode = 1
-  } catch (error) {
-    process.stderr.write(`tsq drill: ${(error as Error).message}\n`)
-    process.exitCode = 1
-  }
-}
+    return story.run()
+  },
+})
 
 async function stateOf(dataFolder: string): Promise<ClusterState> {
   const state = await readState(dataFolder)
@@ -49,7 +65,7 @@ async function stateOf(dataFolder: string): Promise<ClusterState> {
 
 async function checkNodes(nodes: readonly ClusterNode[]): Promise<void> {
   if (nodes.length < 2) {
-    throw new Error(`it takes two nsqd or more to lose one; start them with ${START_CLUSTER}`)
+    throw new Error(`the drill needs at least two nsqds; start them with ${START_CLUSTER}`)
   }
   for (const node of nodes) {
     const problem = await node.whyNotReplicated()
@@ -59,26 +75,14 @@ async function checkNodes(nodes: readonly ClusterNode[]): Promise<void> {
 
 function plan(messages: number, nodes: readonly ClusterNode[], victim: ClusterNode): string {
   return `
-This drill shows what is left of your messages when a machine burns down.
+This drill tests whether messages survive the loss of a machine.
 
-  1. ${inWords(messages)} numbered messages are published to ${nodes.length} nsqd, and each OK is noted.
-  2. Half way ${victim.name} is killed, and its disk is gone: the folder ${victim.folder}
-  3. Another nsqd takes over what ${victim.name} had, from the copy on the NATS servers.
-  4. A consumer reads all the time. Every message that was answered with OK must arrive.
+  1. ${inWords(messages)} numbered messages are published to ${nodes.length} nsqds.
+  2. Halfway through, ${victim.name} is killed and its data is deleted: ${victim.folder}
+  3. Another nsqd restores the backlog of ${victim.name} from the replica in NATS.
+  4. A consumer checks that every acknowledged message arrives.
 
-It takes about a minute. What ${victim.name} has of other topics is taken over too.
+It takes about a minute. The other topics on ${victim.name} fail over too.
 
 `
-}
-
-async function isWanted(folder: string): Promise<boolean> {
-  if (!process.stdin.isTTY) throw new Error('nobody is there to be asked; add --yes')
-  const terminal = createInterface({ input: process.stdin, output: process.stdout })
-  try {
-    const answer = await terminal.question(`Kill it and delete ${path.basename(folder)}? [y/N] `)
-    process.stdout.write('\n')
-    return /^y(es)?$/i.test(answer.trim())
-  } finally {
-    terminal.close()
-  }
 }

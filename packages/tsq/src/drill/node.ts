@@ -49,15 +49,6 @@ export class ClusterNode {
     rmSync(gone, { recursive: true, force: true })
   }
 
-  async createChannel(topic: string, channel: string): Promise<void> {
-    await this.#post(`/topic/create?topic=${topic}`)
-    await this.#post(`/channel/create?topic=${topic}&channel=${channel}`)
-  }
-
-  deleteTopic(topic: string): Promise<void> {
-    return this.#post(`/topic/delete?topic=${topic}`)
-  }
-
   /** Why it cannot take part; undefined where its topics are copied. */
   async whyNotReplicated(): Promise<string | undefined> {
     if (this.#state !== 'up') return `${this.name} is ${this.#state}; try again in a moment`
@@ -69,11 +60,6 @@ export class ClusterNode {
       return `${this.name} is not replicated; start a cluster with ${START_CLUSTER}`
     }
     if (replication.state === 'open') return undefined
-    return `the copy of ${this.name} is not complete: ${replication.state}; try again in a moment`
-  }
-
-  async #post(target: string): Promise<void> {
-    const answer = await fetch(`http://${this.http}${target}`, { method: 'POST' })
-    if (!answer.ok) throw new Error(`${this.name} answered ${answer.status} ${await answer.text()}`)
+    return `the replica of ${this.name} is not complete: ${replication.state}; try again in a moment`
   }
 }

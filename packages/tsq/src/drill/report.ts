@@ -1,4 +1,5 @@
 import { StatusLine } from '@tsq/daemon'
+import { alignColumns } from '@tsq/daemon/command'
 
 import type { Sum, Tally } from './tally.ts'
 
@@ -30,7 +31,7 @@ export class Report {
   }
 }
 
-const HEADINGS = ['acknowledged', 'delivered', 'came twice', 'missing']
+const HEADINGS = ['acknowledged', 'delivered', 'duplicates', 'missing']
 
 /**
  * The result as a table, and a sentence that says what it means.
@@ -46,11 +47,7 @@ export function verdict(tally: Tally, names: readonly string[], victim: string):
     ...nodes.filter(({ sum }) => sum.acked > 0).map(({ name, sum }) => [name, ...figures(sum)]),
     ['all', ...figures(all)],
   ]
-  const nameWidth = Math.max(...rows.map(([name = '']) => name.length))
-  const table = rows.map(
-    ([name = '', ...cells]) =>
-      `  ${name.padEnd(nameWidth)}${cells.map((cell, i) => cell.padStart(HEADINGS[i]!.length + 3)).join('')}`,
-  )
+  const table = alignColumns(rows, (column) => column > 0).map((line) => `  ${line}`)
   return ['', ...table, '', ...conclusion(tally, all, victim), ''].join('\n')
 }
 
@@ -63,9 +60,9 @@ function conclusion(tally: Tally, { missing, repeated }: Sum, victim: string): s
     const named = tally.missing().slice(0, MAX_NAMED).join(', ')
     return [`MESSAGES WERE LOST. Their numbers: ${named}${missing > MAX_NAMED ? ', …' : ''}`]
   }
-  const twice = `What came twice is what ${victim} was doing as it died, or had just done.`
+  const twice = `The duplicates were in progress or just finished on ${victim} when it was killed.`
   return [
-    `missing 0: every message that was answered with OK has arrived, though ${victim} was lost with its disk.`,
+    `missing 0: every acknowledged message was delivered, although ${victim} was lost with its disk.`,
     ...(repeated > 0 ? [twice] : []),
   ]
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer, type Message } from '@tsq/client'
+import { Admin } from '@tsq/clusterinfo/admin'
 
 import type { ClusterNode } from './node.ts'
 import { numberIn, publishAll } from './publishing.ts'
@@ -54,10 +55,12 @@ export class Story {
   /** Returns whether everything that was acknowledged has been delivered. */
   async run(): Promise<boolean> {
     const { nodes, victim } = this.#cast
-    const stop = (): void => this.#stop.abort(new Error('stopped before the end'))
+    const stop = (): void => this.#stop.abort(new Error('interrupted'))
     process.once('SIGINT', stop)
+    const admin = new Admin({ nsqd: nodes.map(({ http }) => http) })
     try {
-      for (const node of nodes) await node.createChannel(this.#topic, CHANNEL)
+      await admin.createTopic(this.#topic)
+      await admin.createChannel(this.#topic, CHANNEL)
       await using consumer = this.#makeConsumer()
       consumer.run((message) => this.#consume(message))
       try {
@@ -69,7 +72,10 @@ export class Story {
     } finally {
       process.off('SIGINT', stop)
       this.#report.clear()
-      await Promise.allSettled(nodes.map((node) => node.deleteTopic(this.#topic)))
+      await admin
+        .deleteTopic(this.#topic)
+        .catch((error: Error) => this.#report.tell(`cleanup failed: ${error.message}`))
+      admin.close()
     }
     const names = nodes.map(({ name }) => name)
     names[this.#victim] = `${victim.name}, lost`
@@ -116,7 +122,7 @@ export class Story {
     victim.destroy()
     this.#lostMs = performance.now()
     const { acked, delivered } = this.#tally.sum(this.#victim)
-    const unread = `${inWords(acked - delivered)} messages that nobody had read yet`
+    const unread = `${inWords(acked - delivered)} unread messages`
     this.#report.tell(`${victim.name} is killed and its folder deleted, with ${unread}`)
   }
 
@@ -142,7 +148,9 @@ export class Story {
     const { nodes, victim } = this.#cast
     const adopter = nodes.find(({ tcp }) => tcp === address)?.name ?? address
     const seconds = Math.round(this.#sinceLossMs / 1_000)
-    this.#report.tell(`${adopter} delivers what ${victim.name} had, ${seconds} s after its end`)
+    this.#report.tell(
+      `${adopter} delivers the backlog of ${victim.name}, ${seconds} s after the kill`,
+    )
   }
 
   async #awaitRest(): Promise<void> {
@@ -152,12 +160,12 @@ export class Story {
     this.#deliveredMs = performance.now()
     await this.#quietOr(() => tally.delivered + ofVictim() >= messages)
     if (this.#adoptedMs === undefined) {
-      const rest = `only what ${victim.name} had is left`
-      this.#report.tell(`${rest}; another takes over once it has been silent for 15 s`)
+      const rest = `only the backlog of ${victim.name} is left`
+      this.#report.tell(`${rest}; failover starts after 15 s without a heartbeat`)
     }
     await this.#quietOr(() => tally.delivered === messages)
     if (tally.delivered < messages) return
-    this.#report.tell('all have arrived; waiting a little, in case any comes twice')
+    this.#report.tell('all messages were delivered; waiting for duplicates')
     await this.#quietOr(() => false)
   }
 

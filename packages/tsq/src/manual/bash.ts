@@ -1,16 +1,8 @@
-import {
-  commandWords,
-  type CommandWord,
-  programsOf,
-  subcommandName,
-  subcommandsOf,
-} from './words.ts'
+import { type CommandWord, programsOf } from './words.ts'
 
 /** For bash 3.2 and later, without the bash-completion package. */
-export function bashScript(): string {
-  const commands = commandWords()
+export function bashScript(commands: readonly CommandWord[]): string {
   const programs = programsOf(commands)
-  const subcommands = subcommandsOf(commands).map(subcommandName)
   return `# bash completion for ${programs.join(', ')}: source <(tsq completion bash)
 
 _tsq_flags() {
@@ -27,15 +19,11 @@ ${commands.flatMap(valueCases).join('\n')}
 }
 
 _tsq() {
-  local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD-1]} command=\${COMP_WORDS[0]##*/} words
+  local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD-1]} command=\${COMP_WORDS[0]##*/} word words
   COMPREPLY=()
-  if [[ $command == tsq ]]; then
-    if ((COMP_CWORD == 1)); then
-      COMPREPLY=($(compgen -W '${subcommands.join(' ')}' -- "$cur"))
-      return
-    fi
-    command="tsq \${COMP_WORDS[1]}"
-  fi
+  for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
+    [[ -n $(_tsq_flags "$command $word") ]] && command="$command $word"
+  done
   # --flag=value comes as three words.
   if [[ $cur == = ]]; then
     cur=
@@ -63,13 +51,15 @@ complete -o default -F _tsq ${programs.join(' ')}
 }
 
 function flagsCase({ typed, flags }: CommandWord): string {
-  const words = flags.map(({ name, takesValue }) => `--${name}${takesValue ? '=' : ''}`)
+  const words = flags.map(({ flag, isBooleanFlag }) => `--${flag}${isBooleanFlag ? '' : '='}`)
   return `    '${typed}') echo '${words.join(' ')}' ;;`
 }
 
 function valueCases({ typed, flags, words }: CommandWord): string[] {
   const cases = flags
     .filter(({ values }) => values.length > 0)
-    .map(({ name, values }) => `    '${typed} --${name}') echo '${values.join(' ')}' ;;`)
-  return words.length === 0 ? cases : [...cases, `    '${typed}') echo '${words.join(' ')}' ;;`]
+    .map(({ flag, values }) => `    '${typed} --${flag}') echo '${values.join(' ')}' ;;`)
+  return words.size === 0
+    ? cases
+    : [...cases, `    '${typed}') echo '${[...words.keys()].join(' ')}' ;;`]
 }

@@ -1,29 +1,21 @@
-// `tsq completion`: scripts by which a shell completes the commands and their flags.
+import { argument, type CommandEntry, defineVerb, type Verb } from '@tsq/daemon/command'
 
 import { bashScript } from './bash.ts'
 import { fishScript } from './fish.ts'
-import { SHELLS } from './pages.ts'
+import { commandWords } from './words.ts'
 import { zshScript } from './zsh.ts'
 
-const USAGE = `usage: tsq completion ${SHELLS.join('|')}`
+const scripts = new Map(Object.entries({ bash: bashScript, zsh: zshScript, fish: fishScript }))
 
-const scripts: Readonly<Record<string, () => string>> = {
-  bash: bashScript,
-  zsh: zshScript,
-  fish: fishScript,
-}
-
-export function completion(argv: readonly string[]): Promise<void> {
-  const [shell = '', ...extra] = argv
-  const isHelp = /^--?h(elp)?$/.test(shell)
-  const script = extra.length === 0 && Object.hasOwn(scripts, shell) ? scripts[shell] : undefined
-  if (isHelp) {
-    process.stdout.write(`${USAGE}\n`)
-  } else if (script === undefined) {
-    process.stderr.write(`${USAGE}\n`)
-    process.exitCode = 2
-  } else {
-    process.stdout.write(script())
-  }
-  return Promise.resolve()
+export function completion(table: readonly CommandEntry[]): Verb {
+  const shell = argument('bash, zsh or fish', (word) => scripts.get(word))
+  return defineVerb({
+    options: {},
+    args: { shell: { ...shell, words: [...scripts.keys()] } },
+    examples: ['zsh > "${fpath[1]}/_tsq"', 'fish > ~/.config/fish/completions/tsq.fish'],
+    notes: [
+      "For bash, add `source <(tsq completion bash)` to `~/.bashrc`. fish loads completions by command name, so also `source` the file from `config.fish` to complete NSQ's program names.",
+    ],
+    run: async ({ args }) => void process.stdout.write(args.shell(await commandWords(table))),
+  })
 }

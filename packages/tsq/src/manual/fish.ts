@@ -1,39 +1,28 @@
-import {
-  commandWords,
-  type CommandWord,
-  type FlagWord,
-  subcommandName,
-  subcommandsOf,
-} from './words.ts'
+import type { CommandWord, FlagWord } from './words.ts'
 
-export function fishScript(): string {
-  const commands = commandWords()
-  const subcommands = subcommandsOf(commands)
-  const names = subcommands.map((one) => {
-    const about = `-a ${quote(subcommandName(one))} -d ${quote(one.summary)}`
-    return `complete -c tsq -n __fish_use_subcommand -f ${about}`
-  })
-  return [
-    '# fish completion: tsq completion fish > ~/.config/fish/completions/tsq.fish',
-    ...names,
-    ...commands.flatMap(linesOf),
-    '',
-  ].join('\n')
+export function fishScript(commands: readonly CommandWord[]): string {
+  return `# fish completion: tsq completion fish > ~/.config/fish/completions/tsq.fish
+function __tsq_command_is
+  set -l words (commandline -opc)
+  set -l name (string replace -r '.*/' '' -- $words[1])
+  for word in $words[2..-1]
+    contains -- "$name $word" ${commands.map(({ typed }) => quote(typed)).join(' ')}; and set name "$name $word"
+  end
+  test "$name" = "$argv"
+end
+${commands.flatMap(linesOf).join('\n')}
+`
 }
 
-function linesOf(command: CommandWord): string[] {
-  const isSubcommand = command.typed.startsWith('tsq ')
-  const start = isSubcommand
-    ? `complete -c tsq -n ${quote(`__fish_seen_subcommand_from ${subcommandName(command)}`)}`
-    : `complete -c ${command.typed}`
-  const words =
-    command.words.length === 0 ? [] : [`${start} -f -a ${quote(command.words.join(' '))}`]
-  return [...command.flags.map((flag) => `${start} ${flagWords(flag)}`), ...words]
+function linesOf({ typed, flags, words }: CommandWord): string[] {
+  const start = `complete -c ${typed.split(' ')[0]} -n ${quote(`__tsq_command_is ${typed}`)}`
+  const listed = [...words].map(([word, doc]) => `-f -a ${quote(word)} -d ${quote(doc)}`)
+  return [...flags.map(flagWords), ...listed].map((rest) => `${start} ${rest}`)
 }
 
-function flagWords({ name, doc, takesValue, values }: FlagWord): string {
-  const about = `-l ${name} -d ${quote(doc)}`
-  if (!takesValue) return about
+function flagWords({ flag, doc, isBooleanFlag, values }: FlagWord): string {
+  const about = `-l ${flag} -d ${quote(doc)}`
+  if (isBooleanFlag) return about
   return values.length === 0 ? `${about} -r` : `${about} -x -a ${quote(values.join(' '))}`
 }
 

@@ -1,74 +1,71 @@
-// The commands and flags, as the completion scripts need them.
+// The command table in the form that the completion scripts need.
 
+import type { Option } from '@tsq/daemon'
+import { childrenOf, type Command, type CommandEntry, visibleOptions } from '@tsq/daemon/command'
 import { clientKeys } from '@tsq/tools'
 
-import { CLIENT_OPTION_FLAGS, type Page, pages } from './pages.ts'
+/** The flags whose values are `key,value` with go-nsq's names. */
+export const CLIENT_OPTION_FLAGS: readonly string[] = ['consumer-opt', 'producer-opt']
 
-/** A flag, as a shell completes it. */
-export interface FlagWord {
-  readonly name: string
-  readonly doc: string
-  readonly takesValue: boolean
-  readonly isRepeatable: boolean
+export interface LoadedEntry extends CommandEntry {
+  readonly command: Command | undefined
+  /** The name of the NSQ program for a drop-in and its subcommands, otherwise `name`. */
+  readonly title: string
+}
+
+export async function loadCommands(table: readonly CommandEntry[]): Promise<LoadedEntry[]> {
+  const loaded: LoadedEntry[] = []
+  for (const entry of table) {
+    const command = await entry.load?.()
+    const parent = loaded.findLast(({ name }) => entry.name.startsWith(`${name} `))
+    const inherited = parent ? entry.name.replace(parent.name, parent.title) : entry.name
+    loaded.push({
+      ...entry,
+      command,
+      title: (command && 'main' in command && command.dropIn) || inherited,
+    })
+  }
+  return loaded
+}
+
+export interface FlagWord extends Pick<
+  Option<unknown>,
+  'flag' | 'doc' | 'isBooleanFlag' | 'isList'
+> {
   /** Possible values, where they are known; a value ending in a comma is only the beginning of one. */
   readonly values: readonly string[]
 }
 
-/** A command as it is typed, with one word or two. */
 export interface CommandWord {
   readonly typed: string
-  readonly summary: string
   readonly flags: readonly FlagWord[]
-  /** Arguments that aren't flags. */
-  readonly words: readonly string[]
+  /** Subcommands and known values of arguments, each with its description. */
+  readonly words: ReadonlyMap<string, string>
 }
 
+const HELP = { flag: 'help', doc: 'print the help', isBooleanFlag: true, isList: false, values: [] }
+
 /** Every command under each of its names. */
-export function commandWords(): readonly CommandWord[] {
-  return pages.flatMap((page) => {
-    const names = [page.command, ...(page.alias === undefined ? [] : [page.alias])]
-    const flags = flagsOf(page)
-    return names.map((typed) => ({ typed, summary: page.summary, flags, words: page.words ?? [] }))
+export async function commandWords(table: readonly CommandEntry[]): Promise<CommandWord[]> {
+  return (await loadCommands(table)).flatMap(({ name, title, command }) => {
+    const flags = Object.values(command ? visibleOptions(command) : {})
+      .filter(({ deprecated, isFileOnly }) => deprecated === undefined && !isFileOnly)
+      .map((option) => ({ ...option, values: valuesOf(option) }))
+    const words = new Map(
+      [...childrenOf(table, name)].map(([word, { summary }]) => [word, summary]),
+    )
+    for (const [kind, argument] of Object.entries(command?.args ?? {})) {
+      for (const word of argument.words ?? []) words.set(word, kind)
+    }
+    return [...new Set([name, title])].map((typed) => ({ typed, flags: [...flags, HELP], words }))
   })
 }
 
-/** The second words of `tsq`. */
-export function subcommandsOf(commands: readonly CommandWord[]): readonly CommandWord[] {
-  return commands.filter(({ typed }) => typed.startsWith('tsq '))
-}
-
-/** The commands that can be typed without `tsq` before them, and `tsq` itself. */
 export function programsOf(commands: readonly CommandWord[]): readonly string[] {
-  return ['tsq', ...commands.map(({ typed }) => typed).filter((typed) => !typed.includes(' '))]
+  return commands.map(({ typed }) => typed).filter((typed) => !typed.includes(' '))
 }
 
-/** The second word of `tsq up`. */
-export function subcommandName({ typed }: CommandWord): string {
-  return typed.slice('tsq '.length)
-}
-
-function flagsOf({ table, hasConfig = false, hasVersion = false }: Page): readonly FlagWord[] {
-  const own = Object.values(table)
-    .filter(({ deprecated, isFileOnly }) => deprecated === undefined && !isFileOnly)
-    .map((option) => ({
-      name: option.flag,
-      doc: option.doc,
-      takesValue: !option.isBooleanFlag,
-      isRepeatable: option.isList,
-      values: valuesOf(option),
-    }))
-  const plain = { takesValue: false, isRepeatable: false, values: [] }
-  return [
-    ...own,
-    ...(hasConfig
-      ? [{ ...plain, name: 'config', doc: 'path of a TOML configuration file', takesValue: true }]
-      : []),
-    ...(hasVersion ? [{ ...plain, name: 'version', doc: 'print the version and exit' }] : []),
-    { ...plain, name: 'help', doc: 'print the flags and exit' },
-  ]
-}
-
-function valuesOf({ kind, typeName, flag }: Page['table'][string]): readonly string[] {
+function valuesOf({ kind, typeName, flag }: Option<unknown>): readonly string[] {
   if (kind === 'choice') return typeName.split('|')
   if (CLIENT_OPTION_FLAGS.includes(flag)) return Object.keys(clientKeys).map((key) => `${key},`)
   return []

@@ -1,17 +1,7 @@
-import {
-  commandWords,
-  type CommandWord,
-  type FlagWord,
-  programsOf,
-  subcommandName,
-  subcommandsOf,
-} from './words.ts'
+import { type CommandWord, type FlagWord, programsOf } from './words.ts'
 
 /** A function for a folder of `$fpath`. */
-export function zshScript(): string {
-  const commands = commandWords()
-  const subcommands = subcommandsOf(commands)
-  const listed = subcommands.map((one) => `    ${quote(`${subcommandName(one)}:${one.summary}`)}`)
+export function zshScript(commands: readonly CommandWord[]): string {
   return `#compdef ${programsOf(commands).join(' ')}
 # zsh completion: tsq completion zsh > "\${fpath[1]}/_tsq"
 
@@ -22,20 +12,16 @@ ${commands.map(argumentsCase).join('\n')}
 }
 
 _tsq() {
-  local -a subcommands=(
-${listed.join('\n')}
-  )
-  local command=\${words[1]:t}
-  if [[ $command != tsq ]]; then
-    _tsq_arguments "$command"
-  elif ((CURRENT == 2)); then
-    _describe command subcommands
-  else
-    command="tsq \${words[2]}"
+  local -a known=(${commands.map(({ typed }) => quote(typed)).join(' ')})
+  local command=\${words[1]:t} next
+  while ((CURRENT > 2)); do
+    next="$command \${words[2]}"
+    ((\${known[(Ie)$next]})) || break
+    command=$next
     shift words
     ((CURRENT--))
-    _tsq_arguments "$command"
-  fi
+  done
+  _tsq_arguments "$command"
 }
 
 _tsq "$@"
@@ -43,7 +29,8 @@ _tsq "$@"
 }
 
 function argumentsCase({ typed, flags, words }: CommandWord): string {
-  const rest = words.length === 0 ? "'*:file:_files'" : quote(`1:word:(${words.join(' ')})`)
+  const listed = [...words].map(([word, doc]) => `${word}\\:${doc.replace(/\W/g, '\\$&')}`)
+  const rest = quote(words.size === 0 ? '*:file:_files' : `*:word:((${listed.join(' ')}))`)
   const specs = [...flags.map(specOf), rest].map((spec) => `        ${spec}`)
   return `    ${quote(typed)})
       _arguments \\
@@ -51,13 +38,13 @@ ${specs.join(' \\\n')}
       ;;`
 }
 
-function specOf({ name, doc, takesValue, isRepeatable, values }: FlagWord): string {
+function specOf({ flag, doc, isBooleanFlag, isList, values }: FlagWord): string {
   // Escapes characters that have a meaning in a description.
   const shown = doc.replace(/[[\]:\\]/g, (char) => `\\${char}`)
-  const star = isRepeatable ? '*' : ''
-  if (!takesValue) return quote(`${star}--${name}[${shown}]`)
+  const star = isList ? '*' : ''
+  if (isBooleanFlag) return quote(`${star}--${flag}[${shown}]`)
   const action = values.length === 0 ? '_files' : `(${values.join(' ')})`
-  return quote(`${star}--${name}=[${shown}]:value:${action}`)
+  return quote(`${star}--${flag}=[${shown}]:value:${action}`)
 }
 
 function quote(text: string): string {

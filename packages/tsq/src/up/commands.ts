@@ -2,13 +2,15 @@
 
 import { once } from 'node:events'
 import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { hostPort } from '@tsq/daemon'
+import { alignColumns, defineVerb, print, printJson, UsageError } from '@tsq/daemon/command'
 
+import { json } from '../output.ts'
 import { packageFolder } from '../package-folder.ts'
 import { Cluster, type ClusterState } from './cluster.ts'
-import { resolveFlags } from './flags.ts'
-import { clusterOptions, type Ports, upOptions, upRules } from './options.ts'
+import { type Ports, type UpOptions, upOptions } from './options.ts'
 import { Screen } from './screen.ts'
 import { readState } from './state.ts'
 
@@ -25,10 +27,30 @@ const USUAL_NSQD_FLAG = ' --nsqd-tcp-address=127.0.0.1:4150'
 const DOWN_LIMIT_MS = 60_000
 const DOWN_POLL_MS = 100
 
-/** Runs a cluster until Ctrl-C or `tsq down`. */
-export async function up(argv: readonly string[]): Promise<void> {
-  const options = resolveFlags(upOptions, 'tsq up', argv, upRules)
-  if (options === undefined) return
+export const up = defineVerb({
+  options: upOptions,
+  examples: ['', '--nsqd=3 --replicated'],
+  notes: [
+    'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they exit, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
+    'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`.',
+  ],
+  run({ options, ignore, warn }) {
+    if (options.gossip) ignore(['nsqlookupd'], 'with --gossip')
+    else if (options.archive !== '' && options.nsqlookupd === 0) {
+      throw new UsageError(
+        '--archive finds topics through nsqlookupd: it needs --nsqlookupd=1 or more, or --gossip',
+      )
+    }
+    // The daemons inherit this environment, which could make them join another cluster.
+    for (const name of Object.keys(process.env).filter((one) => one.startsWith('TSQ_NSQ'))) {
+      warn(`${name} is not passed to the daemons`)
+      delete process.env[name]
+    }
+    return supervise(options)
+  },
+})
+
+async function supervise(options: UpOptions): Promise<void> {
   const screen = new Screen()
   const stop = new AbortController()
   const kill = new AbortController()
@@ -37,45 +59,42 @@ export async function up(argv: readonly string[]): Promise<void> {
     process.on(signal, () => {
       if (stop.signal.aborted) {
         if (performance.now() - stoppedAt < SAME_SIGNAL_MS) return
-        screen.text('killing what is left')
+        screen.text('killing the remaining processes')
         process.exitCode = 1
         kill.abort()
         return
       }
-      screen.text('stopping; once more to kill')
+      screen.text('stopping; press Ctrl-C again to kill')
       stoppedAt = performance.now()
       stop.abort()
     })
   }
-  try {
-    const cluster = await Cluster.start(
-      options,
-      {
-        onLine: (one, line) => {
-          if (!ROUTINE.test(line)) screen.line(one, line)
-        },
-        onState: (one) => screen.state(one),
+  const cluster = await Cluster.start(
+    options,
+    {
+      onLine: (one, line) => {
+        if (!ROUTINE.test(line)) screen.line(one, line)
       },
-      { stop: stop.signal, kill: kill.signal },
-    )
-    if (cluster === undefined) return
-    const instructions = instructionsFor(cluster)
-    if (!screen.isTerminal) screen.text(welcome(cluster, instructions))
-    screen.show(cluster.processes, instructions)
-    if (!stop.signal.aborted) await once(stop.signal, 'abort')
-    await cluster.close()
-    screen.close()
-  } catch (error) {
-    process.stderr.write(`tsq up: ${(error as Error).message}\n`)
-    process.exitCode = 1
-  }
+      onState: (one) => screen.state(one),
+    },
+    { stop: stop.signal, kill: kill.signal },
+  )
+  if (cluster === undefined) return
+  const instructions = instructionsFor(cluster)
+  if (!screen.isTerminal) screen.text(welcome(cluster, instructions))
+  screen.show(cluster.processes, instructions)
+  if (!stop.signal.aborted) await once(stop.signal, 'abort')
+  await cluster.close()
+  screen.close()
 }
 
 /** Lists the addresses, for an output without a panel. */
 function welcome(cluster: Cluster, instructions: readonly string[]): string {
   const { host, processes, dataFolder } = cluster
-  const places = processes.map(({ name, ports }) => `  ${name.padEnd(14)} ${placesOf(host, ports)}`)
-  return ['', ...places, `  data           ${dataFolder}`, '', ...instructions, ''].join('\n')
+  const rows = processes.map(({ name, ports }) => ['', name, placesOf(host, ports)])
+  return ['', ...alignColumns([...rows, ['', 'data', dataFolder]]), '', ...instructions, ''].join(
+    '\n',
+  )
 }
 
 /** How to call this command from another terminal: by its name if it is installed globally, else through npx. */
@@ -101,7 +120,7 @@ function instructionsFor({ processes, host, dataFolder, directories }: Cluster):
   const isUsualPlace = nsqd[0] === USUAL_NSQD_FLAG
   const publishTo = isUsualPlace ? '' : nsqd[0]
   const consumeFrom = lookupd ?? nsqd.join('')
-  const isUsualFolder = dataFolder === path.resolve(clusterOptions.data.default)
+  const isUsualFolder = dataFolder === path.resolve(upOptions.data.default)
   const data = isUsualFolder ? '' : ` --data=${dataFolder}`
   const isReplicated = processes.some(({ name }) => name.startsWith('nats-'))
   return [
@@ -109,90 +128,83 @@ function instructionsFor({ processes, host, dataFolder, directories }: Cluster):
     ...(page === undefined ? [] : [`see it:   ${page}`]),
     `consume:  ${TSQ} tail${isUsualPlace && lookupd !== undefined ? '' : consumeFrom} greetings`,
     `publish:  ${TSQ} pub${publishTo} greetings "hello world"`,
-    ...(isReplicated ? [`lose one: ${TSQ} drill${data}`] : []),
-    `stop:     Ctrl-C, or ${TSQ} down${data}; what was published stays`,
+    ...(isReplicated ? [`failover: ${TSQ} drill${data}`] : []),
+    `stop:     Ctrl-C, or ${TSQ} down${data}; published messages are kept`,
   ]
 }
 
 /** The addresses of a process in words; empty if it doesn't listen. */
-function placesOf(host: string, { tcp, http }: Ports): string {
+function placesOf(host: string, { tcp, http }: Ports | Daemon): string {
   const places: string[] = []
   if (tcp !== undefined) places.push(`tcp ${hostPort(host, tcp)}`)
   if (http !== undefined) places.push(`http://${hostPort(host, http)}`)
   return places.join('  ')
 }
 
-/** Stops the cluster over a folder and waits until it is down. */
-export async function down(argv: readonly string[]): Promise<void> {
-  const options = resolveFlags(clusterOptions, 'tsq down', argv)
-  if (options === undefined) return
-  const state = await readState(options.data)
-  if (state === undefined) {
-    process.stdout.write(`no cluster runs on ${path.resolve(options.data)}\n`)
-    return
-  }
-  try {
-    process.kill(state.pid, 'SIGTERM')
-  } catch (error) {
-    process.stderr.write(
-      `tsq down: cannot stop process ${state.pid}: ${(error as Error).message}\n`,
-    )
-    process.exitCode = 1
-    return
-  }
-  const deadline = Date.now() + DOWN_LIMIT_MS
-  while (isAlive(state.pid)) {
-    if (Date.now() > deadline) {
-      process.stderr.write(`tsq down: process ${state.pid} is still there after a minute\n`)
-      process.exitCode = 1
-      return
+export const down = defineVerb({
+  options: { data: upOptions.data },
+  examples: ['--data=tsq-data'],
+  async run({ options: { data } }) {
+    const state = await readState(data)
+    if (state === undefined) return print(`no cluster runs on ${path.resolve(data)}`)
+    try {
+      process.kill(state.pid, 'SIGTERM')
+    } catch (cause) {
+      throw new Error(`cannot stop process ${state.pid}: ${(cause as Error).message}`, { cause })
     }
-    await new Promise((done) => {
-      setTimeout(done, DOWN_POLL_MS)
-    })
-  }
-  process.stdout.write('the cluster is down\n')
-}
+    const deadline = Date.now() + DOWN_LIMIT_MS
+    while (isAlive(state.pid)) {
+      if (Date.now() > deadline)
+        throw new Error(`process ${state.pid} did not exit within a minute`)
+      await sleep(DOWN_POLL_MS)
+    }
+    print('the cluster is down')
+  },
+})
 
-/** Says what runs on a folder; exit code 1 if a part of it is not up. */
-export async function status(argv: readonly string[]): Promise<void> {
-  const options = resolveFlags(clusterOptions, 'tsq status', argv)
-  if (options === undefined) return
-  const state = await readState(options.data)
-  if (state === undefined) {
-    process.stdout.write(`no cluster runs on ${path.resolve(options.data)}\n`)
-    process.exitCode = 1
-    return
-  }
-  const lines = await Promise.all(state.daemons.map(describe))
-  process.stdout.write(lines.join(''))
-}
+export const status = defineVerb({
+  options: { json, data: upOptions.data },
+  examples: ['--json'],
+  notes: ['The exit code is 1 unless every process is healthy.'],
+  async run({ options }) {
+    const state = await readState(options.data)
+    const daemons = await Promise.all(
+      (state?.daemons ?? []).map(async (one) => ({ ...one, health: await healthOf(one) })),
+    )
+    const ok = state !== undefined && daemons.every(({ health }) => health === 'OK')
+    if (options.json) printJson({ ok, daemons })
+    else if (state === undefined) print(`no cluster runs on ${path.resolve(options.data)}`)
+    else print(...alignColumns(daemons.map(statusRow)))
+    return ok
+  },
+})
 
-/** Says in a line where a daemon is and how it is. Sets the exit code if it is not up. */
-async function describe(daemon: ClusterState['daemons'][number]): Promise<string> {
-  const { name, state, host, tcp, http, pid, restarts } = daemon
-  // A process that doesn't listen can't be asked for its health.
-  const isAsked = state === 'up' && http !== undefined
-  const health = isAsked ? await ping(name, hostPort(host, http)) : state === 'up' ? 'OK' : state
-  if (health !== 'OK') process.exitCode = 1
-  const places = placesOf(host, {
-    ...(tcp === undefined ? {} : { tcp }),
-    ...(http === undefined ? {} : { http }),
-  })
-  const again = restarts === 0 ? '' : `  restarts ${restarts}`
-  return `${name.padEnd(14)} ${health.padEnd(10)} ${places}  pid ${pid ?? '-'}${again}\n`
+type Daemon = ClusterState['daemons'][number]
+
+function statusRow(daemon: Daemon & { readonly health: string }): string[] {
+  const { name, health, host, pid = '-', restarts } = daemon
+  return [
+    name,
+    health,
+    placesOf(host, daemon),
+    `pid ${pid}`,
+    restarts ? `restarts ${restarts}` : '',
+  ]
 }
 
 /** `OK`, or what is wrong with a daemon. */
-async function ping(name: string, address: string): Promise<string> {
+async function healthOf({ name, state, host, http }: Daemon): Promise<string> {
+  if (state !== 'up') return state
+  if (http === undefined) return 'OK'
+  const address = hostPort(host, http)
   const signal = AbortSignal.timeout(PING_LIMIT_MS)
   const isNats = name.startsWith('nats-')
   try {
     const answer = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
     if (!isNats) return await answer.text()
-    return answer.ok ? 'OK' : 'not well'
+    return answer.ok ? 'OK' : 'unhealthy'
   } catch {
-    return 'no answer'
+    return 'no response'
   }
 }
 

@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import { makeFolder } from '@tsq/daemon'
 
-const CONFIGURATION = `# Read at each start. "tsq feeds --help" and the guide to activity feeds say what can stand here.
+const CONFIGURATION = `# Read at each start. "tsq feeds --help" and the guide to activity feeds describe the options.
 
 max_page_size = 1000
 

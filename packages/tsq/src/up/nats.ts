@@ -25,7 +25,7 @@ export async function checkNatsProgram(): Promise<void> {
     throw new StartupError(`${wanted} is not in PATH: ${DOWNLOAD}`, { cause })
   }
   if (isNatsServerTooOld(version)) {
-    throw new StartupError(`--replicated takes ${wanted}, not ${version}: ${DOWNLOAD}`)
+    throw new StartupError(`--replicated requires ${wanted}, not ${version}: ${DOWNLOAD}`)
   }
 }
 

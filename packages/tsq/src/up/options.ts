@@ -9,7 +9,7 @@ export const upOptions = defineOptions({
     min: 1,
     max: 20,
     group: CLUSTER,
-    doc: 'how many nsqd',
+    doc: 'number of nsqd nodes',
   }),
   nsqlookupd: integer({
     flag: 'nsqlookupd',
@@ -17,25 +17,25 @@ export const upOptions = defineOptions({
     min: 0,
     max: 20,
     group: CLUSTER,
-    doc: 'how many nsqlookupd',
+    doc: 'number of nsqlookupd nodes',
   }),
   gossip: boolean({
     flag: 'gossip',
     default: false,
     group: CLUSTER,
-    doc: 'have the nsqd find each other, without any nsqlookupd: each of them can be asked in its place',
+    doc: 'discover nodes by gossip instead of nsqlookupd; every nsqd serves the lookup API',
   }),
   data: text({
     flag: 'data',
     default: 'tsq-data',
     group: CLUSTER,
-    doc: 'folder for everything the cluster keeps; made if need be',
+    doc: 'data directory of the cluster',
   }),
   bind: text({
     flag: 'bind',
     default: '127.0.0.1',
     group: CLUSTER,
-    doc: 'address the daemons listen on, and give to each other',
+    doc: 'address the daemons listen on and advertise',
   }),
   basePort: integer({
     flag: 'base-port',
@@ -43,52 +43,43 @@ export const upOptions = defineOptions({
     min: 0,
     max: 60_000,
     group: CLUSTER,
-    doc: 'the first nsqd is at +50 and +51, and gossips at +52, the first nsqlookupd at +60 and +61, the next ones 100 further on, nsqadmin at +71, the first NATS server at +80, +81 and +82, feeds at +90 and the page of their demo at +91; 0 for any free ports',
+    doc: 'base for all ports: nsqd +50 (TCP), +51 (HTTP) and +52 (gossip), nsqlookupd +60 and +61, nsqadmin +71, NATS +80 to +82, feeds +90, the demo +91; each further node adds 100; 0 picks free ports',
   }),
   nsqadmin: boolean({
     flag: 'nsqadmin',
     default: true,
     group: CLUSTER,
-    doc: 'run nsqadmin, the page for operators; --nsqadmin=false for none',
+    doc: 'run nsqadmin, the web UI; --nsqadmin=false disables it',
   }),
   demo: choice({
     flag: 'demo',
     choices: ['none', 'feeds'],
     default: 'none',
     group: CLUSTER,
-    doc: 'feeds: run activity feeds on the cluster, 1,000 made-up people who use them, and a page on which one ranks what they see',
+    doc: 'feeds: also run the feeds service, 1,000 simulated users and a ranking demo page',
   }),
   archive: text({
     flag: 'archive',
     default: '',
     group: CLUSTER,
-    doc: 'write the messages of every topic to files in this folder, which is made if need be; empty for none',
+    doc: 'archive every topic to files in this directory, which is created if missing',
   }),
   replicated: boolean({
     flag: 'replicated',
     default: false,
     group: CLUSTER,
-    doc: 'copy every topic to three NATS servers, which run with the cluster; another nsqd takes over when one is lost. Needs nats-server in PATH',
+    doc: 'start three NATS servers and replicate every topic to them, so that a lost nsqd fails over; requires nats-server in PATH',
   }),
   ackAfter: choice({
     flag: 'ack-after',
     choices: ['memory', 'write', 'fsync'],
     default: 'write',
     group: CLUSTER,
-    doc: 'given to each nsqd',
+    doc: 'when each nsqd acknowledges a publish',
   }),
 })
 
 export type UpOptions = OptionsOf<typeof upOptions>
-
-/** The flags of `tsq down` and `tsq status`. */
-export const clusterOptions = defineOptions({ data: upOptions.data })
-
-/** Rules across these options; each problem is a sentence. */
-export function upRules({ archive, nsqlookupd, gossip }: UpOptions): string[] {
-  if (archive === '' || nsqlookupd > 0 || gossip) return []
-  return ['--archive finds topics through nsqlookupd: it needs --nsqlookupd=1 or more, or --gossip']
-}
 
 /** Where a process listens; undefined where it doesn't. */
 export interface Ports {

@@ -1,8 +1,8 @@
+import { coloured } from '@tsq/daemon/command'
+
 import type { SupervisedProcess } from './supervised.ts'
 
-const COLOURS = [36, 33, 35, 32, 34, 31, 96, 93, 95, 92]
-const RESET = '\u001b[0m'
-const DIM = '\u001b[2m'
+const COLOURS = ['cyan', 'yellow', 'magenta', 'green', 'blue', 'red'] as const
 const NAME_WIDTH = 15
 
 /** How many lines of the log stay visible above the panel, however many daemons there are. */
@@ -34,9 +34,7 @@ export class Screen {
   line(daemon: SupervisedProcess, text: string): void {
     const width = Math.max(...this.#daemons.map(({ name }) => name.length), daemon.name.length)
     const name = daemon.name.padEnd(width)
-    this.text(
-      this.isTerminal ? `${this.#colour(daemon)}${name}${RESET} ${text}` : `${name} ${text}`,
-    )
+    this.text(this.isTerminal ? `${this.#paint(daemon, name)} ${text}` : `${name} ${text}`)
   }
 
   /** Writes above the panel. */
@@ -47,7 +45,7 @@ export class Screen {
   }
 
   state(daemon: SupervisedProcess): void {
-    if (this.isTerminal) this.text(`${DIM}${daemon.name} is ${daemon.state}${RESET}`)
+    if (this.isTerminal) this.text(coloured(`${daemon.name} is ${daemon.state}`, 'dim'))
     else this.text(`${daemon.name} is ${daemon.state}`)
   }
 
@@ -56,9 +54,9 @@ export class Screen {
     this.#daemons = []
   }
 
-  #colour(daemon: SupervisedProcess): string {
+  #paint(daemon: SupervisedProcess, text: string): string {
     const at = Math.max(0, this.#daemons.indexOf(daemon))
-    return `\u001b[${COLOURS[at % COLOURS.length]}m`
+    return coloured(text, COLOURS[at % COLOURS.length])
   }
 
   #erase(): void {
@@ -81,12 +79,12 @@ export class Screen {
       const restarts = daemon.restarts === 0 ? '' : `  restarts ${daemon.restarts}`
       const name = daemon.name.padEnd(NAME_WIDTH)
       const state = `${daemon.state.padEnd(18)} ${places[0]!.padEnd(9)} ${places[1]}${restarts}`
-      return `${this.#colour(daemon)}${name}${RESET}${state.slice(0, columns - NAME_WIDTH)}`
+      return `${this.#paint(daemon, name)}${state.slice(0, columns - NAME_WIDTH)}`
     })
     if (isCut) rows.push(`and ${this.#daemons.length - rows.length} more: see "tsq status"`)
     // A line that wraps would take two lines to erase.
     const instructions = this.#instructions.map((line) => line.slice(0, columns))
-    const lines = [`${DIM}${'─'.repeat(Math.min(60, columns))}${RESET}`, ...rows, ...instructions]
+    const lines = [coloured('─'.repeat(Math.min(60, columns)), 'dim'), ...rows, ...instructions]
     this.#out.write(`${lines.join('\n')}\n`)
     this.#panelLines = lines.length
   }

@@ -124,7 +124,7 @@ export class SupervisedProcess {
     this.#child = undefined
     clearTimeout(this.#timer)
     this.#setState(this.#isStopping ? 'stopped' : 'ended')
-    this.#onFirstEnd?.('it ended at once')
+    this.#onFirstEnd?.('it exited immediately')
   }
 
   #ended(reason: string): void {
@@ -137,7 +137,7 @@ export class SupervisedProcess {
       return
     }
     if (performance.now() - this.#startedAtMs > WELL_AFTER_MS) this.#pauseMs = FIRST_PAUSE_MS
-    this.#events.onLine(this, `ended (${reason}), starts again in ${this.#pauseMs} ms`)
+    this.#events.onLine(this, `exited (${reason}), restarting in ${this.#pauseMs} ms`)
     this.#setState('waiting to restart')
     this.#timer = setTimeout(() => {
       this.restarts += 1

@@ -33,6 +33,6 @@ test('a message that could not be acknowledged may come all the same', () => {
   tally.deliver(1)
   assert.deepEqual(tally.missing(), [])
   const text = verdict(tally, NAMES, 'nsqd-3')
-  assert.match(text, /^missing 0: every message/m)
-  assert.doesNotMatch(text, /What came twice/)
+  assert.match(text, /^missing 0: every acknowledged message/m)
+  assert.doesNotMatch(text, /The duplicates/)
 })

@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test'
 import { Nsqd } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../bin/tsq.js')
+export const TSQ = path.resolve(import.meta.dirname, '../../../bin/tsq.js')
 
 interface Outcome {
   readonly code: number
@@ -20,6 +20,21 @@ export function tsq(...args: readonly string[]): Promise<Outcome> {
       resolve({ code: Number(error?.code ?? 0), out, err })
     })
   })
+}
+
+/** The same, with a reader that is gone before the first line. */
+export function tsqIntoClosedPipe(...args: readonly string[]): Promise<Outcome> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, [TSQ, ...args], (error, out, err) => {
+      resolve({ code: Number(error?.code ?? 0), out, err })
+    }).stdout!.destroy()
+  })
+}
+
+/** Splits a command line like a shell, up to its first redirection. */
+export function wordsOf(line: string): string[] {
+  const words = line.match(/'[^']*'|"[^"]*"|[<>].*|\S+/g) ?? []
+  return words.filter((word) => !/^[<>]/.test(word)).map((word) => word.replace(/^['"]|['"]$/g, ''))
 }
 
 /** An nsqd for one test, inside this process. */

@@ -1,5 +1,7 @@
 // The summary as a page of its own: one file without scripts, to be looked at and sent around.
 
+import type { Column } from '@tsq/daemon/command'
+
 import type { ChannelFigures } from '../../measure/figures.ts'
 import { findingsIn } from '../../measure/findings.ts'
 import type { Durations } from '../../measure/durations.ts'
@@ -7,7 +9,6 @@ import { COLUMNS, type Timeline, type Timelines } from '../../measure/timelines.
 import type { Traffic } from '../../measure/traffic.ts'
 import { timeOfDay, whoOf } from '../event-line.ts'
 import { safe } from '../safe-text.ts'
-import type { Column } from '../table.ts'
 import {
   channelColumns,
   channelsOf,

@@ -1,11 +1,11 @@
+import { type Painter, type Column, tableLines } from '@tsq/daemon/command'
+
 import { type Finding, findingsIn } from '../../measure/findings.ts'
 import { Traffic } from '../../measure/traffic.ts'
 import type { NsqEvent } from '../../nsq/event.ts'
 import { timeOfDay } from '../event-line.ts'
-import type { Painter } from '../paint.ts'
 import { safe } from '../safe-text.ts'
 import { summaryJson } from './summary-json.ts'
-import { type Column, tableLines } from '../table.ts'
 import {
   channelColumns,
   channelsOf,

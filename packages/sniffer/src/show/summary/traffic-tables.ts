@@ -1,10 +1,11 @@
 // What `summary` and `top` show of a topic, a channel, a client.
 
+import type { Column } from '@tsq/daemon/command'
+
 import type { ChannelFigures, ClientFigures, TopicFigures } from '../../measure/figures.ts'
 import type { Durations } from '../../measure/durations.ts'
 import type { Traffic } from '../../measure/traffic.ts'
 import { safe } from '../safe-text.ts'
-import type { Column } from '../table.ts'
 import { counted, duration, size, whole } from '../units.ts'
 
 /** @param seconds 1 for what happened in all, else the time it happened in */

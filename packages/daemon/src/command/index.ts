@@ -1,0 +1,17 @@
+export { argument, optional, repeated, UsageError } from './arguments.ts'
+export type { Argument, ArgumentTable } from './arguments.ts'
+export { childrenOf, defineVerb } from './command.ts'
+export type { Command, CommandEntry, Invocation, Service, Verb } from './command.ts'
+export { CONNECTION } from './environment.ts'
+export { synopsis, visibleOptions } from './help.ts'
+export { runCommand } from './run.ts'
+export {
+  alignColumns,
+  coloured,
+  painterFor,
+  plain,
+  print,
+  printJson,
+  tableLines,
+} from './terminal.ts'
+export type { Colour, Column, Painter } from './terminal.ts'

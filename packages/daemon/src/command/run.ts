@@ -1,0 +1,130 @@
+// The runner: finds a command in the table, parses its command line, runs it and sets the exit code.
+
+import { nearest } from '../options/nearest.ts'
+import { resolveOptions } from '../options/resolve.ts'
+import { parseArguments, UsageError } from './arguments.ts'
+import { childrenOf, type Command, type CommandEntry, type Verb } from './command.ts'
+import { environmentOf } from './environment.ts'
+import { commandHelp, synopsis, visibleOptions } from './help.ts'
+import { flagName, isHelpFlag, splitLine, type SplitLine } from './split.ts'
+import { print } from './terminal.ts'
+
+/** @param table its first row is the program itself. */
+export async function runCommand(
+  table: readonly CommandEntry[],
+  given: readonly string[],
+): Promise<void> {
+  const { entry, argv } = await findCommand(table, table[0]!, given)
+  const command = await entry.load?.()
+  if (command !== undefined && 'dropIn' in command) return command.main(argv)
+  const warn = (text: string): void => void process.stderr.write(`${entry.name}: ${text}\n`)
+  const line = split(command, argv)
+  // `tsq chanel --help` is a mistyped command, not a request for the help of `tsq`.
+  const isHelp = line.flags.some(isHelpFlag) && (command !== undefined || line.words.length === 0)
+  if (command !== undefined && 'main' in command && !isHelp) {
+    const words = command.args === undefined ? [] : line.words
+    if (words.length < line.words.length) warn(`ignoring arguments: ${line.words.join(' ')}`)
+    return command.main(words.length === 0 ? line.flags : [...line.flags, '--', ...words])
+  }
+  const verb = command !== undefined && 'run' in command ? command : undefined
+  handleOutputErrors(verb, warn)
+  try {
+    if (isHelp) print(commandHelp(table, entry, command))
+    else if (verb === undefined) throw unknownCommand(table, entry.name, line.words[0])
+    else if ((await runVerb(entry.name, verb, line, warn)) === false) process.exitCode = 1
+  } catch (error) {
+    warn(error instanceof Error ? error.message : String(error))
+    process.exitCode = error instanceof UsageError ? 2 : 1
+    if (!(error instanceof UsageError)) return
+    const usage = verb ? `Usage: ${synopsis(entry.name, verb)}` : `\n${commandHelp(table, entry)}`
+    process.stderr.write(`${usage}\n`)
+  }
+}
+
+function split(command: Command | undefined, argv: readonly string[]): SplitLine {
+  return splitLine(command ? { ...command.options, ...visibleOptions(command) } : {}, argv)
+}
+
+async function findCommand(
+  table: readonly CommandEntry[],
+  entry: CommandEntry,
+  argv: readonly string[],
+): Promise<{ entry: CommandEntry; argv: readonly string[] }> {
+  const [first = '', ...rest] = argv
+  const child = childrenOf(table, entry.name).get(first)
+  if (child !== undefined) return findCommand(table, child, rest)
+  if (first === 'help' && !entry.load) return findCommand(table, entry, [...rest, '--help'])
+  if (!first.startsWith('-')) return { entry, argv }
+  // Flags come before the verb. Only the verb's own options tell a flag's value from a word.
+  for (const below of table.filter(({ name }) => name.startsWith(`${entry.name} `)).toReversed()) {
+    const path = below.name.slice(entry.name.length + 1).split(' ')
+    const command = path.every((word) => argv.includes(word)) ? await below.load?.() : undefined
+    if (command === undefined) continue
+    const leading = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv
+    const { flags, words } = split(command, leading)
+    if (path.some((word, i) => words[i] !== word)) continue
+    return {
+      entry: below,
+      argv: [...words.slice(path.length), ...flags, ...argv.slice(leading.length)],
+    }
+  }
+  return { entry, argv }
+}
+
+function unknownCommand(table: readonly CommandEntry[], group: string, word?: string): UsageError {
+  const likely = nearest(word ?? '', childrenOf(table, group).keys())
+  if (word === undefined || likely === word) return new UsageError('missing or unknown command')
+  const hint = likely === undefined ? '' : `; did you mean "${group} ${likely}"?`
+  return new UsageError(`unknown command ${JSON.stringify(word)}${hint}`)
+}
+
+function runVerb(
+  name: string,
+  verb: Verb,
+  { flags, words, doubtful }: SplitLine,
+  warn: (text: string) => void,
+): ReturnType<Verb['run']> {
+  const reportIgnored = (text: string): void => {
+    if (verb.isDestructive) throw new UsageError(text)
+    warn(text)
+  }
+  const given = (flag: string): string[] => flags.filter((word) => flagName(word) === flag)
+  const ignore = (names: readonly string[], when: string): void => {
+    for (const { flag } of names.flatMap((one) => verb.options[one] ?? [])) {
+      if (given(flag).length > 0) reportIgnored(`--${flag} has no effect ${when}`)
+    }
+  }
+  const env = environmentOf(name, verb, flags.map(flagName), warn)
+  const builtIn = { config: false, version: false }
+  const resolved = resolveOptions(verb.options, { program: name, argv: flags, env, builtIn })
+  if (resolved.kind !== 'options') {
+    throw new UsageError(resolved.kind === 'error' ? resolved.message : '--help takes no value')
+  }
+  resolved.warnings.forEach(warn)
+  ignore(verb.ignored ?? [], 'on this command')
+  for (const { flag, isList } of Object.values(verb.options)) {
+    const values = new Set(given(flag).map((word) => word.replace(/^[^=]*/, '')))
+    if (values.size > 1 && !isList)
+      reportIgnored(`--${flag} takes one value, but got ${values.size}`)
+    // An unset shell variable leaves an address list empty, or makes the next flag the value.
+    const missing = isList ? /^=([\s,]*$|--)/ : /^=--/
+    if (verb.isDestructive && [...values].some((value) => missing.test(value))) {
+      throw new UsageError(`--${flag} needs a value`)
+    }
+  }
+  const args = parseArguments(verb.args ?? {}, words)
+  for (const word of doubtful) warn(`"${word}" is not a flag and is used as an argument`)
+  return verb.run({ options: resolved.values, args, warn, ignore })
+}
+
+/** A reader that leaves early, like `head`, is not an error. A full disk is. */
+function handleOutputErrors(verb: Verb | undefined, warn: (text: string) => void): void {
+  process.stderr.on('error', () => {})
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') {
+      warn(`cannot write the output: ${error.message}`)
+      process.exitCode = 1
+    }
+    if (verb?.isStreaming) process.exit()
+  })
+}

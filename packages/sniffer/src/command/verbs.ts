@@ -1,0 +1,87 @@
+// `tsq sniff` and its views.
+
+import { argument, defineVerb, type Invocation, UsageError } from '@tsq/daemon/command'
+
+import { runSniff } from './main.ts'
+import { sniffOptions } from './options.ts'
+import {
+  filesAndFilter,
+  ignoreOtherSources,
+  inputArgument as input,
+  type Request,
+} from './request.ts'
+
+const shared = {
+  options: sniffOptions,
+  args: { input },
+  ignored: ['html'],
+  isStreaming: true,
+} as const
+
+export const sniff = defineVerb({
+  ...shared,
+  examples: [`'topic == "orders" && latency > 50ms'`, 'nsq.pcap --json', '--proxy=127.0.0.1:4152'],
+  notes: [
+    "A live capture starts `tcpdump` or `dumpcap`; only that program needs capture privileges. Without them, point the client at `--proxy`. For another machine: `ssh host sudo tcpdump -i any -U -w - port 4150 | tsq sniff -`. It also works with NSQ's nsqd.",
+    'It reads pcap and pcapng, plain or gzipped, and merges several files by packet time. Traffic between nsqd and nsqlookupd is decoded too: always in files, and live with `--port=4150,4160`. There is also a [Wireshark plugin](../../../contrib/wireshark/nsq.lua).',
+    "TLS connections, compressed or not, are decrypted with a key log from nsqd's or Node's `--tls-keylog` or Go's `KeyLogWriter`, or with secrets embedded by `editcap --inject-secrets tls,secrets.log`. Otherwise only the TLS version is shown.",
+    'Bytes missing from the capture are shown as `hole`. `--json` prints one event per line. Times are in nanoseconds, and `t` is a string to keep its precision.',
+  ],
+  run: (invocation) => show('lines', invocation),
+})
+
+export const sniffSummary = defineVerb({
+  ...shared,
+  ignored: ['maxShownBytes', 'redacted'],
+  examples: ['--for=30s', 'nsq.pcap --html'],
+  notes: [
+    'It also lists the most redelivered messages. `RDY full` is the share of time in which consumers held all the messages they had asked for, so that the channel waited for its handlers.',
+  ],
+  run: (invocation) => show('summary', invocation),
+})
+
+export const sniffTop = defineVerb({
+  ...shared,
+  ignored: ['html', 'json', 'maxShownBytes', 'redacted'],
+  examples: ['-i eth0'],
+  run: (invocation) => show('top', invocation),
+})
+
+export const sniffConn = defineVerb({
+  ...shared,
+  args: {
+    number: argument(
+      'a connection number, such as 2 for "#2"',
+      (word) => /^#?\d+$/.exec(word)?.[0],
+    ),
+    input,
+  },
+  examples: ['2 nsq.pcap'],
+  run: (invocation) => show('conn', invocation, invocation.args.number),
+})
+
+export const sniffTrace = defineVerb({
+  ...shared,
+  args: {
+    id: argument('a message id of 16 characters', (word) => /^.{16}$/.exec(word)?.[0]),
+    input,
+  },
+  examples: ['18a423ccc1669000 nsq.pcap'],
+  run: (invocation) => show('trace', invocation, invocation.args.id),
+})
+
+function show(
+  verb: Request['verb'],
+  { options, args, ignore }: Invocation<typeof sniffOptions, typeof shared.args>,
+  subject = '',
+): Promise<void> {
+  const { files, filter } = filesAndFilter(args.input)
+  if (files.some((file) => file !== '-')) {
+    if (verb === 'top')
+      throw new UsageError('needs live traffic; use "tsq sniff summary" for a file')
+    if (options.metricsAddress !== '') throw new UsageError('--metrics-address needs live traffic')
+  }
+  ignoreOtherSources(files, options.proxy, ignore)
+  if (verb === 'summary' && options.html) ignore(['json'], 'with --html')
+  return runSniff({ verb, subject, files, filter, values: options })
+}

@@ -1,0 +1,31 @@
+import type { Cancellation } from '@tsq/clusterinfo/admin'
+import { argument, defineVerb } from '@tsq/daemon/command'
+
+import { destroyOnCluster, destructiveOptions, topicArgs } from './nodes.ts'
+
+export const cancel = defineVerb({
+  options: destructiveOptions,
+  args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
+  isDestructive: true,
+  examples: ['orders 18a423ccc1669000'],
+  notes: [
+    'The message is removed from every channel in which it is waiting or deferred, and stays removed after a crash. Channels that have it in flight or have finished it are reported as too late. The exit code is 1 if no nsqd has the message.',
+  ],
+  run: (call) =>
+    destroyOnCluster(call, {
+      operation: (admin, dryRun) => admin.cancel(call.args.topic, call.args.id, { dryRun }),
+      question: ({ cancelled, late }) =>
+        (cancelled.length > 0 || late.length === 0) && `Cancel 1 message${forChannels(cancelled)}`,
+      describe: (node) => describe(node),
+    }),
+})
+
+function describe({ cancelled, late }: Cancellation): string {
+  const done = `cancelled${forChannels(cancelled)}`
+  if (late.length === 0) return done
+  return `${cancelled.length === 0 ? '' : `${done}; `}too late${forChannels(late)}`
+}
+
+function forChannels(names: readonly string[]): string {
+  return names.length === 0 ? '' : ` for ${names.join(', ')}`
+}

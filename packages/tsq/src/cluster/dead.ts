@@ -1,0 +1,158 @@
+// `tsq dead list|return|drop`
+
+import { isUtf8 } from 'node:buffer'
+
+import type { DeadLetter, DeadLetterList } from '@tsq/clusterinfo/admin'
+import { integer, type Option, text } from '@tsq/daemon'
+import { argument, defineVerb, optional, type Verb } from '@tsq/daemon/command'
+import { parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
+
+import { counted } from '../output.ts'
+import {
+  channelArgs,
+  clusterOptions,
+  destroyOnCluster,
+  destructiveOptions,
+  onCluster,
+} from './nodes.ts'
+
+const group = 'Selection'
+const WHY = '"requeued", "timed out" or "connection lost"'
+const SHOWN_CHARACTERS = 60
+const MAX_JSON_BODY_BYTES = 1 << 20
+
+const selectors = {
+  where: withoutDefault(
+    text({
+      flag: 'where',
+      default: '',
+      group,
+      doc: `only dead letters with this value in their JSON body: ${WHERE}`,
+      check: (value) => (value === '' || parseWhere(value) ? undefined : `must be ${WHERE}`),
+    }),
+  ),
+  why: withoutDefault(
+    text({
+      flag: 'why',
+      default: '',
+      group,
+      doc: `only dead letters whose last delivery ended as ${WHY}`,
+      check: (value) => (value === '' || parseFailure(value) ? undefined : `must be ${WHY}`),
+    }),
+  ),
+}
+const args = {
+  ...channelArgs,
+  ids: optional(argument('comma-separated ids of dead letters or of the original messages')),
+}
+
+export const list = defineVerb({
+  options: {
+    ...selectors,
+    limit: integer({
+      flag: 'limit',
+      default: 10,
+      min: 1,
+      max: 100,
+      group,
+      doc: 'maximum number of dead letters to list per nsqd, up to 100',
+    }),
+    ...clusterOptions,
+  },
+  args,
+  examples: ['orders billing --where=json:/customer=c7 --json'],
+  notes: [
+    'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8. See [the dead letters guide](../../guides/messaging/dead-letters.md).',
+  ],
+  run(call) {
+    const { topic, channel, ids } = call.args
+    const { where, why, limit, json } = call.options
+    if ([ids, where, why].includes('')) call.warn('an empty selector matches every dead letter')
+    const filter = {
+      ids: ids ? ids.split(',') : undefined,
+      where: where || undefined,
+      why: why || undefined,
+      limit,
+    }
+    if (!json) {
+      return onCluster(
+        call,
+        (admin) => admin.listDeadLetters(topic, channel, filter),
+        ({ nodes }) => nodes.flatMap(linesOf),
+      )
+    }
+    return onCluster(call, async (admin) => {
+      const result = await admin.listDeadLetters(topic, channel, {
+        ...filter,
+        maxBytes: MAX_JSON_BODY_BYTES,
+      })
+      const nodes = result.nodes.map(({ node, count }) => ({ node, count }))
+      return { ...result, nodes, letters: result.letters.map(jsonOf) }
+    })
+  },
+})
+
+export const giveBack = settling('returnDeadLetters', 'Return', 'returned')
+export const drop = settling('dropDeadLetters', 'Drop', 'dropped')
+
+function settling(
+  method: 'returnDeadLetters' | 'dropDeadLetters',
+  ask: string,
+  done: string,
+): Verb {
+  const doc = 'maximum number of dead letters in the whole cluster, oldest first on each nsqd'
+  return defineVerb({
+    options: {
+      ...selectors,
+      limit: withoutDefault(integer({ flag: 'limit', default: 0, min: 1, group, doc })),
+      ...destructiveOptions,
+    },
+    args,
+    isDestructive: true,
+    examples: ['orders billing --why=requeued --dry-run', 'orders billing 18a423ccc1669000'],
+    notes: [
+      `Without ids or a selection flag, all current dead letters of the channel are ${done}. Other channels are not affected.`,
+    ],
+    run(call) {
+      const { topic, channel, ids } = call.args
+      const { where, why, limit } = call.options
+      return destroyOnCluster(call, {
+        operation: (admin, dryRun) =>
+          admin[method](topic, channel, { ids: ids?.split(','), where, why, limit, dryRun }),
+        question: ({ count }) => `${ask} ${counted(count, 'dead letter')} of ${topic}/${channel}`,
+        describe: ({ count, left }) =>
+          `${counted(count, 'message')} ${done}${left === 0 ? '' : `, ${left} left`}`,
+      })
+    },
+  })
+}
+
+/** Tells an absent selector from an empty one, such as `--where=$UNSET`, which Admin refuses. */
+function withoutDefault<T>(option: Option<T>): Option<T | undefined> {
+  return {
+    ...option,
+    default: undefined,
+    problem: (value) => (value === undefined ? undefined : option.problem(value)),
+  }
+}
+
+function linesOf({ node, letters, count }: DeadLetterList & { node: string }): string[] {
+  const more = count > letters.length ? [`  … ${count - letters.length} more`] : []
+  return [`${node}: ${counted(count, 'dead letter')}`, ...letters.map(lineOf), ...more]
+}
+
+function lineOf({ id, headers, body }: DeadLetter): string {
+  const [at, by, why, attempts] = ['at', 'by', 'why', 'attempts']
+    .map((name) => headers[`##dead_${name}`] ?? '')
+    .map(String)
+  const whole = body.toString()
+  const shown = whole.length > SHOWN_CHARACTERS ? `${whole.slice(0, SHOWN_CHARACTERS)}…` : whole
+  return `  ${id}  ${at}  ${by}  ${why} at delivery ${attempts}  ${shown}`
+}
+
+function jsonOf({ body, ...letter }: DeadLetter): object {
+  return {
+    ...letter,
+    ...(isUtf8(body) ? { body: body.toString() } : { bodyBase64: body.toString('base64') }),
+  }
+}

@@ -1,0 +1,121 @@
+// Shared by the verbs that act on a cluster: connection flags, confirmation and the report of each node.
+
+import { nsqdSecretOption, readNsqdSecret } from '@tsq/clusterinfo'
+import { Admin, AdminError, type AdminResult } from '@tsq/clusterinfo/admin'
+import { addressList, defineOptions } from '@tsq/daemon'
+import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
+import { stringifyJson } from '@tsq/daemon/json'
+
+import { json, printable } from '../output.ts'
+import { confirm, isInteractive, safetyOptions } from '../safety.ts'
+
+export const clusterOptions = defineOptions({
+  json,
+  lookupds: addressList({
+    flag: 'lookupd-http-address',
+    group: CONNECTION,
+    doc: "host:port of an nsqlookupd, or of an nsqd that gossips; by default this machine's",
+  }),
+  nsqds: addressList({
+    flag: 'nsqd-http-address',
+    group: CONNECTION,
+    doc: 'host:port of an nsqd to act on, instead of the whole cluster',
+  }),
+  nsqdSecretFile: { ...nsqdSecretOption(), group: CONNECTION },
+})
+
+export const destructiveOptions = defineOptions({ ...safetyOptions, ...clusterOptions })
+
+export const topicArgs = { topic: argument('the name of the topic') }
+export const channelArgs = { ...topicArgs, channel: argument('the name of the channel') }
+
+export type ClusterCall = Invocation<typeof clusterOptions>
+
+/** Runs an operation and prints its result, as lines or as JSON. Returns whether every node succeeded. */
+export async function onCluster<R extends AdminResult>(
+  { options, warn, ignore }: ClusterCall,
+  operation: (admin: Admin) => Promise<R>,
+  describe: (result: R) => readonly string[] = (result) => perNode(result, () => 'OK'),
+): Promise<boolean> {
+  const lookupd = options.lookupds.length > 0 ? options.lookupds : undefined
+  if (lookupd) ignore(['nsqds'], 'with --lookupd-http-address')
+  const nsqd = !lookupd && options.nsqds.length > 0 ? options.nsqds : undefined
+  let admin: Admin | undefined
+  try {
+    const authSecret = readNsqdSecret(options.nsqdSecretFile)
+    admin = new Admin({ lookupd, nsqd, authSecret, allowPartial: true })
+    const result = await operation(admin)
+    if (options.json) print(stringifyJson(result, 2))
+    else if (result.nodes.length > 0) print(...describe(result).map(printable))
+    problemsOf(result).forEach(warn)
+    return result.ok
+  } catch (error) {
+    if (error instanceof AdminError && error.code === 'INVALID_ARGUMENT')
+      throw new UsageError(error.message)
+    return hint(
+      'NO_CLUSTER',
+      'use --lookupd-http-address or --nsqd-http-address, or start a cluster with "tsq up"',
+    )(error)
+  } finally {
+    admin?.close()
+  }
+}
+
+/** Like {@link onCluster}, but on a terminal it first does a dry run and asks `question`, unless that is false. */
+export function destroyOnCluster<R extends AdminResult>(
+  call: Invocation<typeof destructiveOptions>,
+  steps: {
+    operation: (admin: Admin, dryRun: boolean) => Promise<R>
+    question: (preview: R) => string | false
+    describe: (node: R['nodes'][number]) => string
+  },
+): Promise<boolean> {
+  const { dryRun, yes } = call.options
+  const confirmed = async (admin: Admin): Promise<R> => {
+    if (!dryRun && !yes && isInteractive()) {
+      // An older nsqd may support the operation but not its dry run.
+      const preview = await steps.operation(admin, true).catch((error: unknown) => {
+        if (!(error instanceof AdminError) || error.code !== 'NOT_SUPPORTED') throw error
+        return confirm(`${error.message}. Try anyway?`)
+      })
+      if (preview?.nodes.length === 0) return preview
+      // A node that missed the dry run may have more to lose.
+      const question = preview && (steps.question(preview) || (!preview.ok && 'Continue'))
+      if (preview && question) {
+        problemsOf(preview).forEach(call.warn)
+        await confirm(printable(`${question} on ${nodeNames(preview)}?`))
+      }
+    }
+    return { ...(await steps.operation(admin, dryRun)), dryRun }
+  }
+  return onCluster(call, confirmed, (result) => perNode(result, steps.describe, dryRun))
+}
+
+export function perNode<R extends AdminResult>(
+  result: R,
+  describe: (node: R['nodes'][number]) => string,
+  dryRun = false,
+): string[] {
+  const lines = result.nodes.map((one) => `${one.node}: ${describe(one)}`)
+  const absent = result.absent.map(({ node, message }) => `${node}: ${message}`)
+  return [...lines, ...absent, ...(dryRun ? ['dry run: nothing was changed'] : [])]
+}
+
+export function nodeNames({ nodes }: AdminResult): string {
+  return nodes.map(({ node }) => node).join(', ')
+}
+
+/** An error handler that rethrows, with advice added to the error of this code. */
+export function hint(code: AdminError['code'], advice: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof AdminError) || error.code !== code) throw error
+    throw new Error(`${error.message}; ${advice}`, { cause: error })
+  }
+}
+
+function problemsOf({ warnings, failed }: AdminResult): string[] {
+  return [
+    ...warnings.map((text) => `warning: ${text}`),
+    ...failed.map(({ kind, node, message }) => `${kind} ${node} failed: ${message}`),
+  ].map(printable)
+}

@@ -1,0 +1,114 @@
+// `tsq channel create|seek|copy`
+
+import type { ChannelStart, Position } from '@tsq/clusterinfo/admin'
+import { boolean } from '@tsq/daemon'
+import { argument, defineVerb, optional } from '@tsq/daemon/command'
+import { parsePlace, PLACES } from '@tsq/nsqd'
+import { formatTime } from '@tsq/protocol'
+
+import { counted } from '../output.ts'
+import {
+  channelArgs,
+  type ClusterCall,
+  clusterOptions,
+  destroyOnCluster,
+  destructiveOptions,
+  hint,
+  onCluster,
+  perNode,
+} from './nodes.ts'
+
+/** A time is resolved once, here, so that all nodes and the dry run agree on it. */
+const positionArgument = argument<Position>(PLACES, (word) => {
+  const place = parsePlace(word, Date.now())
+  return place?.kind === 'time' ? new Date(place.ms) : place && word
+})
+
+export const create = defineVerb({
+  options: { dryRun: destructiveOptions.dryRun, ...clusterOptions },
+  args: { ...channelArgs, position: optional(positionArgument) },
+  examples: ['orders billing', 'orders reports 2h'],
+  notes: ['With a position, the topic must exist and the channel must not.'],
+  run(call) {
+    const { topic, channel, position: from } = call.args
+    const { dryRun } = call.options
+    reportTime(call, from)
+    return onCluster(
+      call,
+      (admin) => admin.createChannel(topic, channel, { from, dryRun }),
+      (result) => perNode(result, from === undefined ? () => 'OK' : backlogOf, dryRun),
+    )
+  },
+})
+
+export const seek = defineVerb({
+  options: {
+    keepUnread: boolean({
+      flag: 'keep-unread',
+      default: false,
+      doc: 'keep unread messages that are older than the position, so that nothing is skipped',
+    }),
+    ...destructiveOptions,
+  },
+  args: { ...channelArgs, position: positionArgument },
+  isDestructive: true,
+  examples: ['orders billing 2h --keep-unread', 'orders billing end --dry-run'],
+  notes: [
+    'The channel receives every message from the position on. Older messages that it has not finished are skipped, unless `--keep-unread` is given. See [the replay guide](../../guides/messaging/replay.md).',
+  ],
+  run(call) {
+    const { topic, channel, position } = call.args
+    const { keepUnread } = call.options
+    reportTime(call, position)
+    return destroyOnCluster(call, {
+      operation: (admin, dryRun) => admin.seek(topic, channel, position, { dryRun, keepUnread }),
+      question: ({ skipped }) =>
+        skipped !== 0 && `Skip ${unread(skipped)} (--keep-unread keeps them)`,
+      describe: (start) => describe(start, 'skipped'),
+    })
+  },
+})
+
+export const copy = defineVerb({
+  options: {
+    force: boolean({
+      flag: 'force',
+      default: false,
+      doc: 'if the destination exists, replace its backlog',
+    }),
+    ...destructiveOptions,
+  },
+  args: { ...channelArgs, destination: argument('the name of the new channel') },
+  isDestructive: true,
+  examples: ['orders billing test'],
+  run(call) {
+    const { topic, channel, destination } = call.args
+    const { force } = call.options
+    return destroyOnCluster(call, {
+      operation: (admin, dryRun) =>
+        admin
+          .copyChannel(topic, channel, destination, { dryRun, force })
+          .catch(hint('CHANNEL_EXISTS', 'add --force to do that')),
+      question: ({ skipped }) => skipped !== 0 && `Discard ${unread(skipped)} of ${destination}`,
+      describe: (start) => describe(start, 'discarded'),
+    })
+  },
+})
+
+function reportTime({ warn }: ClusterCall, position: Position | undefined): void {
+  if (!(position instanceof Date)) return
+  const ms = position.getTime()
+  warn(`the position is ${formatTime(ms)}${ms > Date.now() ? ', which is in the future' : ''}`)
+}
+
+function describe(start: ChannelStart, fate: string): string {
+  return backlogOf(start) + (start.skipped === 0 ? '' : `; ${unread(start.skipped)} ${fate}`)
+}
+
+function backlogOf({ messages, time, from }: ChannelStart): string {
+  return counted(messages, 'message') + (time === null ? '' : `, from ${time} on (${from})`)
+}
+
+function unread(count: number | null): string {
+  return count === null ? 'an unknown number of unread messages' : counted(count, 'unread message')
+}

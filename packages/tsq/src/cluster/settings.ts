@@ -1,0 +1,113 @@
+// `tsq topic show|set|unset` and `tsq channel show|set|unset`
+
+import type { AdminResult, EffectiveSettings } from '@tsq/clusterinfo/admin'
+import {
+  alignColumns,
+  type Argument,
+  argument,
+  defineVerb,
+  repeated,
+  UsageError,
+  type Verb,
+} from '@tsq/daemon/command'
+import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS, warningsOfSettings } from '@tsq/nsqd'
+
+import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from './nodes.ts'
+
+type Subject = 'topic' | 'channel'
+type Setting = readonly [name: string, value: string | null]
+
+export const showTopic = defineVerb({
+  options: clusterOptions,
+  args: topicArgs,
+  examples: ['orders'],
+  run: (call) => onCluster(call, (admin) => admin.topicSettings(call.args.topic), describe),
+})
+
+export const showChannel = defineVerb({
+  options: clusterOptions,
+  args: channelArgs,
+  examples: ['orders billing'],
+  run: (call) =>
+    onCluster(call, (admin) => admin.channelSettings(call.args.topic, call.args.channel), describe),
+})
+
+export const setTopic = changing('topic', 'set', 'orders retain_for=7d max_depth=20GB')
+export const unsetTopic = changing('topic', 'unset', 'orders max_depth')
+export const setChannel = changing('channel', 'set', 'orders billing max_attempts=4')
+export const unsetChannel = changing('channel', 'unset', 'orders billing max_attempts')
+
+function changing(subject: Subject, verb: 'set' | 'unset', example: string): Verb {
+  const rows = subject === 'topic' ? SETTINGS : CHANNEL_SETTINGS
+  const words = rows.map(({ name }) => (verb === 'set' ? `${name}=` : name))
+  const setting: Argument<Setting> =
+    verb === 'set'
+      ? argument('name=value', parseAssignment)
+      : argument(words.join(', '), (name) => [name, null] as const)
+  const notes = [
+    'The change applies to every nsqd that has the topic; `tsq topic set` creates a topic that none has. An nsqd that gets the topic later uses only its configuration file. The [settings](../settings.md) are:',
+    ...rows.map(({ name, doc, allowed }) => `- \`${name}\`: ${doc}; ${allowed}`),
+  ]
+  return defineVerb({
+    options: clusterOptions,
+    args: {
+      ...(subject === 'topic' ? topicArgs : channelArgs),
+      setting: repeated({ ...setting, words }),
+    },
+    examples: [example],
+    notes: verb === 'set' ? notes : [],
+    run(call) {
+      const { topic, channel }: { topic: string; channel?: string } = call.args
+      const change = Object.fromEntries(call.args.setting)
+      const problems = problemsOfSettings(change, subject)
+      if (problems.length > 0) throw new UsageError(problems.join('\n'))
+      for (const [name, value] of call.args.setting) {
+        if (value !== change[name]) call.warn(`${name} is repeated; using ${change[name]}`)
+      }
+      return onCluster(call, async (admin) => {
+        const advice = `create it first: tsq channel create ${topic} ${channel}`
+        const request =
+          channel === undefined
+            ? admin.setTopicSettings(topic, change)
+            : admin.setChannelSettings(topic, channel, change)
+        const result = await request.catch(hint('CHANNEL_NOT_FOUND', advice))
+        if (result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
+          call.warn(`the channel is missing on some nodes; ${advice}`)
+        // An older nsqd sends no warnings.
+        return {
+          ...result,
+          warnings: [...new Set([...result.warnings, ...warningsOfSettings(change)])],
+        }
+      })
+    },
+  })
+}
+
+function parseAssignment(word: string): Setting {
+  const [name = '', ...value] = word.split('=')
+  return [name, value.join('=')]
+}
+
+/** Nodes with equal settings are printed together. */
+function describe({ nodes, absent }: AdminResult<EffectiveSettings>): string[] {
+  const groups = new Map<string, string[]>()
+  for (const one of [...nodes, ...absent]) {
+    const text = 'settings' in one ? linesOf(one).join('\n  ') : one.message
+    groups.set(text, [...(groups.get(text) ?? []), one.node])
+  }
+  const parts = [...groups].map(([text, names]) => `${names.join(', ')}\n  ${text}`)
+  return [...parts, ...(groups.size > 1 ? ['the nodes differ'] : [])].join('\n\n').split('\n')
+}
+
+function linesOf({ settings, own, from, channels, damaged }: EffectiveSettings): string[] {
+  const rows = Object.entries(settings).map(([name, value]) => {
+    const source = Object.hasOwn(own, name) ? 'set here' : from[name]
+    return [name, `${value || '-'}${source === undefined ? '' : `  (${source})`}`]
+  })
+  const lines = alignColumns(rows)
+  for (const [name, overrides] of Object.entries(channels)) {
+    const pairs = Object.entries(overrides).map((pair) => pair.join('='))
+    lines.push(`channel ${name}: ${pairs.join(' ')}`)
+  }
+  return damaged ? [...lines, 'the stored settings are damaged and not in effect'] : lines
+}

@@ -1,0 +1,109 @@
+// Every command. To add a verb, export it with `defineVerb` and add a row. Its module is loaded only when it is used.
+
+import type { Command, CommandEntry } from '@tsq/daemon/command'
+
+import * as daemons from './drop-ins/daemons.ts'
+
+const local = from(() => import('./up/commands.ts'))
+const drill = from(() => import('./drill/drill.ts'))
+const pub = from(() => import('./pub.ts'))
+const topic = from(() => import('./cluster/topic.ts'))
+const channel = from(() => import('./cluster/channel.ts'))
+const settings = from(() => import('./cluster/settings.ts'))
+const position = from(() => import('./cluster/position.ts'))
+const dead = from(() => import('./cluster/dead.ts'))
+const cancel = from(() => import('./cluster/cancel.ts'))
+const dataPath = from(() => import('./data-path.ts'))
+const nsqImport = from(() => import('./import.ts'))
+const tools = from(() => import('./drop-ins/tools.ts'))
+const sniffer = from(() => import('@tsq/sniffer'))
+const feeds = from(() => import('@tsq/feeds'))
+const nsqadmin = from(() => import('@tsq/nsqadmin'))
+
+export const commands: readonly CommandEntry[] = [
+  row('tsq', 'a message platform compatible with NSQ'),
+  row('tsq up', 'run a supervised cluster on this machine', local('up')),
+  row('tsq status', 'show the health of the cluster of "tsq up"', local('status')),
+  row('tsq down', 'stop the cluster of "tsq up"', local('down')),
+  row('tsq drill', 'destroy one replicated node and count lost messages', drill('drill')),
+  row('tsq pub', 'publish messages to a topic', pub('pub')),
+  row('tsq tail', 'print the messages published to topics', tools('tail')),
+  row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
+
+  row('tsq topic', 'manage topics and their settings'),
+  row('tsq topic list', 'list topics', topic('list')),
+  row('tsq topic create', 'create a topic on every nsqd', topic('create')),
+  row('tsq topic delete', 'delete a topic with its channels and messages', topic('remove')),
+  row('tsq topic empty', 'discard messages that no channel has received yet', topic('empty')),
+  row('tsq topic pause', 'stop passing messages to the channels', topic('pause')),
+  row('tsq topic unpause', 'resume passing messages to the channels', topic('unpause')),
+  row('tsq topic show', 'show the effective settings', settings('showTopic')),
+  row('tsq topic set', 'override settings', settings('setTopic')),
+  row('tsq topic unset', 'remove overrides', settings('unsetTopic')),
+
+  row('tsq channel', 'manage channels, their settings and their positions'),
+  row('tsq channel list', 'list channels', channel('list')),
+  row('tsq channel create', 'create a channel, optionally in the past', position('create')),
+  row('tsq channel delete', 'delete a channel with its backlog', channel('remove')),
+  row('tsq channel empty', 'discard the backlog', channel('empty')),
+  row('tsq channel pause', 'stop delivering to consumers', channel('pause')),
+  row('tsq channel unpause', 'resume delivering to consumers', channel('unpause')),
+  row('tsq channel seek', 'move a channel to replay or skip messages', position('seek')),
+  row('tsq channel copy', 'create a channel with the backlog of another', position('copy')),
+  row('tsq channel show', 'show the effective settings', settings('showChannel')),
+  row('tsq channel set', 'override settings', settings('setChannel')),
+  row('tsq channel unset', 'remove overrides', settings('unsetChannel')),
+
+  row('tsq dead', 'manage the dead letters of a channel'),
+  row('tsq dead list', 'list dead letters', dead('list')),
+  row('tsq dead return', 'return dead letters to their channel', dead('giveBack')),
+  row('tsq dead drop', 'discard dead letters', dead('drop')),
+
+  row('tsq info', 'summarize a data path without reading all of it', dataPath('info')),
+  row('tsq check', 'verify a data path; exit code 1 if it is damaged', dataPath('check')),
+  row('tsq import', 'import the data path of NSQ 1.x', nsqImport('importNsq')),
+
+  row('tsq sniff', 'decode NSQ traffic, live or from a capture', sniffer('sniff')),
+  row('tsq sniff summary', 'total messages, latencies and errors', sniffer('sniffSummary')),
+  row('tsq sniff top', 'show live rates and latencies every second', sniffer('sniffTop')),
+  row('tsq sniff conn', 'show one connection', sniffer('sniffConn')),
+  row('tsq sniff trace', 'show the publish and deliveries of a message', sniffer('sniffTrace')),
+  row('tsq record', 'record publishes from network traffic', sniffer('record')),
+  row('tsq recording', 'inspect and edit recordings'),
+  row('tsq recording info', 'count messages by topic', sniffer('recordingInfo')),
+  row('tsq recording cat', 'print each publish as a line of JSON', sniffer('recordingCat')),
+  row('tsq recording verify', 'check for damage; exit code 1 if any', sniffer('recordingVerify')),
+  row('tsq recording cut', 'copy part of a recording', sniffer('recordingCut')),
+  row('tsq recording merge', 'merge recordings by time', sniffer('recordingMerge')),
+  row('tsq replay', 'publish recorded messages again', sniffer('replay')),
+
+  row('tsq feeds', 'run the activity feeds service', feeds('feedsCommand')),
+  row('tsq feeds explain', 'show each term of a ranking score', feeds('explainCommand')),
+  row('tsq feeds demo', 'simulate 1,000 users and serve a demo page', feeds('demoCommand')),
+
+  row('tsq nsqd', 'run the broker', daemons.nsqd),
+  row('tsq nsqlookupd', 'run the discovery service', daemons.nsqlookupd),
+  row('tsq nsqadmin', 'run the web UI', daemons.nsqadmin),
+  row('tsq nsqadmin hash-password', 'hash a password for --user', nsqadmin('hashPasswordCommand')),
+  row('tsq stat', 'watch the statistics of a channel', tools('stat')),
+  row('tsq to-file', 'archive topics to files, one message per line', tools('toFile')),
+  row('tsq to-http', 'relay messages as HTTP requests', tools('toHttp')),
+  row('tsq to-nsq', 'publish the records of standard input', tools('toNsq')),
+  row('tsq nsq-to-nsq', 'relay messages to other nsqds', tools('nsqToNsq')),
+  row('nsq_tail', 'print the messages of topics', tools('nsqTail')),
+
+  row('tsq completion', 'print a completion script for bash, zsh or fish', async () =>
+    (await import('./manual/completion.ts')).completion(commands),
+  ),
+]
+
+type Load = () => Promise<Command>
+
+function row(name: string, summary: string, load?: Load): CommandEntry {
+  return { name, summary, ...(load && { load }) }
+}
+
+/** Makes loaders for the exports of a module. */
+function from<M>(module: () => Promise<M>): <K extends keyof M>(name: K) => () => Promise<M[K]> {
+  return (name) => async () => (await module())[name]
+}

@@ -1,0 +1,25 @@
+import { boolean, StatusLine } from '@tsq/daemon'
+import { formatSize } from '@tsq/protocol'
+
+export const json = boolean({ flag: 'json', default: false, doc: 'print JSON' })
+
+type OnProgress = (progress: { topic: string; doneBytes: number; totalBytes: number }) => void
+
+/** Shows the progress of `work` on the terminal, if there is one. */
+export function withProgress<T>(work: (onProgress: OnProgress) => Promise<T>): Promise<T> {
+  const line = new StatusLine(process.stderr)
+  return work(({ topic, doneBytes, totalBytes }) => {
+    const percent = totalBytes === 0 ? 100 : Math.floor((doneBytes / totalBytes) * 100)
+    line.show(`${percent} %  ${formatSize(doneBytes)} of ${formatSize(totalBytes)}  ${topic}`)
+  }).finally(() => line.clear())
+}
+
+/** `1 topic`, `2000 topics`: without digit grouping, because scripts read these numbers. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** Replaces control characters, so that a message or a server cannot command the terminal. */
+export function printable(text: string): string {
+  return text.replaceAll(/\p{C}/gu, '·')
+}

@@ -1,0 +1,27 @@
+// Flags and the confirmation prompt of destructive verbs.
+
+import { createInterface } from 'node:readline'
+
+import { boolean, defineOptions } from '@tsq/daemon'
+
+export const safetyOptions = defineOptions({
+  dryRun: boolean({ flag: 'dry-run', default: false, doc: 'report the effect and change nothing' }),
+  yes: boolean({ flag: 'yes', default: false, doc: 'do not ask for confirmation on a terminal' }),
+})
+
+/** Whether somebody can both see a question and answer it. */
+export function isInteractive(): boolean {
+  return process.stdin.isTTY && (process.stderr.isTTY || process.stdout.isTTY)
+}
+
+/** @throws unless the answer is yes. */
+export async function confirm(question: string): Promise<undefined> {
+  const output = process.stderr.isTTY ? process.stderr : process.stdout
+  output.write(`${question} [y/N] `)
+  const lines = createInterface({ input: process.stdin })
+  const answer = await new Promise<string>((resolve) => {
+    lines.once('line', resolve).once('close', () => resolve(''))
+  })
+  lines.close()
+  if (!/^y(es)?$/i.test(answer.trim())) throw new Error('aborted; nothing was changed')
+}

@@ -1,0 +1,28 @@
+// Every command as a real process.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { commands, loadCommands } from '../src/manual/pages.ts'
+import { startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
+
+for (const { name, command } of await loadCommands(commands)) {
+  if (!name.startsWith('tsq')) continue
+  const path = name.split(' ').slice(1)
+  test(`${name}: an unknown flag and a closed pipe`, async (t) => {
+    const unknown = await tsq(...path, '--no-such-flag')
+    assert.equal(unknown.code, 2)
+    const words = ['--help']
+    if (command && 'nsqds' in command.options) {
+      const { httpAddress, broker } = await startNsqd(t)
+      const url = `http://${httpAddress}/pub?topic=orders&answer=id`
+      const id = await (await fetch(url, { method: 'POST', body: 'm' })).text()
+      broker.find('orders')!.channel('billing' as never)
+      const example = command.examples[0]!.replace(/--lookupd\S+/, '').replace(/\w{16}/, id)
+      words.splice(0, 1, ...wordsOf(example), `--nsqd-http-address=${httpAddress}`)
+    }
+    const closed = await tsqIntoClosedPipe(...path, ...words)
+    assert.equal(closed.code, 0, closed.err)
+    assert.doesNotMatch(unknown.err + closed.err, /EPIPE|^ {4}at /m)
+  })
+}

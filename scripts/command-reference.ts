@@ -1,0 +1,76 @@
+// The pages of docs/reference/cli, from the command table.
+
+import { environmentName, type Option, referenceMarkdown } from '@tsq/daemon'
+import { synopsis, visibleOptions } from '@tsq/daemon/command'
+import { clientKeys } from '@tsq/tools'
+import { CLIENT_OPTION_FLAGS, commands, loadCommands, type LoadedEntry } from 'tsq/manual'
+
+const entries = (await loadCommands(commands)).slice(1)
+
+/** One page for each command, with a section for each of its subcommands. */
+export const commandPages = entries
+  .filter(({ name }) => name.split(' ').length <= 2)
+  .map((entry) => {
+    const described = new Set<Option<unknown>>()
+    const children = entries.filter(({ name }) => name.startsWith(`${entry.name} `))
+    const parts = [
+      `# ${entry.title}`,
+      ...sectionOf(
+        entry,
+        described,
+        'See [the command line](../command-line.md) for flag syntax, environment variables and exit codes.',
+      ),
+      ...children.flatMap((child) => [`## ${child.title}`, ...sectionOf(child, described)]),
+    ]
+    if ([...described].some(({ flag }) => CLIENT_OPTION_FLAGS.includes(flag)))
+      parts.push(clientOptionText())
+    return {
+      file: `cli/${entry.title.replaceAll(' ', '-')}.md`,
+      text: `${parts.filter(Boolean).join('\n\n')}\n`,
+    }
+  })
+
+/** @param described the options already on the page, which are only named. */
+function sectionOf(
+  { name, title, summary, command }: LoadedEntry,
+  described: Set<Option<unknown>>,
+  preface = '',
+): string[] {
+  const intro =
+    `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.${name === title ? '' : ` Also \`${name}\`.`} ${preface}`.trim()
+  if (command === undefined) return [intro]
+  const options = Object.entries(visibleOptions(command)).filter(([key]) => key in command.options)
+  const known = options
+    .filter(([, one]) => described.has(one))
+    .map(([, { flag }]) => `\`--${flag}\``)
+  const fresh = Object.fromEntries(options.filter(([, one]) => !described.has(one)))
+  for (const [, one] of options) described.add(one)
+  const hasConfig = 'main' in command && command.hasConfig === true
+  const examples = command.examples.map((example) => `${title} ${example}`.trim())
+  return [
+    intro,
+    ['```', synopsis(title, command), '', ...examples, '```'].join('\n'),
+    Object.entries(command.args ?? {})
+      .map(([word, { doc }]) => `- \`${word}\`: ${doc}`)
+      .join('\n'),
+    ...(command.notes ?? []),
+    preface && options.length > 0 ? '## Flags' : '',
+    hasConfig
+      ? `A flag overrides its variable \`${environmentName(title, '')}<FLAG>\`, which overrides the key in the TOML file given by \`--config\`.`
+      : '',
+    known.length > 0 ? `Flags described above: ${known.join(', ')}.` : '',
+    referenceMarkdown(fresh, hasConfig).trim(),
+  ]
+}
+
+function clientOptionText(): string {
+  const rows = Object.entries(clientKeys).map(
+    ([key, { doc }]) => `| \`${key}\` | ${doc.replaceAll('|', String.raw`\|`)} |`,
+  )
+  return [
+    '## Client options',
+    '`--consumer-opt` and `--producer-opt` take `key,value`, once for each key. `-` in a key is read as `_`; a key without a value ' +
+      'means `true`; durations need a unit. Defaults are in parentheses. Consumer options have no effect on a producer.',
+    ['| key | meaning |', '|---|---|', ...rows].join('\n'),
+  ].join('\n\n')
+}
