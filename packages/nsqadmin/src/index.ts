@@ -1,5 +1,5 @@
 export { Nsqadmin } from './nsqadmin.ts'
 export { hashPasswordCommand } from './auth/hash-password.ts'
 export { main } from './main.ts'
-export { nsqadminOptions } from './options.ts'
+export { nsqadminOptions, nsqadminRules } from './options.ts'
 export type { NsqadminOptions } from './options.ts'

@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'node:test'
+
+import { anchorsIn, linksIn, pagesIn, repository } from './markdown.ts'
+
+test('every page is in docs/README.md, or in a README.md below it that is', () => {
+  const listed = new Set(['docs/README.md'])
+  for (const index of listed) {
+    if (path.basename(index) !== 'README.md') continue
+    for (const { file } of linksIn(index)) {
+      if (file.startsWith(`${path.dirname(index)}/`)) listed.add(file)
+    }
+  }
+  const pages = pagesIn('docs')
+  assert.ok(pages.length > 50, `only ${pages.length} pages found`)
+  const missing = pages.filter((page) => !listed.has(page))
+  assert.deepEqual(missing, [])
+})
+
+test('relative links and their anchors resolve', () => {
+  const links = pagesIn().flatMap((page) => linksIn(page).map((link) => ({ page, ...link })))
+  assert.ok(links.length > 200, `only ${links.length} links found`)
+  const broken = links.filter(({ file, anchor }) => {
+    if (!existsSync(path.join(repository, file))) return true
+    return anchor !== undefined && !anchorsIn(file).has(anchor)
+  })
+  assert.deepEqual(broken, [])
+})
