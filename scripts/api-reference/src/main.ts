@@ -1,59 +1,83 @@
 // Writes docs/reference/client and docs/reference/memberlist from the docstrings of those packages: part of npm run
-// docs. With --check it only says whether that would change anything.
+// docs. With --check it only reports whether that would change anything.
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 
-import { memberlistPages } from './memberlist-pages.ts'
-import { readExports, readModel } from './model.ts'
-import { pagesOf } from './pages.ts'
+import { Application, type ProjectReflection, type TypeDocOptions } from 'typedoc'
+import type { PluginOptions } from 'typedoc-plugin-markdown'
+
+import { addOptionFacts } from './option-facts.ts'
 
 const repository = path.resolve(import.meta.dirname, '../../..')
-const isCheck = process.argv.includes('--check')
+const ENTRY_POINTS = {
+  client: ['src/index.ts', 'src/nsqjs/index.ts'],
+  memberlist: ['src/index.ts'],
+}
+const OPTIONS: TypeDocOptions & PluginOptions = {
+  plugin: ['typedoc-plugin-markdown'],
+  router: 'module',
+  readme: 'none',
+  sort: ['kind', 'source-order'],
+  categorizeByGroup: false,
+  categoryOrder: ['Producer', 'Consumer', 'Message', '*'],
+  preservedTypeAnnotationTags: ['@throws'],
+  excludeInternal: true,
+  excludeExternals: true,
+  disableSources: true,
+  hidePageHeader: true,
+  hideBreadcrumbs: true,
+  useCodeBlocks: true,
+  parametersFormat: 'table',
+  propertiesFormat: 'table',
+  tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },
+  logLevel: 'Error',
+}
 
-const client = await readModel(path.join(repository, 'packages/client'))
-bring('client', pagesOf(client))
-const memberlist = await readExports(path.join(repository, 'packages/memberlist'), ['src/index.ts'])
-bring('memberlist', memberlistPages(memberlist))
+async function render(name: string, entryPoints: readonly string[], out: string): Promise<void> {
+  const folder = path.join(repository, 'packages', name)
+  const app = await Application.bootstrapWithPlugins({
+    ...OPTIONS,
+    entryPoints: entryPoints.map((file) => path.join(folder, file)),
+    tsconfig: path.join(folder, 'tsconfig.json'),
+    out,
+  })
+  const project = await app.convert()
+  if (project === undefined) throw new Error(`TypeDoc cannot read ${name}`)
+  if (name === 'client') await addOptionFacts(project, folder)
+  showThrownTypes(project)
+  await app.generateOutputs(project)
+  if (app.logger.hasErrors()) throw new Error(`TypeDoc cannot document ${name}`)
+}
 
-/** Writes the pages of a package, or says which are not what they should be. */
-function bring(name: string, pages: ReadonlyMap<string, string>): void {
-  const folder = path.join(repository, 'docs/reference', name)
-  const stale = existing(folder).filter((file) => !pages.has(file))
-  if (!isCheck) {
-    mkdirSync(folder, { recursive: true })
-    for (const file of stale) rmSync(path.join(folder, file))
-    for (const [file, text] of pages) writeFileSync(path.join(folder, file), text)
-    return
-  }
-  const changed = [...pages].filter(
-    ([file, text]) => normalize(read(path.join(folder, file))) !== normalize(text),
+/** The Markdown plugin omits the type in `@throws {Type}`. */
+function showThrownTypes(project: ProjectReflection): void {
+  const tags = Object.values(project.reflections).flatMap(
+    ({ comment }) => comment?.getTags('@throws') ?? [],
   )
-  for (const file of [...changed.map(([one]) => one), ...stale]) {
-    process.stderr.write(
-      `docs/reference/${name}/${file} is not what the docstrings say; run "npm run docs"\n`,
-    )
+  for (const { content, typeAnnotation } of tags) {
+    if (typeAnnotation)
+      content.unshift({ kind: 'text', text: `\`${typeAnnotation.slice(1, -1)}\` ` })
+  }
+}
+
+function pagesIn(folder: string): string[][] {
+  return readdirSync(folder).map((file) => [file, readFileSync(path.join(folder, file), 'utf8')])
+}
+
+for (const [name, entryPoints] of Object.entries(ENTRY_POINTS)) {
+  const committed = path.join(repository, 'docs/reference', name)
+  if (!process.argv.includes('--check')) {
+    await render(name, entryPoints, committed)
+    continue
+  }
+  const fresh = mkdtempSync(path.join(tmpdir(), 'tsq-api-reference-'))
+  await render(name, entryPoints, fresh)
+  if (!isDeepStrictEqual(pagesIn(fresh), pagesIn(committed))) {
+    process.stderr.write(`docs/reference/${name} is out of date; run "npm run docs"\n`)
     process.exitCode = 1
   }
-}
-
-function existing(folder: string): string[] {
-  try {
-    return readdirSync(folder)
-  } catch {
-    return []
-  }
-}
-
-function read(file: string): string {
-  try {
-    return readFileSync(file, 'utf8')
-  } catch {
-    return ''
-  }
-}
-
-/** The formatter may change layout, quotes and commas, so only the words are compared. */
-function normalize(text: string): string {
-  return text.replaceAll(/[^\p{L}\p{N}]+/gu, ' ')
+  rmSync(fresh, { recursive: true })
 }
