@@ -8,12 +8,12 @@ import { after, test } from 'node:test'
 
 import { until } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
+import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
 import { LevelStore } from '../../src/store/level.ts'
 import { MemoryStore } from '../../src/store/memory.ts'
 import { PostgresStore } from '../../src/store/postgres.ts'
 import type { Store } from '../../src/store/store.ts'
-import { postgresMissing, TestPostgres } from '../support/postgres.ts'
 import { TestService } from '../support/service.ts'
 
 const folder = await mkdtemp(path.join(os.tmpdir(), 'feeds-store-'))

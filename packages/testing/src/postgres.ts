@@ -6,8 +6,10 @@ import { chownSync, existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 
-import { missingTool, TempFolder } from '@tsq/testing'
 import { Client } from 'pg'
+
+import { missingTool } from './skip.ts'
+import { TempFolder } from './temp-folder.ts'
 
 const DEBIAN = '/usr/lib/postgresql'
 

@@ -1,0 +1,139 @@
+// Lets a release write the data that stored-data.test.ts opens. Run it once per release, and never change the result:
+//
+//   node e2e/dist/compatibility/write-fixture.js <built checkout of the release> <name of the fixture>
+
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { cpSync, existsSync, lstatSync, mkdirSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
+
+import { Consumer, type Message } from '@tsq/client'
+import { TestPostgres } from '@tsq/testing/postgres'
+import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
+
+import {
+  FIXTURES,
+  ORDERS,
+  post,
+  readFeed,
+  RECORDED,
+  SETTINGS,
+  startFeeds,
+  startNsqd,
+  TEN_YEARS_MS,
+  tsq,
+} from './scenario.ts'
+
+const [release = '', name = ''] = process.argv.slice(2)
+assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name>')
+using work = new TempFolder('fixture')
+
+function folder(part: string): string {
+  mkdirSync(work.at(part), { recursive: true })
+  return work.at(part)
+}
+
+async function createChannel(nsqd: DaemonProcess, topic: string, channel: string): Promise<void> {
+  await post(nsqd, `/topic/create?topic=${topic}`)
+  await post(nsqd, `/channel/create?topic=${topic}&channel=${channel}`)
+}
+
+async function handle(
+  nsqd: DaemonProcess,
+  topic: string,
+  count: number,
+  answer: (message: Message, id: number) => void,
+): Promise<void> {
+  await using consumer = new Consumer({ topic, channel: 'billing', nsqd: nsqd.tcpAddress })
+  let handled = 0
+  consumer.run((message) => {
+    answer(message, message.json<{ id: number }>().id)
+    handled += 1
+  })
+  await until('all are handled', () => handled === count)
+}
+
+/** Segments, indexes, checkpoints and topic.json, after a graceful shutdown and then a kill. */
+async function writeLog(): Promise<void> {
+  await using first = await startNsqd(release, folder('log'))
+  await createChannel(first, 'Orders', 'billing')
+  await createChannel(first, 'Orders', 'paused')
+  await post(first, '/channel/pause?topic=Orders&channel=paused')
+  for (const body of ORDERS.slice(0, 20)) await post(first, '/pub?topic=Orders', body)
+  await handle(first, 'Orders', 20, (message, id) => {
+    if (id === 3) message.requeue(TEN_YEARS_MS, { backoff: false })
+  })
+  await post(first, '/mpub?topic=Orders', ORDERS.slice(20, 30).join('\n'))
+  await post(first, `/pub?topic=Orders&defer=${TEN_YEARS_MS}`, 'deferred')
+  await post(first, '/pub?topic=unread', 'without a channel')
+  await first.stop()
+  await using killed = await startNsqd(release, folder('log'))
+  await post(killed, '/mpub?topic=Orders', ORDERS.slice(30).join('\n'))
+}
+
+/** settings.json, headers, history and a dead letter. */
+async function writeSettings(): Promise<void> {
+  await using nsqd = await startNsqd(release, folder('settings'))
+  await createChannel(nsqd, 'invoices', 'billing')
+  assert.equal(
+    (await nsqd.put('/topic/settings?topic=invoices', JSON.stringify(SETTINGS))).status,
+    200,
+  )
+  assert.equal(
+    (await nsqd.put('/topic/settings?topic=invoices&channel=billing', '{"rate":5000}')).status,
+    200,
+  )
+  for (const body of ORDERS) await post(nsqd, '/pub?topic=invoices&key=ann', body)
+  await handle(nsqd, 'invoices', ORDERS.length, (message, id) => {
+    if (id === 7) message.requeue(0, { backoff: false })
+  })
+  await nsqd.stop()
+}
+
+/** A store, and a queue that still holds fan-out jobs and a command. */
+async function writeFeeds(dataPath: string, store: string): Promise<void> {
+  await using nsqd = await startNsqd(release, dataPath)
+  await using feeds = await startFeeds(release, nsqd, store)
+  const send = (url: string, body: object): Promise<void> =>
+    post(feeds, `/api/v1.0/${url}`, JSON.stringify(body))
+  const add = (object: string, more = {}): Promise<void> =>
+    send('feed/user/ann/', { actor: 'ann', verb: 'post', object, ...more })
+  const identity = { foreign_id: 'post:1', time: '2026-01-01T00:00:00' }
+  await send('feed/timeline/bob/following/', { target: 'user:ann' })
+  await add('stored', { ...identity, to: ['notification:bob'] })
+  await send('activity/', { changes: [{ ...identity, set: { likes: 3 } }] })
+  for (const feed of ['timeline/bob/', 'notification/bob/?mark_seen=true']) {
+    await until(`${feed} has the post`, async () => (await readFeed(feeds, feed)).length === 1)
+  }
+  await post(nsqd, '/topic/pause?topic=feeds.fanout.high')
+  await post(nsqd, '/topic/pause?topic=feeds.fanout.low')
+  await add('queued job')
+  await post(nsqd, '/topic/pause?topic=feeds.activities')
+  await add('queued command')
+  assert.equal((await readFeed(feeds, 'timeline/bob/')).length, 1)
+  await feeds.stop()
+  for (const topic of ['activities', 'fanout.high', 'fanout.low'])
+    await post(nsqd, `/topic/unpause?topic=feeds.${topic}`)
+  await nsqd.stop()
+}
+
+await writeLog()
+// The first release had only the log.
+if (existsSync(path.join(release, 'packages/feeds'))) {
+  await writeSettings()
+  const lines = RECORDED.map((publish) => JSON.stringify(publish)).join('\n')
+  tsq(release, ['recording', 'cut', `--output=${folder('recording')}/traffic.tsqrec`, '-'], lines)
+  await writeFeeds(folder('feeds-level'), `--data-path=${folder('feeds-level')}`)
+  await using postgres = await TestPostgres.start()
+  await writeFeeds(folder('feeds-postgres'), `--postgres-url=${postgres.url}`)
+  writeFileSync(
+    work.at('feeds-postgres/dump.sql'),
+    execFileSync('pg_dump', ['--no-owner', postgres.url]),
+  )
+}
+cpSync(work.path, path.join(FIXTURES, name), {
+  recursive: true,
+  force: false,
+  errorOnExist: true,
+  filter: (file) => !lstatSync(file).isSocket() && path.basename(file) !== 'LOG',
+})
