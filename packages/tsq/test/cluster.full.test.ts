@@ -65,7 +65,7 @@ test('seek reports what it skips, and an empty address selects no cluster', asyn
   assert.equal((await run('channel empty orders billing --lookupd-http-address=')).code, 2)
   assert.deepEqual(backlog(), [2, 2, 2])
   const { out, err } = await run('channel seek orders billing 2999-01-01')
-  assert.match(out, /: 0 messages; 2 unread messages skipped/)
+  assert.match(out, /: 0 messages; 2 unread skipped/)
   assert.match(err, /2999-01-01T00:00:00(Z|[+-]\d\d:\d\d), which is in the future/)
 })
 

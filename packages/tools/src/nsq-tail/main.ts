@@ -1,6 +1,7 @@
 import { nearestDirectory } from '@tsq/clusterinfo'
 
 import { FatalError } from '../common/fatal-error.ts'
+import { logLine } from '../common/go-log.ts'
 import { runTool, type ToolContext } from '../common/run-tool.ts'
 import { addressProblem } from '../common/sources.ts'
 import { NsqTail } from './nsq-tail.ts'
@@ -59,8 +60,13 @@ async function withAddresses(values: NsqTailOptions): Promise<NsqTailOptions> {
   if (values.nsqdTcpAddresses.length > 0) return values
   let lookupds = values.lookupdHttpAddresses
   if (lookupds.length === 0) {
-    const near = await nearestDirectory()
-    if (near === undefined) return { ...values, nsqdTcpAddresses: [NEAREST_NSQD] }
+    const near = await nearestDirectory().catch((cause: Error) => {
+      throw new FatalError(cause.message, { cause })
+    })
+    if (near === undefined) {
+      logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${NEAREST_NSQD}`)
+      return { ...values, nsqdTcpAddresses: [NEAREST_NSQD] }
+    }
     lookupds = [near]
   }
   return { ...values, lookupdHttpAddresses: lookupds.map(allNodesAt) }

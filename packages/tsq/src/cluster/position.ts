@@ -102,7 +102,9 @@ function reportTime({ warn }: ClusterCall, position: Position | undefined): void
 }
 
 function describe(start: ChannelStart, fate: string): string {
-  return backlogOf(start) + (start.skipped === 0 ? '' : `; ${unread(start.skipped)} ${fate}`)
+  // Scripts find the backlog by the word "messages", so it must not appear twice.
+  const lost = `${start.skipped ?? 'an unknown number of'} unread ${fate}`
+  return backlogOf(start) + (start.skipped === 0 ? '' : `; ${lost}`)
 }
 
 function backlogOf({ messages, time, from }: ChannelStart): string {
