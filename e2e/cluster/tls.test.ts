@@ -47,7 +47,7 @@ void test('nsqd registers, asks for channels, and is found, with TLS all the way
     await using producer = new Producer({ nsqd: nsqd.tcpAddress })
     await producer.publish('orders', 'first')
     // The broker had to be asked for channels before it took this.
-    assert.doesNotMatch(nsqd.output, /not found out/)
+    assert.doesNotMatch(nsqd.output, /failed to query channels/)
     await using consumer = new Consumer({
       topic: 'orders',
       channel: 'billing',

@@ -28,7 +28,7 @@ test('a data path that is missing ends nsqd with a sentence that says so', async
 test('a data path that is a file ends nsqd with a sentence that says so', async () => {
   const file = path.join(folder, 'file')
   writeFileSync(file, '')
-  assert.match(await refusal(file), /file is not a folder$/)
+  assert.match(await refusal(file), /file is not a directory$/)
 })
 
 test('a data path in use ends the second nsqd with a sentence that names the first', async () => {

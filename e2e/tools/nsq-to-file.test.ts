@@ -84,7 +84,7 @@ void suite('nsq_to_file', () => {
     await publishAndWait('torn', 'next')
     await tool.end()
     assert.deepEqual(files('torn'), { 'torn.host.now.log': 'whole\nhal\nnext\n' })
-    assert.match(tool.stderr, /WARNING: .* ends in the middle of a line/)
+    assert.match(tool.stderr, /WARNING: .* ends with an incomplete line/)
   })
 
   test('a size begins a new revision once it is passed', async () => {

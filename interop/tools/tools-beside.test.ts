@@ -146,7 +146,7 @@ void test('--since ends with 1 where an nsqd cannot begin in the past', async (t
   if (nsqd === undefined) return
   const flags = [...consume(nsqd, 't'), '--since=1h']
   const tool = await startOne(t, 'ours', 'nsq_tail', flags)
-  const why = `--since: nsqd ${nsqd.tcpAddress} cannot begin a channel in the past`
+  const why = `--since: nsqd ${nsqd.tcpAddress} does not support starting a channel in the past`
   await assert.rejects(tool.output(), (error: Error) => error.message.includes(why))
 })
 

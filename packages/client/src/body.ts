@@ -22,7 +22,10 @@ export type Body = Uint8Array | string
 export function bodyBytes(body: Body, maxBytes: number): Uint8Array {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body
   if (!(bytes instanceof Uint8Array)) {
-    throw new ArgumentError('ERR_BODY_TYPE', `body of type ${typeof body} is not bytes or text`)
+    throw new ArgumentError(
+      'ERR_BODY_TYPE',
+      `body of type ${typeof body} is not a Uint8Array or a string`,
+    )
   }
   if (bytes.length === 0) throw new ArgumentError('ERR_BODY_EMPTY', 'body is empty')
   if (bytes.length > maxBytes) {

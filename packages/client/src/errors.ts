@@ -113,7 +113,7 @@ export class OutcomeUnknownError extends NsqError {
 
   /** @internal */
   constructor(details: ErrorDetails) {
-    super('ERR_OUTCOME_UNKNOWN', true, 'connection lost before nsqd answered', details)
+    super('ERR_OUTCOME_UNKNOWN', true, 'connection lost before nsqd responded', details)
   }
 }
 
@@ -191,7 +191,7 @@ export class NotSupportedError extends NsqError {
   override readonly name = 'NotSupportedError'
 
   /** @internal */
-  constructor(address: string, lack = 'takes no messages with headers') {
+  constructor(address: string, lack = 'does not support message headers') {
     super('ERR_NOT_SUPPORTED', false, `${address} ${lack}`, { address })
   }
 }

@@ -30,7 +30,7 @@ interface NumberRules {
 }
 
 export function integer(rules: NumberRules): OptionSpec<number> {
-  return numeric(rules, Number.isSafeInteger, 'a whole number')
+  return numeric(rules, Number.isSafeInteger, 'an integer')
 }
 
 export function ratio(rules: NumberRules): OptionSpec<number> {
@@ -81,7 +81,7 @@ export function oneOf<const T extends string>(rules: {
     accepts: rules.values.join(', '),
     check(value) {
       if (rules.values.some((known) => known === value)) return undefined
-      return `${show(value)} is none of ${rules.values.join(', ')}`
+      return `${show(value)} is not one of ${rules.values.join(', ')}`
     },
   }
 }

@@ -8,10 +8,10 @@ export function nsqdSecretOption(place: { readonly group?: string } = {}): Optio
     flag: 'nsqd-secret-file',
     default: '',
     ...place,
-    doc: 'file with the secret for nsqds that ask for one, by AUTH or over HTTP; no other server is sent it',
+    doc: 'file containing the secret for nsqd nodes that require AUTH or HTTP authentication; it is sent to no other server',
     check: (file) => {
       try {
-        return file !== '' && readNsqdSecret(file) === '' ? 'has no secret in it' : undefined
+        return file !== '' && readNsqdSecret(file) === '' ? 'contains no secret' : undefined
       } catch (error) {
         return `can't be read: ${error instanceof Error ? error.message : String(error)}`
       }

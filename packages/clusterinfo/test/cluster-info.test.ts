@@ -49,7 +49,7 @@ void suite('questions to several nsqlookupd', () => {
       [upstream(t, { '/topics': () => undefined }), /no answer within 500ms/],
       [
         upstream(t, { '/topics': { topics: ['x'.repeat(5_000)] } }),
-        /answer of more than 4096 bytes/,
+        /response larger than 4096 bytes/,
       ],
       [
         upstream(t, { '/topics': { status: 500, json: { message: 'INTERNAL_ERROR' } } }),

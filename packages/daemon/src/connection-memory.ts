@@ -59,6 +59,6 @@ export function connectionBytesOption(group: string): Option<number> {
     default: 256 * MIB,
     min: 16 * MIB,
     group,
-    doc: 'bytes that all connections together may hold, of commands and requests that have not come whole and of answers not read yet; past that the one that holds most is closed',
+    doc: 'maximum memory for incomplete requests and unsent responses across all connections; above it, the connection using the most is closed',
   })
 }

@@ -239,7 +239,7 @@ function checkFolder(path: string, fs: LockFs): void {
     if (codeOf(error) === 'ENOENT') throw new DataPathError(path, 'does not exist', error)
     throw unusable(path, error)
   }
-  if (!isFolder) throw new DataPathError(path, 'is not a folder')
+  if (!isFolder) throw new DataPathError(path, 'is not a directory')
 }
 
 /** A socket that tells anyone who connects which process holds it. It does not keep the process alive. */

@@ -17,7 +17,7 @@ export function makeFolder(folder: string): void {
     // Somebody else may have made it meanwhile.
     if (!isFolder(folder)) throw failure(folder, (error as Error).message, error)
   }
-  if (!isFolder(folder)) throw failure(folder, 'there is a file of this name')
+  if (!isFolder(folder)) throw failure(folder, 'a file with this name exists')
 }
 
 function isFolder(name: string): boolean {
@@ -25,5 +25,5 @@ function isFolder(name: string): boolean {
 }
 
 function failure(folder: string, why: string, cause?: unknown): StartupError {
-  return new StartupError(`cannot create the folder ${folder} - ${why}`, { cause })
+  return new StartupError(`cannot create directory ${folder} - ${why}`, { cause })
 }

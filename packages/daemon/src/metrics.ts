@@ -51,12 +51,12 @@ export class Metrics {
     const startSeconds = Date.now() / MS_PER_SECOND - process.uptime()
     this.gauge({
       name: 'process_start_time_seconds',
-      help: 'Unix time of the start',
+      help: 'process start time in Unix seconds',
       read: () => startSeconds,
     })
     this.counter({
       name: 'process_cpu_seconds_total',
-      help: 'time on a CPU',
+      help: 'user and system CPU time',
       read: () => processFigures().cpuSeconds,
     })
     this.gauge({
@@ -66,7 +66,7 @@ export class Metrics {
     })
     this.gauge({
       name: 'nodejs_heap_size_used_bytes',
-      help: 'memory used of the JavaScript heap',
+      help: 'JavaScript heap in use',
       read: () => processFigures().heapBytes,
     })
   }

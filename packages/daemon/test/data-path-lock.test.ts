@@ -139,7 +139,7 @@ test('a folder that is missing, a file, or closed to writing is refused in a sen
     message: `failed to lock data-path: ${missing} does not exist`,
   })
   await assert.rejects(lockDataPath(file), {
-    message: `failed to lock data-path: ${file} is not a folder`,
+    message: `failed to lock data-path: ${file} is not a directory`,
   })
   const error = Object.assign(new Error('EROFS: read-only file system, link'), { code: 'EROFS' })
   const readOnly = { ...fs, linkSync: () => raise(error) }

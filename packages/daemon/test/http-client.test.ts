@@ -61,6 +61,6 @@ void suite('what nsqd asks of others by HTTP', () => {
 
   void test('does not go on for ever', async (t) => {
     const url = await start(t, (_, response) => response.end(Buffer.alloc(1024 * 1024 + 1)))
-    await assert.rejects(client.ask(url, { method: 'GET' }), /answer of more than 1048576 bytes/)
+    await assert.rejects(client.ask(url, { method: 'GET' }), /response larger than 1048576 bytes/)
   })
 })

@@ -19,11 +19,11 @@ test('what stands in the way is said', () => {
   writeFileSync(temp.at('file'), '')
   assert.throws(
     () => makeFolder(temp.at('file')),
-    /cannot create the folder .* there is a file of this name/,
+    /cannot create directory .* a file with this name exists/,
   )
-  assert.throws(() => makeFolder(temp.at('file/under')), /cannot create the folder .* ENOTDIR/)
+  assert.throws(() => makeFolder(temp.at('file/under')), /cannot create directory .* ENOTDIR/)
 })
 
 test('where no folder can be made this is said, too', { skip: LINUX_ONLY }, () => {
-  assert.throws(() => makeFolder('/proc/none/at/all'), /cannot create the folder .* ENOENT/)
+  assert.throws(() => makeFolder('/proc/none/at/all'), /cannot create directory .* ENOENT/)
 })

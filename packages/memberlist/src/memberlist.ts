@@ -106,7 +106,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     const bound = formatAddress(parseAddress(resolved.bind.address)!)!
     const open = [address, ...listenedAddresses(bound)].find(isPublicAddress)
     if (this.keyring.isEmpty && open !== undefined) {
-      const text = `${open} is public and there are no keys: anybody can read and change the list of members`
+      const text = `${open} is public and no encryption keys are set: anyone can read and modify the member list`
       this.#program.onWarning('NO_ENCRYPTION', text)
     }
   }
@@ -175,14 +175,14 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     }
     for (const target of targets) {
       if (parseTarget(target, 1) !== undefined) continue
-      const text = `${JSON.stringify(target)} is no address; write host, host:port or [IPv6]:port`
+      const text = `${JSON.stringify(target)} is not a valid address; expected host, host:port or [IPv6]:port`
       throw new MemberlistError('ERR_ARGUMENT', text)
     }
     const result = await new Promise<JoinResult>((resolve) => this.#core.join(targets, resolve))
     if (result.contacted > 0 || result.failed.length === 0) return result
     const errors = result.failed.map(({ error }) => error)
     const texts = errors.map(({ message }) => message).join('; ')
-    throw new MemberlistError('ERR_JOIN', `nobody could be joined: ${texts}`, errors)
+    throw new MemberlistError('ERR_JOIN', `failed to join any member: ${texts}`, errors)
   }
 
   /**
@@ -253,7 +253,9 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     const meta = this.#meta()
     // The others would take it for being back.
     if (this.#core.self.state === 'left') return
-    await within(timeoutMs, 'the others were not told', (done) => this.#core.updateMeta(meta, done))
+    await within(timeoutMs, 'the broadcast did not complete', (done) =>
+      this.#core.updateMeta(meta, done),
+    )
   }
 
   /**
@@ -267,7 +269,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
       this.#core.ping(member, resolve)
     })
     if (roundTripMs !== undefined) return roundTripMs
-    throw new MemberlistError('ERR_TIMEOUT', `${member.name} did not answer`)
+    throw new MemberlistError('ERR_TIMEOUT', `${member.name} did not respond`)
   }
 
   /**
@@ -278,7 +280,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   async leave(options: TimeoutOptions = {}): Promise<void> {
     this.#checkOpen()
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    await within(timeoutMs, 'the others were not told', (done) => this.#core.leave(done))
+    await within(timeoutMs, 'the broadcast did not complete', (done) => this.#core.leave(done))
   }
 
   /** For metrics; cheap. */
@@ -317,7 +319,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     const name = typeof member === 'string' ? member : member.name
     const found = this.#core.members.get(name)
     if (found !== undefined) return found
-    throw new MemberlistError('ERR_UNKNOWN_MEMBER', `there is no member ${JSON.stringify(name)}`)
+    throw new MemberlistError('ERR_UNKNOWN_MEMBER', `unknown member ${JSON.stringify(name)}`)
   }
 
   #checkOpen(): void {
@@ -347,7 +349,8 @@ function advertisedEndpoint(
   if (bound !== '0.0.0.0' && bound !== '::') return { address: bound, port: boundPort }
   const address = findPrivateAddress(bound === '::')
   if (address !== undefined) return { address, port: boundPort }
-  const text = 'this machine has no private address; say with "advertise" where others reach it'
+  const text =
+    'no private IP address found; set "advertise" to an address that other members can reach'
   throw new MemberlistError('ERR_OPTION', text)
 }
 

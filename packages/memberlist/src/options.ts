@@ -154,7 +154,7 @@ function* problemsOfKind(given: MemberlistOptions): Iterable<string> {
 
 function* problemsOfNumber(name: string, value: unknown, [least, most]: Range): Iterable<string> {
   if (!Number.isInteger(value) || (value as number) < least || (value as number) > most) {
-    yield `invalid ${name}: ${String(value)} is no whole number from ${least} to ${most}`
+    yield `invalid ${name}: ${String(value)} is not an integer from ${least} to ${most}`
   }
 }
 
@@ -175,7 +175,7 @@ function* problemsOfValue(options: ResolvedOptions, given: MemberlistOptions): I
     ['advertise', given.advertise?.address ?? bind.address],
   ] as const) {
     if (parseAddress(address) === undefined) {
-      yield `invalid ${where}.address: ${JSON.stringify(address)} is no IP address`
+      yield `invalid ${where}.address: ${JSON.stringify(address)} is not an IP address`
     }
   }
   yield* problemsOfNumber('bind.port', bind.port, [0, 0xffff])
@@ -184,7 +184,7 @@ function* problemsOfValue(options: ResolvedOptions, given: MemberlistOptions): I
   yield* problemsOfNumber('rejoin.everyMs', options.rejoinIntervalMs, [0, DAY_MS])
   for (const text of given.allow ?? []) {
     if (AddressRange.parse(text) !== undefined) continue
-    yield `invalid allow: ${JSON.stringify(text)} is no range such as 10.0.0.0/8`
+    yield `invalid allow: ${JSON.stringify(text)} is not a CIDR range such as 10.0.0.0/8`
   }
   for (const seed of options.seeds) {
     if (parseTarget(seed, 1) === undefined) yield `invalid rejoin.seeds: ${JSON.stringify(seed)}`

@@ -62,7 +62,7 @@ export class Program implements Application {
   /** Whether packets should be dropped, since its listeners are far behind. */
   get isOverrun(): boolean {
     if (!this.#deliveries.isFull) return false
-    this.onWarning('OVERLOAD', 'listeners are too slow for all the events; packets are dropped')
+    this.onWarning('OVERLOAD', 'event listeners are too slow; dropping packets')
     return true
   }
 
@@ -134,7 +134,7 @@ export class Program implements Application {
     )
     if (hasRoom) return
     this.droppedMessages++
-    this.onWarning('OVERLOAD', 'messages come faster than they are handled; some are dropped')
+    this.onWarning('OVERLOAD', 'messages arrive faster than they are handled; dropping some')
   }
 
   onWarning(code: WarningCode, text: string): void {
@@ -157,7 +157,7 @@ export class Program implements Application {
   #bytes(what: string, most: number, run: () => Uint8Array): Uint8Array {
     const bytes = this.#ask(what, run, NOTHING)
     if (bytes.length <= most) return bytes
-    this.onWarning('CALLBACK', `${what} gives ${bytes.length} bytes > ${most}; none are sent`)
+    this.onWarning('CALLBACK', `${what} returned ${bytes.length} bytes > ${most}; none are sent`)
     return NOTHING
   }
 

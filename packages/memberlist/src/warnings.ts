@@ -27,6 +27,6 @@ export class Warnings {
     }
     this.#told.set(code, { atMs: nowMs, others: 0 })
     const others = last?.others ?? 0
-    this.#tell(others === 0 ? text : `${text} (and ${others} more like it before)`, code)
+    this.#tell(others === 0 ? text : `${text} (${others} similar warnings suppressed)`, code)
   }
 }

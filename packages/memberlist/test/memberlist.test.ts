@@ -110,7 +110,7 @@ void test('clusters with other labels or keys stay apart, and say why', async (t
   const labelled = await start(t, { label: 'other' })
   await cannotJoin(plain, encrypted, /remote state is encrypted and encryption is not configured/)
   await cannotJoin(encrypted, plain, /encryption is configured but remote state is not encrypted/)
-  await cannotJoin(labelled, plain, /closed without an answer; do label and keys match\?/)
+  await cannotJoin(labelled, plain, /closed without a response; check that label and keys match/)
   assert.equal(plain.members().length, 1)
 })
 
@@ -199,7 +199,7 @@ void test('who listens everywhere, on a public address too, without keys is warn
   assert.equal(list.self.address, '10.0.0.5')
   const [{ name, code, message }] = await warned
   assert.deepEqual([name, code], ['MemberlistWarning', 'NO_ENCRYPTION'])
-  assert.match(message, /^203\.0\.113\.5 is public and there are no keys: /)
+  assert.match(message, /^203\.0\.113\.5 is public and no encryption keys are set: /)
 })
 
 void test('options are checked together', async (t) => {

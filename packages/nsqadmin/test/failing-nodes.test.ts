@@ -14,7 +14,7 @@ const MOODS: readonly (readonly [Mood, RegExp])[] = [
   ['silent', /no answer within 1s/],
   ['refusing', /socket hang up|ECONNRESET|connection reset/],
   ['nonsense', /topic_name is not (text|a name)/],
-  ['huge', /no answer within 1s|answer of more than/],
+  ['huge', /no answer within 1s|response larger than/],
 ]
 
 void suite('a cluster of which not all answers', () => {

@@ -46,7 +46,7 @@ export class Drain {
   #whatIsLeft(): string {
     const { left, deadLeft } = this
     if (deadLeft === 0) return `${left} messages left`
-    const letters = `${deadLeft} dead letters left: tsq dead return, or drop`
+    const letters = `${deadLeft} dead letters left: run tsq dead return or tsq dead drop`
     return left === deadLeft ? letters : `${left - deadLeft} messages and ${letters}`
   }
 
@@ -54,7 +54,7 @@ export class Drain {
     const { left } = this
     if (left === 0) {
       this.close()
-      this.#logger.info('DRAIN: nothing is left')
+      this.#logger.info('DRAIN: complete')
       this.#resolve()
       return
     }

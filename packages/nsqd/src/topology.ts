@@ -22,7 +22,7 @@ export const topologyOptions = {
     flag: 'enable-experiment',
     key: 'enable_experiment',
     group: GROUP,
-    doc: `switch on ${EXPERIMENT}: while nothing waits, consumers of the own zone go first, then those of the own region; other names are ignored`,
+    doc: `enable ${EXPERIMENT}: when there is no backlog, prefer consumers in the same zone, then the same region. Other names are ignored`,
   }),
 }
 

@@ -56,7 +56,8 @@ describe('a drain', () => {
     consumer.command(`REQ ${dying!.id} 0`)
     await until('the letter', () => nsqd.broker.find('t.c.dead')?.stats().messageCount === 1)
     await post(nsqd, '/drain')
-    const text = 'DRAIN: refusing publishes, 1 dead letters left: tsq dead return, or drop'
+    const text =
+      'DRAIN: refusing publishes, 1 dead letters left: run tsq dead return or tsq dead drop'
     assert.ok(log.some((line) => line.includes(text)))
     await post(nsqd, '/dead/return?topic=t&channel=c')
     const [message] = await consumer.take(1)
@@ -91,6 +92,6 @@ describe('a drain', () => {
     client.finish(message!)
     const [code] = (await exited) as [number | null]
     assert.equal(code, 0, log.join('\n'))
-    assert.ok(log.some((line) => line.includes('DRAIN: nothing is left')))
+    assert.ok(log.some((line) => line.includes('DRAIN: complete')))
   })
 })

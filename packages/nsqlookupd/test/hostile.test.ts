@@ -73,7 +73,7 @@ test('a peer with too many registrations is cut off and forgotten', TIMEOUT, asy
   assert.equal(answers.length, 1_001)
   assert.equal(
     answers.at(-1),
-    'E_INVALID REGISTER too many registrations of one peer, the limit is 1000',
+    'E_INVALID REGISTER too many registrations for one peer, the limit is 1000',
   )
   assert.equal(lookupd.registry.topicCount, 1)
   await assertUnmoved(lookupd, good)

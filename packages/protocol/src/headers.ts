@@ -52,7 +52,7 @@ export class HeaderError extends Error {
 }
 
 function malformed(): never {
-  throw new HeaderError('headers are no JSON object')
+  throw new HeaderError('headers are not a JSON object')
 }
 
 /** Goes through the members of a JSON object. */
@@ -224,7 +224,7 @@ const KNOWN: readonly (readonly [
   ['##id', isKey, `a string of 1 to ${MAX_KEY_BYTES} bytes`],
   ['##ttl', isTtl, `a string of ${MIN_TTL_MS} to ${MAX_TTL_MS} ms`],
   ['##defer', isDigits, 'a string of milliseconds'],
-  ['##trace_id', isUint64, 'a string of digits of 64 bits'],
+  ['##trace_id', isUint64, 'a 64-bit decimal string'],
 ]
 
 /** @param seen the known names so far, as bits. Which of two would count is not the same for every reader. */
@@ -236,7 +236,7 @@ function checkKnown(source: Buffer, seen: number): number {
   const isString = source[walk.valueStart] === QUOTE
   const text = source.toString('latin1', walk.valueStart + 1, walk.valueEnd - 1)
   if (!isString || !isRight(text)) throw new HeaderError(`header ${name} must be ${rule}`)
-  if ((seen & (1 << i)) !== 0) throw new HeaderError(`header ${name} is there twice`)
+  if ((seen & (1 << i)) !== 0) throw new HeaderError(`header ${name} appears twice`)
   return seen | (1 << i)
 }
 

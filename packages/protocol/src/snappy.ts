@@ -187,7 +187,7 @@ export class SnappyDecoder {
       throw new SnappyError(`snappy chunk holds ${plain.length} bytes > ${MAX_SNAPPY_PLAIN_BYTES}`)
     }
     if (mask(this.#codec.crc32c(plain)) !== data.readUInt32LE(0)) {
-      throw new SnappyError('snappy checksum does not fit')
+      throw new SnappyError('snappy checksum mismatch')
     }
     return plain.length === 0 || onPlain(plain)
   }
@@ -202,7 +202,7 @@ export class SnappyDecoder {
       const plain = this.#codec.uncompress(block)
       return Buffer.from(plain.buffer, plain.byteOffset, plain.byteLength)
     } catch (cause) {
-      throw new SnappyError('snappy block cannot be restored', { cause })
+      throw new SnappyError('snappy block cannot be decompressed', { cause })
     }
   }
 }

@@ -74,7 +74,7 @@ test('headers are a JSON object with plain names', () => {
   assert.equal(count('{"##key":"c7","##ttl":"10","##new":7,"x":"\\u00e9\\""}'), 4)
   const bad = ['', '{', '[]', '"a"', '{"a"}', '{"a":}', '{"a":1,}', '{"a":1}x', '{"a":"\n"}']
   bad.push('{"a":"\\x"}', '{"a":tru}', '{"a":[1}', '{"a":"b', '{a:1}', '{"a":01}')
-  for (const text of bad) assert.throws(() => count(text), /headers are no JSON object/, text)
+  for (const text of bad) assert.throws(() => count(text), /headers are not a JSON object/, text)
   for (const text of ['{"":1}', '{"a b":1}', '{"\\u0061":1}', '{"é":1}']) {
     assert.throws(() => count(text), /header names may only have/, text)
   }
@@ -121,7 +121,7 @@ test('headers that nsqd reads itself are checked', () => {
       assert.throws(() => count(`{"${name}":${value}}`), { message: why }, name + value)
     }
   }
-  assert.throws(() => count('{"##id":"a","b":1,"##id":"b"}'), /header ##id is there twice/)
+  assert.throws(() => count('{"##id":"a","b":1,"##id":"b"}'), /header ##id appears twice/)
 })
 
 test('a header is found in place, without its quotes', () => {

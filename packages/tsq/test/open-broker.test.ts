@@ -99,7 +99,10 @@ describe('a broker in the program', () => {
     writeFileSync(file, '')
     const open = openBroker as (options?: unknown) => Promise<unknown>
     await assert.rejects(open(), /needs a dataPath, or inMemory: true/)
-    await assert.rejects(open({ dataPath: file }), /cannot create the folder .*there is a file/)
+    await assert.rejects(
+      open({ dataPath: file }),
+      /cannot create directory .*a file with this name exists/,
+    )
     await assert.rejects(open({ dataPath: 'x', msgTimeout: 5 }), /did you mean msgTimeoutMs/)
   })
 

@@ -213,7 +213,7 @@ export class Connection implements TransportSink {
   }
 
   onFailure(cause: Error): void {
-    const text = `what ${this.address.key} sends cannot be decompressed: ${cause.message}`
+    const text = `failed to decompress data from ${this.address.key}: ${cause.message}`
     this.destroy(new PeerError(text, { address: this.address.key, cause }))
   }
 
@@ -247,7 +247,7 @@ export class Connection implements TransportSink {
       if (options.snappy && !server.snappy) refused.push('snappy')
     }
     if (refused.length === 0) return
-    const text = `${this.address.key} does not grant ${refused.join(' and ')}`
+    const text = `${this.address.key} did not enable ${refused.join(' and ')}`
     throw new HandshakeError('ERR_FEATURE_REFUSED', text, { address: this.address.key })
   }
 
@@ -302,7 +302,7 @@ export class Connection implements TransportSink {
     if (authSecret === '') {
       throw new HandshakeError(
         'ERR_AUTH_REQUIRED',
-        `${address} asks for AUTH; no authSecret is set`,
+        `${address} requires AUTH, but authSecret is not set`,
         {
           address,
         },
@@ -424,7 +424,7 @@ export class Connection implements TransportSink {
     this.#hasRead = false
     const { readTimeoutMs, writeTimeoutMs, heartbeatIntervalMs } = this.#options
     if (this.#silentMs >= readTimeoutMs && heartbeatIntervalMs !== -1) {
-      const text = `${this.address.key} was silent for ${readTimeoutMs} ms`
+      const text = `${this.address.key} sent no data for ${readTimeoutMs} ms`
       this.destroy(new ConnectionError('ERR_READ_TIMEOUT', text, { address: this.address.key }))
       return
     }
@@ -433,7 +433,7 @@ export class Connection implements TransportSink {
     this.#writesSeen = done
     this.#stuckMs = isStuck ? this.#stuckMs + elapsedMs : 0
     if (this.#stuckMs >= writeTimeoutMs) {
-      const text = `${this.address.key} took nothing for ${writeTimeoutMs} ms`
+      const text = `${this.address.key} accepted no data for ${writeTimeoutMs} ms`
       this.destroy(new ConnectionError('ERR_WRITE_TIMEOUT', text, { address: this.address.key }))
       return
     }

@@ -85,7 +85,7 @@ export const consumerOptions = {
   from: custom<string | undefined>({
     default: undefined,
     is: (given) => given === undefined || (typeof given === 'string' && /^\S+$/.test(given)),
-    kind: 'a text without spaces',
+    kind: 'a string without spaces',
   }),
   /** Touch messages while their handler runs, before they time out. */
   autoTouch: flag({ default: false }),
@@ -123,7 +123,7 @@ export function resolveConsumerOptions(given: GivenConsumerOptions): ConsumerSet
   return resolveOptions(consumerOptions, given, (options) => {
     const problems = connectionRules(options)
     if (options.heartbeatIntervalMs === -1) {
-      problems.push('heartbeatIntervalMs -1: nsqd takes no subscriber without heartbeats')
+      problems.push('heartbeatIntervalMs -1: nsqd requires heartbeats for consumers')
     }
     return problems
   })

@@ -146,7 +146,7 @@ export class Consumer
     this.#named = [nsqd].flat().map((one) => addressOf(one))
     const lookupds = [lookupd].flat().map((text) => parseLookupdAddress(text))
     if (this.#named.length + lookupds.length === 0) {
-      throw new OptionError(['one of nsqd and lookupd is needed'])
+      throw new OptionError(['either nsqd or lookupd is required'])
     }
     this.#onGiveUp = onGiveUp
     this.#unheard = new Unheard(this.#options.logger)
@@ -197,7 +197,8 @@ export class Consumer
    * @throws {ClosedError} when it is closed.
    */
   run(handler: MessageHandler, options: RunOptions = {}): void {
-    if (typeof handler !== 'function') throw new ArgumentError('ERR_ARGUMENT', 'no handler')
+    if (typeof handler !== 'function')
+      throw new ArgumentError('ERR_ARGUMENT', 'handler must be a function')
     const { signal } = options
     signal?.throwIfAborted()
     this.#start(handler, this.#options.concurrency)
@@ -238,7 +239,7 @@ export class Consumer
    */
   setMaxInFlight(count: number): void {
     if (!Number.isSafeInteger(count) || count < 0) {
-      throw new ArgumentError('ERR_ARGUMENT', `maxInFlight ${count} is not a whole number from 0`)
+      throw new ArgumentError('ERR_ARGUMENT', `maxInFlight ${count} is not a non-negative integer`)
     }
     this.#ready.setMaxInFlight(count)
   }
@@ -282,7 +283,7 @@ export class Consumer
       throw new ArgumentError('ERR_ARGUMENT', `nsqlookupd ${address} is not known`)
     }
     if (addresses.length === 1) {
-      throw new ArgumentError('ERR_ARGUMENT', `nsqlookupd ${address} is the last one`)
+      throw new ArgumentError('ERR_ARGUMENT', `cannot remove the last nsqlookupd, ${address}`)
     }
     this.#poller.remove(url)
   }
@@ -323,7 +324,7 @@ export class Consumer
           this.emit('backoff', level, durationMs)
         },
         onResume: () => {
-          this.#options.logger.info('back to normal')
+          this.#options.logger.info('backoff ended')
           this.emit('resume')
         },
       },
@@ -383,7 +384,8 @@ export class Consumer
 
   #start(handler: MessageHandler, concurrency: number): void {
     this.#checkOpen()
-    if (this.#handlers !== undefined) throw new ArgumentError('ERR_ARGUMENT', 'runs already')
+    if (this.#handlers !== undefined)
+      throw new ArgumentError('ERR_ARGUMENT', 'consumer is already running')
     const { maxAttempts } = this.#options
     const handlerOrGiveUp: MessageHandler = (message) =>
       message.attempts > maxAttempts ? this.#giveUp(message) : handler(message)
@@ -432,7 +434,7 @@ export class Consumer
     this.#options.logger.info(`subscribed at ${address.key}`)
     this.#subscriptions.add(subscription)
     if (subscription.maxRdyCount < this.#ready.maxInFlight) {
-      const text = `${address.key} allows a RDY of ${subscription.maxRdyCount} < maxInFlight`
+      const text = `${address.key} limits RDY to ${subscription.maxRdyCount}, less than maxInFlight`
       this.#options.logger.warn(`${text} ${this.#ready.maxInFlight}`)
     }
     if (this.#options.autoTouch) this.#autoTouch.keep(subscription.msgTimeoutMs)

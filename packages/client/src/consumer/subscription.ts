@@ -84,7 +84,10 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
   ): Promise<Subscription> {
     if (from !== undefined && connection.server?.headers !== true) {
       connection.end()
-      throw new NotSupportedError(connection.address.key, 'cannot begin a channel in the past')
+      throw new NotSupportedError(
+        connection.address.key,
+        'does not support starting a channel in the past',
+      )
     }
     const subscription = new Subscription(connection, events)
     const subscribed = new Promise<void>((resolve, reject) => {
@@ -179,7 +182,7 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
       return
     }
     if (this.inFlight >= this.#highestReady + FLOOD_SLACK) {
-      const text = `${this.address} sent ${this.inFlight} messages, asked for ${this.#highestReady}`
+      const text = `${this.address} sent ${this.inFlight} messages, exceeding RDY ${this.#highestReady}`
       this.destroy(new PeerError(text, { address: this.address }))
       return
     }
@@ -193,7 +196,7 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
   }
 
   onReceipt(): void {
-    this.destroy(new PeerError(`${this.address} sent OK unasked`, { address: this.address }))
+    this.destroy(new PeerError(`${this.address} sent an unexpected OK`, { address: this.address }))
   }
 
   /** nsqd may have sent another message just before. Closing at once would leave it to time out. */

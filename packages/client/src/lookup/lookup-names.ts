@@ -51,7 +51,7 @@ function oneFamily(ips: readonly string[]): readonly string[] {
 
 function withinLimit<T>(work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no answer within ${LIMIT_MS} ms`)), LIMIT_MS)
+    const timer = setTimeout(() => reject(new Error(`no response within ${LIMIT_MS} ms`)), LIMIT_MS)
     timer.unref()
     work.then(resolve, reject).finally(() => clearTimeout(timer))
   })

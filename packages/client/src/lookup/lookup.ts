@@ -28,7 +28,10 @@ export function parseLookupdAddress(text: string): URL {
   try {
     url = new URL(full)
   } catch {
-    throw new ArgumentError('ERR_ADDRESS', `nsqlookupd address ${JSON.stringify(text)} is no URL`)
+    throw new ArgumentError(
+      'ERR_ADDRESS',
+      `nsqlookupd address ${JSON.stringify(text)} is not a valid URL`,
+    )
   }
   if (full === text || url.port !== '' || full.includes(':80')) return url
   throw new ArgumentError('ERR_ADDRESS', `nsqlookupd address ${JSON.stringify(text)}: missing port`)
@@ -81,14 +84,14 @@ async function askForNodes(
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
   if (status !== 200) {
     const shown = text.slice(0, 200)
-    throw new LookupError(`${shownUrl(url)} answered ${status} ${shown}`, { address, status })
+    throw new LookupError(`${shownUrl(url)} returned ${status} ${shown}`, { address, status })
   }
   const answer = parseObject(text)
   // Before NSQ 1.0 the answer was wrapped in { status_code, status_txt, data }.
   const data = isObject(answer?.['data']) ? answer['data'] : answer
   const nodes = data?.['producers']
   if (!Array.isArray(nodes)) {
-    throw new LookupError(`${shownUrl(url)} answered no list of producers`, { address, status })
+    throw new LookupError(`${shownUrl(url)} returned no list of producers`, { address, status })
   }
   return nodes.flatMap((node: unknown) => (isObject(node) ? nodeAddress(node) : []))
 }
@@ -123,7 +126,7 @@ function get(url: URL, ip: string | undefined, options: LookupRequest): Promise<
     const fail = (cause: unknown): void => {
       const { message } = asError(late.aborted ? late.reason : cause)
       const at = ip === undefined ? '' : ` at ${ip}`
-      const text = `${shownUrl(url)}${at} cannot be asked: ${message}`
+      const text = `request to ${shownUrl(url)}${at} failed: ${message}`
       reject(new LookupError(text, { address: url.host, cause }))
     }
     const settings = {
@@ -161,7 +164,7 @@ async function readAll(answer: IncomingMessage): Promise<string> {
   for await (const chunk of answer) {
     if (!Buffer.isBuffer(chunk)) continue
     bytes += chunk.length
-    if (bytes > MAX_ANSWER_BYTES) throw new Error(`answer of more than ${MAX_ANSWER_BYTES} bytes`)
+    if (bytes > MAX_ANSWER_BYTES) throw new Error(`response larger than ${MAX_ANSWER_BYTES} bytes`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()

@@ -128,7 +128,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     const addresses = [nsqd].flat().map((text) => parseAddress(text).key)
     const lookupds = [lookupd].flat().map((text) => parseLookupdAddress(text))
     if (addresses.length + lookupds.length === 0) {
-      throw new OptionError(['one of nsqd and lookupd is needed'])
+      throw new OptionError(['either nsqd or lookupd is required'])
     }
     this.#named = new Set(addresses)
     this.#poller = this.#makePoller(lookupds)
@@ -252,7 +252,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     }
     const { queueTimeoutMs, maxPendingMessages } = this.#settings
     if (this.#waiting >= maxPendingMessages) {
-      throw new QueueFullError(`${this.#waiting} publishes wait for an nsqd`)
+      throw new QueueFullError(`${this.#waiting} publishes are waiting for an nsqd`)
     }
     const deadline = performance.now() + queueTimeoutMs
     this.#waiting++

@@ -459,7 +459,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
 
   #handlerOf(connection: Connection): ConnectionHandler {
     const unasked = (what: string): void => {
-      const text = `${this.address} sent ${what} unasked`
+      const text = `${this.address} unexpectedly sent ${what}`
       connection.destroy(new PeerError(text, { address: this.address }))
     }
     return {
@@ -491,7 +491,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     this.#unansweredMs = isStuck ? this.#unansweredMs + elapsedMs : 0
     const { responseTimeoutMs } = this.#options
     if (this.#unansweredMs < responseTimeoutMs) return
-    const text = `${this.address} answered no publish for ${responseTimeoutMs} ms`
+    const text = `${this.address} did not acknowledge a publish within ${responseTimeoutMs} ms`
     connection.destroy(new ConnectionError('ERR_RESPONSE_TIMEOUT', text, { address: this.address }))
   }
 
@@ -562,7 +562,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
 function deferredHead(topic: string, delayMs: number): Buffer {
   const name = checkedTopic(topic)
   if (!Number.isSafeInteger(delayMs) || delayMs < 0) {
-    throw new ArgumentError('ERR_DELAY', `delay ${delayMs} is not a whole number from 0`)
+    throw new ArgumentError('ERR_DELAY', `delay ${delayMs} is not a non-negative integer`)
   }
   return Buffer.from(`DPUB ${name} ${delayMs}\n`, 'latin1')
 }

@@ -122,7 +122,7 @@ void test('a message that could not be given up comes again', async () => {
   consumer.run(() => {})
   await subscribed(fake)
   fake.last.message('3', 'x', 3)
-  await fake.until(() => fake.commands.length === 3, 'the answer')
+  await fake.until(() => fake.commands.length === 3, 'the response')
   assert.equal(fake.commands[2], `REQ ${id(3)} 30`)
   assert.deepEqual(failures, ['no dead letters'])
   assert.equal(consumer.stats.messagesGivenUp, 0)
@@ -384,7 +384,7 @@ void test('bad names, addresses and options are refused', () => {
   const wrong: unknown = 'linear'
   // @ts-expect-error -- no such strategy
   assert.throws(() => new Consumer({ ...good, backoffStrategy: wrong }), {
-    message: 'invalid backoffStrategy: "linear" is none of exponential, full_jitter',
+    message: 'invalid backoffStrategy: "linear" is not one of exponential, full_jitter',
   })
   // @ts-expect-error -- a handler is a function
   assert.throws(() => new Consumer(good).run(undefined), { code: 'ERR_ARGUMENT' })
@@ -421,7 +421,7 @@ void test('an nsqd that cannot begin in the past is not subscribed at', async ()
   consumer.run(() => undefined)
   await assert.rejects(consumer.addNsqd(fake.address), {
     code: 'ERR_NOT_SUPPORTED',
-    message: `${fake.address} cannot begin a channel in the past`,
+    message: `${fake.address} does not support starting a channel in the past`,
   })
   assert.deepEqual(fake.commands, [])
   assert.throws(() => consumerOf(fake, { from: '2 h' }), /invalid from: "2 h" is not a text/)

@@ -8,6 +8,6 @@ void test('an error of nsqlookupd does not tell the login in its address', async
   const asking = lookUpTopic({ url }, 't', { timeoutMs: 20_000, authSecret: '' })
   await assert.rejects(
     asking,
-    /^LookupError: http:\/\/127\.0\.0\.1:1\/lookup\?topic=t cannot be asked/,
+    /^LookupError: request to http:\/\/127\.0\.0\.1:1\/lookup\?topic=t failed/,
   )
 })

@@ -23,7 +23,7 @@ export const gossipOptions = {
       address === '' || bindOf(address) !== undefined
         ? undefined
         : `must be an IP address and a port, such as 10.0.0.5:7946, not ${JSON.stringify(address)}`,
-    doc: 'find other nodes by gossip, listening here over UDP and TCP: IP address and port; off if empty',
+    doc: 'IP address and port to listen on for gossip, over UDP and TCP; empty to disable',
   }),
   gossipJoin: textList({
     flag: 'gossip-join',
@@ -32,13 +32,13 @@ export const gossipOptions = {
       const bad = targetsIn(list).find((target) => !isHostPort(target))
       return bad === undefined ? undefined : `must be host:port, not ${JSON.stringify(bad)}`
     },
-    doc: 'gossip addresses of some other nodes, host:port, with commas between them; one that answers is enough, and a name stands for all its addresses',
+    doc: 'comma-separated gossip addresses (host:port) of nodes to join. One reachable node is enough; every address of a host name is tried',
   }),
   gossipKeyFile: text({
     flag: 'gossip-key-file',
     default: '',
     group: GROUP,
-    doc: 'file with the keys that encrypt gossip, one a line: 16, 24 or 32 bytes in base64. The first encrypts, all decrypt. Read again when it changes',
+    doc: 'file of gossip encryption keys, one per line: 16, 24 or 32 bytes in base64. The first encrypts, all decrypt. Reloaded when it changes',
   }),
   gossipLabel: text({
     flag: 'gossip-label',
@@ -48,7 +48,7 @@ export const gossipOptions = {
       Buffer.byteLength(label) <= MAX_LABEL_BYTES
         ? undefined
         : `must have at most ${MAX_LABEL_BYTES} bytes`,
-    doc: 'hear only nodes with the same label, to keep clusters apart',
+    doc: 'cluster label; gossip from nodes with a different label is ignored',
   }),
 }
 
@@ -106,16 +106,16 @@ export function readKeys(file: string): Buffer[] {
     lines = readTextFile(file).split('\n')
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    return refuse(code === 'ENOENT' ? 'there is no such file' : message, error)
+    return refuse(code === 'ENOENT' ? 'no such file' : message, error)
   }
   const keys = lines.flatMap((line, i) => {
     const word = line.trim()
     if (word === '') return []
     const key = Buffer.from(word, 'base64')
     const isSound = /^[\w+/-]+={0,2}$/.test(word) && KEY_BYTES.includes(key.length)
-    return isSound ? [key] : refuse(`line ${i + 1} is no key of 16, 24 or 32 bytes in base64`)
+    return isSound ? [key] : refuse(`line ${i + 1} is not a key of 16, 24 or 32 bytes in base64`)
   })
   return keys.length > 0
     ? keys
-    : refuse('there is no key in it; "openssl rand -base64 32" makes one')
+    : refuse('no key found; generate one with "openssl rand -base64 32"')
 }

@@ -42,11 +42,11 @@ void test('keys change with their file, and stay when it can’t be used', (t) =
 
   writeFileSync(file, 'secret')
   const problem = told()
-  assert.match(problem, /ERROR.*line 1 is no key/)
+  assert.match(problem, /ERROR.*line 1 is not a key/)
   assert.doesNotMatch(problem, /secret/)
   assert.equal(told(), '', 'a problem is told once')
   rmSync(file)
-  assert.match(told(), /there is no such file/)
+  assert.match(told(), /no such file/)
   assert.deepEqual(keyring.keys, [next])
 
   stop()

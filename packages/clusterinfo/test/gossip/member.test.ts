@@ -47,7 +47,7 @@ void test('where no address can be guessed, the flag that tells it is named', as
     const member = makeMember(t, [], { gossipAddress: '0.0.0.0:0' })
     await assert.rejects(
       member.start(aboutNode({ broadcastAddress: 'one' }), () => new Map()),
-      /no private address; say with --broadcast-address where others reach it/,
+      /no private IP address found; set --broadcast-address to an address/,
     )
   } finally {
     t.mock.restoreAll()

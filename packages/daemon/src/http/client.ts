@@ -148,7 +148,7 @@ async function readAll(answer: IncomingMessage, maxBytes: number): Promise<Buffe
   for await (const chunk of answer) {
     if (!Buffer.isBuffer(chunk)) continue
     bytes += chunk.length
-    if (bytes > maxBytes) throw new Error(`answer of more than ${maxBytes} bytes`)
+    if (bytes > maxBytes) throw new Error(`response larger than ${maxBytes} bytes`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks, bytes)

@@ -10,7 +10,7 @@ import { readTextFile } from '../text-file.ts'
 export function readCertificates(flag: string, file: string): Buffer {
   return read(flag, file, (pem) => {
     const found = certificatesIn(pem.toString())
-    if (found.length === 0) throw new Error('there is no certificate in it')
+    if (found.length === 0) throw new Error('no PEM certificate found')
     return found.map((certificate) => new X509Certificate(certificate))
   })
 }
@@ -27,7 +27,7 @@ function read(flag: string, file: string, check: (pem: Buffer) => unknown): Buff
     return pem
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
-    const why = code === 'ENOENT' ? 'there is no such file' : message
+    const why = code === 'ENOENT' ? 'no such file' : message
     throw new Error(`--${flag}=${file}: ${why}`, { cause })
   }
 }

@@ -208,7 +208,7 @@ export class Core {
       case MessageType.user:
         return this.#receiveUser(Buffer.from(message.subarray(1)), from, 'packet')
       default:
-        throw new WireError(`no packet has a message of type ${type}`)
+        throw new WireError(`invalid packet message type ${type}`)
     }
   }
 

@@ -84,7 +84,7 @@ export class StreamReader {
     const payload = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length)
     const extra = Buffer.concat([bytes.subarray(0, HEADER_BYTES), label])
     const message = this.#message.read(decrypt(payload, keyring.keys, extra))
-    if (message === undefined) throw new WireError('an encrypted message is cut short')
+    if (message === undefined) throw new WireError('an encrypted message is truncated')
     return message
   }
 

@@ -142,7 +142,9 @@ void test('there are no more members than allowed, and only from where they may 
   const [member] = cluster.members
   for (let i = 0; i < 100; i++) member!.core.receivePacket(alive(`n${i}`, 1), OTHER)
   assert.equal(member!.core.members.size, 10)
-  assert.ok(member!.warnings[0]!.startsWith('OVERLOAD n9 is ignored: there are 10 members already'))
+  assert.ok(
+    member!.warnings[0]!.startsWith('OVERLOAD n9 is ignored: the limit of 10 members is reached'),
+  )
 })
 
 void test('who is dead in the table of another is only suspected, and who left is gone', () => {

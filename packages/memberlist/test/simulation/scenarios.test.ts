@@ -225,9 +225,11 @@ void test('versions that others do not understand keep a member out', () => {
     result.push(...failed.map(({ error }) => error.message))
   })
   cluster.time.pass(5 * SECOND)
-  assert.match(result[0]!, /node-. speaks application version ., which not all members understand/)
+  assert.match(result[0]!, /node-. uses application version ., which not all members support/)
   assert.equal(cluster.members[0]!.sees().length, 3)
-  assert.ok(cluster.members[0]!.warnings.some((text) => text.startsWith('REFUSED the table of')))
+  assert.ok(
+    cluster.members[0]!.warnings.some((text) => text.startsWith('REFUSED member list from')),
+  )
 })
 
 void test('programs can refuse members, and to merge with others', () => {
@@ -243,5 +245,5 @@ void test('programs can refuse members, and to merge with others', () => {
     refusals.push(...failed.map(({ error }) => error.message))
   })
   cluster.time.pass(50)
-  assert.deepEqual(refusals, ['10.0.0.1:7946 is not joined: the program refuses to merge with it'])
+  assert.deepEqual(refusals, ['cannot join 10.0.0.1:7946: the application rejected the merge'])
 })

@@ -48,5 +48,5 @@ void test('a bomb is given up at its limit, and what is cut short or wrong is an
   assert.ok(bomb.length < 100_000)
   assert.throws(() => inflateLzw(bomb, limit), /more than 41943040 bytes when inflated/)
   assert.throws(() => inflateLzw(bomb.subarray(0, -5), MANY), /cut short/)
-  assert.throws(() => inflateLzw(hex('00 ff ff'), MANY), /before it is known/)
+  assert.throws(() => inflateLzw(hex('00 ff ff'), MANY), /invalid LZW code/)
 })

@@ -25,8 +25,8 @@ void test('a checksum counts only outside, and must match', () => {
   assert.deepEqual(plain.open(checked), [ping])
   assert.deepEqual(plain.open(encodeCompound([checked])), [checked])
   checked[20]! ^= 1
-  assert.throws(() => plain.open(checked), /a checksum does not match/)
-  assert.throws(() => plain.open(checked.subarray(0, 3)), /a checksum is cut short/)
+  assert.throws(() => plain.open(checked), /checksum mismatch/)
+  assert.throws(() => plain.open(checked.subarray(0, 3)), /a checksum is truncated/)
 })
 
 void test('no more than 255 parts go into one, and those that are whole come out', () => {
@@ -48,16 +48,16 @@ void test('one packet inflates to a mebibyte at most, all its parts together', (
 
 void test('a label must be there, and the same', () => {
   const labelled = new PacketCodec(envelopeWith({ tag: 'tsq' }))
-  assert.throws(() => labelled.open(ack), /it has no label, and ours is "tsq"/)
+  assert.throws(() => labelled.open(ack), /missing label, expected "tsq"/)
   assert.throws(
     () => plain.open(labelled.seal(ack, false)),
-    /its label is "tsq", another cluster's/,
+    /label "tsq" belongs to another cluster/,
   )
-  assert.throws(() => labelled.open(hex('f400')), /its label is empty/)
+  assert.throws(() => labelled.open(hex('f400')), /empty label/)
   assert.throws(() => labelled.open(hex('f40374')), /ends within its label/)
   const behindProxy = new PacketCodec(envelopeWith({ tag: 'tsq', isStripped: true }))
   assert.deepEqual(behindProxy.open(ack), [ack])
-  assert.throws(() => behindProxy.open(labelled.seal(ack, false)), /should have been taken off/)
+  assert.throws(() => behindProxy.open(labelled.seal(ack, false)), /unexpected label/)
 })
 
 void test('a cluster moves to encryption in two steps', () => {
@@ -69,14 +69,14 @@ void test('a cluster moves to encryption in two steps', () => {
   assert.deepEqual(first.open(second.seal(ack, false)), [ack])
   assert.deepEqual(second.open(ack), [ack])
   const strict = new PacketCodec(envelopeWith({ keyring }))
-  assert.throws(() => strict.open(ack), /unknown encryption 2: it is not encrypted/)
+  assert.throws(() => strict.open(ack), /unknown encryption version 2: the message is unencrypted/)
 })
 
 void test('what is encrypted and empty, or badly padded, is an error', () => {
   const strict = new PacketCodec(envelopeWith({ keyring: new Keyring([KEY]) }))
   const none = Buffer.alloc(0)
   assert.throws(() => strict.open(encrypt(none, KEY, none)), /a message is empty/)
-  assert.throws(() => strict.open(encrypt(ack, Buffer.alloc(16), none)), /no key fits/)
+  assert.throws(() => strict.open(encrypt(ack, Buffer.alloc(16), none)), /no installed key/)
   assert.throws(() => strict.open(hex('01 00')), /cut short/)
   for (const text of [none, Buffer.of(0), Buffer.of(200), Buffer.of(1, 1, 5)]) {
     const padded = encrypt(text, KEY, none)

@@ -42,7 +42,7 @@ void test('lengths that lie are refused before anything is kept for them', () =>
     ['06 83 a44a6f696e c3 a54e6f646573 d2 7fffffff ac5573657253746174654c656e 06', /a table of/],
     ['06 83 a44a6f696e c3 a54e6f646573 00 ac5573657253746174654c656e d2 7fffffff', /user bytes >/],
     ['08 81 aa557365724d73674c656e d2 7fffffff', /2147483647 user bytes > 20971520/],
-    ['42', /no stream begins with a message of type 66/],
+    ['42', /invalid stream message type 66/],
   ]
   for (const [bytes, problem] of cases) {
     assert.throws(() => new StreamReader(envelopeWith(), true).push(hex(bytes)), problem)
@@ -59,6 +59,6 @@ void test('a compressed stream holds one whole message, compressed once', () => 
   const push = (message: Buffer): unknown =>
     new StreamReader(once, true).push(sealStream(message, once, false))
   assert.deepEqual(push(encodeStreamUser(Buffer.of(1))), { kind: 'user', bytes: Buffer.of(1) })
-  assert.throws(() => push(pushPull.subarray(0, -1)), /a stream message is cut short/)
+  assert.throws(() => push(pushPull.subarray(0, -1)), /a stream message is truncated/)
   assert.throws(() => push(sealStream(pushPull, once, false)), /compressed twice/)
 })

@@ -40,7 +40,7 @@ export class AuthServers {
   async ask(secret: Buffer, client: AuthClient, signal: AbortSignal): Promise<Grant | undefined> {
     const { addresses, random = Math.random, logger } = this.#options
     if (secret.length > MAX_SECRET_BYTES) {
-      logger.warn(`a secret of ${secret.length} bytes is refused`)
+      logger.warn(`secret too long (${secret.length} bytes)`)
       return undefined
     }
     const first = Math.floor(random() * addresses.length)
@@ -64,7 +64,7 @@ export class AuthServers {
     signal: AbortSignal,
   ): Promise<Grant> {
     const url = authUrl(address)
-    if (url === undefined) throw new Error('its address is neither host:port nor a URL')
+    if (url === undefined) throw new Error('invalid address: expected host:port or a URL')
     const { method, client } = this.#options
     let body: { body?: string } = {}
     if (method === 'GET') {
@@ -84,7 +84,7 @@ export class AuthServers {
     }
     const { status, text } = await client.ask(url, { method, signal, ...body })
     // Without the answer's text, which may contain the secret.
-    if (status !== 200) throw new Error(`it answered ${status}`)
+    if (status !== 200) throw new Error(`HTTP status ${status}`)
     return new Grant(text)
   }
 }

@@ -17,7 +17,7 @@ export class Grant {
 
   /** @throws {Error} if any part of the answer is invalid. */
   constructor(answer: string) {
-    const fields = objectOf(JSON.parse(answer), 'the answer')
+    const fields = objectOf(JSON.parse(answer), 'the response')
     const { ttl } = fields
     if (typeof ttl !== 'number' || !Number.isSafeInteger(ttl) || ttl <= 0) {
       throw new Error(`ttl is ${JSON.stringify(ttl)}, not a number of seconds`)
@@ -64,7 +64,7 @@ function readAuthorization(
 
 function objectOf(value: unknown, what: string): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new Error(`${what} is no object`)
+    throw new Error(`${what} is not an object`)
   }
   // Field names match in any case, as in Go.
   return Object.fromEntries(
@@ -75,11 +75,11 @@ function objectOf(value: unknown, what: string): Readonly<Record<string, unknown
 /** A list that is absent or null is empty; Go writes an empty list as null. */
 function listOf(value: unknown, what: string): readonly unknown[] {
   if (value === undefined || value === null) return []
-  if (!Array.isArray(value)) throw new Error(`${what} is no list`)
+  if (!Array.isArray(value)) throw new Error(`${what} is not an array`)
   return value
 }
 
 function textOf(value: unknown, what: string): string {
-  if (typeof value !== 'string') throw new Error(`${what} is no text`)
+  if (typeof value !== 'string') throw new Error(`${what} is not a string`)
   return value
 }

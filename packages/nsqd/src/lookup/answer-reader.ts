@@ -20,7 +20,8 @@ export class AnswerReader {
     const answers: string[] = []
     while (held.length >= SIZE_BYTES) {
       const size = held.bytes.readInt32BE(held.start)
-      if (size < 0 || size > MAX_ANSWER_BYTES) throw new Error(`it sent an answer of ${size} bytes`)
+      if (size < 0 || size > MAX_ANSWER_BYTES)
+        throw new Error(`invalid response size of ${size} bytes`)
       if (held.length < SIZE_BYTES + size) break
       const start = held.start + SIZE_BYTES
       answers.push(held.bytes.toString('utf8', start, start + size))

@@ -26,11 +26,11 @@ export async function askForChannels(
   const url = channelsUrl(info, wantsTls)
   url.searchParams.set('topic', topic)
   const { status, text } = await client.ask(url, { method: 'GET', signal })
-  if (status !== 200) throw new Error(`${url.href} answered ${status} ${text.slice(0, 200)}`)
+  if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
   const answer: unknown = JSON.parse(text)
   const isObject = typeof answer === 'object' && answer !== null
   const names: unknown = isObject && 'channels' in answer ? answer.channels : undefined
-  if (!Array.isArray(names)) throw new Error(`${url.href} answered no list of channels`)
+  if (!Array.isArray(names)) throw new Error(`${url.href} returned no list of channels`)
   return names
     .map((name: unknown) => (typeof name === 'string' ? parseChannelName(name) : undefined))
     .filter((name) => name !== undefined)

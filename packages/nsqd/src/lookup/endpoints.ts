@@ -121,11 +121,11 @@ export class Endpoints {
       const records = oneFamily(await resolve(name))
         .slice(0, MAX_RECORDS)
         .toSorted()
-      if (records.length === 0) throw new Error('it has no address')
+      if (records.length === 0) throw new Error('no DNS records')
       if (round !== this.#round) return
       this.#failing.delete(name)
       if (records.join() === this.#records.get(name)?.join()) return
-      logger.info(`LOOKUPD(${name}): found at ${records.join(' ')}`)
+      logger.info(`LOOKUPD(${name}): resolved to ${records.join(' ')}`)
       this.#records.set(name, records)
       this.#options.onChange(this.#endpoints())
     } catch (error) {
@@ -133,8 +133,8 @@ export class Endpoints {
       // Log an unknown name once, not every few seconds.
       const level = this.#failing.has(name) ? 'debug' : 'error'
       this.#failing.add(name)
-      const known = this.#records.has(name) ? '; those known so far stay' : ''
-      logger[level](`LOOKUPD(${name}): not looked up - ${(error as Error).message}${known}`)
+      const known = this.#records.has(name) ? '; keeping the known addresses' : ''
+      logger[level](`LOOKUPD(${name}): DNS lookup failed - ${(error as Error).message}${known}`)
     }
   }
 }

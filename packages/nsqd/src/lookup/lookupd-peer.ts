@@ -91,7 +91,7 @@ export class LookupdPeer {
     if (socket === undefined) return
     this.#socket = socket
     this.#reader = new AnswerReader()
-    this.#timeOutAfter(CONNECT_TIMEOUT_MS, 'it cannot be reached')
+    this.#timeOutAfter(CONNECT_TIMEOUT_MS, 'connection timed out')
     // Ignores events of a connection that was already given up.
     const ifCurrent = (handle: () => void): void => {
       if (this.#socket === socket) handle()
@@ -99,12 +99,12 @@ export class LookupdPeer {
     const ready = this.#host.tls === undefined ? 'connect' : 'secureConnect'
     if (ready === 'secureConnect') {
       socket.on('connect', () =>
-        ifCurrent(() => this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'its TLS handshake takes too long')),
+        ifCurrent(() => this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'TLS handshake timed out')),
       )
     }
     socket.on(ready, () => ifCurrent(() => this.#identify()))
     socket.on('data', (bytes) => ifCurrent(() => this.#read(bytes)))
-    socket.on('end', () => ifCurrent(() => this.#fail('it closed the connection')))
+    socket.on('end', () => ifCurrent(() => this.#fail('connection closed by peer')))
     socket.on('error', (error) => ifCurrent(() => this.#fail(reasonOf(error))))
     socket.on('close', () => ifCurrent(() => this.#fail('the connection is closed')))
   }
@@ -129,7 +129,7 @@ export class LookupdPeer {
   announce(command: string): void {
     if (!this.#isLive) return
     if (this.#queue.length - this.#queueHead >= this.#queueLimit) {
-      this.#fail('it is too slow')
+      this.#fail('peer is too slow')
       return
     }
     this.#queue.push(command)
@@ -148,7 +148,7 @@ export class LookupdPeer {
       Buffer.concat([Buffer.from(MAGIC_V1), encodeIdentify(this.#host.identity())]),
     )
     this.#unanswered = 1
-    this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'it does not answer')
+    this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
   }
 
   #read(bytes: Buffer): void {
@@ -160,8 +160,8 @@ export class LookupdPeer {
       return
     }
     for (const answer of answers) {
-      if (this.#unanswered === 0) this.#fail('it sent what it was not asked for')
-      else if (answer.startsWith('E_')) this.#fail(`it answered ${answer.slice(0, 200)}`)
+      if (this.#unanswered === 0) this.#fail('unsolicited response')
+      else if (answer.startsWith('E_')) this.#fail(`unexpected response ${answer.slice(0, 200)}`)
       else if (this.#isLive) this.#answered()
       else this.#identified(answer)
       if (this.#socket === undefined) return
@@ -171,12 +171,12 @@ export class LookupdPeer {
   #identified(answer: string): void {
     const info = readLookupdInfo(answer)
     if (info === undefined) {
-      this.#fail(`it answered IDENTIFY with ${JSON.stringify(answer.slice(0, 200))}`)
+      this.#fail(`invalid IDENTIFY response ${JSON.stringify(answer.slice(0, 200))}`)
       return
     }
     this.info = info
     if (info.broadcastAddress === '') {
-      this.#logger.error('it has no broadcast address, so it is not asked for channels')
+      this.#logger.error('no broadcast address; skipping channel queries')
     }
     this.#isLive = true
     this.#unanswered = 0
@@ -196,14 +196,14 @@ export class LookupdPeer {
     this.#send()
     // Failures are forgotten only once the peer has answered everything.
     if (this.#unanswered === 0) this.#failures = 0
-    else this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'it does not answer')
+    else this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
   }
 
   #send(): void {
     const room = MAX_UNANSWERED - this.#unanswered
     const next = this.#queue.slice(this.#queueHead, this.#queueHead + room)
     if (next.length === 0) return
-    if (this.#unanswered === 0) this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'it does not answer')
+    if (this.#unanswered === 0) this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
     this.#unanswered += next.length
     this.#queueHead += next.length
     if (this.#queueHead === this.#queue.length) {
@@ -231,7 +231,7 @@ export class LookupdPeer {
     const delayMs = retryDelayMs(this.#failures, this.#random)
     // Log an unreachable peer once, not every few seconds.
     const level = this.#failures === 0 ? 'error' : 'debug'
-    this.#logger[level](`${reason}; next try in ${Math.round(delayMs)} ms`)
+    this.#logger[level](`${reason}; retrying in ${Math.round(delayMs)} ms`)
     this.#failures += 1
     this.#cancelRetry = this.#host.clock.after(delayMs, () => this.start())
     this.#markTried()
@@ -254,7 +254,7 @@ const NO_TLS = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'
 
 function reasonOf(error: NodeJS.ErrnoException): string {
   if (!NO_TLS.includes(error.code ?? '')) return error.message
-  return `it does not speak TLS, which --lookupd-tls asks for (${error.message.trim()})`
+  return `peer does not support TLS, which --lookupd-tls requires (${error.message.trim()})`
 }
 
 /** A random delay, up to a limit that doubles with every failure, and never 0. */

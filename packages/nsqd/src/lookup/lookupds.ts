@@ -90,7 +90,7 @@ export class Lookupds implements TopicWatcher {
   }
 
   close(): void {
-    this.#closing.abort(new Error('nsqd stops'))
+    this.#closing.abort(new Error('nsqd is shutting down'))
     this.#endpoints.close()
     for (const peer of this.#peers.values()) peer.close()
     this.#peers.clear()
@@ -103,7 +103,10 @@ export class Lookupds implements TopicWatcher {
     const knowsNobody = this.addresses.length === 0 && this.#options.gossip === undefined
     if (knowsNobody || this.#closing.signal.aborted) return
     this.#createChannels(topic).catch((error: unknown) => {
-      topic.note('error', `channels of other nodes not made - ${(error as Error).message}`)
+      topic.note(
+        'error',
+        `failed to create the channels known to other nodes - ${(error as Error).message}`,
+      )
     })
   }
 
@@ -173,7 +176,7 @@ export class Lookupds implements TopicWatcher {
     const peers = [...this.#peers.values()]
     await Promise.all(peers.map((peer) => this.#createChannelsKnownTo(peer, topic, signal)))
     if (peers.every((peer) => peer.info === undefined)) {
-      topic.note('error', 'no nsqlookupd has answered yet, so it starts without channels')
+      topic.note('error', 'no nsqlookupd has responded yet; starting without channels')
     }
   }
 
@@ -192,7 +195,7 @@ export class Lookupds implements TopicWatcher {
       this.#createEach(topic, names)
     } catch (error) {
       const reason = (error as Error).message
-      topic.note('warn', `channels known to nsqlookupd ${peer.address} not found out - ${reason}`)
+      topic.note('warn', `failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
     }
   }
 

@@ -14,31 +14,31 @@ export const lookupOptions = {
       const bad = addresses.find((address) => !isHostPort(address))
       return bad === undefined ? undefined : `must be host:port, not ${JSON.stringify(bad)}`
     },
-    doc: 'announce topics and channels to the nsqlookupd at this host:port; a name stands for all its addresses',
+    doc: 'nsqlookupd to register with, as host:port; every address that the host name resolves to is used',
   }),
   lookupdTls: boolean({
     flag: 'lookupd-tls',
     default: false,
     group: DISCOVERY,
-    doc: 'talk to nsqlookupd with TLS, over TCP and, where it has HTTPS, over HTTP',
+    doc: 'connect to nsqlookupd with TLS, and query it over HTTPS if it offers that',
   }),
   lookupdTlsRootCaFile: text({
     flag: 'lookupd-tls-root-ca-file',
     default: '',
     group: DISCOVERY,
-    doc: "file with the certificates, in PEM, by which nsqlookupd's are verified; Node's own roots if empty",
+    doc: 'PEM file of CA certificates for verifying nsqlookupd; empty for the system trust store',
   }),
   lookupdTlsCert: text({
     flag: 'lookupd-tls-cert',
     default: '',
     group: DISCOVERY,
-    doc: 'file with the certificate, in PEM, that nsqlookupd is shown',
+    doc: 'PEM file of the client certificate presented to nsqlookupd',
   }),
   lookupdTlsKey: text({
     flag: 'lookupd-tls-key',
     default: '',
     group: DISCOVERY,
-    doc: "file with that certificate's private key, in PEM",
+    doc: 'PEM file of the private key for --lookupd-tls-cert',
   }),
 }
 

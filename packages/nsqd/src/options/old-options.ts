@@ -15,14 +15,14 @@ export const oldOptions = {
     flag: 'queue-scan-worker-pool-max',
     default: 4,
     group: GROUP,
-    deprecated: 'timeouts and delays are kept in order, nothing is scanned',
+    deprecated: 'tsq does not scan queues',
     doc: 'has no effect',
   }),
   queueScanSelectionCount: integer({
     flag: 'queue-scan-selection-count',
     default: 20,
     group: GROUP,
-    deprecated: 'timeouts and delays are kept in order, nothing is scanned',
+    deprecated: 'tsq does not scan queues',
     doc: 'has no effect',
   }),
 }

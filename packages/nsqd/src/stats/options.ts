@@ -20,26 +20,26 @@ export const statisticsOptions = {
     default: '',
     group: GROUP,
     check: (address) => (address === '' || isHostPort(address) ? undefined : 'must be host:port'),
-    doc: 'push statistics to the statsd at this UDP host:port; empty for none',
+    doc: 'UDP host:port of a statsd server to push metrics to; empty to disable',
   }),
   statsdIntervalMs: duration({
     flag: 'statsd-interval',
     default: 60_000,
     min: 100,
     group: GROUP,
-    doc: 'time between pushes to statsd',
+    doc: 'interval between pushes to statsd',
   }),
   statsdMemStats: boolean({
     flag: 'statsd-mem-stats',
     default: true,
     group: GROUP,
-    doc: 'push memory and garbage collection figures too',
+    doc: 'include memory and garbage collection metrics',
   }),
   statsdPrefix: text({
     flag: 'statsd-prefix',
     default: 'nsq.%s',
     group: GROUP,
-    doc: 'goes before every name; %s stands for broadcast address and HTTP port',
+    doc: 'prefix of metric names; %s is replaced by the broadcast address and HTTP port',
   }),
   statsdUdpPacketSize: size({
     flag: 'statsd-udp-packet-size',
@@ -47,19 +47,19 @@ export const statisticsOptions = {
     min: 1,
     max: LARGEST_PACKET_BYTES,
     group: GROUP,
-    doc: 'most bytes of a packet to statsd; a longer line goes alone',
+    doc: 'maximum size of a statsd packet; a longer line is sent in its own packet',
   }),
   statsdExcludeEphemeral: boolean({
     flag: 'statsd-exclude-ephemeral',
     default: false,
     group: GROUP,
-    doc: 'push nothing of ephemeral topics and channels',
+    doc: 'omit metrics of ephemeral topics and channels',
   }),
   debugEndpoints: boolean({
     flag: 'debug-endpoints',
     default: false,
     group: GROUP,
-    doc: 'answer /debug: a CPU profile, a heap snapshot, which may show messages, and what GET /debug/pprof/ lists',
+    doc: 'enable the /debug endpoints, listed at /debug/pprof/; heap snapshots may contain message bodies',
   }),
   metricsMaxSeries: integer({
     flag: 'metrics-max-series',
@@ -67,14 +67,14 @@ export const statisticsOptions = {
     min: 0,
     max: 100_000,
     group: GROUP,
-    doc: 'topics, and channels, with figures of their own in /metrics; those of the others are summed',
+    doc: 'maximum number of topics, and of channels, with their own series in /metrics; the rest are aggregated',
   }),
   e2eLatencyPercentiles: descending(
     floatList({
       flag: 'e2e-processing-latency-percentile',
       key: 'e2e_processing_latency_percentiles',
       group: GROUP,
-      doc: 'part of the messages, in (0, 1], whose time from publish to FIN is told; repeat it, or use commas',
+      doc: 'percentile, in (0, 1], of the publish-to-FIN latency to report; may be comma-separated',
     }),
   ),
   e2eLatencyWindowMs: duration({
@@ -82,7 +82,7 @@ export const statisticsOptions = {
     default: 600_000,
     min: 1,
     group: GROUP,
-    doc: 'how far back these times reach',
+    doc: 'time window for the latency percentiles',
   }),
 }
 

@@ -57,7 +57,9 @@ export class TcpServer {
     this.#server.on('drop', () => {
       if (performance.now() - notedAt < REFUSAL_NOTE_MS) return
       notedAt = performance.now()
-      logger.warn(`TCP: refusing connections, there are ${limit}; more need a higher ulimit -n`)
+      logger.warn(
+        `TCP: refusing connections at the limit of ${limit}; raise ulimit -n to allow more`,
+      )
     })
   }
 

@@ -26,12 +26,12 @@ export function openKeyLog(
       cause: error,
     })
   }
-  logger.warn(`TLS: whoever has ${path} can read what clients say`)
+  logger.warn(`TLS: anyone who can read ${path} can decrypt client traffic`)
   return (line) => {
     try {
       appendFileSync(path, line, options)
     } catch (error) {
-      logger.warn(`TLS: a secret is missing in tls-keylog: ${(error as Error).message}`)
+      logger.warn(`TLS: failed to write to tls-keylog: ${(error as Error).message}`)
     }
   }
 }

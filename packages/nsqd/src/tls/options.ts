@@ -11,24 +11,24 @@ export const tlsOptions = {
     flag: 'https-address',
     default: '0.0.0.0:4152',
     group: LISTENING,
-    doc: 'listen here for HTTPS, when there is a certificate; empty for none',
+    doc: 'address to listen on for HTTPS clients when --tls-cert is set; empty to disable',
   }),
   ...sharedTlsOptions,
   tlsRootCaFile: {
     ...sharedTlsOptions.tlsRootCaFile,
-    doc: "file with the certificates, in PEM, by which clients', auth servers' and nsqlookupds' are verified; Node's own roots if empty",
+    doc: 'PEM file of CA certificates for verifying clients, auth servers, nsqlookupd and NATS; empty for the system trust store',
   },
   tlsKeyLog: text({
     flag: 'tls-keylog',
     default: '',
     group: TLS,
-    doc: "write the secrets of clients' TLS connections over TCP to this file, so that tsq sniff and Wireshark can read them. For finding faults only: they are secret no more",
+    doc: 'file to log the TLS session keys of TCP clients to, for tsq sniff and Wireshark. For debugging only: it allows decrypting the traffic',
   }),
   deflate: boolean({
     flag: 'deflate',
     default: true,
     group: COMPRESSION,
-    doc: 'allow clients to ask for deflate',
+    doc: 'allow clients to negotiate deflate compression',
   }),
   maxDeflateLevel: integer({
     flag: 'max-deflate-level',
@@ -36,12 +36,12 @@ export const tlsOptions = {
     min: 1,
     max: 9,
     group: COMPRESSION,
-    doc: 'highest level of deflate a client may ask for; higher ones take more of the processor',
+    doc: 'maximum deflate level a client may negotiate; higher levels use more CPU',
   }),
   snappy: boolean({
     flag: 'snappy',
     default: true,
     group: COMPRESSION,
-    doc: 'allow clients to ask for snappy',
+    doc: 'allow clients to negotiate snappy compression',
   }),
 }

@@ -37,7 +37,7 @@ async function join(
 async function startAlone(t: TestContext, other: string): Promise<Nsqd> {
   let isAlone = false
   const nsqd = await runNsqd(t, { gossipAddress: '127.0.0.1:0', gossipJoin: [other] }, (line) => {
-    isAlone ||= line.includes('nobody could be joined')
+    isAlone ||= line.includes('failed to join any member')
   })
   await until('it has tried', () => isAlone)
   return nsqd
@@ -221,7 +221,7 @@ void suite('an nsqd that gossips', () => {
     assert.deepEqual(others, [])
     assert.match(
       warning!,
-      /GOSSIP: 203\.0\.113\.5 is public and there are no keys.*--gossip-key-file/,
+      /GOSSIP: 203\.0\.113\.5 is public and no encryption keys are set.*--gossip-key-file/,
     )
   })
 
@@ -233,7 +233,7 @@ void suite('an nsqd that gossips', () => {
     )
     await assert.rejects(
       runNsqd(t, { gossipAddress: '127.0.0.1:0', gossipKeyFile: '/nowhere' }),
-      /--gossip-key-file=\/nowhere: there is no such file/,
+      /--gossip-key-file=\/nowhere: no such file/,
     )
   })
 })

@@ -100,7 +100,7 @@ void suite('nsqd and an nsqlookupd with TLS', () => {
     const { isLive, log } = await connected
     clearInterval(waiting)
     assert.equal(isLive, false)
-    assert.match(log, /does not speak TLS, which --lookupd-tls asks for/)
+    assert.match(log, /does not support TLS, which --lookupd-tls requires/)
   })
 
   void test('checks its options at the start', async () => {

@@ -267,20 +267,20 @@ void suite('an nsqd does not start', () => {
     [/^cannot require TLS client connections without/, { tlsRequired: 'tcp-https' }],
     [/^cannot require TLS client connections without/, { tlsClientAuthPolicy: 'require' }],
     [
-      /^failed to build TLS config - --tls-cert=no-such.pem: there is no such file$/,
+      /^failed to build TLS config - --tls-cert=no-such.pem: no such file$/,
       { tlsCert: 'no-such.pem', tlsKey: 'x' },
     ],
     [
-      /^failed to build TLS config - --tls-cert=package.json: there is no certificate in it$/,
+      /^failed to build TLS config - --tls-cert=package.json: no PEM certificate found$/,
       { tlsCert: 'package.json', tlsKey: 'x' },
     ],
     [/^failed to build TLS config - --tls-cert is given without --tls-key/, { tlsCert: 'x' }],
     [/^failed to build TLS config - --tls-key is given without/, { tlsKey: 'x' }],
     [
-      /^failed to build client TLS config - --tls-root-ca-file=no-such.pem: there is no such file$/,
+      /^failed to build client TLS config - --tls-root-ca-file=no-such.pem: no such file$/,
       { tlsRootCaFile: 'no-such.pem' },
     ],
-    [/--tls-root-ca-file=package.json: there is no cert/, { tlsRootCaFile: 'package.json' }],
+    [/--tls-root-ca-file=package.json: no PEM cert/, { tlsRootCaFile: 'package.json' }],
     [/^maxDeflateLevel must be \[1,9\], not 0$/, { maxDeflateLevel: 0 }],
     [/^maxDeflateLevel must be \[1,9\], not 10$/, { maxDeflateLevel: 10 }],
   ]

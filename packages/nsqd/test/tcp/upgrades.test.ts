@@ -293,7 +293,7 @@ void suite('hostile bytes', () => {
     {
       what: 'a wrong checksum',
       bytes: Buffer.concat([start, snappyChunk(1, Buffer.from('NOPE'), nop)]),
-      why: /checksum does not fit/,
+      why: /checksum mismatch/,
     },
     {
       what: 'a chunk too large',
@@ -308,7 +308,7 @@ void suite('hostile bytes', () => {
     {
       what: 'a block that is none',
       bytes: Buffer.concat([start, snappyChunk(0, nop, Buffer.from('04ffffff', 'hex'))]),
-      why: /cannot be restored/,
+      why: /cannot be decompressed/,
     },
   ]
   for (const { what, bytes, why } of bad) {

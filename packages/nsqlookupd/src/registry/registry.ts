@@ -284,7 +284,7 @@ export class Registry {
     const { maxRegistrationsPerPeer } = this.#options
     if (node.registrations + more <= maxRegistrationsPerPeer) return
     throw new RegistryFullError(
-      `too many registrations of one peer, the limit is ${maxRegistrationsPerPeer}`,
+      `too many registrations for one peer, the limit is ${maxRegistrationsPerPeer}`,
     )
   }
 

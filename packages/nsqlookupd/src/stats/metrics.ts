@@ -34,7 +34,7 @@ function registryMetrics(metrics: Metrics, { registry }: MetricsSource): void {
   })
   metrics.gauge({
     name: 'nsqlookupd_nodes',
-    help: 'registered nsqd, by whether they still ping',
+    help: 'registered nsqd nodes, active or inactive',
     labelNames: ['state'],
     read: () => {
       let active = 0
@@ -47,17 +47,17 @@ function registryMetrics(metrics: Metrics, { registry }: MetricsSource): void {
   })
   metrics.gauge({
     name: 'nsqlookupd_topics',
-    help: 'topics known',
+    help: 'registered topics',
     read: () => registry.topicCount,
   })
   metrics.gauge({
     name: 'nsqlookupd_channels',
-    help: 'channels known',
+    help: 'registered channels',
     read: () => registry.channelCount,
   })
   metrics.gauge({
     name: 'nsqlookupd_registrations',
-    help: 'nsqd under topics and channels, pairs',
+    help: 'registrations of nsqd nodes for topics and channels',
     read: () => registry.registrationCount,
   })
 }
@@ -76,29 +76,29 @@ function trafficMetrics(metrics: Metrics, source: MetricsSource): void {
   })
   metrics.counter({
     name: 'nsqlookupd_connections_refused_total',
-    help: 'TCP connections over --max-peers',
+    help: 'TCP connections refused because of --max-peers',
     read: () => counters.refusedConnections,
   })
   metrics.counter({
     name: 'nsqlookupd_timeouts_total',
-    help: 'TCP connections ended for being too slow',
+    help: 'TCP connections closed after a timeout',
     read: () => counters.timeouts,
   })
   metrics.counter({
     name: 'nsqlookupd_commands_total',
-    help: 'commands obeyed',
+    help: 'commands executed',
     labelNames: ['command'],
     read: () => Object.entries(counters.commands).map(([name, count]) => [[name], count]),
   })
   metrics.counter({
     name: 'nsqlookupd_errors_total',
-    help: 'errors answered over TCP',
+    help: 'error responses sent over TCP',
     labelNames: ['code'],
     read: () => Array.from(counters.errors, ([code, count]) => [[code], count]),
   })
   metrics.counter({
     name: 'nsqlookupd_http_requests_total',
-    help: 'HTTP requests of known endpoints',
+    help: 'HTTP requests to known endpoints',
     labelNames: ['path', 'status'],
     read: () => Array.from(counters.requests, ([key, count]) => [key.split(' '), count]),
   })

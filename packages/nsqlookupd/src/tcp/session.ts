@@ -63,7 +63,7 @@ export class Session implements MemoryHolder {
     const { remoteAddress, remotePort } = socket
     this.peer = remoteAddress === undefined ? '@' : hostPort(remoteAddress, remotePort ?? 0)
     this.logger.info(`TCP: new client(${this.peer})`)
-    this.#await('the magic', host.limits.magicTimeoutMs)
+    this.#await('the protocol magic', host.limits.magicTimeoutMs)
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('end', () => this.#ended())
     socket.on('drain', () => this.#drained())
@@ -185,7 +185,7 @@ export class Session implements MemoryHolder {
     if (this.#socket.write(Buffer.concat(replies))) return
     this.#isStalled = true
     this.#socket.pause()
-    this.#await('answers to be taken', this.limits.sendTimeoutMs)
+    this.#await('the peer to read responses', this.limits.sendTimeoutMs)
   }
 
   #drained(): void {
@@ -228,7 +228,7 @@ export class Session implements MemoryHolder {
   }
 
   closeForMemory(): void {
-    this.logger.warn(`[${this.peer}] - closing, connections hold too much together`)
+    this.logger.warn(`[${this.peer}] - closing, connection memory limit exceeded`)
     this.#depart()
     this.#socket.destroy()
   }
@@ -263,7 +263,7 @@ export class Session implements MemoryHolder {
   #timedOut(what: string): void {
     if (!this.#isDoomed) {
       this.counters.timeouts += 1
-      this.logger.info(`[${this.peer}] - closing, waited too long for ${what}`)
+      this.logger.info(`[${this.peer}] - closing, timed out waiting for ${what}`)
     }
     this.#socket.destroy()
   }
@@ -273,7 +273,7 @@ export class Session implements MemoryHolder {
   /** Sends the answers so far and closes. */
   close(): void {
     this.#depart()
-    this.#await('the answers to be sent', this.limits.lingerMs)
+    this.#await('responses to be sent', this.limits.lingerMs)
     this.#socket.destroySoon()
   }
 
@@ -298,6 +298,6 @@ export class Session implements MemoryHolder {
 
 function describeMagic(magic: Buffer): string {
   if (beginsTls(magic))
-    return 'speaks TLS, and there is no certificate here (--tls-cert, --tls-key)'
+    return 'attempted TLS, but no certificate is configured (--tls-cert, --tls-key)'
   return `bad protocol magic '${magic.toString()}'`
 }

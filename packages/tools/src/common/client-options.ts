@@ -91,22 +91,18 @@ function text(doc: string, apply: Apply<string>): Key {
 const connection = (part: Shared): Part => ({ connection: part })
 const consumer = (part: ConsumerOnly): Part => ({ consumer: part })
 const nothing = (): Part => ({})
-const INSTEAD = 'accepted without effect: tsq shares out RDY in its own way'
+const INSTEAD = 'ignored: tsq distributes RDY differently'
 
 /** Every key, in the order of the reference page. */
 export const clientKeys: Readonly<Record<string, Key>> = {
-  dial_timeout: duration('longest wait for a connection (1s)', { min: 0 }, (ms) =>
+  dial_timeout: duration('connection timeout (1s)', { min: 0 }, (ms) =>
     connection({ connectTimeoutMs: Math.min(Math.max(1, ms), 600_000) }),
   ),
-  read_timeout: duration(
-    'a silent connection is given up after this long (1m)',
-    { min: 100, max: MAX_TIMEOUT_MS },
-    (ms) => connection({ readTimeoutMs: ms }),
+  read_timeout: duration('read timeout (1m)', { min: 100, max: MAX_TIMEOUT_MS }, (ms) =>
+    connection({ readTimeoutMs: ms }),
   ),
-  write_timeout: duration(
-    'a connection that takes no bytes is given up after this long (5s)',
-    { min: 100, max: MAX_TIMEOUT_MS },
-    (ms) => connection({ writeTimeoutMs: ms }),
+  write_timeout: duration('write timeout (5s)', { min: 100, max: MAX_TIMEOUT_MS }, (ms) =>
+    connection({ writeTimeoutMs: ms }),
   ),
   local_addr: {
     doc: 'local address to connect from, host:port; the port is not used',
@@ -123,54 +119,56 @@ export const clientKeys: Readonly<Record<string, Key>> = {
   hostname: text('host name shown in nsqadmin (host name)', (name) =>
     connection({ hostname: name }),
   ),
-  user_agent: text("accepted without effect: it is the tool's", nothing),
-  heartbeat_interval: duration(
-    'how often nsqd sends a heartbeat; negative for never (30s)',
-    {},
-    (ms) => connection({ heartbeatIntervalMs: ms < 0 ? -1 : Math.max(1, ms) }),
+  user_agent: text('ignored: the tool sets its own', nothing),
+  heartbeat_interval: duration('heartbeat interval; negative to disable (30s)', {}, (ms) =>
+    connection({ heartbeatIntervalMs: ms < 0 ? -1 : Math.max(1, ms) }),
   ),
   sample_rate: integer(
     'percentage of messages to receive, 0 for all (0)',
     { min: 0, max: 99 },
     (rate) => connection({ sampleRate: rate }),
   ),
-  tls_v1: boolean('ask for TLS; an nsqd that does not grant it is refused (false)', (wantsTls) => ({
+  tls_v1: boolean('require TLS (false)', (wantsTls) => ({
     wantsTls,
   })),
-  tls_root_ca_file: text('PEM file of the authorities to trust', (file) => ({
+  tls_root_ca_file: text('PEM file of CA certificates to trust', (file) => ({
     tls: { ca: readPem('custom Certificate Authority', file) },
   })),
   tls_cert: text('PEM file of the client certificate; needs tls_key', (file) => ({
     tls: { cert: readPem('client certificate', file) },
   })),
-  tls_key: text('PEM file of its key; needs tls_cert', (file) => ({
+  tls_key: text('PEM file of the private key; needs tls_cert', (file) => ({
     tls: { key: readPem('key of the client certificate', file) },
   })),
-  tls_insecure_skip_verify: boolean('accept any certificate (false)', (skip) => ({
+  tls_insecure_skip_verify: boolean('do not verify the server certificate (false)', (skip) => ({
     tls: { rejectUnauthorized: !skip },
   })),
   tls_min_version: text('ssl3.0, tls1.0, tls1.1 or tls1.2', (version) => ({
     tls: { minVersion: tlsVersion(version) },
   })),
-  deflate: boolean('ask for deflate compression (false)', (deflate) => connection({ deflate })),
-  deflate_level: integer('1 fast to 9 small (6)', { min: 1, max: 9 }, (deflateLevel) =>
-    connection({ deflateLevel }),
+  deflate: boolean('request deflate compression (false)', (deflate) => connection({ deflate })),
+  deflate_level: integer(
+    'deflate level, from 1 (fastest) to 9 (smallest) (6)',
+    { min: 1, max: 9 },
+    (deflateLevel) => connection({ deflateLevel }),
   ),
-  snappy: boolean('ask for snappy compression (false)', (snappy) => connection({ snappy })),
+  snappy: boolean('request snappy compression (false)', (snappy) => connection({ snappy })),
   output_buffer_size: integer(
-    'bytes nsqd gathers before it writes; -1 for none (16384)',
+    'size of the output buffer in nsqd; -1 to disable (16384)',
     {},
     (n) => (n === 0 ? {} : connection({ outputBufferSize: n < 0 ? -1 : Math.max(64, n) })),
   ),
   output_buffer_timeout: duration(
-    'longest time nsqd gathers; negative for no limit (250ms)',
+    'maximum time nsqd buffers output; negative for no limit (250ms)',
     {},
     (ms) => (ms === 0 ? {} : connection({ outputBufferTimeoutMs: ms < 0 ? -1 : ms })),
   ),
-  msg_timeout: duration('how long nsqd waits for an answer (its own default)', { min: 0 }, (ms) =>
-    connection({ msgTimeoutMs: ms }),
+  msg_timeout: duration(
+    'time before an unacknowledged message is requeued (set by nsqd)',
+    { min: 0 },
+    (ms) => connection({ msgTimeoutMs: ms }),
   ),
-  max_msg_size: integer('largest message to accept, 0 for any (0)', { min: 0 }, (bytes) =>
+  max_msg_size: integer('maximum message size; 0 for unlimited (0)', { min: 0 }, (bytes) =>
     bytes === 0 ? {} : connection({ maxFrameBytes: Math.max(1_024, bytes + 64) }),
   ),
   auth_secret: text('secret for AUTH', (authSecret) => connection({ authSecret })),
@@ -179,32 +177,30 @@ export const clientKeys: Readonly<Record<string, Key>> = {
   ),
   topology_zone: text('zone of this client', (topologyZone) => connection({ topologyZone })),
 
-  max_in_flight: integer('accepted without effect: use --max-in-flight', { min: 0 }, nothing),
+  max_in_flight: integer('ignored: use --max-in-flight', { min: 0 }, nothing),
   max_attempts: integer(
-    'a message delivered more often than this is given up, 0 for never (0)',
+    'maximum delivery attempts before a message is discarded; 0 for unlimited (0)',
     { min: 0, max: 65_535 },
     (maxAttempts) => consumer({ maxAttempts }),
   ),
   lookupd_poll_interval: duration(
-    'how often nsqlookupd is asked (1m)',
+    'nsqlookupd polling interval (1m)',
     { min: 10, max: MAX_TIMEOUT_MS },
     (ms) => consumer({ lookupdPollIntervalMs: ms }),
   ),
   lookupd_poll_jitter: float(
-    'share of that by which the rounds are spread (0.3)',
+    'random fraction of the polling interval (0.3)',
     { min: 0, max: 1 },
     (lookupdPollJitter) => consumer({ lookupdPollJitter }),
   ),
-  lookupd_poll_timeout: duration('longest wait for its answer (10s)', { min: 1 }, (ms) =>
+  lookupd_poll_timeout: duration('nsqlookupd request timeout (10s)', { min: 1 }, (ms) =>
     consumer({ lookupdPollTimeoutMs: Math.min(ms, MAX_TIMEOUT_MS) }),
   ),
-  max_requeue_delay: duration(
-    'longest wait of a failed message (15m)',
-    { min: 0, max: HOUR_MS },
-    (ms) => consumer({ maxRequeueDelayMs: ms }),
+  max_requeue_delay: duration('maximum requeue delay (15m)', { min: 0, max: HOUR_MS }, (ms) =>
+    consumer({ maxRequeueDelayMs: ms }),
   ),
   default_requeue_delay: duration(
-    'a failed message waits this long times its attempts (90s)',
+    'requeue delay, multiplied by the number of attempts (90s)',
     { min: 0, max: HOUR_MS },
     (ms) => consumer({ requeueDelayMs: ms }),
   ),
@@ -218,11 +214,11 @@ export const clientKeys: Readonly<Record<string, Key>> = {
     },
   },
   max_backoff_duration: duration(
-    'longest back-off, 0 for none (2m)',
+    'maximum backoff; 0 to disable (2m)',
     { min: 0, max: HOUR_MS },
     (ms) => consumer({ maxBackoffMs: ms }),
   ),
-  backoff_multiplier: duration('unit of the back-off (1s)', { min: 0, max: HOUR_MS }, (ms) =>
+  backoff_multiplier: duration('base backoff duration (1s)', { min: 0, max: HOUR_MS }, (ms) =>
     consumer({ backoffMultiplierMs: ms }),
   ),
   low_rdy_idle_timeout: duration(INSTEAD, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),

@@ -31,7 +31,7 @@ export function sinceOption(group: string) {
     default: undefined,
     typeName: 'time',
     group,
-    doc: 'where the channel is new, begin this long ago (10m) or at this time (2026-01-31T07:00), as far back as the topic keeps history',
+    doc: 'start a new channel this long ago (10m) or at this time (2026-01-31T07:00), within the retained history. Times without a zone are local; a date alone is UTC',
     parse: parseSince,
     format: (since) => since?.text ?? '',
     accepts: (value): value is Since | undefined =>

@@ -9,7 +9,7 @@ import { sinceOption } from './since.ts'
 const GROUP = 'Source'
 
 /** The flags of a tool that consumes; spread them into its table. */
-export function sourceOptions(maxInFlightDoc = 'most messages in hand at once') {
+export function sourceOptions(maxInFlightDoc = 'maximum number of messages in flight') {
   return {
     nsqdTcpAddresses: addressList({
       flag: 'nsqd-tcp-address',
@@ -19,7 +19,7 @@ export function sourceOptions(maxInFlightDoc = 'most messages in hand at once') 
     lookupdHttpAddresses: addressList({
       flag: 'lookupd-http-address',
       group: GROUP,
-      doc: 'nsqlookupd to ask which nsqd have the topic, host:port or URL',
+      doc: 'nsqlookupd to discover nsqd nodes from, host:port or URL',
     }),
     maxInFlight: integer({
       flag: 'max-in-flight',
@@ -31,7 +31,7 @@ export function sourceOptions(maxInFlightDoc = 'most messages in hand at once') 
     consumerOpt: clientOptions({
       flag: 'consumer-opt',
       group: GROUP,
-      doc: 'option of the consumer, key,value; see the list of client options',
+      doc: 'consumer option as key,value; see the list of client options',
     }),
   }
 }

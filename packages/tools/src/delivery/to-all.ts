@@ -65,7 +65,7 @@ export class ToAll<M> implements Delivery<M> {
       .map((index) => this.#sendOne(index, debt, message, errors))
     await this.#settledOrStuck(Promise.all(sending), debt)
     if (debt.owed.size === 0) return
-    const reason = errors.length > 0 ? errors.join('; ') : 'passed over an endpoint in trouble'
+    const reason = errors.length > 0 ? errors.join('; ') : 'skipped a failing endpoint'
     throw new NotDelivered(reason, debt.owed.size < this.#health.length)
   }
 

@@ -31,7 +31,7 @@ export class ToOne<M> implements Delivery<M> {
     for (;;) {
       const index = this.#pick(tried)
       if (index === undefined) {
-        const reason = lastError instanceof Error ? lastError.message : 'no endpoint is alive'
+        const reason = lastError instanceof Error ? lastError.message : 'no endpoint is available'
         throw new NotDelivered(reason, false, lastError)
       }
       tried.add(index)

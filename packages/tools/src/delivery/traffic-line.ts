@@ -44,7 +44,7 @@ export class TrafficLine {
     this.#shownAtMs = nowMs
     const parts = [`${grouped(this.#done)} ${this.#verb}`, `${grouped(Math.round(rate))}/s`]
     if (this.#failed > 0) parts.push(`${grouped(this.#failed)} failed`)
-    parts.push(`${grouped(this.#inHand())} in hand`)
+    parts.push(`${grouped(this.#inHand())} in flight`)
     this.#line.show(parts.join('  '))
   }
 }

@@ -15,23 +15,23 @@ import { addressProblem } from '../common/sources.ts'
 const MOST_ROWS = 0x7fff_ffff
 
 export const nsqStatOptions = defineOptions({
-  topic: text({ flag: 'topic', default: '', doc: 'topic to look at' }),
-  channel: text({ flag: 'channel', default: '', doc: 'channel to look at' }),
+  topic: text({ flag: 'topic', default: '', doc: 'topic to monitor' }),
+  channel: text({ flag: 'channel', default: '', doc: 'channel to monitor' }),
   nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     doc: 'HTTP address of an nsqd, host:port',
   }),
   lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
-    doc: 'HTTP address of an nsqlookupd to ask which nsqd have the topic, host:port',
+    doc: 'HTTP address of an nsqlookupd to discover nsqd nodes from, host:port',
   }),
   nsqdSecretFile: nsqdSecretOption(),
-  intervalMs: duration({ flag: 'interval', default: 2_000, doc: 'time between two looks' }),
+  intervalMs: duration({ flag: 'interval', default: 2_000, doc: 'polling interval' }),
   count: custom<number | undefined>({
     flag: 'count',
     default: undefined,
     typeName: 'int',
-    doc: 'end after so many rows; never unless given',
+    doc: 'exit after this many rows; unlimited by default',
     parse: parseCount,
     format: (count) => (count === undefined ? '' : String(count)),
     accepts: (value): value is number | undefined =>
@@ -40,17 +40,17 @@ export const nsqStatOptions = defineOptions({
   isJson: boolean({
     flag: 'json',
     default: false,
-    doc: 'print each row as a line of JSON, with the figures of every nsqd',
+    doc: 'print each row as a line of JSON, including per-node statistics',
   }),
   connectTimeoutMs: duration({
     flag: 'http-client-connect-timeout',
     default: 2_000,
-    doc: 'longest wait for a connection',
+    doc: 'HTTP connection timeout',
   }),
   requestTimeoutMs: duration({
     flag: 'http-client-request-timeout',
     default: 5_000,
-    doc: 'longest wait for an answer',
+    doc: 'HTTP request timeout',
   }),
 })
 

@@ -8,26 +8,26 @@ export const nsqTailOptions = defineOptions({
   channel: text({
     flag: 'channel',
     default: '',
-    doc: 'channel to consume; one that goes with the command, tail123456#ephemeral, unless given',
+    doc: 'channel to consume; by default an ephemeral one such as tail123456#ephemeral',
   }),
   count: integer({
     flag: 'n',
     default: 0,
     min: 0,
-    doc: 'end after so many messages of one topic; 0 for never',
+    doc: 'exit after this many messages from one topic; 0 for unlimited',
   }),
   isTopicShown: boolean({
     flag: 'print-topic',
     default: false,
-    doc: 'begin each line with the name of its topic',
+    doc: 'prefix each line with the topic name',
   }),
   isPretty: boolean({
     flag: 'pretty-json',
     default: false,
-    doc: 'indent messages that are JSON, and colour them on a terminal; numbers and texts stay as they are',
+    doc: 'indent JSON messages and colour them on a terminal; numbers and strings are printed unchanged',
   }),
   nsqdSecretFile: nsqdSecretOption(),
-  ...sourceOptions('most messages of a topic in hand at once; never more than -n'),
+  ...sourceOptions('maximum number of messages in flight per topic; never more than -n'),
 })
 
 export type NsqTailOptions = OptionsOf<typeof nsqTailOptions>

@@ -147,7 +147,7 @@ export class ArchiveFolder {
     let bytes = size
     if (compression === 'none' && size > 0 && (await lastByte(handle, size)) !== LF) {
       // A process that was killed has left half a line. Its message was never finished, so it comes again in full.
-      logger.warn(`${subject}${target} ends in the middle of a line, which is ended here`)
+      logger.warn(`${subject}${target} ends with an incomplete line; appending a newline`)
       await handle.write('\n')
       bytes += 1
     }

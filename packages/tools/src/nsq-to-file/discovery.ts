@@ -68,7 +68,7 @@ export function checkPort(address: string): void {
 export function hostAndPort(address: string): string {
   const bare = address.replace(/^http:\/\//, '').replace(/\/+$/, '')
   if (/^https:|[/?]/.test(bare)) {
-    throw new FatalError(`topics can't be asked for at ${address}: give host:port`)
+    throw new FatalError(`cannot discover topics at ${address}: expected host:port`)
   }
   checkPort(bare)
   return bare

@@ -37,7 +37,8 @@ export class FileNames {
     } else {
       format = format.replaceAll(REV, '')
     }
-    if (leavesFolder(format, topic)) throw new FatalError(`topic ${topic} can't name a folder`)
+    if (leavesFolder(format, topic))
+      throw new FatalError(`topic ${topic} is not a valid directory name`)
     // Replaced by functions, so that $ in the values has no special meaning.
     format = format
       .replaceAll('<TOPIC>', () => topic)

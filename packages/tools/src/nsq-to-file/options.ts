@@ -24,21 +24,25 @@ const LOGGING = 'Logging'
 /** Every flag of nsq_to_file. */
 export const nsqToFileOptions = defineOptions({
   ...sourceOptions(
-    'most messages of a topic in hand at once, and so the most that wait for a sync',
+    'maximum number of messages in flight per topic, which also limits how many wait for a sync',
   ),
 
-  topics: textList({ flag: 'topic', group: TOPICS, doc: 'topic to archive; without it all are' }),
+  topics: textList({
+    flag: 'topic',
+    group: TOPICS,
+    doc: 'topic to archive; by default all that match --topic-pattern',
+  }),
   topicPattern: text({
     flag: 'topic-pattern',
     default: '',
     group: TOPICS,
-    doc: 'archive only topics in which this regular expression (RE2) is found',
+    doc: 'archive only topics whose name contains a match of this regular expression (RE2)',
   }),
   topicRefreshMs: duration({
     flag: 'topic-refresh',
     default: 60_000,
     group: TOPICS,
-    doc: 'how often nsqlookupd is asked for new topics',
+    doc: 'interval between polls of nsqlookupd for new topics',
   }),
   channel: text({
     flag: 'channel',
@@ -50,32 +54,32 @@ export const nsqToFileOptions = defineOptions({
     flag: 'http-client-connect-timeout',
     default: 2_000,
     group: TOPICS,
-    doc: 'longest wait for a connection to nsqlookupd when it is asked for topics',
+    doc: 'connection timeout for topic discovery',
   }),
   httpRequestTimeoutMs: duration({
     flag: 'http-client-request-timeout',
     default: 5_000,
     group: TOPICS,
-    doc: 'longest wait for its answer',
+    doc: 'request timeout for topic discovery',
   }),
 
   outputDir: text({
     flag: 'output-dir',
     default: '/tmp',
     group: FILES,
-    doc: 'folder of the finished files',
+    doc: 'directory for finished files',
   }),
   workDir: text({
     flag: 'work-dir',
     default: '',
     group: FILES,
-    doc: 'folder of the files being written, on the same file system; empty for the output folder',
+    doc: 'directory for files in progress, on the same file system as --output-dir; empty for --output-dir',
   }),
   filenameFormat: text({
     flag: 'filename-format',
     default: '<TOPIC>.<HOST><REV>.<DATETIME>.log',
     group: FILES,
-    doc: 'name of a file; <TOPIC>, <HOST>, <PID>, <DATETIME> and <REV> are filled in, / makes folders',
+    doc: 'file name template; <TOPIC>, <HOST>, <PID>, <DATETIME> and <REV> are replaced, and / creates directories',
   }),
   datetimeFormat: text({
     flag: 'datetime-format',
@@ -87,45 +91,45 @@ export const nsqToFileOptions = defineOptions({
     flag: 'host-identifier',
     default: '',
     group: FILES,
-    doc: 'text for <HOST>, in which <SHORT_HOST> and <HOSTNAME> are filled in; empty for the short host name',
+    doc: 'value of <HOST>, in which <SHORT_HOST> and <HOSTNAME> are replaced; empty for the short host name',
   }),
   gzip: boolean({ flag: 'gzip', default: false, group: FILES, doc: 'compress with gzip' }),
   gzipLevel: integer({
     flag: 'gzip-level',
     default: 6,
     group: FILES,
-    doc: '1 fast to 9 small',
+    doc: 'gzip level, from 1 (fastest) to 9 (smallest)',
   }),
   zstd: boolean({
     flag: 'zstd',
     default: false,
     group: FILES,
-    doc: 'compress with zstd, where Node has it (22.15 and later)',
+    doc: 'compress with zstd (requires Node.js 22.15 or later)',
   }),
   skipEmptyFiles: boolean({
     flag: 'skip-empty-files',
     default: false,
     group: FILES,
-    doc: 'make a file when its first message comes, and not before',
+    doc: 'create a file only when its first message arrives',
   }),
 
   syncIntervalMs: duration({
     flag: 'sync-interval',
     default: 30_000,
     group: ROTATION,
-    doc: 'messages wait at most this long to be synced and finished',
+    doc: 'maximum time before messages are synced to disk and finished',
   }),
   rotateSize: size({
     flag: 'rotate-size',
     default: 0,
     group: ROTATION,
-    doc: 'begin a new file after this many bytes before compression, 0 for never',
+    doc: 'rotate files at this uncompressed size; 0 to disable',
   }),
   rotateIntervalMs: duration({
     flag: 'rotate-interval',
     default: 0,
     group: ROTATION,
-    doc: 'begin a new file after this long, 0 for never',
+    doc: 'rotate files at this interval; 0 to disable',
   }),
 
   // A text option, because for NSQ a bad level is a plain error and no flag error.
@@ -133,13 +137,13 @@ export const nsqToFileOptions = defineOptions({
     flag: 'log-level',
     default: 'info',
     group: LOGGING,
-    doc: 'least level that is logged: debug, info, warn, error or fatal',
+    doc: 'minimum level to log: debug, info, warn, error or fatal',
   }),
   logPrefix: text({
     flag: 'log-prefix',
     default: '[nsq_to_file] ',
     group: LOGGING,
-    doc: 'beginning of every log line',
+    doc: 'prefix of every log line',
   }),
 })
 

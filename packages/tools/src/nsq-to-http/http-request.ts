@@ -60,7 +60,7 @@ export class HttpClient {
     const { requestTimeoutMs } = this.#settings
     const aborter = new AbortController()
     const timer = setTimeout(
-      () => aborter.abort(new Error(`no answer within ${requestTimeoutMs} ms`)),
+      () => aborter.abort(new Error(`no response within ${requestTimeoutMs} ms`)),
       Math.min(requestTimeoutMs, MAX_TIMER_MS),
     )
     try {

@@ -28,23 +28,23 @@ export const nsqToHttpOptions = defineOptions({
     min: 1,
     max: 100_000,
     group: REQUESTS,
-    doc: 'most messages being sent at once',
+    doc: 'maximum number of messages sent concurrently',
   }),
   post: addressList({
     flag: 'post',
     group: REQUESTS,
-    doc: 'URL to post messages to; the body is the message as it is',
+    doc: 'URL to POST each message to, as the request body',
   }),
   get: addressList({
     flag: 'get',
     group: REQUESTS,
-    doc: 'URL to get for each message; %s in its path or query stands for the message, %% for a percent sign',
+    doc: 'URL to GET for each message; %s in the path or query is replaced by the message, %% by a percent sign',
   }),
   mode: text({
     flag: 'mode',
     default: 'hostpool',
     group: REQUESTS,
-    doc: 'which of several URLs gets a message: hostpool, round-robin, epsilon-greedy; or multicast, which is all of them',
+    doc: 'how to choose among several URLs: hostpool, round-robin, epsilon-greedy, or multicast to send to all',
   }),
   retries: integer({
     flag: 'retries',
@@ -52,51 +52,51 @@ export const nsqToHttpOptions = defineOptions({
     min: 0,
     max: 1_000,
     group: REQUESTS,
-    doc: 'how often a message that no URL took is tried again here, after 250ms and then twice as long each time up to 10s, before it goes back to nsqd',
+    doc: 'number of retries before a failed message is requeued, with exponential backoff from 250ms to 10s',
   }),
   sample: float({
     flag: 'sample',
     default: 1,
     group: REQUESTS,
-    doc: 'share of the messages to send, 0.0 to 1.0; the others are finished unsent',
+    doc: 'fraction of messages to send, 0.0 to 1.0; the rest are finished without being sent',
   }),
   contentType: text({
     flag: 'content-type',
     default: DEFAULT_CONTENT_TYPE,
     group: REQUESTS,
-    doc: 'Content-Type of posts',
+    doc: 'Content-Type of POST requests',
   }),
   headers: textList({
     flag: 'header',
     group: REQUESTS,
-    doc: `header of requests, "Name: value"; ${Object.keys(headerTokens).join(' ')} in the value are filled in for each message`,
+    doc: `request header, "Name: value"; ${Object.keys(headerTokens).join(' ')} in the value are replaced for each message`,
   }),
   connectTimeoutMs: duration({
     flag: 'http-client-connect-timeout',
     default: 2_000,
     min: 1,
     group: REQUESTS,
-    doc: 'longest wait for a connection',
+    doc: 'HTTP connection timeout',
   }),
   requestTimeoutMs: duration({
     flag: 'http-client-request-timeout',
     default: 20_000,
     min: 1,
     group: REQUESTS,
-    doc: 'longest wait for a whole answer',
+    doc: 'HTTP request timeout, including the response body',
   }),
   statusEvery: integer({
     flag: 'status-every',
     default: 250,
     min: 0,
     max: 10_000_000,
-    doc: 'log how long requests took, every so many of them; 0 for never',
+    doc: 'number of requests between latency reports; 0 to disable',
   }),
   tlsRootCaFile: text({
     flag: 'tls-root-ca-file',
     default: '',
     group: TLS,
-    doc: 'PEM file of the authorities to trust, instead of those built in',
+    doc: 'PEM file of CA certificates to trust instead of the system trust store',
   }),
   tlsCert: text({
     flag: 'tls-cert',
@@ -104,12 +104,17 @@ export const nsqToHttpOptions = defineOptions({
     group: TLS,
     doc: 'PEM file of the client certificate',
   }),
-  tlsKey: text({ flag: 'tls-key', default: '', group: TLS, doc: 'PEM file of its key' }),
+  tlsKey: text({
+    flag: 'tls-key',
+    default: '',
+    group: TLS,
+    doc: 'PEM file of the private key for --tls-cert',
+  }),
   tlsInsecureSkipVerify: boolean({
     flag: 'tls-insecure-skip-verify',
     default: false,
     group: TLS,
-    doc: 'accept any certificate',
+    doc: 'do not verify the server certificate',
   }),
 })
 
@@ -135,7 +140,7 @@ export function nsqToHttpProblem(values: NsqToHttpOptions): string | undefined {
   if (badUrl !== undefined) return badUrl
   if (sample < 0 || sample > 1) return 'ERROR: --sample must be between 0.0 and 1.0'
   if ((values.tlsCert === '') !== (values.tlsKey === '')) {
-    return '--tls-cert and --tls-key go together'
+    return '--tls-cert and --tls-key must be given together'
   }
   return undefined
 }

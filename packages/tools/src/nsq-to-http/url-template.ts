@@ -46,7 +46,7 @@ export class UrlTemplate {
     }
     const [before, after] = `${base.pathname}${base.search}`.split(MARK)
     if (before === undefined || after === undefined) {
-      const place = 'the %s must stand in the path or the query'
+      const place = 'the %s must be in the path or the query'
       throw new Error(`invalid GET address ${JSON.stringify(maskSecrets(text))} - ${place}`)
     }
     return new UrlTemplate(base, before, after)

@@ -10,12 +10,12 @@ const FILTER = 'Filter'
 export const nsqToNsqOptions = defineOptions({
   topics: textList({ flag: 'topic', doc: 'topic to consume' }),
   channel: text({ flag: 'channel', default: 'nsq_to_nsq', doc: 'channel to consume' }),
-  ...sourceOptions('most messages of a topic in hand at once'),
+  ...sourceOptions('maximum number of messages in flight per topic'),
   destinationTopic: text({
     flag: 'destination-topic',
     default: '',
     group: DESTINATION,
-    doc: 'topic to publish to, instead of one with the name of the source',
+    doc: 'topic to publish to; by default the name of the source topic',
   }),
   destinations: addressList({
     flag: 'destination-nsqd-tcp-address',
@@ -26,7 +26,7 @@ export const nsqToNsqOptions = defineOptions({
     flag: 'mode',
     default: 'hostpool',
     group: DESTINATION,
-    doc: 'which of several nsqd gets a message: hostpool, round-robin or epsilon-greedy',
+    doc: 'how to choose among several destinations: hostpool, round-robin or epsilon-greedy',
   }),
   retries: integer({
     flag: 'retries',
@@ -34,36 +34,36 @@ export const nsqToNsqOptions = defineOptions({
     min: 0,
     max: 1_000,
     group: DESTINATION,
-    doc: 'how often a message that no destination took is tried again here, after 250ms and then twice as long each time up to 10s, before it goes back to its nsqd',
+    doc: 'number of retries before a failed message is requeued, with exponential backoff from 250ms to 10s',
   }),
   producerOpt: clientOptions({
     flag: 'producer-opt',
     group: DESTINATION,
-    doc: 'option of the producers, key,value; see the list of client options',
+    doc: 'producer option as key,value; see the list of client options',
   }),
   statusEvery: integer({
     flag: 'status-every',
     default: 250,
     min: 0,
     max: 10_000_000,
-    doc: 'log how long publishes took, every so many of them; 0 for never',
+    doc: 'number of publishes between latency reports; 0 to disable',
   }),
   requireField: text({
     flag: 'require-json-field',
     default: '',
     group: FILTER,
-    doc: 'pass on only JSON objects with this field',
+    doc: 'forward only JSON objects that have this field',
   }),
   requireValue: text({
     flag: 'require-json-value',
     default: '',
     group: FILTER,
-    doc: 'and this value, a text or a number, in it',
+    doc: 'forward only messages whose --require-json-field equals this string or number',
   }),
   whitelist: textList({
     flag: 'whitelist-json-field',
     group: FILTER,
-    doc: 'pass on only this field of JSON objects',
+    doc: 'JSON field to keep; all other fields are removed',
   }),
 })
 

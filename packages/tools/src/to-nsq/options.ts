@@ -17,19 +17,19 @@ export const toNsqOptions = defineOptions({
   producerOpt: clientOptions({
     flag: 'producer-opt',
     group: DESTINATION,
-    doc: 'option of the producers, key,value; see the list of client options',
+    doc: 'producer option as key,value; see the list of client options',
   }),
   delimiter: text({
     flag: 'delimiter',
     default: '\n',
     group: INPUT,
-    doc: "the one byte that ends a record; the shell writes special ones, $'\\t' for a tab",
+    doc: "single byte that separates records; for a tab, write $'\\t' in the shell",
   }),
   rate: integer({
     flag: 'rate',
     default: 0,
     group: INPUT,
-    doc: 'most records a second, 0 for no limit',
+    doc: 'maximum number of records per second; 0 for unlimited',
   }),
 })
 

@@ -122,7 +122,7 @@ export class ToNsq {
   /** An unanswered publish may have succeeded all the same. */
   #tellUnpublished(): void {
     const records = this.#recordsRead - this.#recordsPublished
-    if (records > 0) logLine(`${records} records read and not known to be published`)
+    if (records > 0) logLine(`${records} records read but not acknowledged`)
   }
 
   async #shutDown(): Promise<void> {
@@ -146,6 +146,6 @@ export class ToNsq {
       waiting.abort()
     }
     this.#tellUnpublished()
-    throw new FatalError(`nsqd did not answer within ${this.#closeTimeoutMs / 1_000} s`)
+    throw new FatalError(`nsqd did not respond within ${this.#closeTimeoutMs / 1_000} s`)
   }
 }

@@ -29,7 +29,7 @@ void suite('the status line', () => {
     line.failed()
     await until('it is shown', () => fake.text !== '')
     line.stop()
-    assert.match(fake.text, /1,234 sent {2}[\d,]+\/s {2}1 failed {2}17 in hand/)
+    assert.match(fake.text, /1,234 sent {2}[\d,]+\/s {2}1 failed {2}17 in flight/)
     assert.ok(fake.text.endsWith('\r\u001B[K'), 'it goes away at the end')
   })
 

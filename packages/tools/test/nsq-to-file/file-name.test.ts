@@ -53,6 +53,9 @@ test('without <REV> files could not be told apart', () => {
 })
 
 test('no topic leaves the folder', () => {
-  assert.throws(() => nameOf({ filenameFormat: '<TOPIC>/log' }, '..'), /can't name a folder/)
+  assert.throws(
+    () => nameOf({ filenameFormat: '<TOPIC>/log' }, '..'),
+    /is not a valid directory name/,
+  )
   assert.equal(nameOf({ filenameFormat: '<TOPIC>.log' }, '..'), '...log')
 })

@@ -123,11 +123,11 @@ void suite('an HTTP exchange', () => {
 
   void test('waits for the whole answer, but not for ever', async () => {
     const silent = await serve(() => {})
-    await assert.rejects(post(silent), /no answer within 300 ms/)
+    await assert.rejects(post(silent), /no response within 300 ms/)
     const dripping = await serve((_, response) => {
       response.writeHead(200).write('begins and')
     })
-    await assert.rejects(post(dripping), /no answer within 300 ms/)
+    await assert.rejects(post(dripping), /no response within 300 ms/)
     const broken = await serve((_, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('half')
       setTimeout(() => response.destroy(), 10)

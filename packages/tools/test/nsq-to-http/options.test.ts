@@ -23,7 +23,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   ['invalid GET address - must be a printf string', [...source, '--get=http://h/']],
   ['ERROR: --sample must be between 0.0 and 1.0', [...source, post, '--sample=1.1']],
   ['ERROR: --sample must be between 0.0 and 1.0', [...source, post, '--sample=-0.1']],
-  ['--tls-cert and --tls-key go together', [...source, post, '--tls-cert=file']],
+  ['--tls-cert and --tls-key must be given together', [...source, post, '--tls-cert=file']],
   ['--n must be [1,100000]', [...source, post, '--n=0']],
   [undefined, [...source, post, '--content-type=application/json', '--header=a:b']],
   [undefined, ['--topic=t', '--lookupd-http-address=h:1', '--get=http://h/%s']],

@@ -115,14 +115,14 @@ void suite('to_nsq told to stop', () => {
     nsqd.hangUp()
     await assert.rejects(closing, FatalError)
     assert.ok((await running) instanceof FatalError)
-    assert.match(logged.join(''), / 2 records read and not known to be published\n$/)
+    assert.match(logged.join(''), / 2 records read but not acknowledged\n$/)
   })
 
   void test('fails when nsqd does not answer in time', async (t) => {
     await using nsqd = await SilentNsqd.start()
     const { tool, running, logged } = await publishing(t, nsqd, { text: 'a\nb\n' }, 20)
-    await assert.rejects(tool.close(), /nsqd did not answer within 0\.02 s/)
-    assert.match(logged.join(''), / 2 records read and not known to be published\n/)
+    await assert.rejects(tool.close(), /nsqd did not respond within 0\.02 s/)
+    assert.match(logged.join(''), / 2 records read but not acknowledged\n/)
     assert.ok((await running) instanceof FatalError)
   })
 
@@ -134,6 +134,6 @@ void suite('to_nsq told to stop', () => {
     nsqd.ok()
     await closing
     assert.equal(await running, undefined)
-    assert.match(logged.join(''), / 2 records read and not known to be published\n$/)
+    assert.match(logged.join(''), / 2 records read but not acknowledged\n$/)
   })
 })

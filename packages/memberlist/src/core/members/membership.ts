@@ -221,11 +221,14 @@ export class Membership {
     const { allowed, maxMembers } = settings
     const endpoint = formatEndpoint(address, port)
     if (allowed.length > 0 && !allowed.some((range) => range.includes(address))) {
-      application.onWarning('REFUSED', `${node} at ${endpoint} is in no range of "allow"`)
+      application.onWarning('REFUSED', `${node} at ${endpoint} is outside the ranges in "allow"`)
       return false
     }
     if (members.size < maxMembers || members.get(node) !== undefined) return true
-    application.onWarning('OVERLOAD', `${node} is ignored: there are ${maxMembers} members already`)
+    application.onWarning(
+      'OVERLOAD',
+      `${node} is ignored: the limit of ${maxMembers} members is reached`,
+    )
     return false
   }
 }

@@ -157,7 +157,7 @@ export class Prober {
     const { target, incarnation, nacksExpected, nacks } = probe
     if (probe.isAnsweredByStream) {
       awareness.change(-1)
-      const text = `${target.name} answers over TCP but not over UDP; is UDP blocked on the way?`
+      const text = `${target.name} responds over TCP but not over UDP; check whether UDP is blocked`
       application.onWarning('UDP_BLOCKED', text)
       return
     }

@@ -50,7 +50,7 @@ export class Acceptor {
   accept(stream: Stream, from: Endpoint): StreamListener {
     const { envelope, application } = this.#parts
     if (this.#calls.size >= MAX_STREAMS) {
-      application.onWarning('OVERLOAD', `over ${MAX_STREAMS} connections; more are closed`)
+      application.onWarning('OVERLOAD', `over ${MAX_STREAMS} connections; refusing new ones`)
       stream.abort()
       return { onBytes: () => {}, onClose: () => {} }
     }
@@ -90,7 +90,7 @@ export class Acceptor {
     call.bytes += chunk.length
     this.#waitingBytes += chunk.length
     if (this.#waitingBytes > MAX_WAITING_BYTES) {
-      const text = `over ${MAX_WAITING_BYTES} bytes wait in unfinished connections; one is closed`
+      const text = `over ${MAX_WAITING_BYTES} bytes buffered for incomplete messages; closing a connection`
       this.#parts.application.onWarning('OVERLOAD', text)
       call.stream.abort()
       return
@@ -116,7 +116,7 @@ export class Acceptor {
       this.#answer(call, tables.encode(message.pushPull.join))
       const problem = tables.merge(message.pushPull)
       if (problem === undefined) return
-      application.onWarning('REFUSED', `the table of ${call.from.address}: ${problem}`)
+      application.onWarning('REFUSED', `member list from ${call.from.address}: ${problem}`)
     } else if (message.kind === 'ping' && ['', settings.name].includes(message.ping.node)) {
       this.#answer(call, ackBody.encode({ payload: NO_PAYLOAD, seqNo: message.ping.seqNo }))
     } else if (message.kind === 'user') {

@@ -37,7 +37,7 @@ export function whyIncompatible(
     for (const { name, versions } of all) {
       const version = versions[current] ?? 0
       if (version >= least && version <= most) continue
-      return `${name} speaks ${what} version ${version}, which not all members understand`
+      return `${name} uses ${what} version ${version}, which not all members support`
     }
   }
   return undefined

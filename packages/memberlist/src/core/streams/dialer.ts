@@ -51,14 +51,14 @@ export class Dialer {
     const call: Call = { to, reader, onDone, stream: undefined, timer: undefined }
     this.#calls.add(call)
     call.timer = this.#clock.after(timeoutMs, () => {
-      const text = `${where} did not answer within ${timeoutMs} ms`
+      const text = `${where} did not respond within ${timeoutMs} ms`
       this.#finish(call, new MemberlistError('ERR_TIMEOUT', text))
     })
     call.stream = this.#network.connect(to, {
       onBytes: (chunk) => this.#read(call, chunk),
       onClose: (error) => {
         const isTaken = error === undefined && !hasAnswer
-        const text = error?.message ?? 'closed without an answer; do label and keys match?'
+        const text = error?.message ?? 'closed without a response; check that label and keys match'
         const failure = new MemberlistError('ERR_CONNECTION', `${where}: ${text}`, error)
         this.#finish(call, isTaken ? undefined : failure)
       },
@@ -85,11 +85,11 @@ export class Dialer {
       if (message === undefined) return
       const refusal =
         message.kind === 'error'
-          ? new MemberlistError('ERR_CONNECTION', `${where} refuses: ${message.text}`)
+          ? new MemberlistError('ERR_CONNECTION', `${where} refused: ${message.text}`)
           : undefined
       this.#finish(call, refusal ?? message)
     } catch (cause) {
-      const text = `${where} gave a wrong answer: ${(cause as Error).message}`
+      const text = `${where} sent an invalid response: ${(cause as Error).message}`
       this.#finish(call, new MemberlistError('ERR_CONNECTION', text, cause))
     }
   }

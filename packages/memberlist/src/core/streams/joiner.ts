@@ -97,7 +97,7 @@ export class Joiner {
     const { settings, network } = this.#parts
     const parsed = parseTarget(target, settings.port)
     if (parsed === undefined) {
-      const text = `${JSON.stringify(target)} is no address; write host, host:port or [IPv6]:port`
+      const text = `${JSON.stringify(target)} is not a valid address; expected host, host:port or [IPv6]:port`
       return onDone(new MemberlistError('ERR_ARGUMENT', text))
     }
     const { host, port } = parsed
@@ -109,7 +109,7 @@ export class Joiner {
     if (ip !== undefined) return finish([formatAddress(ip)!])
     network.resolve(host, (addresses) => {
       if (addresses.length > 0) finish(addresses)
-      else onDone(new MemberlistError('ERR_CONNECTION', `${host} has no address`))
+      else onDone(new MemberlistError('ERR_CONNECTION', `cannot resolve ${host}`))
     })
   }
 
@@ -140,12 +140,12 @@ export class Joiner {
     if (result instanceof MemberlistError) return result
     const where = formatEndpoint(to.address, to.port)
     if (result?.kind !== 'pushPull') {
-      const text = `${where} answered with ${result?.kind ?? 'nothing'} instead of its table`
+      const text = `${where} answered with ${result?.kind ?? 'nothing'} instead of its member list`
       return new MemberlistError('ERR_CONNECTION', text)
     }
     const problem = this.#parts.tables.merge({ ...result.pushPull, join })
     if (problem === undefined) return undefined
-    return new MemberlistError('ERR_CONNECTION', `${where} is not joined: ${problem}`)
+    return new MemberlistError('ERR_CONNECTION', `cannot join ${where}: ${problem}`)
   }
 
   /** The time between two comparisons. It grows with the cluster, since a table does too. */

@@ -31,7 +31,7 @@ export class Tables {
       const members = records.map(({ name, state, ...record }) =>
         asMember({ node: name, ...record }, STATES[state] ?? 'dead'),
       )
-      if (!this.#application.acceptsMerge(members)) return 'the program refuses to merge with it'
+      if (!this.#application.acceptsMerge(members)) return 'the application rejected the merge'
     }
     this.#membership.merge(records)
     if (userState.length > 0) this.#application.mergeState(Buffer.from(userState), join)

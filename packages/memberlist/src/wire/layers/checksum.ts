@@ -21,8 +21,8 @@ export function withChecksum(message: Uint8Array): Buffer {
  */
 export function checkedMessage(message: Buffer): Buffer {
   if (message[0] !== MessageType.checksummed) return message
-  if (message.length < HEADER_BYTES) throw new WireError('a checksum is cut short')
+  if (message.length < HEADER_BYTES) throw new WireError('a checksum is truncated')
   const checked = message.subarray(HEADER_BYTES)
-  if (crc32(checked) !== message.readUInt32BE(1)) throw new WireError('a checksum does not match')
+  if (crc32(checked) !== message.readUInt32BE(1)) throw new WireError('checksum mismatch')
   return checked
 }

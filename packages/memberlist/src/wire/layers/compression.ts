@@ -17,6 +17,6 @@ export function decompress(message: Buffer, most: number): Buffer {
   const { algo, buf } = compressedBody.decode(message)
   if (algo !== LZW) throw new WireError(`unknown compression ${algo}`)
   const inflated = inflateLzw(buf, most)
-  if (inflated.length === 0) throw new WireError('nothing was compressed')
+  if (inflated.length === 0) throw new WireError('compressed payload is empty')
   return inflated
 }

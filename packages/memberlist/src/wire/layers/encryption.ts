@@ -45,14 +45,16 @@ export function encrypt(
 export function decrypt(payload: Buffer, keys: readonly Uint8Array[], extra: Uint8Array): Buffer {
   const version = payload[0]
   if (version !== VERSION && version !== PADDED_VERSION) {
-    throw new WireError(`unknown encryption ${version}: it is not encrypted, or by something newer`)
+    throw new WireError(
+      `unknown encryption version ${version}: the message is unencrypted or from a newer version`,
+    )
   }
-  if (payload.length < ENCRYPTION_BYTES) throw new WireError('encrypted bytes are cut short')
+  if (payload.length < ENCRYPTION_BYTES) throw new WireError('encrypted bytes are truncated')
   for (const key of keys) {
     const text = decryptWith(payload, key, extra)
     if (text !== undefined) return version === PADDED_VERSION ? withoutPadding(text) : text
   }
-  throw new WireError('no key fits what was received')
+  throw new WireError('no installed key can decrypt the message')
 }
 
 function decryptWith(payload: Buffer, key: Uint8Array, extra: Uint8Array): Buffer | undefined {
@@ -73,7 +75,7 @@ function decryptWith(payload: Buffer, key: Uint8Array, extra: Uint8Array): Buffe
 function withoutPadding(text: Buffer): Buffer {
   const padding = text.at(-1) ?? 0
   if (padding === 0 || padding > BLOCK_BYTES || padding > text.length) {
-    throw new WireError('encrypted bytes have a wrong padding')
+    throw new WireError('encrypted bytes have invalid padding')
   }
   return text.subarray(0, text.length - padding)
 }

@@ -36,7 +36,7 @@ export class Keyring {
    */
   add(key: Uint8Array): void {
     if (!KEY_BYTES.includes(key.length)) {
-      throw new MemberlistError('ERR_KEY', `a key has 16, 24 or 32 bytes, not ${key.length}`)
+      throw new MemberlistError('ERR_KEY', `a key must have 16, 24 or 32 bytes, not ${key.length}`)
     }
     if (this.#find(key) !== undefined) return
     if (this.#keys.length === MAX_KEYS) {
@@ -53,7 +53,10 @@ export class Keyring {
   use(key: Uint8Array): void {
     const found = this.#find(key)
     if (found === undefined) {
-      throw new MemberlistError('ERR_KEY', 'this key is not in the ring; add it at every member')
+      throw new MemberlistError(
+        'ERR_KEY',
+        'key is not in the keyring; add it on every member first',
+      )
     }
     this.#keys = [found, ...this.#keys.filter((other) => other !== found)]
   }
@@ -67,7 +70,10 @@ export class Keyring {
     const found = this.#find(key)
     if (found === undefined) return
     if (found === this.#keys[0]) {
-      throw new MemberlistError('ERR_KEY', 'this key encrypts; use another one first')
+      throw new MemberlistError(
+        'ERR_KEY',
+        'cannot remove the primary key; switch to another key first',
+      )
     }
     this.#keys = this.#keys.filter((other) => other !== found)
   }

@@ -26,15 +26,15 @@ export function passLabel(bytes: Buffer, { label, isStripped }: LabelOptions): n
   if (bytes.length === 0) return undefined
   if (bytes[0] !== MessageType.labelled) {
     if (label.length === 0 || isStripped) return 0
-    throw new LabelError(`it has no label, and ours is ${JSON.stringify(label.toString())}`)
+    throw new LabelError(`missing label, expected ${JSON.stringify(label.toString())}`)
   }
-  if (isStripped) throw new LabelError('it has a label, which should have been taken off before')
+  if (isStripped) throw new LabelError('unexpected label: it should already have been removed')
   const end = HEADER_BYTES + (bytes[1] ?? 0)
-  if (bytes[1] === 0) throw new LabelError('its label is empty')
+  if (bytes[1] === 0) throw new LabelError('empty label')
   if (bytes.length < HEADER_BYTES || bytes.length < end) return undefined
   const theirs = bytes.subarray(HEADER_BYTES, end)
   if (!theirs.equals(label)) {
-    throw new LabelError(`its label is ${JSON.stringify(theirs.toString())}, another cluster's`)
+    throw new LabelError(`label ${JSON.stringify(theirs.toString())} belongs to another cluster`)
   }
   return end
 }

@@ -105,7 +105,7 @@ export function inflateLzw(input: Uint8Array, most: number): Buffer {
   let at = 0
   for (;;) {
     while (count < width) {
-      if (at === input.length) throw new WireError('compressed bytes are cut short')
+      if (at === input.length) throw new WireError('compressed bytes are truncated')
       bits |= input[at++]! << count
       count += 8
     }
@@ -119,7 +119,7 @@ export function inflateLzw(input: Uint8Array, most: number): Buffer {
       lastAt = -1
       continue
     }
-    if (code > highest) throw new WireError(`compressed bytes name ${code} before it is known`)
+    if (code > highest) throw new WireError(`invalid LZW code ${code}`)
     if (lastAt !== -1) {
       starts[highest] = lastAt
       lengths[highest] = lastLength + 1

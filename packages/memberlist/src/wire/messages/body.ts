@@ -132,7 +132,7 @@ export class Body<T extends object> {
    */
   decode(message: Buffer): T {
     const value = this.read(new Reader(message, this.#type === undefined ? 0 : 1))
-    if (value === undefined) throw new WireError('a message is cut short')
+    if (value === undefined) throw new WireError('a message is truncated')
     return value
   }
 }

@@ -227,7 +227,7 @@ export class Reader {
     if (head >= 0xd0 && head <= 0xd3) return 1 << (head - 0xd0)
     if (head >= 0xd4 && head <= 0xd8) return 1 + (1 << (head - 0xd4))
     if (head >= 0xc7 && head <= 0xc9) return 1 + this.#unsigned(1 << (head - 0xc7))
-    throw new WireError(`no value begins with 0x${head.toString(16)}`)
+    throw new WireError(`invalid msgpack type 0x${head.toString(16)}`)
   }
 
   #anyInteger(): number {

@@ -90,7 +90,7 @@ export class StreamMessageReader {
       const user = header && take(bytes, reader.at, header.userMsgLen)
       return user && { kind: 'user', bytes: user }
     }
-    throw new WireError(`no stream begins with a message of type ${type}`)
+    throw new WireError(`invalid stream message type ${type}`)
   }
 
   /** Records are read once, however many pieces they come in. */
@@ -119,7 +119,7 @@ export class StreamMessageReader {
 function readWhole(bytes: Buffer): StreamMessage {
   if (bytes[0] === MessageType.compressed) throw new WireError('compressed twice')
   const message = new StreamMessageReader().read(bytes)
-  if (message === undefined) throw new WireError('a stream message is cut short')
+  if (message === undefined) throw new WireError('a stream message is truncated')
   return message
 }
 
