@@ -1,9 +1,8 @@
 // `tsq feeds explain`: says how a score comes about.
 
-import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { boolean, defineOptions, type OptionsOf, text } from '@tsq/daemon'
+import { boolean, defineOptions, type OptionsOf, readTextFile, text } from '@tsq/daemon'
 import { argument, defineVerb, print, printJson, repeated, UsageError } from '@tsq/daemon/command'
 import { explain, toMoment } from '@tsq/expression'
 
@@ -87,7 +86,7 @@ function activitiesIn(file: string): [name: string, activity: Activity][] {
 
 function readJson(file: string): unknown {
   try {
-    return JSON.parse(readFileSync(file, 'utf8'))
+    return JSON.parse(readTextFile(file))
   } catch (error) {
     throw new Error(`${file} can't be read: ${(error as Error).message}`, { cause: error })
   }

@@ -2,6 +2,7 @@
 
 import { nearest } from '../options/nearest.ts'
 import { resolveOptions } from '../options/resolve.ts'
+import { nameProcess } from '../process-name.ts'
 import { parseArguments, UsageError } from './arguments.ts'
 import { childrenOf, type Command, type CommandEntry, type Verb } from './command.ts'
 import { environmentOf } from './environment.ts'
@@ -14,6 +15,7 @@ export async function runCommand(
   table: readonly CommandEntry[],
   given: readonly string[],
 ): Promise<void> {
+  nameProcess(table[0]!.name)
   const { entry, argv } = await findCommand(table, table[0]!, given)
   const command = await entry.load?.()
   if (command !== undefined && 'dropIn' in command) return command.main(argv)

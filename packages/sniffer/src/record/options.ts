@@ -1,9 +1,9 @@
 import { custom, defineOptions, duration, OptionValueError, text, textList } from '@tsq/daemon'
+import { parseSize } from '@tsq/protocol'
 
 import { portsOf, type SniffOptions, sniffOptions } from '../command/options.ts'
 import type { Ports } from '../tcp/introduction.ts'
 
-const UNITS: Readonly<Record<string, number>> = { '': 1, K: 2 ** 10, M: 2 ** 20, G: 2 ** 30 }
 const {
   interface: networkInterface,
   bpf,
@@ -26,7 +26,7 @@ export const recordOptions = defineOptions({
     default: 0,
     typeName: 'size',
     doc: 'begin a new file when one is that big, such as 100MB',
-    parse: parseSize,
+    parse: readSize,
     format: String,
     accepts: (value): value is number => typeof value === 'number' && value >= 0,
   }),
@@ -54,8 +54,8 @@ export function publishPorts(given: Pick<SniffOptions, 'ports'>): Ports {
 }
 
 /** Such as 100MB or 5G. */
-export function parseSize(given: string): number {
-  const [, digits, unit = ''] = /^(\d+)([KMG]?)(?:i?B)?$/.exec(given) ?? []
-  if (digits === undefined) throw new OptionValueError('must be a size such as 100MB')
-  return Number(digits) * UNITS[unit]!
+function readSize(given: string): number {
+  const bytes = parseSize(given)
+  if (bytes === undefined) throw new OptionValueError('must be a size such as 100MB')
+  return bytes
 }

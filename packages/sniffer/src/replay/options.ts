@@ -1,4 +1,5 @@
 import {
+  addressList,
   boolean,
   choice,
   custom,
@@ -8,16 +9,15 @@ import {
   isHostPort,
   type OptionsOf,
   OptionValueError,
-  parseGoDuration,
   Pattern,
   text,
   textList,
 } from '@tsq/daemon'
-import { isValidName } from '@tsq/protocol'
+import { isValidName, parseCount, parseDuration, parseSize } from '@tsq/protocol'
 
 import { sniffOptions } from '../command/options.ts'
 import { compilePublishFilter, type PublishFilter } from '../filter/publish-filter.ts'
-import { parseSize, recordOptions } from '../record/options.ts'
+import { recordOptions } from '../record/options.ts'
 import { parseRename } from './choice.ts'
 import { parseTarget } from './target/targets.ts'
 
@@ -78,12 +78,12 @@ function pattern(flag: string, doc: string) {
 }
 
 export const replayOptions = defineOptions({
-  targets: textList({
+  targets: addressList({
     flag: 'to',
     doc: 'an nsqd to publish to, host:port; repeat it for more. 10.0.0.1:4150=127.0.0.1:4150 publishes to the second what the first one got',
     check: (given) => given.map(problemOfTarget).find((problem) => problem !== undefined),
   }),
-  lookupdHttpAddresses: textList({
+  lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
     doc: 'an nsqlookupd whose nsqds get it, dealt by connection, host:port',
   }),
@@ -160,8 +160,13 @@ export const replayOptions = defineOptions({
     doc: 'publish no more a second than this, such as 500 or 10MB. The rest waits',
     parse: (given) => {
       const plain = given.replace(/\/s$/, '')
-      if (/^\d+$/.test(plain) && Number(plain) > 0) return { ...NO_LIMIT, publishes: Number(plain) }
-      return { ...NO_LIMIT, bytes: Math.max(1, parseSize(plain)) }
+      const publishes = parseCount(plain) ?? 0
+      if (publishes > 0) return { ...NO_LIMIT, publishes }
+      // `10k` could be meant as a count.
+      const bytes = /[km]$/.test(plain) ? undefined : parseSize(plain)
+      if (bytes === undefined)
+        throw new OptionValueError('must be a size such as 100MB, or a count')
+      return { ...NO_LIMIT, bytes: Math.max(1, bytes) }
     },
     format: () => '',
     accepts: (value): value is Rate => typeof value === 'object' && value !== null,
@@ -174,7 +179,7 @@ export const replayOptions = defineOptions({
     doc: 'what happens to publishes that are late: wait sends them all the same, drop:1s leaves out those that are more than a second late. drop:10s with --live',
     parse: (given) => {
       const [, time] = /^drop:(.+)$/.exec(given) ?? []
-      const latestMs = given === 'wait' ? Infinity : parseGoDuration(time ?? '')
+      const latestMs = given === 'wait' ? Infinity : parseDuration(time ?? '')
       if (latestMs !== undefined && latestMs > 0) return latestMs
       throw new OptionValueError('must be wait, or such as drop:1s')
     },

@@ -71,7 +71,7 @@ export class LiveOutput implements Output {
   }
 
   header(round: number): void {
-    if (round === 0) this.#draw([this.#titleLine(false), this.#paint('first look …', 'dim')])
+    if (round === 0) this.#draw([this.#titleLine(false), this.#paint('waiting for data …', 'dim')])
   }
 
   row(total: Figures, nodes: readonly Figures[]): void {
