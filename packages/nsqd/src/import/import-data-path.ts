@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { type LogFiles, TopicFolders } from '@tsq/broker'
+import { HALF_MADE, type LogFiles, TopicFolders } from '@tsq/broker'
 import { DataPathError, type DataPathLock, lockDataPath } from '@tsq/daemon'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
@@ -16,7 +16,8 @@ import {
   type OldTopic,
   readMetadata,
 } from './queue-files.ts'
-import { type ImportedTopic, TopicImport } from './topic-import.ts'
+import { checkSpace, ImportSpaceError, leastBytesOf } from './space.ts'
+import { IMPORTED_FILE, type ImportedTopic, TopicImport } from './topic-import.ts'
 
 /** Records that the files of NSQ's nsqd have been imported, and the result. */
 export const MARKER_FILE = path.join('topics', '.imported')
@@ -39,15 +40,21 @@ export function importState(dataPath: string): 'nothing' | 'wanted' | 'done' | '
   if (!hasOldFiles(dataPath)) return 'nothing'
   const marker = path.join(dataPath, MARKER_FILE)
   if (!fs.existsSync(marker)) return 'wanted'
-  const { metadataTimeMs } = JSON.parse(fs.readFileSync(marker, 'utf8')) as ImportReport
-  return metadataTimeMs === timeOf(dataPath) ? 'done' : 'changed'
+  const content = fs.readFileSync(marker, 'utf8')
+  try {
+    const { metadataTimeMs } = JSON.parse(content) as ImportReport
+    return metadataTimeMs === timeOf(dataPath) ? 'done' : 'changed'
+  } catch {
+    // A damaged marker still shows that the import was done.
+    return 'changed'
+  }
 }
 
 /**
  * Imports the files that NSQ's nsqd left on a data path, and does not change them. Each topic is imported completely or not at all, so
- * an interrupted import can simply be run again.
+ * an interrupted import can simply be run again. One that fails removes what it has written.
  *
- * @throws {DataPathError} while an nsqd runs there; {MetadataError}; or an error of the file system.
+ * @throws {DataPathError} while an nsqd runs there; {MetadataError}; {ImportSpaceError}; or an error of the file system.
  */
 export async function importDataPath(
   dataPath: string,
@@ -70,8 +77,45 @@ export async function importLocked(
     throw new DataPathError(dataPath, `is in use by another nsqd (process ${holder})`)
   }
   const files = new NodeFiles()
+  const root = path.join(dataPath, 'topics')
+  removeDrafts(files, root)
+  const before = new Set(files.list(root))
+  try {
+    return await importTopics(files, dataPath, options, onProgress)
+  } catch (error) {
+    // Complete topics go too. They take space, and would be out of date if NSQ ran again before the next attempt.
+    removeDrafts(files, root)
+    files.remove(path.join(dataPath, MARKER_FILE))
+    for (const entry of files.list(root)) {
+      if (before.has(entry) || entry.startsWith('.')) continue
+      // A kill during the removal must not leave part of a topic under its name.
+      files.rename(path.join(root, entry), path.join(root, HALF_MADE + entry))
+    }
+    removeDrafts(files, root)
+    const { code, message } = error as NodeJS.ErrnoException
+    const isFull = !(error instanceof ImportSpaceError) && (code === 'ENOSPC' || code === 'EDQUOT')
+    throw isFull ? new ImportSpaceError(message, error) : error
+  }
+}
+
+function removeDrafts(files: LogFiles, root: string): void {
+  for (const entry of files.list(root)) {
+    if (entry.startsWith(HALF_MADE)) files.removeFolder(path.join(root, entry))
+  }
+}
+
+async function importTopics(
+  files: LogFiles,
+  dataPath: string,
+  options: ImportOptions,
+  onProgress: ((progress: Progress) => void) | undefined,
+): Promise<ImportReport> {
   const { topics, queues, leftOut } = plan(dataPath)
   const folders = new TopicFolders(files, dataPath, true)
+  const queuesOf = (name: TopicName): DiskQueue[] => queues.filter(({ topic }) => topic === name)
+  const missing = topics.filter(({ name }) => folders.find(name) === undefined)
+  const leastBytes = missing.reduce((sum, { name }) => sum + leastBytesOf(queuesOf(name)), 0)
+  checkSpace(files, dataPath, 'the import', leastBytes)
   const totalBytes = 2 * queues.reduce((sum, queue) => sum + unreadBytes(queue), 0)
   let doneBytes = 0
   const imported: ImportedTopic[] = []
@@ -79,15 +123,14 @@ export async function importLocked(
     const existing = folders.find(name)
     if (existing !== undefined) {
       // The topic is complete. It comes from an interrupted import, or was created here.
-      const content = files.readWhole(path.join(existing, 'imported.json'))
+      const content = files.readWhole(path.join(existing, IMPORTED_FILE))
       if (content === undefined)
         leftOut.push(`topic ${name} is there already: its old files are left alone`)
       else imported.push(JSON.parse(content.toString()) as ImportedTopic)
       continue
     }
-    const own = queues.filter((queue) => queue.topic === name)
     const draft = folders.draft(name)
-    const steps = new TopicImport(draft, old, own, { files, ...options }).run()
+    const steps = new TopicImport(draft, old, queuesOf(name), { files, ...options }).run()
     let step = await steps.next()
     while (step.done !== true) {
       doneBytes += step.value

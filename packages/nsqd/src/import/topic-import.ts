@@ -10,13 +10,20 @@ import {
   type TopicLog,
   UnsettledMessages,
 } from '@tsq/broker'
-import { idPrefix, EPOCH_LIMIT, readUint32, type TimestampNs } from '@tsq/protocol'
+import {
+  idPrefix,
+  EPOCH_LIMIT,
+  MESSAGE_FRAME_HEADER_BYTES,
+  readUint32,
+  type TimestampNs,
+} from '@tsq/protocol'
 
 import { SystemClock } from '../system/system-clock.ts'
 import { Backlog } from './backlog.ts'
 import type { DiskQueue, OldTopic } from './queue-files.ts'
 import { RecordReader } from './record-reader.ts'
 import { LENGTH_BYTES, RECORD_HEADER_BYTES, type UnreadRange } from './record-scanner.ts'
+import { checkSpace } from './space.ts'
 
 const COMMIT_BYTES = 1024 * 1024
 /** Pauses after this many messages, so that the process can do other things. */
@@ -84,6 +91,7 @@ export class TopicImport {
       }
     }
     this.#order = this.#backlog.inOrder()
+    checkSpace(this.#files, this.#folder.path, `topic ${this.#old.name}`, this.#framesBytes())
     const log = openDraftLog(this.#folder.path, {
       files: this.#files,
       clock: new SystemClock(),
@@ -117,6 +125,17 @@ export class TopicImport {
     }
     if (log.failure !== undefined) throw log.failure
     return this.#finish(log.endSequence, topicStart)
+  }
+
+  #framesBytes(): number {
+    let bytes = 0
+    for (const section of SECTIONS) {
+      for (const { from } of this.#messages(section)) {
+        const recordBytes = LENGTH_BYTES + this.#backlog.lengths[this.#order[from]!]!
+        bytes += recordBytes - RECORD_HEADER_BYTES + MESSAGE_FRAME_HEADER_BYTES
+      }
+    }
+    return bytes
   }
 
   /** Each message of a section once, in the order of publishing. */

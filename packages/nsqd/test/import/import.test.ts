@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import path from 'node:path'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 
 import { Client, until } from '@tsq/testing'
 
@@ -15,6 +15,7 @@ import {
   writeMetadata,
   writeQueue,
 } from '../support/old-data-path.ts'
+import { NodeFiles } from '../../src/system/node-files.ts'
 import { post } from '../support/http.ts'
 import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
 
@@ -277,5 +278,55 @@ describe('an import from nsqd 1.x', () => {
       '"bad name" is no name of a topic',
       'the queue of channel y#ephemeral/c is of an ephemeral one',
     ])
+  })
+})
+
+describe('an import that does not fit', () => {
+  const MIB = 1024 * 1024
+
+  /** Topic b has two channels with 1 MiB each, of different messages. */
+  async function setUp(t: TestContext, freeBytes: number) {
+    const dataPath = await temporaryFolder(t)
+    const large = (id: number) => oldRecords([{ ...oldMessage(id, 0), body: 'x'.repeat(MIB) }])
+    writeQueue(dataPath, 'a', { '000000.dat': oldRecords(range(0, 5)) })
+    writeQueue(dataPath, 'b:one', { '000000.dat': large(10) })
+    writeQueue(dataPath, 'b:two', { '000000.dat': large(11) })
+    t.mock.method(NodeFiles.prototype, 'space', () => ({ freeBytes, totalBytes: 8 * MIB }))
+    const topics = () =>
+      fs.readdirSync(path.join(dataPath, 'topics')).filter((name) => name !== '.epoch')
+    return { dataPath, topics }
+  }
+
+  it('is refused before anything is read, with both sizes', async (t) => {
+    const { dataPath, topics } = await setUp(t, 1.5 * MIB)
+    const importing = importDataPath(dataPath, OPTIONS, () => assert.fail('it has started'))
+    await assert.rejects(
+      importing,
+      /the import needs at least 2(\.0)? MiB, but only 1.5 MiB is free/,
+    )
+    assert.deepEqual(topics(), [])
+  })
+
+  it('is undone when a topic turns out larger than its largest channel', async (t) => {
+    const { dataPath, topics } = await setUp(t, 2.5 * MIB)
+    await assert.rejects(importDataPath(dataPath, OPTIONS), /topic b needs at least 3/)
+    assert.deepEqual(topics(), [])
+  })
+
+  it('is undone when the disk fills up meanwhile, keeps other topics, and can be repeated', async (t) => {
+    const { dataPath, topics } = await setUp(t, 8 * MIB)
+    fs.mkdirSync(path.join(dataPath, 'topics', 'own'), { recursive: true })
+    const before = filesIn(dataPath)
+    t.mock.method(NodeFiles.prototype, 'writev').mock.mockImplementationOnce(() => {
+      throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' })
+    }, 2)
+    await assert.rejects(importDataPath(dataPath, OPTIONS), /not enough disk space.*ENOSPC/)
+    assert.deepEqual(topics(), ['own'])
+    assert.deepEqual(filesIn(dataPath), before)
+    const report = await importDataPath(dataPath, OPTIONS)
+    assert.deepEqual(
+      report!.topics.map(({ messages }) => messages),
+      [5, 2],
+    )
   })
 })
