@@ -5,6 +5,8 @@ import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol
 import { Alarms } from './alarms.ts'
 import { Checkpointer } from './checkpoint/checkpointer.ts'
 import { type Clock, GuardedClock } from './clock.ts'
+import { Compactor } from './compaction/compactor.ts'
+import { DiskPressure } from './compaction/disk-pressure.ts'
 import type { AdoptedTopics } from './joined/adopted-topics.ts'
 import { ClosedTopic } from './joined/closed-topic.ts'
 import type { Copies } from './copies.ts'
@@ -32,7 +34,6 @@ import { Turn } from './turn.ts'
 const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
-const ROOM_NOTE_INTERVAL_MS = 60_000
 
 /** Takes what an operator should know. */
 export type Note = (level: 'info' | 'warn' | 'error', text: string) => void
@@ -55,6 +56,7 @@ export class Broker implements TopicHost {
   readonly random: () => number
   readonly turn: Turn
   readonly alarms: Alarms
+  readonly compactor: Compactor
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
   readonly topicRules: TopicRules
@@ -75,7 +77,6 @@ export class Broker implements TopicHost {
   readonly #closed = new Map<TopicName, TopicFolder>()
   readonly #uncleanStops: number
   #nextDefectMs = 0
-  #nextRoomNoteMs = 0
   /** While draining, publishes are refused. */
   isDraining = false
   readonly isAdopting = false
@@ -112,6 +113,7 @@ export class Broker implements TopicHost {
     // It guards each of its members itself.
     this.turn = new Turn(world.clock, onDefect)
     this.alarms = new Alarms(clock, onDefect)
+    this.compactor = new Compactor(clock, onDefect)
     this.nodeId = options.nodeId
     this.#checkpointer = new Checkpointer(clock, onDefect)
     // Checked when the options were read.
@@ -157,7 +159,7 @@ export class Broker implements TopicHost {
     this.#uncleanStops = this.#folders.begin((label) => copies?.keepsRunLabel?.(label) === true)
     if (this.#uncleanStops > 0)
       this.note('warn', 'the last nsqd on this data path did not stop in order')
-    this.#watchDisk()
+    this.#watchDisk(options.dataPath)
     const damaged = (text: string): void => this.note('error', text)
     for (const folder of this.#folders.open(damaged)) {
       if (copies?.isCopied(folder.name) === true) this.#closed.set(folder.name, folder)
@@ -236,7 +238,12 @@ export class Broker implements TopicHost {
 
   #makeFolder(name: TopicName): TopicFolder {
     this.logContext.leftovers.finish(removalOf(name))
-    return this.#folders.create(name)
+    try {
+      return this.#folders.create(name)
+    } catch (error) {
+      if (!this.logContext.disk.makeRoomAfter(error as Error)) throw error
+      return this.#folders.create(name)
+    }
   }
 
   #open(folder: TopicFolder, uncleanStops: number): Topic {
@@ -387,9 +394,11 @@ export class Broker implements TopicHost {
     return this.#folders.isMarked ? undefined : this.failure()?.message
   }
 
-  #watchDisk(): void {
+  #watchDisk(dataPath: string): void {
     const { disk } = this.logContext
-    disk.onFull = (): boolean => this.#makeRoom()
+    const pressure = new DiskPressure(dataPath, this.logContext, this.compactor, this.note)
+    disk.beforeWrite = (bytes): void => pressure.beforeWrite(bytes)
+    disk.onFull = (): boolean => pressure.makeRoom()
     disk.onWell = (): void => {
       this.#folders.mark()
       this.note('info', 'DISK: takes what is written again')
@@ -403,31 +412,6 @@ export class Broker implements TopicHost {
         `DISK: publishes are refused until it takes them - ${(error as Error).message}`,
       )
     }
-  }
-
-  /** Deletes what nobody needs, then one segment of history, the oldest of all topics. Returns whether there was any. */
-  #makeRoom(): boolean {
-    let oldest: Topic | undefined
-    let oldestMs = Infinity
-    let freedBytes = 0
-    for (const topic of this.#topics.values()) {
-      freedBytes += topic.log.diskBytes
-      topic.deleteUnneeded()
-      freedBytes -= topic.log.diskBytes
-      const sinceMs = topic.past.sinceMs
-      if (sinceMs >= oldestMs) continue
-      oldest = topic
-      oldestMs = sinceMs
-    }
-    if (oldest === undefined) return freedBytes > 0
-    oldest.past.giveUpOldest()
-    const now = this.clock.now()
-    if (now >= this.#nextRoomNoteMs) {
-      this.#nextRoomNoteMs = now + ROOM_NOTE_INTERVAL_MS
-      const until = new Date(oldestMs).toISOString()
-      this.note('warn', `DISK: full, so history of topic ${oldest.name} up to ${until} makes room`)
-    }
-    return true
   }
 
   /** Persists everything. Subscribers and publishers must be gone. */

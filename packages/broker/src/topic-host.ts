@@ -4,6 +4,7 @@ import type { Alarms } from './alarms.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
 import type { Clock } from './clock.ts'
+import type { Compactor } from './compaction/compactor.ts'
 import type { Copies } from './copies.ts'
 import type { LogContext } from './log/context.ts'
 import type { TopicRules } from './settings/rules.ts'
@@ -17,6 +18,7 @@ export interface TopicHost {
   readonly random: () => number
   readonly alarms: Alarms
   readonly turn: Turn
+  readonly compactor: Compactor
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
   /** What the configuration file says of topics. */

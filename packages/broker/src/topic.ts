@@ -108,6 +108,7 @@ export class Topic implements ChannelHost {
     this.apply(this.settings.forTopic())
     this.applyTtl()
     if (folder !== undefined) this.intake.restoreIds(this.settings.forTopic())
+    if (folder !== undefined) host.compactor.add(this, host.logContext)
   }
 
   get isPaused(): boolean {
@@ -424,6 +425,7 @@ export class Topic implements ChannelHost {
   /** Deletes the messages that all channels are past and that are not kept as history. */
   deleteUnneeded(): void {
     this.past.deleteUnneeded()
+    if (!this.isEphemeral) this.#host.compactor.changed(this)
   }
 
   /** Whether a message of the range, end exclusive, is owed to a lasting channel, or to the first one to come. */
@@ -462,6 +464,7 @@ export class Topic implements ChannelHost {
   /** The topic is deleted: closes the subscribers of its channels and fails open publishes. */
   exit(): void {
     this.isExiting = true
+    this.#host.compactor.remove(this)
     this.retention.stop()
     this.saver.stop()
     for (const channel of this.channels.values()) {
@@ -485,6 +488,7 @@ export class Topic implements ChannelHost {
   async close(): Promise<void> {
     if (this.intake.isDirty) this.commit()
     this.isExiting = true
+    this.#host.compactor.remove(this)
     this.retention.stop()
     await this.log.close()
     this.saver.isPersisted = this.log.failure === undefined

@@ -6,6 +6,7 @@ import type { Channel } from '../channel/channel.ts'
 import type { ChannelLimits } from '../channel/host.ts'
 import { Checkpointer } from '../checkpoint/checkpointer.ts'
 import type { Clock } from '../clock.ts'
+import type { Compactor } from '../compaction/compactor.ts'
 import type { Copies } from '../copies.ts'
 import type { LogContext } from '../log/context.ts'
 import { Leftovers } from '../log/leftovers.ts'
@@ -41,6 +42,7 @@ export class AdoptedTopics implements TopicHost {
   readonly random: () => number
   readonly turn: Turn
   readonly alarms: Alarms
+  readonly compactor: Compactor
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
   readonly topicRules: TopicRules
@@ -77,6 +79,7 @@ export class AdoptedTopics implements TopicHost {
     this.random = own.random
     this.turn = own.turn
     this.alarms = own.alarms
+    this.compactor = own.compactor
     this.channelLimits = own.channelLimits
     this.topicRules = own.topicRules
     // Those of the broker go by names of topics, which may be the same here.

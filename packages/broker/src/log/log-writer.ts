@@ -14,7 +14,7 @@ const MEMORY_FLUSH_BYTES = 1024 * 1024
 /** How many failed ranges are remembered for publishers that have not been told yet. */
 const MAX_FAILED_RANGES = 1_024
 /** How often a write is tried on a full disk while there is history to make room. Segments may be small. */
-const MOST_TRIES = 5
+const MOST_TRIES = 4
 /** How many syncs closing waits for at most. */
 const LAST_SYNCS = 3
 

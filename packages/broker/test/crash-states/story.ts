@@ -28,6 +28,7 @@ interface OpenPublish extends Publish {
 export class Story {
   /** How many states were tried. */
   states = 0
+  compactions = 0
   readonly #random: Random
   /** Decides how crashes go, so that trying more of them does not change the story. */
   readonly #fate: Random
@@ -82,6 +83,7 @@ export class Story {
     }
     if (this.#random.chance(0.3)) await this.#broker.close()
     this.#throwFailure()
+    this.compactions += this.#broker.logContext.figures.compactions
     this.#crash()
   }
 
@@ -193,6 +195,7 @@ export class Story {
       [3, () => broker.run()],
       [2, () => broker.advance(random.pick([50, 1_100, 2_100]))],
       [8, () => this.#consume(topic, channel)],
+      [0.5, () => this.#leaveStragglers(topic)],
       [1, () => this.#useEphemeral(topic)],
       [1, () => this.#pause(topic, channel)],
       [0.7, () => this.#empty(topic, channel)],
@@ -252,6 +255,25 @@ export class Story {
         channel.settle(body)
       }
     }
+  }
+
+  /** Consumers finish most of several segments, and then compaction gets its turn. */
+  #leaveStragglers(topic: KnownTopic): void {
+    const broker = this.#broker
+    if (topic.channels.size === 0) this.#consume(topic, undefined)
+    for (let i = 0; i < 5; i++) {
+      this.#publish(topic)
+      broker.run()
+      this.#look()
+    }
+    for (const channel of topic.channels.values()) {
+      if (!this.#readers.has(channel)) this.#consume(topic, channel)
+      broker.run()
+      this.#consume(topic, channel)
+    }
+    if (this.#random.chance(0.3)) broker.compactor.reclaim(Infinity)
+    // Leaves the rewrite unfinished, so that the next steps happen in the middle of it.
+    else broker.clock.advance(3_000)
   }
 
   #useEphemeral(topic: KnownTopic): void {

@@ -77,7 +77,7 @@ test('a deferred message pins no segment but its own', () => {
   broker.advance(100_000)
   assert.deepEqual(consumer.finishAll(), ['d'])
   broker.advance(CHECKPOINT_MS)
-  assert.equal(broker.segments().length, 1)
+  assert.deepEqual(broker.segments(), [], 'the active segment of an idle topic goes too')
 })
 
 test('what a topic buffers for its first channel is kept', () => {

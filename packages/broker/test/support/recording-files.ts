@@ -207,6 +207,13 @@ export class RecordingFiles implements LogFiles {
     this.onChange({ what: 'sync folder', file: folder })
   }
 
+  syncFolderLater(folder: string, done: (error: Error | null) => void): void {
+    this.clock.soon(() => {
+      if (this.#find(folder) !== undefined) this.syncFolder(folder)
+      done(null)
+    })
+  }
+
   rename(from: string, to: string): void {
     const node = this.#find(from)
     if (node === undefined) throw systemError('ENOENT', from)

@@ -1,0 +1,88 @@
+import type { Note } from '../broker.ts'
+import type { LogContext } from '../log/context.ts'
+import type { Topic } from '../topic.ts'
+import type { Compactor } from './compactor.ts'
+
+/** Free space is checked after a quarter of it has been written, within these limits. */
+const MIN_CHECK_BYTES = 64 * 1024
+const MAX_CHECK_BYTES = 16 * 1024 * 1024
+/** After an attempt that freed nothing, the next waits this many times as long as it took. */
+const BACKOFF_FACTOR = 20
+const WARN_INTERVAL_MS = 60_000
+
+/** Frees space on a disk that is nearly or completely full. */
+export class DiskPressure {
+  readonly #dataPath: string
+  readonly #context: LogContext
+  readonly #compactor: Compactor
+  readonly #note: Note
+  #bytesUntilCheck = 0
+  #nextAttemptMs = 0
+  #nextWarningMs = 0
+
+  constructor(dataPath: string, context: LogContext, compactor: Compactor, note: Note) {
+    this.#dataPath = dataPath
+    this.#context = context
+    this.#compactor = compactor
+    this.#note = note
+  }
+
+  /** Compacts before the disk is full, since a rewrite needs room itself. Hot: runs for every commit. */
+  beforeWrite(bytes: number): void {
+    this.#bytesUntilCheck -= bytes
+    if (this.#bytesUntilCheck > 0) return
+    const { clock, openFiles, options } = this.#context
+    const space = openFiles.files.space?.(this.#dataPath)
+    const freeBytes = (space?.freeBytes ?? Infinity) - bytes
+    this.#bytesUntilCheck = Math.min(Math.max(freeBytes / 4, MIN_CHECK_BYTES), MAX_CHECK_BYTES)
+    if (space === undefined) return
+    const reserveBytes = Math.min(options.maxBytesPerFile * 0.75, space.totalBytes / 3)
+    const startMs = clock.now()
+    if (freeBytes >= reserveBytes || startMs < this.#nextAttemptMs) return
+    if (this.#reclaim(reserveBytes - freeBytes)) return
+    this.#nextAttemptMs = clock.now() + (clock.now() - startMs) * BACKOFF_FACTOR
+  }
+
+  /** A write has failed for lack of space. Returns whether any was freed. History goes only if nothing else can. */
+  makeRoom(): boolean {
+    const hadDraft = this.#compactor.hasTask
+    return (
+      this.#reclaim(this.#context.options.maxBytesPerFile) ||
+      hadDraft ||
+      this.#deleteOldestHistory()
+    )
+  }
+
+  #reclaim(wantedBytes: number): boolean {
+    const { topics } = this.#compactor
+    const usedBytes = (): number => topics.reduce((sum, { log }) => sum + log.diskBytes, 0)
+    const before = usedBytes()
+    for (const topic of topics) topic.deleteUnneeded()
+    const leftBytes = wantedBytes - (before - usedBytes())
+    if (leftBytes > 0) this.#compactor.reclaim(leftBytes)
+    return usedBytes() < before
+  }
+
+  /** Deletes one segment of history, the oldest of all topics. Returns whether there was one. */
+  #deleteOldestHistory(): boolean {
+    let oldest: Topic | undefined
+    let oldestMs = Infinity
+    for (const topic of this.#compactor.topics) {
+      // Nobody knows how much of it is wanted.
+      if (topic.settings.isDamaged) continue
+      const { sinceMs } = topic.past
+      if (sinceMs >= oldestMs) continue
+      oldest = topic
+      oldestMs = sinceMs
+    }
+    if (oldest === undefined) return false
+    oldest.past.giveUpOldest()
+    const now = this.#context.clock.now()
+    if (now >= this.#nextWarningMs) {
+      this.#nextWarningMs = now + WARN_INTERVAL_MS
+      const until = new Date(oldestMs).toISOString()
+      this.#note('warn', `DISK: full, deleting the history of topic ${oldest.name} up to ${until}`)
+    }
+    return true
+  }
+}

@@ -1,0 +1,98 @@
+import type { Channel } from '../channel/channel.ts'
+import { sortInSteps } from '../checkpoint/sort-in-steps.ts'
+import { Holes } from '../log/holes.ts'
+import { countUpTo } from '../sorted.ts'
+import type { Steps } from '../steps.ts'
+import type { Topic } from '../topic.ts'
+
+/** How many numbers are merged between two pauses. */
+const STEP = 32_768
+
+/**
+ * A snapshot of the messages that a topic's channels still need. Channels need fewer as they go on, so it stays a superset
+ * until one of them moves back ({@link isValidFor}).
+ */
+export class LiveMessages {
+  /** The lowest cursor. */
+  cursor = Infinity
+  readonly #topic: Topic
+  readonly #epochs = new Map<Channel, number>()
+  /** In flight, requeued, deferred, held or being dead-lettered in some channel. Ascending. */
+  #unsettled: Float64Array
+  /** Ahead of some cursor and not dropped there. */
+  readonly #unread = new Holes()
+  /** Deferred and single-channel messages below are live only while they are unsettled, wherever the cursors are. */
+  #absorbed = Infinity
+
+  private constructor(topic: Topic) {
+    this.#topic = topic
+    // The last message on disk tells the next start where the sequence numbers continue.
+    this.#unsettled = Float64Array.of(topic.log.segments!.endSequence - 1)
+  }
+
+  /** Covers the messages below `end`, which all channels must have received. */
+  static *of(topic: Topic, end: number): Steps<LiveMessages> {
+    const live = new LiveMessages(topic)
+    for (const channel of Array.from(topic.channels.values())) {
+      const { window } = channel.view()
+      const { cursor } = window
+      live.#epochs.set(channel, channel.epoch)
+      live.cursor = Math.min(live.cursor, cursor)
+      live.#absorbed = Math.min(live.#absorbed, Math.max(cursor, channel.absorbedSequence))
+      live.#unread.addSorted([...window.droppedAhead.outside(cursor, end)])
+      const unsettled = yield* sortInSteps(window.unsettledSequences())
+      live.#unsettled = yield* union(live.#unsettled, unsettled)
+    }
+    live.#unread.subtract(topic.log.holes)
+    return live
+  }
+
+  /** Whether every message of the range that is needed now is in the snapshot. A seek or copy changes a channel's epoch. */
+  isValidFor(from: number, to: number): boolean {
+    if (to > this.#topic.past.compactableEnd) return false
+    for (const channel of this.#topic.channels.values()) {
+      if (this.#epochs.get(channel) === channel.epoch) continue
+      if (channel.cursor < to || channel.view().window.hasUnsettledIn(from, to)) return false
+    }
+    return true
+  }
+
+  /** The first live message at or after `sequence`, or Infinity. @param isDeferred whether its batch has a due time. */
+  next(sequence: number, isDeferred = false): number {
+    const unsettled = this.#unsettled[countUpTo(this.#unsettled, sequence - 1)] ?? Infinity
+    const from = isDeferred ? Math.max(sequence, this.#absorbed) : sequence
+    return Math.min(unsettled, this.#unread.nextFrom(from))
+  }
+
+  /** The end, at most `limit`, of the run of live messages that begins at `sequence`. */
+  endOfRun(sequence: number, limit: number, isDeferred: boolean): number {
+    let end = sequence
+    while (end < limit && this.next(end, isDeferred) === end) {
+      end = isDeferred ? end + 1 : Math.max(end + 1, this.#unread.skip(end))
+    }
+    return Math.min(end, limit)
+  }
+
+  unsettledIn(from: number, to: number): number {
+    return countUpTo(this.#unsettled, to - 1) - countUpTo(this.#unsettled, from - 1)
+  }
+
+  /** Includes deferred messages that are settled already: only their batches tell them apart. */
+  unreadIn(from: number, to: number): number {
+    return this.#unread.countIn(from, to)
+  }
+}
+
+function* union(a: Float64Array, b: Float64Array): Steps<Float64Array> {
+  const all = new Float64Array(a.length + b.length)
+  let count = 0
+  for (let i = 0, k = 0; i < a.length || k < b.length;) {
+    const fromA = i < a.length ? a[i]! : Infinity
+    const fromB = k < b.length ? b[k]! : Infinity
+    if (fromA <= fromB) i += 1
+    if (fromB <= fromA) k += 1
+    all[count++] = Math.min(fromA, fromB)
+    if (count % STEP === 0) yield
+  }
+  return all.subarray(0, count)
+}

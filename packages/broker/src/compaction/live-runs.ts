@@ -1,0 +1,87 @@
+import { frameBytesAt } from '@tsq/protocol'
+
+import { BATCH_HEADER_BYTES, type Batched } from '../log/batch.ts'
+import type { OpenFiles } from '../log/open-files.ts'
+import { BatchScanner } from '../log/scan.ts'
+import type { Segment } from '../log/segment.ts'
+import { framesBytes } from '../log/tail.ts'
+import type { Steps } from '../steps.ts'
+import type { LiveMessages } from './live-messages.ts'
+
+export interface RunVisitor {
+  /** Consecutive live messages of one batch. `frames` is borrowed for the call. */
+  live(run: Batched, frames: Buffer): void
+  /** Deferred or single-channel messages that are not live. Complete only from the lowest cursor on. */
+  deadDeferred?(from: number, to: number): void
+}
+
+/**
+ * Visits the live messages of a segment, reading only the index blocks that have some. Ends early if the segment is deleted.
+ *
+ * @throws what the file system reports, and for damage near a live message: delivery reports the loss, and compaction
+ * must not hide it.
+ */
+export function* visitLiveRuns(
+  open: OpenFiles,
+  segment: Segment,
+  live: LiveMessages,
+  visitor: RunVisitor,
+): Steps<void> {
+  for (let index = 0; index < segment.placeCount && !segment.isRemoved; index++) {
+    const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
+    if (live.next(firstSequence) >= endSequence) continue
+    // Opened again after each pause, in which the file may have been closed.
+    const { descriptor } = open.use(segment.file, 'read')
+    const range = { fromByte, fileBytes: toByte, lowestSequence: firstSequence }
+    const scanner = new BatchScanner(open.files, descriptor, { checkFrames: true, ...range })
+    while (scanner.next() && scanner.isUnbroken) visitBatch(scanner, live, visitor)
+    if (!scanner.isUnbroken) throw new Error(`corrupt data in bytes ${fromByte}-${toByte}`)
+    yield
+  }
+}
+
+function visitBatch(scanner: BatchScanner, live: LiveMessages, visitor: RunVisitor): void {
+  const { firstSequence, count, dueMs, hasHeaders } = scanner.header
+  const batchEnd = firstSequence + count
+  const isDeferred = dueMs !== 0
+  const frames = scanner.frames()
+  let offset = 0
+  for (let sequence = firstSequence; sequence < batchEnd;) {
+    const from = Math.min(live.next(sequence, isDeferred), batchEnd)
+    if (isDeferred && from > sequence) visitor.deadDeferred?.(sequence, from)
+    if (from === batchEnd) return
+    const start = offset + framesBytes(frames, offset, from - sequence)
+    sequence = live.endOfRun(from, batchEnd, isDeferred)
+    offset = start + framesBytes(frames, start, sequence - from)
+    const run = { firstSequence: from, count: sequence - from, dueMs, hasHeaders }
+    visitor.live(run, frames.subarray(start, offset))
+  }
+}
+
+export interface LiveSize {
+  /** The size of the segment after compaction. */
+  bytes: number
+  /** The most that one message contributes to it. */
+  largestBytes: number
+}
+
+/** Reads the size of the live messages. Their count does not tell it: a few large ones may fill the segment. */
+export function* measureLive(
+  open: OpenFiles,
+  segment: Segment,
+  live: LiveMessages,
+): Steps<LiveSize> {
+  const size = { bytes: 0, largestBytes: 0 }
+  yield* visitLiveRuns(open, segment, live, {
+    live(_run, frames) {
+      size.bytes += BATCH_HEADER_BYTES + frames.length
+      for (let at = 0; at < frames.length; at += frameBytesAt(frames, at)) {
+        size.largestBytes = Math.max(
+          size.largestBytes,
+          BATCH_HEADER_BYTES + frameBytesAt(frames, at),
+        )
+      }
+    },
+  })
+  return size
+}

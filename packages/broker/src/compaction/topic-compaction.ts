@@ -1,0 +1,265 @@
+import path from 'node:path'
+
+import { isDefect } from '../assert.ts'
+import { MAX_SKIPPED } from '../log/batch.ts'
+import type { LogContext } from '../log/context.ts'
+import { isFull } from '../log/disk-health.ts'
+import type { Segment } from '../log/segment.ts'
+import type { Segments } from '../log/segments.ts'
+import type { Steps } from '../steps.ts'
+import type { Topic } from '../topic.ts'
+import { LiveMessages } from './live-messages.ts'
+import { type LiveSize, measureLive } from './live-runs.ts'
+import { Rewrite } from './rewrite.ts'
+import type { Task } from './task.ts'
+
+/** A segment is rewritten once at most this share of it is live. So no more is copied than is freed. */
+const LIVE_SHARE = 1 / 2
+const LIVE_SHARE_UNDER_PRESSURE = 3 / 4
+/** Smaller segments are merged with their neighbours, and are not sealed for being idle. */
+const SMALL_BYTES = 1024 * 1024
+/** A smaller segment is not worth a rewrite of its own. */
+const TINY_BYTES = 16 * 1024
+/** How many small segments in a row are merged even though nothing is freed. */
+const MERGE_COUNT = 4
+/** Most segments are fully settled within this time after the last cursor has left them, and need no rewrite. */
+const GRACE_MS = 1_000
+/** A segment that is being written or consumed is left alone until that has stopped for this long. */
+const IDLE_MS = 10_000
+const RETRY_MS = 60_000
+
+interface SegmentState {
+  /** The end of the segment, and the lowest cursor clamped to it, since `sinceMs`. */
+  end: number
+  cursor: number
+  sinceMs: number
+  retryAtMs: number
+  /** `count` is how many messages may have been live then. */
+  measured: (LiveSize & { readonly count: number; readonly atMs: number }) | undefined
+}
+
+/** Adjacent segments that become one. */
+interface Group {
+  readonly sources: Segment[]
+  liveBytes: number
+  freesSpace: boolean
+}
+
+/** Decides which segments of a topic are compacted, and when. */
+export class TopicCompaction {
+  /** Whether another pass may find work even if the topic does not change. */
+  isWaiting = false
+  readonly #topic: Topic
+  readonly #context: LogContext
+  readonly #segments: Segments
+  readonly #smallBytes: number
+  readonly #tinyBytes: number
+  readonly #states = new WeakMap<Segment, SegmentState>()
+
+  constructor(topic: Topic, context: LogContext) {
+    this.#topic = topic
+    this.#context = context
+    this.#segments = topic.log.segments!
+    this.#smallBytes = Math.min(SMALL_BYTES, context.options.maxBytesPerFile / 4)
+    this.#tinyBytes = Math.min(TINY_BYTES, this.#smallBytes)
+  }
+
+  /** False for a log that is too small to gain anything. */
+  get isWorthAPass(): boolean {
+    const { list, active } = this.#segments
+    return list.length > 1 || (list[0]?.bytes ?? 0) >= (active ? this.#smallBytes : this.#tinyBytes)
+  }
+
+  /** The routine pass. */
+  *pass(): Task<void> {
+    this.isWaiting = this.#topic.past.hasHolds
+    const end = this.#topic.past.compactableEnd
+    const ready = this.#candidates(end, this.#smallBytes).filter((segment) =>
+      this.#isQuiet(segment),
+    )
+    if (ready.length === 0) return
+    const live = yield* LiveMessages.of(this.#topic, end)
+    let group: Group | undefined
+    for (const segment of ready) {
+      const liveBytes = yield* this.#sizeIfSparse(segment, live, end, false)
+      const isSmall = segment.bytes < this.#smallBytes && this.#isUsable(segment)
+      if (liveBytes === undefined && !isSmall) continue
+      const bytes = liveBytes ?? segment.bytes
+      if (group === undefined || !this.#canJoin(group, segment, bytes, live)) {
+        if (group !== undefined) yield* this.#compact(group, live)
+        group = { sources: [], liveBytes: 0, freesSpace: false }
+      }
+      group.sources.push(segment)
+      group.liveBytes += bytes
+      group.freesSpace ||= liveBytes !== undefined
+    }
+    if (group !== undefined) yield* this.#compact(group, live)
+  }
+
+  /** Frees space without waiting, one segment at a time, since that needs the least room. Must run without pauses. */
+  *reclaim(isEnough: () => boolean): Task<void> {
+    const end = this.#topic.past.compactableEnd
+    const candidates = this.#candidates(end, this.#tinyBytes)
+    if (candidates.length === 0) return
+    const live = yield* LiveMessages.of(this.#topic, end)
+    for (const segment of candidates) {
+      if (isEnough()) return
+      const liveBytes = yield* this.#sizeIfSparse(segment, live, end, true)
+      if (liveBytes === undefined) continue
+      try {
+        if (yield* this.#rewriteIfRoom(segment, liveBytes, live)) continue
+        new Rewrite(this.#topic, this.#context, [segment], live, true).truncate()
+      } catch (error) {
+        this.#failed([segment], error as Error)
+      }
+    }
+  }
+
+  /** Returns false if there is no room for the draft. */
+  *#rewriteIfRoom(segment: Segment, liveBytes: number, live: LiveMessages): Task<boolean> {
+    if (liveBytes > this.#freeBytes(segment) + this.#smallBytes) return false
+    try {
+      // The rewrite removes it anyway, and on a full disk its blocks may be all the room there is.
+      this.#context.openFiles.files.remove(segment.indexFile)
+      yield* new Rewrite(this.#topic, this.#context, [segment], live, true).run()
+      return true
+    } catch (error) {
+      if (isFull(error as Error)) return false
+      throw error
+    }
+  }
+
+  #freeBytes({ file }: Segment): number {
+    return this.#context.openFiles.files.space?.(path.dirname(file))?.freeBytes ?? Infinity
+  }
+
+  #candidates(end: number, minActiveBytes: number): Segment[] {
+    const { list, active } = this.#segments
+    return list.filter(
+      (segment) =>
+        segment.endSequence <= end &&
+        segment.endSequence - segment.firstSequence <= MAX_SKIPPED &&
+        (segment !== active || segment.bytes >= minActiveBytes) &&
+        this.#isUsable(segment),
+    )
+  }
+
+  #isUsable(segment: Segment): boolean {
+    if (segment.isRemoved || segment.hasUnreadable || segment.placeCount === 0) return false
+    return this.#hasCome(this.#stateOf(segment).retryAtMs)
+  }
+
+  #isQuiet(segment: Segment): boolean {
+    const { firstSequence, endSequence: end } = segment
+    const cursor = Math.min(Math.max(this.#topic.past.lowestCursor, firstSequence), end)
+    const state = this.#stateOf(segment)
+    if (state.cursor !== cursor) {
+      state.cursor = cursor
+      state.sinceMs = this.#context.clock.now()
+    }
+    const isInUse = segment === this.#segments.active || (cursor > firstSequence && cursor < end)
+    return this.#hasCome(state.sinceMs + (isInUse ? IDLE_MS : GRACE_MS))
+  }
+
+  /** Whether it is `atMs` yet. If not, asks for another pass. */
+  #hasCome(atMs: number): boolean {
+    if (this.#context.clock.now() >= atMs) return true
+    this.isWaiting = true
+    return false
+  }
+
+  #stateOf(segment: Segment): SegmentState {
+    let state = this.#states.get(segment)
+    if (state?.end !== segment.endSequence) {
+      const sinceMs = this.#context.clock.now()
+      state = { end: segment.endSequence, cursor: 0, sinceMs, retryAtMs: 0, measured: undefined }
+      this.#states.set(segment, state)
+    }
+    return state
+  }
+
+  /** The live bytes of a segment if it is worth a rewrite, in which case it is also sealed. */
+  *#sizeIfSparse(
+    segment: Segment,
+    live: LiveMessages,
+    end: number,
+    isUrgent: boolean,
+  ): Steps<number | undefined> {
+    const { firstSequence, endSequence, messageCount, bytes } = segment
+    const unsettled = live.unsettledIn(firstSequence, endSequence)
+    const unread = live.unreadIn(firstSequence, endSequence)
+    const isAllUnread = unread >= messageCount && segment.deferredBatches === 0
+    if (isAllUnread || unsettled >= messageCount || bytes < this.#tinyBytes) return undefined
+    const mostBytes = bytes * (isUrgent ? LIVE_SHARE_UNDER_PRESSURE : LIVE_SHARE)
+    const count = unsettled + unread
+    const state = this.#stateOf(segment)
+    let { measured } = state
+    if (measured !== undefined && measured.count !== count) {
+      const leastBytes = measured.bytes - (measured.count - count) * measured.largestBytes
+      if (leastBytes > mostBytes) return undefined
+      if (!isUrgent && !this.#hasCome(measured.atMs + IDLE_MS)) return undefined
+      measured = undefined
+    }
+    try {
+      const { openFiles, clock } = this.#context
+      measured ??= { ...(yield* measureLive(openFiles, segment, live)), count, atMs: clock.now() }
+    } catch (error) {
+      this.#failed([segment], error as Error)
+      return undefined
+    }
+    // The active segment may have grown beyond the snapshot in a pause.
+    if (segment.isRemoved || segment.endSequence > end) return undefined
+    state.measured = measured
+    if (measured.bytes > mostBytes) return undefined
+    if (segment === this.#segments.active) this.#segments.seal()
+    return measured.bytes
+  }
+
+  #canJoin(
+    { sources, liveBytes }: Group,
+    segment: Segment,
+    bytes: number,
+    live: LiveMessages,
+  ): boolean {
+    const { list } = this.#segments
+    // Unread segments expire by their newest message, so merging would keep older ones beyond `ttl`.
+    const mayExpire =
+      segment.endSequence > live.cursor &&
+      [...this.#topic.channels.values()].some(({ ttlMs }) => ttlMs < Infinity)
+    return (
+      !mayExpire &&
+      list[list.indexOf(segment) - 1] === sources.at(-1) &&
+      segment.firstSequence >= sources.at(-1)!.endSequence &&
+      liveBytes + bytes <= this.#context.options.maxBytesPerFile / 2 &&
+      segment.endSequence - sources[0]!.firstSequence <= MAX_SKIPPED
+    )
+  }
+
+  *#compact({ sources, liveBytes, freesSpace }: Group, live: LiveMessages): Task<void> {
+    const isConsumed = sources.at(-1)!.endSequence <= live.cursor
+    if (!freesSpace && !(isConsumed && sources.length >= MERGE_COUNT)) return
+    // The draft must not take the room that publishes need. `reclaim` deals with such a disk.
+    if (this.#freeBytes(sources[0]!) < 2 * liveBytes) return
+    this.isWaiting = true
+    try {
+      yield* new Rewrite(this.#topic, this.#context, sources, live, false).run()
+    } catch (error) {
+      this.#failed(sources, error as Error)
+    }
+  }
+
+  #failed(sources: readonly Segment[], error: Error): void {
+    if (isDefect(error)) throw error
+    this.isWaiting = true
+    // Writers report a full disk, and `reclaim` must be able to try again at once.
+    if (isFull(error)) return
+    if (this.#stateOf(sources[0]!).retryAtMs === 0) {
+      this.#topic.note(
+        'warn',
+        `failed to compact ${sources[0]!.file}, will retry - ${error.message}`,
+      )
+    }
+    for (const source of sources)
+      this.#stateOf(source).retryAtMs = this.#context.clock.now() + RETRY_MS
+  }
+}
