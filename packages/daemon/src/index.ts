@@ -48,7 +48,9 @@ export {
 export { HttpError } from './http/http-error.ts'
 export { HttpReply, HttpStream, JSON_TYPE, TEXT_TYPE } from './http/reply.ts'
 export type { HttpRequest } from './http/request.ts'
-export { isCrossSite } from './http/same-site.ts'
+export { crossSiteError } from './http/same-site.ts'
+export { callRoute } from './http/call-route.ts'
+export { isSelectorName } from './http/selectors.ts'
 export type { HttpMethod, Route } from './http/routes.ts'
 
 export {

@@ -1,4 +1,5 @@
 import type { EmbeddedNsqd } from '@tsq/client'
+import type { AdminBroker } from '@tsq/clusterinfo/admin'
 
 /** The same as the options of nsqd with these names; see its manual. */
 interface BrokerLimits {
@@ -38,8 +39,8 @@ export interface InMemoryOptions extends BrokerLimits {
   readonly inMemory: true
 }
 
-/** An nsqd inside this process, without ports. Pass it to producers and consumers in place of an address. */
-export interface EmbeddedBroker extends EmbeddedNsqd, AsyncDisposable {
+/** An nsqd inside this process, without ports. Pass it to producers, consumers and `Admin` in place of an address. */
+export interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
   /** Saves everything and unlocks the folder. Close producers and consumers first. */
   close(): Promise<void>
 }

@@ -3,6 +3,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { sequenceOf } from '../history/places.ts'
 import { isForAnother, dueAloneIn } from '../log/one-channel.ts'
 import type { Topic } from '../topic.ts'
+import { isWaiting } from './dropping.ts'
 
 /** What has become of a message that was cancelled. */
 export interface Cancelled {
@@ -16,32 +17,41 @@ export interface Cancelled {
  * Takes a message from all channels where it waits. Resolves when it cannot come back, not even after a kill; to undefined
  * if there is no such message.
  */
-export async function cancelMessage(topic: Topic, id: string): Promise<Cancelled | undefined> {
+export async function cancelMessage(
+  topic: Topic,
+  id: string,
+  isDryRun = false,
+): Promise<Cancelled | undefined> {
   for (const owner of [topic, ...topic.adopted]) {
     const sequence = sequenceOf(owner, id)
     if (sequence === undefined) continue
     const { log } = owner
     return sequence >= log.firstSequence && log.isThere(sequence)
-      ? cancel(owner, sequence)
+      ? cancel(owner, sequence, isDryRun)
       : undefined
   }
   return undefined
 }
 
-async function cancel(owner: Topic, sequence: number): Promise<Cancelled> {
+async function cancel(owner: Topic, sequence: number, isDryRun: boolean): Promise<Cancelled> {
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
   const channels = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, dueAloneIn(name)),
   )
   if (sequence >= owner.releasedSequence) {
-    await new Promise<void>((resolve) => owner.dropHeld(sequence, resolve))
+    if (!isDryRun) await new Promise<void>((resolve) => owner.dropHeld(sequence, resolve))
     return { cancelled: channels.map(({ name }) => name), late: [] }
   }
-  const cancelled = channels.filter((channel) => channel.take([sequence], false).length > 0)
+  const cancelled = channels.filter((channel) =>
+    isDryRun
+      ? isWaiting(channel.view().window, sequence, due !== 0)
+      : channel.take([sequence], false).length > 0,
+  )
   const late = channels.filter((channel) => !cancelled.includes(channel))
+  const changed = isDryRun ? [] : cancelled
   await Promise.all(
-    cancelled.map((channel) => new Promise<void>((resolve) => channel.onceSaved(resolve))),
+    changed.map((channel) => new Promise<void>((resolve) => channel.onceSaved(resolve))),
   )
   return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
 }

@@ -7,14 +7,15 @@ import {
   frameBytesAt,
   MESSAGE_ID_BYTES,
   parseChannelName,
+  parseTime,
   readSequence,
 } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
 import { LogReader } from '../peek/log-reader.ts'
-import { parseSpan } from '../settings/units.ts'
 import type { Steps } from '../steps.ts'
 import type { Topic } from '../topic.ts'
+import { countUnreadBelow, countUnreadMissingFrom, seekKeepingUnread } from './unread.ts'
 
 const NS_PER_MS = 1_000_000n
 const CHANNEL = 'channel:'
@@ -39,23 +40,31 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
     return name && { kind: 'channel', name }
   }
   if (/^[0-9a-f]{16}$/.test(text)) return { kind: 'message', id: text }
-  const agoMs = parseSpan(text)
-  if (agoMs !== undefined) return { kind: 'time', ms: nowMs - agoMs }
-  if (!/^\d{4}-\d\d-\d\d/.test(text)) return undefined
-  // Otherwise a date alone would be in UTC.
-  const ms = Date.parse(text.length === 10 ? `${text}T00:00` : text)
-  return Number.isNaN(ms) ? undefined : { kind: 'time', ms }
+  const ms = parseTime(text, nowMs)
+  return ms === undefined ? undefined : { kind: 'time', ms }
 }
 
 /** A place that was found: in a topic, and in the adopted ones of its name. */
 export class Start {
   /** The channel to begin like. */
   readonly likeChannel: ChannelName | undefined
+  /** The channel that keeps its unfinished messages from before this position. */
+  readonly keepsUnreadOf: ChannelName | undefined
   readonly #sequences: ReadonlyMap<Topic, number>
 
-  constructor(sequences: ReadonlyMap<Topic, number>, likeChannel?: ChannelName) {
+  constructor(
+    sequences: ReadonlyMap<Topic, number>,
+    likeChannel?: ChannelName,
+    keepsUnreadOf?: ChannelName,
+  ) {
     this.#sequences = sequences
     this.likeChannel = likeChannel
+    this.keepsUnreadOf = keepsUnreadOf
+  }
+
+  /** The same position for a replay that skips nothing. Not for a copy of another channel. */
+  keepingUnread(channel: ChannelName): Start {
+    return new Start(this.#sequences, undefined, channel)
   }
 
   /** The first message to deliver. The end of a topic that has been adopted since. */
@@ -110,7 +119,9 @@ export function moveTo(start: Start, topic: Topic, channel: Channel): void {
   if (source === undefined) {
     log.noteGaps()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
-    channel.seek(Math.min(from, releasedSequence))
+    const sequence = Math.min(from, releasedSequence)
+    if (start.keepsUnreadOf === channel.name) seekKeepingUnread(channel, sequence)
+    else channel.seek(sequence)
   } else if (source !== channel) {
     channel.copy(source)
   }
@@ -124,12 +135,15 @@ export interface StartView {
   readonly time: string | null
   /** How many messages the channel gets from there on, up to now. */
   readonly messages: number
+  /** How many unfinished messages it loses. */
+  readonly skipped: number
 }
 
-/** Looks at a place without going there. */
-export function viewStart(topic: Topic, start: Start): StartView {
+/** Describes a move without making it. @param name the channel to move, if it exists. */
+export function viewStart(topic: Topic, start: Start, name = start.keepsUnreadOf): StartView {
   const topics = [topic, ...topic.adopted]
   let messages = 0
+  let unread = 0
   let first: First | undefined
   for (const one of topics) {
     const { log } = one
@@ -137,11 +151,24 @@ export function viewStart(topic: Topic, start: Start): StartView {
     const source = start.likeChannel && one.channels.get(start.likeChannel)
     const from = Math.max(source?.floor ?? start.sequenceIn(one), log.firstSequence)
     messages += source?.owedCount ?? log.countBetween(from, one.reachableSequence)
+    const channel = name && one.channels.get(name)
+    if (one.channels.size === 0) {
+      // A topic without channels keeps its messages for the first one.
+      unread += log.countBetween(one.releasedSequence, Math.min(from, one.reachableSequence))
+    } else if (channel !== undefined) {
+      unread += source ? countUnreadMissingFrom(channel, source) : countUnreadBelow(channel, from)
+    }
     const found = firstFrom(one, from)
     if (found !== undefined && found.publishedMs < (first?.publishedMs ?? Infinity)) first = found
   }
   const time = first && new Date(first.publishedMs).toISOString()
-  return { from: first?.id ?? null, time: time ?? null, messages }
+  const kept = start.keepsUnreadOf === undefined ? 0 : unread
+  return {
+    from: first?.id ?? null,
+    time: time ?? null,
+    messages: messages + kept,
+    skipped: unread - kept,
+  }
 }
 
 interface First {

@@ -33,8 +33,8 @@ export interface PeekedMessage {
   readonly due?: number
   /** Who holds a message in flight. */
   readonly client?: string
-  /** Absent for a message without any. */
-  readonly headers?: unknown
+  /** JSON text, since parsing would round large numbers. Absent for a message without any. */
+  readonly headers?: string
   readonly body_base64: string
   /** Length of the whole body. */
   readonly body_bytes: number
@@ -172,7 +172,7 @@ export function showMessage(
     state: listed.state,
     ...(listed.dueMs === undefined ? {} : { due: listed.dueMs }),
     ...(client === undefined ? {} : { client }),
-    ...(hasHeaders ? { headers: JSON.parse(whole.toString('utf8', HEADERS_AT, extension)) } : {}),
+    ...(hasHeaders ? { headers: whole.toString('utf8', HEADERS_AT, extension) } : {}),
     body_base64: shown.toString('base64'),
     body_bytes: body.length,
     truncated: shown.length < body.length,

@@ -141,7 +141,9 @@ test('letters are chosen by why the message died, by its id and by their own', a
   const listed = await pileOf(broker).list(ALL, { limit: 3, maxBytes: 1 })
   assert.equal(listed.left, 1)
   const [first, second] = listed.messages
-  const deadId = (second!.headers as Record<string, string>)['##dead_id']!.split('/')[0]!
+  const deadId = (JSON.parse(second!.headers!) as Record<string, string>)['##dead_id']!.split(
+    '/',
+  )[0]!
   assert.deepEqual(await giveBack(broker, { why: 'timed out' }), { count: 0, left: 0 })
   const ids = new Set([first!.id, deadId, 'f'.repeat(16)])
   assert.deepEqual(await giveBack(broker, { ids, why: 'requeued' }), { count: 2, left: 0 })

@@ -101,6 +101,8 @@ export interface EffectiveSettings {
   readonly channels: Readonly<Record<string, Readonly<Record<string, string>>>>
   /** Whether the node could not read its stored settings. */
   readonly damaged: boolean
+  /** Values that were accepted but may be mistakes, and how to repair damaged settings. */
+  readonly warnings: readonly string[]
 }
 
 /** A position in a topic's log: `'beginning'`, `'end'`, a duration ago (`'2h'`), a time, a message id or `'channel:name'`. */

@@ -4,10 +4,18 @@ export class HttpError extends Error {
   readonly code = 'ERR_HTTP_STATUS'
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
+  /** An explanation for people. It is sent as a separate field, because programs compare the text. */
+  readonly detail: string | undefined
 
-  constructor(status: number, text: string, headers: Readonly<Record<string, string>> = {}) {
+  constructor(
+    status: number,
+    text: string,
+    headers: Readonly<Record<string, string>> = {},
+    detail?: string,
+  ) {
     super(text)
     this.status = status
     this.headers = headers
+    this.detail = detail
   }
 }

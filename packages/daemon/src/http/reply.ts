@@ -76,12 +76,21 @@ const EMPTY = new HttpReply({})
 export function errorReply(
   status: number,
   text: string,
-  options: { readonly isPlain?: boolean; readonly headers?: Readonly<Record<string, string>> } = {},
+  options: {
+    readonly isPlain?: boolean
+    readonly detail?: string | undefined
+    readonly headers?: Readonly<Record<string, string>>
+  } = {},
 ): HttpReply {
-  const { isPlain = false, headers = {} } = options
+  const { isPlain = false, headers = {}, detail } = options
   return isPlain
     ? new HttpReply({ status, contentType: TEXT_TYPE, body: text, headers })
-    : new HttpReply({ status, contentType: JSON_TYPE, body: goJson({ message: text }), headers })
+    : new HttpReply({
+        status,
+        contentType: JSON_TYPE,
+        body: goJson({ message: text, detail }),
+        headers,
+      })
 }
 
 /** Sends a client to the path it meant. */

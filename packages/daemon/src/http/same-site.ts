@@ -1,15 +1,36 @@
+import { HttpError } from './http-error.ts'
 import type { HttpRequest } from './request.ts'
 
 /**
- * Whether a request may have been made by a page of another site in somebody's browser. Current browsers say so in
- * `Sec-Fetch-Site`. Older ones send `Origin`, which is compared with the request's host. Other programs send
- * neither, and a page can't make a browser leave them out of a POST, PUT or DELETE.
+ * The refusal for a request that a page of another site may have made in somebody's browser; undefined for any other.
+ *
+ * Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost. Otherwise `Origin` is compared with the request's
+ * host. Other programs send neither, and a page cannot make a browser leave both out of a POST, PUT or DELETE.
  */
-export function isCrossSite({ headers }: HttpRequest): boolean {
+export function crossSiteError({ headers }: HttpRequest): HttpError | undefined {
   const site = headers['sec-fetch-site']
-  if (site !== undefined) return site !== 'same-origin' && site !== 'none'
+  if (site === 'same-origin' || site === 'none') return undefined
+  if (site !== undefined)
+    return refusal('the browser reports that a page of another origin sent this request')
   const { origin } = headers
-  if (origin === undefined) return false
-  const host = headers['x-forwarded-host'] ?? headers.host
-  return !URL.canParse(origin) || new URL(origin).host !== host
+  if (origin === undefined) return undefined
+  if (!URL.canParse(origin)) return refusal('the Origin header names no site')
+  const forwarded = headers['x-forwarded-host']
+  // Each proxy in a chain appends to the list, so the first entry is the browser's.
+  const host = String(forwarded ?? headers.host ?? '')
+    .split(',')[0]!
+    .trim()
+  const page = new URL(origin)
+  // As a URL, so that letter case and an explicit default port make no difference.
+  const target = `${page.protocol}//${host}`
+  if (URL.canParse(target) && new URL(target).host === page.host) return undefined
+  const name = forwarded === undefined ? 'Host' : 'X-Forwarded-Host'
+  return refusal(
+    `the page is at ${page.host}, but the ${name} header is ${host}. ` +
+      `A reverse proxy must pass on the browser's host and port (nginx: proxy_set_header ${name} $http_host)`,
+  )
+}
+
+function refusal(detail: string): HttpError {
+  return new HttpError(403, 'CROSS_SITE_REQUEST', {}, detail)
 }

@@ -30,7 +30,7 @@ import { HttpRequest } from './request.ts'
 import type { PathParams } from './request.ts'
 import { pathOf, RouteTable } from './routes.ts'
 import type { FoundRoute, Route } from './routes.ts'
-import { isCrossSite } from './same-site.ts'
+import { crossSiteError } from './same-site.ts'
 import { ServerConnection } from './server-connection.ts'
 import { TurnShares } from './turn-shares.ts'
 
@@ -210,8 +210,11 @@ export class HttpServer implements AsyncDisposable {
 
   #fail(exchange: Exchange, error: unknown): void {
     if (error instanceof HttpError) {
-      const { status, message, headers } = error
-      this.#finish(exchange, errorReply(status, message, { isPlain: exchange.isPlain, headers }))
+      const { status, message, headers, detail } = error
+      this.#finish(
+        exchange,
+        errorReply(status, message, { isPlain: exchange.isPlain, headers, detail }),
+      )
       return
     }
     const { method, url } = exchange.request
@@ -259,8 +262,12 @@ export class HttpServer implements AsyncDisposable {
   #refuses(exchange: Exchange, params?: PathParams): boolean {
     const request = new HttpRequest(exchange.request, params)
     // GET is allowed: another site can't read the answer, and people should be able to follow links.
-    if (request.method !== 'GET' && isCrossSite(request)) {
-      this.#finish(exchange, errorReply(403, 'CROSS_SITE_REQUEST'))
+    const crossSite = request.method === 'GET' ? undefined : crossSiteError(request)
+    if (crossSite !== undefined) {
+      this.#finish(
+        exchange,
+        errorReply(crossSite.status, crossSite.message, { detail: crossSite.detail }),
+      )
       return true
     }
     const refusal = this.#gate?.(request)

@@ -13,7 +13,7 @@ import {
   HttpError,
   type HttpRequest,
   type HttpStream,
-  isCrossSite,
+  crossSiteError,
   type Logger,
   type Route,
 } from '@tsq/daemon'
@@ -49,7 +49,8 @@ export function tailRoutes(context: TailContext): Route[] {
       path: '/api/tail',
       guard: (request) => {
         // It creates a channel, so it is checked like a change.
-        if (isCrossSite(request)) throw new HttpError(403, 'CROSS_SITE_REQUEST')
+        const crossSite = crossSiteError(request)
+        if (crossSite !== undefined) throw crossSite
         const { role } = context.gatekeeper.mayRead(request, 'operator')
         if (role !== undefined && context.gatekeeper.isReadOnly) {
           throw new HttpError(403, 'READ_ONLY')

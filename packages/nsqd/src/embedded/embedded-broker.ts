@@ -1,13 +1,17 @@
 import type { Duplex } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 
 import { Broker, type LogFiles, MemoryFiles } from '@tsq/broker'
 import {
+  callRoute,
   ConnectionMemory,
   createLogger,
   type DataPathLock,
+  type HttpAnswer,
   lockDataPath,
   type Logger,
   makeFolder,
+  type Route,
   StartupError,
   withDefaults,
 } from '@tsq/daemon'
@@ -16,7 +20,7 @@ import { importAtStart } from '../import/at-start.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../options/options.ts'
 import { Sessions } from '../session/sessions.ts'
-import { SystemClock } from '../system/system-clock.ts'
+import { stayAlive, SystemClock } from '../system/system-clock.ts'
 import { StreamTransport } from '../tcp/stream-transport.ts'
 import { openLoopback } from './loopback.ts'
 import { MovableClock } from './movable-clock.ts'
@@ -36,6 +40,10 @@ export class EmbeddedBroker implements AsyncDisposable {
   readonly #broker: Broker
   readonly #sessions: Sessions
   readonly #lock: DataPathLock | undefined
+  readonly #startedAt = new Date()
+  /** Admin requests in progress. */
+  readonly #requests = new Set<Promise<unknown>>()
+  #routes: Route[] | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -72,6 +80,26 @@ export class EmbeddedBroker implements AsyncDisposable {
     return near
   }
 
+  /** Runs a request of nsqd's HTTP API for Admin. */
+  request(method: string, target: string, body?: string): Promise<HttpAnswer> {
+    if (this.#closing !== undefined) {
+      const text = JSON.stringify({ message: 'EXITING', detail: `the ${this.address} is closed` })
+      return Promise.resolve({ status: 503, text })
+    }
+    const response = stayAlive(this.#respond(method, target, body))
+    this.#requests.add(response)
+    return response.finally(() => this.#requests.delete(response))
+  }
+
+  async #respond(method: string, target: string, body: string | undefined): Promise<HttpAnswer> {
+    const { embeddedRoutes } = await import('./admin-api.ts')
+    // As over a network, the event loop runs first. A program that polls would otherwise starve its consumers.
+    await setImmediate()
+    const dataPath = this.#lock?.path ?? MEMORY_PATH
+    this.#routes ??= embeddedRoutes(this.#broker, this.#sessions, dataPath, this.#startedAt)
+    return callRoute(this.#routes, method, target, body)
+  }
+
   /** Answers what is in hand, writes everything down and lets go of the folder. Close producers and consumers before. */
   close(): Promise<void> {
     this.#closing ??= this.#shutDown()
@@ -83,6 +111,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
+    if (this.#requests.size > 0) await Promise.allSettled(this.#requests)
     this.#broker.turn.run()
     await this.#sessions.close()
     await this.#broker.close()

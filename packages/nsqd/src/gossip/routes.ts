@@ -1,6 +1,8 @@
 import { directoryRoutes, type GossipMember } from '@tsq/clusterinfo/gossip'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
+import { flagParam } from '../http/params.ts'
+
 type Gossip = Pick<GossipMember, 'change' | 'directory'>
 
 /** Deleting a name that this node lacks deletes it for all nodes, as at an nsqlookupd. */
@@ -20,6 +22,7 @@ export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
           return route.handle(request)
         } catch (error) {
           if (!(error instanceof HttpError) || error.status !== 404) throw error
+          if (flagParam(request, 'dry_run')) throw error
           forget(request, gossip)
           return undefined
         }

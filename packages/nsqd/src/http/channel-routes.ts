@@ -1,10 +1,9 @@
 import type { Channel, Topic } from '@tsq/broker'
 import type { HttpRequest, Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
-import { channelOf, topicChannelParams, topicOf } from './params.ts'
+import { type AdminHost, channelOf, flagParam, topicChannelParams, topicOf } from './params.ts'
 
-export function channelRoutes(nsqd: Nsqd): Route[] {
+export function channelRoutes(nsqd: AdminHost): Route[] {
   const onChannel = (
     action: string,
     handle: (topic: Topic, channel: Channel) => Promise<void> | void,
@@ -14,7 +13,10 @@ export function channelRoutes(nsqd: Nsqd): Route[] {
     handle: (request: HttpRequest) => {
       const { topicName, channelName } = topicChannelParams(request)
       const topic = topicOf(nsqd, topicName)
-      return handle(topic, channelOf(topic, channelName))
+      const channel = channelOf(topic, channelName)
+      return flagParam(request, 'dry_run')
+        ? { messages: countUnfinished(channel) }
+        : handle(topic, channel)
     },
   })
   return [
@@ -25,6 +27,11 @@ export function channelRoutes(nsqd: Nsqd): Route[] {
     onChannel('pause', (topic, channel) => setPaused(topic, channel, true)),
     onChannel('unpause', (topic, channel) => setPaused(topic, channel, false)),
   ]
+}
+
+export function countUnfinished(channel: Channel): number {
+  const { depth, inFlightCount, deferredCount } = channel.stats()
+  return depth + inFlightCount + deferredCount
 }
 
 function setPaused(topic: Topic, channel: Channel, isPaused: boolean): Promise<void> {

@@ -6,48 +6,52 @@ import {
   parseWhere,
   Pile,
   PublishFailure,
+  type Taken,
   type Topic,
+  WHERE,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
-import { channelOf, numberParam, topicChannelParams, topicOf, topicParam } from './params.ts'
+import {
+  type AdminHost,
+  channelOf,
+  flagParam,
+  invalidArg,
+  listingParams,
+  numberParam,
+  topicChannelParams,
+  topicOf,
+  topicParam,
+} from './params.ts'
+import { messagesReply } from './peek-routes.ts'
+import { SETTLE_LIMIT } from './spec/endpoints.ts'
 
-const DEFAULT_TAKEN = 1_000
-const MOST_TAKEN = 100_000
-const DEFAULT_LISTED = 10
-const MOST_LISTED = 100
-const DEFAULT_BODY_BYTES = 4 * 1024
-const MAX_BODY_BYTES = 1024 * 1024
 /** How long an answer waits for a checkpoint, which is written about once a second. */
 const MAX_WAIT_MS = 30_000
 
 /** What becomes of dead letters, and of messages that nobody wants any more. */
-export function deadRoutes(nsqd: Nsqd): Route[] {
+export function deadRoutes(nsqd: AdminHost): Route[] {
   return [
     {
       method: 'GET',
       path: '/dead/list',
       handle: async (request) => {
         const { pile } = pileOf(request)
-        const limits = {
-          limit: numberParam(request, 'limit', DEFAULT_LISTED, MOST_LISTED),
-          maxBytes: numberParam(request, 'max_bytes', DEFAULT_BODY_BYTES, MAX_BODY_BYTES),
-        }
-        return (await pile?.list(choiceIn(request), limits)) ?? { messages: [], left: 0 }
+        const limits = listingParams(request)
+        const choice = choiceIn(request)
+        return messagesReply((await pile?.list(choice, limits)) ?? { messages: [], left: 0 })
       },
     },
     {
       method: 'POST',
       path: '/dead/return',
       handle: async (request) => {
-        const { pile, topic } = pileOf(request)
+        const { topic } = pileOf(request)
         const { name } = channelOf(topic, topicChannelParams(request).channelName)
-        const choice = choiceIn(request)
-        const limit = numberParam(request, 'limit', DEFAULT_TAKEN, MOST_TAKEN)
-        if (pile === undefined) return { returned: 0, left: 0 }
         try {
-          const { count, left } = await inTime(pile.return(topic, name, choice, limit))
+          const { count, left } = await settle(request, (pile, choice, limit) =>
+            pile.return(topic, name, choice, limit),
+          )
           return { returned: count, left }
         } catch (error) {
           throw error instanceof PublishFailure ? new HttpError(503, 'EXITING') : error
@@ -58,11 +62,9 @@ export function deadRoutes(nsqd: Nsqd): Route[] {
       method: 'POST',
       path: '/dead/drop',
       handle: async (request) => {
-        const { pile } = pileOf(request)
-        const choice = choiceIn(request)
-        const limit = numberParam(request, 'limit', DEFAULT_TAKEN, MOST_TAKEN)
-        if (pile === undefined) return { dropped: 0, left: 0 }
-        const { count, left } = await inTime(pile.drop(choice, limit))
+        const { count, left } = await settle(request, (pile, choice, limit) =>
+          pile.drop(choice, limit),
+        )
         return { dropped: count, left }
       },
     },
@@ -73,12 +75,27 @@ export function deadRoutes(nsqd: Nsqd): Route[] {
         const topic = topicOf(nsqd, topicParam(request))
         const id = request.query.get('id')
         if (id === undefined) throw new HttpError(400, 'MISSING_ARG_ID')
-        const outcome = await inTime(cancelMessage(topic, id))
+        const outcome = await inTime(cancelMessage(topic, id, flagParam(request, 'dry_run')))
         if (outcome === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
         return outcome
       },
     },
   ]
+
+  async function settle(
+    request: HttpRequest,
+    take: (pile: Pile, choice: LetterChoice, limit: number) => Promise<Taken>,
+  ): Promise<Taken> {
+    const { pile } = pileOf(request)
+    const choice = choiceIn(request)
+    const limit = numberParam(request, 'limit', SETTLE_LIMIT)
+    const isDryRun = flagParam(request, 'dry_run')
+    if (pile === undefined) return { count: 0, left: 0 }
+    if (!isDryRun) return inTime(take(pile, choice, limit))
+    const { left: matching } = await pile.list(choice, { limit: 0, maxBytes: 0 })
+    const count = Math.min(matching, limit)
+    return { count, left: matching - count }
+  }
 
   /** The pile is undefined while nothing has died. */
   function pileOf(request: HttpRequest): { topic: Topic; pile: Pile | undefined } {
@@ -110,13 +127,23 @@ function choiceIn({ query }: HttpRequest): LetterChoice {
   const where = query.get('where')
   const why = query.get('why')
   const choice = {
-    ids: id === undefined ? undefined : new Set(id.split(',')),
+    ids:
+      id === undefined
+        ? undefined
+        : new Set(
+            id
+              .split(',')
+              .map((one) => one.trim())
+              .filter((one) => one !== ''),
+          ),
     where: where === undefined ? undefined : parseWhere(where),
     why: why === undefined ? undefined : parseFailure(why),
   }
+  if (choice.ids?.size === 0) throw invalidArg('id', 'one or more message ids')
   if (where !== undefined && choice.where === undefined) {
-    throw new HttpError(400, 'INVALID_ARG_WHERE')
+    throw invalidArg('where', WHERE)
   }
-  if (why !== undefined && choice.why === undefined) throw new HttpError(400, 'INVALID_ARG_WHY')
+  if (why !== undefined && choice.why === undefined)
+    throw invalidArg('why', '"requeued", "timed out" or "connection lost"')
   return choice
 }

@@ -5,9 +5,9 @@ import { quoteBytes } from '@tsq/protocol'
 
 import { collectGarbage, cpuProfile, heapSnapshot, waitingFor } from '../stats/profiles.ts'
 import { StallWatch } from '../stats/stalls.ts'
+import { PROFILE_SECONDS } from './spec/endpoints.ts'
 
-const DEFAULT_SECONDS = 30
-const MOST_SECONDS = 300
+const { default: DEFAULT_SECONDS, maximum: MOST_SECONDS } = PROFILE_SECONDS
 const MS_PER_SECOND = 1_000
 const NS_PER_MS = 1e6
 const LARGEST_INT64 = 2n ** 63n - 1n
@@ -15,12 +15,12 @@ const LARGEST_INT64 = 2n ** 63n - 1n
 const PAGES = [
   [
     'profile?seconds=30',
-    'CPU profile, for the Performance tab of Chrome; takes as long as it says',
+    'CPU profile, for the Performance tab of Chrome; records for the given number of seconds',
   ],
-  ['heap', 'heap snapshot, for the Memory tab of Chrome; nsqd stands still meanwhile'],
-  ['goroutine', 'what the process waits for: sockets, timers, files'],
-  ['block', 'when the event loop stood still, once /debug/setblockrate says how long is too long'],
-  ['cmdline', 'the command line, its parts separated by NUL'],
+  ['heap', 'heap snapshot, for the Memory tab of Chrome; blocks nsqd while it is taken'],
+  ['goroutine', 'active sockets, timers and file operations'],
+  ['block', 'event loop stalls longer than the threshold set with /debug/setblockrate'],
+  ['cmdline', 'the command line, with arguments separated by NUL'],
 ] as const
 
 export function debugRoutes(): Route[] {

@@ -1,11 +1,12 @@
 // Headers of messages that are published over HTTP.
 
 import type { Topic } from '@tsq/broker'
-import { HttpError, type HttpRequest, parseGoDuration } from '@tsq/daemon'
+import { HttpError, type HttpRequest } from '@tsq/daemon'
 import {
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
+  parseDuration,
   readUint32,
   withHeaders,
 } from '@tsq/protocol'
@@ -50,7 +51,7 @@ function textOf(value: string | readonly string[] | undefined): string {
 
 /** `30s`, or milliseconds. What is neither is refused with the other headers. */
 function inMs(text: string): string {
-  const ms = parseGoDuration(text)
+  const ms = parseDuration(text)
   return ms === undefined ? text : String(Math.round(ms))
 }
 

@@ -1,8 +1,20 @@
-import type { Channel, Topic } from '@tsq/broker'
+import type { Channel, PeekLimits, Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
-import { type ChannelName, parseChannelName, parseTopicName, type TopicName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  parseBoolean,
+  parseChannelName,
+  parseCount,
+  parseSize,
+  parseTopicName,
+  type TopicName,
+} from '@tsq/protocol'
 
 import type { Nsqd } from '../nsqd.ts'
+import { BODY_BYTES, LIST_LIMIT, type Range } from './spec/endpoints.ts'
+
+/** What the admin routes need. The embedded broker has it too. */
+export type AdminHost = Pick<Nsqd, 'broker' | 'slicer'>
 
 /** @throws {HttpError} 404 */
 export function topicOf({ broker }: Pick<Nsqd, 'broker'>, name: string): Topic {
@@ -57,15 +69,35 @@ export function booleanParam(text: string | undefined, byDefault: boolean): bool
   return byDefault
 }
 
-/** A number from 1 to `most`. @throws {HttpError} 400 `INVALID_ARG_…` */
-export function numberParam(
-  { query }: HttpRequest,
-  name: string,
-  byDefault: number,
-  most: number,
-): number {
-  const text = query.get(name) || String(byDefault)
-  const value = /^\d{1,9}$/.test(text) ? Number(text) : 0
-  if (value < 1 || value > most) throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`)
+/** False if absent. Unlike NSQ's booleans, a value that is not understood is refused. @throws {HttpError} 400 */
+export function flagParam({ query }: HttpRequest, name: string): boolean {
+  const value = parseBoolean(query.get(name) ?? 'false')
+  if (value === undefined) throw invalidArg(name, 'true or false')
   return value
+}
+
+/** A number from 1 to the maximum. Only a read takes an empty value for the default. @throws {HttpError} 400 */
+export function numberParam(
+  { query, method }: HttpRequest,
+  name: string,
+  range: Range,
+  parse = parseCount,
+): number {
+  const text = query.get(name)
+  if (text === undefined || (text === '' && method === 'GET')) return range.default
+  const value = parse(text) ?? 0
+  if (value < 1 || value > range.maximum) throw invalidArg(name, `from 1 to ${range.maximum}`)
+  return value
+}
+
+/** `limit` and `max_bytes` of a route that lists messages. */
+export function listingParams(request: HttpRequest): PeekLimits {
+  return {
+    limit: numberParam(request, 'limit', LIST_LIMIT),
+    maxBytes: numberParam(request, 'max_bytes', BODY_BYTES, parseSize),
+  }
+}
+
+export function invalidArg(name: string, expected: string): HttpError {
+  return new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, `${name} must be ${expected}`)
 }

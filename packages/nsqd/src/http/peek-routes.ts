@@ -9,15 +9,11 @@ import {
   type Steps,
   type Topic,
 } from '@tsq/broker'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
 import type { Nsqd } from '../nsqd.ts'
-import { numberParam, topicChannelParams, topicParam } from './params.ts'
+import { listingParams, topicChannelParams, topicParam } from './params.ts'
 
-const DEFAULT_MESSAGES = 10
-const MAX_MESSAGES = 100
-const DEFAULT_BODY_BYTES = 4 * 1024
-const MAX_BODY_BYTES = 1024 * 1024
 /** How many requests may run at once. Each may read from disk. */
 const MAX_AT_A_TIME = 4
 
@@ -32,7 +28,7 @@ export function peekRoutes(nsqd: Nsqd): Route[] {
         if (underWay >= MAX_AT_A_TIME) throw new HttpError(503, 'TOO_MANY_PEEKS')
         underWay += 1
         try {
-          return await look(nsqd, request)
+          return messagesReply(await look(nsqd, request))
         } finally {
           underWay -= 1
         }
@@ -41,13 +37,24 @@ export function peekRoutes(nsqd: Nsqd): Route[] {
   ]
 }
 
+/** Copies each message's headers into the response verbatim, so that no number is rounded. */
+export function messagesReply({
+  messages,
+  ...rest
+}: Peeked | { readonly messages: Peeked['messages']; readonly left: number }): HttpReply {
+  const list = messages.map(({ headers, ...message }) =>
+    headers === undefined
+      ? goJson(message)
+      : `${goJson(message).slice(0, -1)},"headers":${headers}}`,
+  )
+  const body = `{"messages":[${list.join(',')}],${goJson(rest).slice(1)}`
+  return new HttpReply({ contentType: JSON_TYPE, body })
+}
+
 async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
   const { topic, channel } = targetOf(nsqd, request)
   const state = stateParam(request)
-  const limits = {
-    limit: numberParam(request, 'limit', DEFAULT_MESSAGES, MAX_MESSAGES),
-    maxBytes: numberParam(request, 'max_bytes', DEFAULT_BODY_BYTES, MAX_BODY_BYTES),
-  }
+  const limits = listingParams(request)
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
     const topics = [...topic.adopted, topic]

@@ -7,7 +7,7 @@ import {
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import type { TopicName } from '@tsq/protocol'
+import { parseDuration, type TopicName } from '@tsq/protocol'
 
 import type { Nsqd } from '../nsqd.ts'
 import type { NsqdOptions } from '../options/options.ts'
@@ -97,7 +97,7 @@ function publishForOne(
 
 function readDelay(text: string | undefined, options: NsqdOptions): number {
   if (text === undefined) return 0
-  const value = DECIMAL.test(text) ? Number(text) : -1
+  const value = DECIMAL.test(text) ? Number(text) : Math.floor(parseDuration(text) ?? -1)
   const isGood = value >= 0 && value <= options.maxReqTimeoutMs
   if (!isGood) throw new HttpError(400, 'INVALID_DEFER')
   return value

@@ -11,7 +11,7 @@ import { booleanParam } from './params.ts'
 
 const NS_PER_MS = 1_000_000
 /** What NSQ's nsqd does not have, so that others know what they may ask for. */
-const FEATURES = ['settings', 'headers', 'replay', 'dead']
+export const FEATURES = ['settings', 'headers', 'replay', 'dead', 'dry_run', 'keep_unread']
 
 export function statusRoutes(nsqd: Nsqd): Route[] {
   const { options } = nsqd
@@ -48,25 +48,31 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
       }),
     },
-    {
-      method: 'GET',
-      path: '/stats',
-      handle: async ({ query }) => {
-        const stats = statsSnapshot(nsqd.statsSource(), {
-          topic: query.get('topic') || undefined,
-          channel: query.get('channel') || undefined,
-          includeClients: booleanParam(query.get('include_clients'), true),
-          includeMemory: booleanParam(query.get('include_mem'), true),
-        })
-        const isJson = query.get('format') === 'json'
-        const text = isJson
-          ? jsonInSteps(stats)
-          : statsText(stats, nsqd.versionText, nsqd.startedAt, Date.now())
-        return new HttpReply({
-          contentType: isJson ? JSON_TYPE : TEXT_TYPE,
-          body: await nsqd.slicer.run(text),
-        })
-      },
-    },
+    statsRoute(nsqd),
   ]
+}
+
+export function statsRoute(
+  nsqd: Pick<Nsqd, 'slicer' | 'startedAt' | 'statsSource' | 'versionText'>,
+): Route {
+  return {
+    method: 'GET',
+    path: '/stats',
+    handle: async ({ query }) => {
+      const stats = statsSnapshot(nsqd.statsSource(), {
+        topic: query.get('topic') || undefined,
+        channel: query.get('channel') || undefined,
+        includeClients: booleanParam(query.get('include_clients'), true),
+        includeMemory: booleanParam(query.get('include_mem'), true),
+      })
+      const isJson = query.get('format') === 'json'
+      const text = isJson
+        ? jsonInSteps(stats)
+        : statsText(stats, nsqd.versionText, nsqd.startedAt, Date.now())
+      return new HttpReply({
+        contentType: isJson ? JSON_TYPE : TEXT_TYPE,
+        body: await nsqd.slicer.run(text),
+      })
+    },
+  }
 }

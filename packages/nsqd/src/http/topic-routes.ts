@@ -1,10 +1,10 @@
 import { PublishFailure, type Topic } from '@tsq/broker'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { HttpError, type Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
-import { anyTopicParam, topicParam } from './params.ts'
+import { countUnfinished } from './channel-routes.ts'
+import { type AdminHost, anyTopicParam, flagParam, topicParam } from './params.ts'
 
-export function topicRoutes({ broker }: Nsqd): Route[] {
+export function topicRoutes({ broker }: AdminHost): Route[] {
   const known = (name: string): Topic => {
     const topic = broker.find(name)
     if (topic === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
@@ -21,14 +21,21 @@ export function topicRoutes({ broker }: Nsqd): Route[] {
       }
     }),
     post('/topic/delete', (request) => {
-      if (!broker.delete(anyTopicParam(request))) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+      const topic = known(anyTopicParam(request))
+      if (!flagParam(request, 'dry_run')) return void broker.delete(topic.name)
+      let messages = topic.stats().depth
+      for (const channel of topic.channels.values()) messages += countUnfinished(channel)
+      return { messages }
     }),
-    post('/topic/empty', (request) => known(topicParam(request)).empty()),
+    post('/topic/empty', (request) => {
+      const topic = known(topicParam(request))
+      return flagParam(request, 'dry_run') ? { messages: topic.stats().depth } : topic.empty()
+    }),
     post('/topic/pause', (request) => known(anyTopicParam(request)).setPaused(true)),
     post('/topic/unpause', (request) => known(anyTopicParam(request)).setPaused(false)),
   ]
 }
 
-function post(path: string, handle: (request: HttpRequest) => void): Route {
+function post(path: string, handle: Route['handle']): Route {
   return { method: 'POST', path, handle }
 }

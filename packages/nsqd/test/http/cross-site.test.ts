@@ -17,7 +17,7 @@ void test('a page of another site can change nothing', async (t) => {
   for (const target of lines) {
     for (const headers of others) {
       const { status, text } = await post(nsqd, target, headers)
-      assert.deepEqual([status, text], [403, '{"message":"CROSS_SITE_REQUEST"}'], target)
+      assert.deepEqual([status, JSON.parse(text).message], [403, 'CROSS_SITE_REQUEST'], target)
     }
   }
   assert.equal(nsqd.isDraining, false)

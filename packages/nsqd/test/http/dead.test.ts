@@ -131,3 +131,60 @@ void test('a requeue that does not count brings no message nearer to the dead le
   client.command(`REQ ${(await client.next()).id} 0`)
   await until('the messages have died', () => letterCount(nsqd) === 1)
 })
+
+void test('a selector or a dry run is honoured or refused, never ignored', async (t) => {
+  const nsqd = await runNsqd(t)
+  await letDie(nsqd, ['a', 'b', 'c'])
+  const mail = 'topic=orders&channel=mail'
+  const { id } = ((await getJson(nsqd, `/peek?${mail}`)) as Listed).messages[0]!
+  const refused = [
+    ...['drop', 'return'].flatMap((verb) => [
+      [`/dead/${verb}?${BILLING}&limit=`, 'INVALID_ARG_LIMIT'],
+      [`/dead/${verb}?${BILLING}&id=`, 'INVALID_ARG_ID'],
+      [`/dead/${verb}?${BILLING}&where=`, 'INVALID_ARG_WHERE'],
+      [`/dead/${verb}?${BILLING}&dry_run`, 'INVALID_ARG_DRY_RUN'],
+      [`/dead/${verb}?${BILLING}&limt=1`, 'UNSUPPORTED_ARG'],
+      [`/dead/${verb}?${BILLING}&limit=3&limit=1`, 'UNSUPPORTED_ARG'],
+      [`/dead/${verb}?${BILLING}`, 'UNSUPPORTED_ARG', 'limit=1'],
+      [`/dead/${verb}?${BILLING}`, 'UNSUPPORTED_ARG', '{"limit":1}'],
+    ]),
+    [`/topic/delete?${mail}`, 'UNSUPPORTED_ARG'],
+    [`/topic/empty?${mail}`, 'UNSUPPORTED_ARG'],
+    [`/channel/empty?${mail}&limit=1`, 'UNSUPPORTED_ARG'],
+    [`/channel/delete?${mail}&dry-run=true`, 'UNSUPPORTED_ARG'],
+    [`/channel/pause?${mail}&dry_run=true`, 'UNSUPPORTED_ARG'],
+    [`/message/cancel?${mail}&id=${id}`, 'UNSUPPORTED_ARG'],
+    [`/channel/seek?${mail}&to=end&dry_run=maybe`, 'INVALID_ARG_DRY_RUN'],
+    [`/channel/seek?${mail}&to=end&keepUnread=true`, 'UNSUPPORTED_ARG'],
+    [`/channel/seek?${mail}&to=channel:billing&keep_unread=true`, 'INVALID_ARG_KEEP_UNREAD'],
+  ]
+  for (const [target, code, body] of refused) {
+    const response = await fetch(`http://${nsqd.httpAddress}${target}`, {
+      method: 'POST',
+      body: body ?? null,
+    })
+    assert.deepEqual(
+      [response.status, JSON.parse(await response.text()).message],
+      [400, code],
+      target,
+    )
+  }
+  const dryRuns = {
+    [`/dead/drop?${BILLING}&limit=2`]: { dropped: 2, left: 1 },
+    [`/dead/return?${BILLING}`]: { returned: 3, left: 0 },
+    [`/message/cancel?topic=orders&id=${id}`]: { cancelled: ['mail'], late: ['billing'] },
+    [`/channel/seek?${mail}&to=end`]: { from: null, time: null, messages: 0, skipped: 3 },
+    [`/channel/empty?${mail}&request_id=7`]: { messages: 3 },
+    [`/channel/delete?${mail}`]: { messages: 3 },
+    '/topic/empty?topic=orders': { messages: 0 },
+    '/topic/delete?topic=orders': { messages: 3 },
+  }
+  for (const [target, expected] of Object.entries(dryRuns)) {
+    assert.deepEqual(await answer(nsqd, `${target}&dry_run=Yes`), expected, target)
+  }
+  await post(nsqd, '/channel/create?topic=orders&channel=new&dry_run=true')
+  assert.deepEqual([...nsqd.broker.find('orders')!.channels.keys()], ['billing', 'mail'])
+  for (const target of [`/peek?${mail}`, `/dead/list?${BILLING}`]) {
+    assert.equal(((await getJson(nsqd, target)) as Listed).messages.length, 3, target)
+  }
+})

@@ -52,7 +52,11 @@ void suite('GET /peek', () => {
     ]
     for (const [query, status, message] of cases) {
       const response = await fetch(`http://${nsqd.httpAddress}/peek?${query}`)
-      assert.deepEqual([response.status, await response.json()], [status, { message }], query)
+      assert.deepEqual(
+        [response.status, JSON.parse(await response.text()).message],
+        [status, message],
+        query,
+      )
     }
   })
 })

@@ -48,7 +48,7 @@ void test('a channel goes back to a place, and says where that is', async (t) =>
   assert.deepEqual(await answer(nsqd, `/channel/seek?${CHANNEL}&to=${looked.from}`), looked)
   assert.equal(await depth(nsqd), 3)
   const end = await answer(nsqd, `/channel/seek?${CHANNEL}&to=end`)
-  assert.deepEqual(end, { from: null, time: null, messages: 0 })
+  assert.deepEqual(end, { from: null, time: null, messages: 0, skipped: 3 })
   assert.equal(await depth(nsqd), 0)
 })
 
@@ -106,7 +106,7 @@ void test('what is no place is refused', async (t) => {
     ['/channel/create?topic=t&channel=new&from=x', 400, 'INVALID_ARG_FROM'],
   ] as const) {
     const { status: got, body } = await call(nsqd.httpAddress, 'POST', target)
-    assert.deepEqual([got, body], [status, `{"message":"${message}"}`], target)
+    assert.deepEqual([got, JSON.parse(body).message], [status, message], target)
   }
   using client = await Client.open(nsqd.tcpAddress)
   const refusal = await client.ask('SUB t new from=yesterday')

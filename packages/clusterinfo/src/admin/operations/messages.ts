@@ -43,7 +43,7 @@ export async function cancel(
     const json = await operation.post(node, '/message/cancel', params)
     return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
   })
-  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no such message in topic ${topic}: ${id}`)
+  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}`)
   return {
     ...operation.result(nodes),
     cancelled: nodes.flatMap(({ cancelled }) => cancelled),

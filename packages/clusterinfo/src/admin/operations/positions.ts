@@ -139,8 +139,12 @@ async function createAt(
   const params = { topic, channel, from, ...flag('dry_run', dryRun) }
   const json = await operation.post(node, '/channel/create', params)
   // nsqd leaves an existing channel where it is and responds without a body.
-  if (json['messages'] !== undefined) return { ...startIn(json), skipped: 0 }
-  throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
+  if (json['messages'] === undefined)
+    throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
+  // Only a topic's first channel can skip messages.
+  return startIn(
+    sourceOf(from) === undefined && from !== 'beginning' ? json : { ...json, skipped: 0 },
+  )
 }
 
 function flag(name: string, isSet: boolean): Params {

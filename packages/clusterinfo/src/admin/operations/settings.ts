@@ -15,7 +15,9 @@ export async function readSettings(
   channel?: string,
 ): Promise<AdminResult<EffectiveSettings>> {
   const able = await operation.supporting(await operation.topicNodes(topic), 'settings', 'settings')
-  const nodes = await operation.read(able, PATH, targetParams(topic, channel), settingsIn)
+  const nodes = await operation.read(able, PATH, targetParams(topic, channel), (json) =>
+    settingsIn(json, operation),
+  )
   operation.expectTarget(nodes, topic, channel)
   return operation.result(nodes)
 }
@@ -44,10 +46,7 @@ export async function changeSettings(
       params,
       body,
     })
-    operation.warnings.push(
-      ...listIn(json, 'warnings').map((warning) => textIn({ warning }, 'warning')),
-    )
-    return settingsIn(json)
+    return settingsIn(json, operation)
   })
   operation.expectTarget(nodes, topic, channel)
   // A node that gets the channel later would run it without these settings.
@@ -55,7 +54,10 @@ export async function changeSettings(
   return operation.result(nodes)
 }
 
-function settingsIn(json: Json): EffectiveSettings {
+/** Also passes the node's warnings on. */
+function settingsIn(json: Json, operation: Operation): EffectiveSettings {
+  const warnings = listIn(json, 'warnings').map((warning) => textIn({ warning }, 'warning'))
+  operation.warnings.push(...warnings)
   const channels = objectIn(json['channels'] ?? {}, 'channels')
   const names = Object.keys(channels).filter(isValidName)
   return {
@@ -64,6 +66,7 @@ function settingsIn(json: Json): EffectiveSettings {
     from: valuesIn(json, 'from'),
     channels: Object.fromEntries(names.map((name) => [name, valuesIn(channels, name)])),
     damaged: flagIn(json, 'damaged'),
+    warnings,
   }
 }
 

@@ -103,9 +103,9 @@ async function lettersOf(pile: Pile): Promise<Letter[]> {
   if (left > 0) return []
   return messages.map(({ id, headers, body_base64: base64 }) => {
     const body = Buffer.from(base64, 'base64')
-    const said = headers as Record<string, string>
+    const said = JSON.parse(headers!) as Record<string, string>
     const { key } = JSON.parse(body.toString()) as { key?: string }
-    return { ...deathIn(id, headers), name: nameIn(body), key, why: said['##dead_why']! }
+    return { ...deathIn(id, said), name: nameIn(body), key, why: said['##dead_why']! }
   })
 }
 

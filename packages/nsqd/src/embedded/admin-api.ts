@@ -1,0 +1,43 @@
+import { type Broker, TimeSlicer } from '@tsq/broker'
+import type { Route } from '@tsq/daemon'
+
+import { adminRoutes } from '../http/admin-routes.ts'
+import { strict } from '../http/spec/strict.ts'
+import { FEATURES, statsRoute } from '../http/status-routes.ts'
+import type { Sessions } from '../session/sessions.ts'
+import { DiskSpace } from '../stats/disk-space.ts'
+import { Lags } from '../stats/lag.ts'
+import type { StatsSource } from '../stats/snapshot.ts'
+import { NSQ_VERSION, VERSION_TEXT } from '../version.ts'
+
+/** The part of nsqd's HTTP API that Admin uses, so that an embedded broker behaves exactly like a node. */
+export function embeddedRoutes(
+  broker: Broker,
+  sessions: Sessions,
+  dataPath: string,
+  startedAt: Date,
+): Route[] {
+  const slicer = new TimeSlicer(broker.clock)
+  const lags = new Lags(broker.clock)
+  const disk = new DiskSpace(dataPath)
+  const statsSource = (): StatsSource => {
+    const failure = broker.failure()
+    return {
+      version: NSQ_VERSION,
+      health: failure === undefined ? 'OK' : `NOK - ${failure.message}`,
+      startTime: Math.floor(startedAt.getTime() / 1000),
+      topics: broker.list(),
+      percentiles: [],
+      sessions,
+      lags,
+      disk,
+      replication: undefined,
+      gossip: undefined,
+    }
+  }
+  return [
+    { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
+    statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
+    ...adminRoutes({ broker, slicer }).map(strict),
+  ]
+}

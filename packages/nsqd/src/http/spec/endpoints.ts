@@ -1,0 +1,380 @@
+// The table of nsqd's HTTP routes. Permissions, the check for unsupported parameters, the OpenAPI document and the
+// reference page all come from it.
+
+import { PEEK_STATES, PLACES, WHERE } from '@tsq/broker'
+
+import type { Permission } from '../../auth/grant.ts'
+import { boolean, integer, type Schema, type SchemaName, text } from './schemas.ts'
+
+type Parameters = Readonly<Record<string, Schema>>
+/** A JSON schema's name, or a media type. */
+export type Content = SchemaName | `${string}/${string}`
+
+export interface Endpoint {
+  readonly summary: string
+  readonly notes?: string
+  /** What `--http-auth` requires for the topic or channel. Without it any valid secret will do. */
+  readonly permission?: Permission | 'none'
+  readonly required?: Parameters
+  readonly optional?: Parameters
+  /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */
+  readonly refuses?: 'all' | 'selectors' | 'dry_run'
+  readonly body?: Content
+  /** The possible bodies of a 200 response; it is empty without any. */
+  readonly returns?: readonly Content[]
+  /** A body that the response has only with a parameter that NSQ lacks. */
+  readonly returnsWith?: readonly [parameter: string, schema: SchemaName]
+  /** Error codes by status, besides those common to all routes. */
+  readonly errors?: Readonly<Record<number, string>>
+  /** Whether errors are plain text instead of JSON. */
+  readonly plain?: boolean
+}
+
+export interface Range {
+  readonly default: number
+  readonly maximum: number
+}
+
+export const LIST_LIMIT: Range = { default: 10, maximum: 100 }
+export const SETTLE_LIMIT: Range = { default: 1_000, maximum: 100_000 }
+export const BODY_BYTES: Range = { default: 4 * 1024, maximum: 1024 * 1024 }
+export const PROFILE_SECONDS: Range = { default: 30, maximum: 300 }
+
+const TEXT = 'text/plain'
+const BYTES = 'application/octet-stream'
+const NAME = { pattern: '^[.a-zA-Z0-9_-]+(#ephemeral)?$', maxLength: 64 }
+
+const count = (description: string, range: Range): Schema => ({
+  ...integer(description),
+  minimum: 1,
+  ...range,
+})
+const topic = { ...text('Topic name.'), ...NAME, examples: ['orders'] }
+const channel = { ...text('Channel name.'), ...NAME, examples: ['billing'] }
+const position = { ...text(`Position: ${PLACES}.`), minLength: 1, examples: ['beginning', '2h'] }
+const ttl = text('Time to live, as a duration (`1d`) or in milliseconds.')
+const dryRun = { dry_run: boolean('Report the effect and change nothing.') }
+const listing = {
+  limit: count('Maximum number of messages.', LIST_LIMIT),
+  max_bytes: count('Bodies are truncated to this size.', BODY_BYTES),
+}
+const deadFilter = {
+  id: {
+    ...text('Comma-separated ids of dead letters or of their original messages.'),
+    minLength: 1,
+  },
+  where: { ...text(`A value in the body: \`${WHERE}\`.`), pattern: '^json:/.*=' },
+  why: {
+    ...text('How the last delivery failed.'),
+    enum: ['requeued', 'timed out', 'connection lost'],
+  },
+}
+const option = { opt: { ...text('A key of the configuration file.'), examples: ['log_level'] } }
+
+const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
+const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
+const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
+const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
+
+const onTopic = {
+  permission: 'publish',
+  required: { topic },
+  refuses: 'selectors',
+  errors: { ...NO_TOPIC, ...NOT_REPLICATED },
+} as const
+const onChannel = {
+  permission: 'subscribe',
+  required: { topic, channel },
+  refuses: 'selectors',
+  errors: { ...NO_CHANNEL, ...NOT_REPLICATED },
+} as const
+const discarding = { optional: dryRun, returnsWith: ['dry_run', 'Discarded'] } as const
+const positioning = {
+  ...onChannel,
+  errors: { 400: 'CHANNEL_FULL', 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND`, ...NOT_REPLICATED },
+}
+const settling = {
+  ...onChannel,
+  optional: {
+    ...deadFilter,
+    limit: count('Maximum number, oldest first.', SETTLE_LIMIT),
+    ...dryRun,
+  },
+  refuses: 'all',
+  errors: { ...NO_CHANNEL, 503: 'NOT_SAVED NOT_REPLICATED EXITING' },
+} as const
+const plainText = { returns: [TEXT], plain: true } as const
+const profile = { returns: [BYTES], plain: true, errors: { 409: 'PROFILE_RUNNING' } } as const
+const gossip = { notes: 'Only with `--gossip-address`.', permission: 'none' } as const
+const anyTopic = { topic: text('Topic name.') }
+
+/** Routes by section of the reference page, then by method and path. */
+export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>>>> = {
+  Messages: {
+    'POST /pub': {
+      summary: 'Publish one message',
+      notes:
+        'Creates the topic if necessary. A request header `X-Nsqext-<name>` becomes a message header.',
+      permission: 'publish',
+      required: { topic },
+      optional: {
+        defer: text('Delay, in milliseconds or as a duration (`30s`), up to `--max-req-timeout`.'),
+        key: text('Ordering key.'),
+        id: text('Deduplication id.'),
+        ttl,
+        channel: { ...channel, description: 'Deliver to this channel only. Not with `defer`.' },
+        answer: text('`id` responds with the message id instead of `OK`, except for a duplicate.'),
+      },
+      body: BYTES,
+      returns: [TEXT],
+      errors: {
+        400: 'MSG_EMPTY INVALID_DEFER INVALID_HEADER',
+        ...NO_CHANNEL,
+        413: 'MSG_TOO_BIG',
+        ...PUBLISH_REFUSED,
+      },
+    },
+    'POST /mpub': {
+      summary: 'Publish a batch',
+      notes: 'The body has one message per line. Empty lines are skipped.',
+      permission: 'publish',
+      required: { topic },
+      optional: {
+        binary: text(
+          'Unless `false` or `0`: the body is a count, then a size before each message, all big-endian int32.',
+        ),
+        ttl,
+      },
+      body: BYTES,
+      returns: [TEXT],
+      errors: {
+        400: 'INVALID_HEADER',
+        413: 'MSG_TOO_BIG BAD_BODY BAD_MESSAGE',
+        ...PUBLISH_REFUSED,
+      },
+    },
+    'GET /peek': {
+      summary: 'Show messages without consuming them',
+      permission: 'subscribe',
+      required: { topic },
+      optional: {
+        channel: text('Channel name. Required if the topic has channels.'),
+        state: { ...text('Which messages.'), enum: PEEK_STATES, default: 'waiting' },
+        ...listing,
+      },
+      returns: ['Peeked'],
+      errors: { ...NO_CHANNEL, 503: 'TOO_MANY_PEEKS' },
+    },
+    'POST /message/cancel': {
+      summary: 'Remove a waiting or deferred message from every channel',
+      permission: 'publish',
+      required: { topic, id: text('Message id.') },
+      optional: dryRun,
+      refuses: 'all',
+      returns: ['Cancelled'],
+      errors: { 404: 'TOPIC_NOT_FOUND MESSAGE_NOT_FOUND', 503: 'NOT_SAVED NOT_REPLICATED' },
+    },
+  },
+  Topics: {
+    'POST /topic/create': {
+      summary: 'Create a topic',
+      ...onTopic,
+      refuses: 'dry_run',
+      errors: { 503: 'NOT_REPLICATED EXITING' },
+    },
+    'POST /topic/delete': {
+      summary: 'Delete a topic with its channels',
+      ...onTopic,
+      ...discarding,
+    },
+    'POST /topic/empty': {
+      summary: 'Discard the messages that no channel has received',
+      ...onTopic,
+      ...discarding,
+    },
+    'POST /topic/pause': {
+      summary: 'Hold new messages back from the channels',
+      ...onTopic,
+      refuses: 'dry_run',
+    },
+    'POST /topic/unpause': { summary: 'Resume a topic', ...onTopic, refuses: 'dry_run' },
+    'GET /topic/settings': {
+      summary: 'Show the settings of a topic or channel',
+      permission: 'publish',
+      required: { topic },
+      optional: { channel },
+      returns: ['Settings'],
+      errors: NO_CHANNEL,
+    },
+    'PUT /topic/settings': {
+      summary: 'Change the settings of a topic or channel',
+      notes: 'Without `channel`, creates the topic if necessary.',
+      ...onTopic,
+      optional: { channel },
+      refuses: 'all',
+      body: 'SettingsChange',
+      returns: ['Settings'],
+      errors: {
+        400: 'INVALID_SETTING',
+        ...NO_CHANNEL,
+        409: 'SETTINGS_DAMAGED',
+        503: 'NOT_REPLICATED EXITING',
+      },
+    },
+  },
+  Channels: {
+    'POST /channel/create': {
+      summary: 'Create a channel',
+      notes: 'An existing channel is not moved, and the response is then empty.',
+      ...positioning,
+      optional: { from: position, ...dryRun },
+      returnsWith: ['from', 'Position'],
+    },
+    'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
+    'POST /channel/empty': {
+      summary: 'Discard waiting, in-flight and deferred messages',
+      ...onChannel,
+      ...discarding,
+    },
+    'POST /channel/pause': { summary: 'Stop delivery', ...onChannel, refuses: 'dry_run' },
+    'POST /channel/unpause': { summary: 'Resume delivery', ...onChannel, refuses: 'dry_run' },
+    'POST /channel/seek': {
+      summary: 'Restart a channel at a position',
+      notes: 'Unfinished messages before the position are discarded and counted in `skipped`.',
+      ...positioning,
+      required: { topic, channel, to: position },
+      optional: {
+        keep_unread: boolean('Keep those messages. Not with `to=channel:name`.'),
+        ...dryRun,
+      },
+      refuses: 'all',
+      returns: ['Position'],
+    },
+  },
+  'Dead letters': {
+    'GET /dead/list': {
+      summary: 'List dead letters, oldest first',
+      permission: 'subscribe',
+      required: { topic, channel },
+      optional: { ...deadFilter, ...listing },
+      returns: ['DeadLetters'],
+      errors: NO_CHANNEL,
+    },
+    'POST /dead/return': {
+      summary: 'Return dead letters to their channel',
+      ...settling,
+      returns: ['Returned'],
+    },
+    'POST /dead/drop': { summary: 'Discard dead letters', ...settling, returns: ['Dropped'] },
+  },
+  Operations: {
+    'GET /ping': {
+      summary: 'Check health',
+      notes: 'Responds with 500 after a disk error and with 503 while draining.',
+      permission: 'none',
+      ...plainText,
+      errors: { 500: 'NOK', 503: 'NOK' },
+    },
+    'GET /info': { summary: 'Show version, addresses and features', returns: ['Info'] },
+    'GET /stats': {
+      summary: 'Show depths, counters and clients',
+      optional: {
+        format: text('`json` for JSON; otherwise text.'),
+        topic: text('Only this topic.'),
+        channel: text('Only channels of this name.'),
+        include_clients: text('`false` or `0` omits clients.'),
+        include_mem: text('`false` or `0` omits memory and disk use.'),
+      },
+      returns: ['Stats', TEXT],
+    },
+    'GET /metrics': { summary: 'Export Prometheus metrics', returns: [TEXT] },
+    'POST /drain': {
+      summary: 'Refuse publishes, deliver the backlog, then exit',
+      refuses: 'selectors',
+      returns: ['Draining'],
+    },
+    'GET /config/:opt': {
+      summary: 'Show an option',
+      required: option,
+      returns: ['*/*'],
+      errors: { 400: 'INVALID_OPTION' },
+    },
+    'PUT /config/:opt': {
+      summary: 'Change an option until nsqd stops',
+      notes: 'The body is a log level or a JSON array of addresses.',
+      required: { opt: { ...option.opt, enum: ['log_level', 'nsqlookupd_tcp_addresses'] } },
+      refuses: 'dry_run',
+      body: TEXT,
+      returns: ['application/json'],
+      errors: { 400: 'INVALID_OPTION INVALID_VALUE', 413: 'INVALID_VALUE' },
+    },
+  },
+  Discovery: {
+    'GET /lookup': {
+      summary: 'List the nodes that have a topic',
+      ...gossip,
+      required: anyTopic,
+      returns: ['Lookup'],
+      errors: NO_TOPIC,
+    },
+    'GET /nodes': { summary: 'List all nodes', ...gossip, returns: ['Nodes'] },
+    'GET /topics': { summary: "List the cluster's topics", ...gossip, returns: ['Topics'] },
+    'GET /channels': {
+      summary: "List a topic's channels",
+      ...gossip,
+      required: anyTopic,
+      returns: ['Channels'],
+    },
+    'POST /topic/tombstone': {
+      summary: "Accept nsqlookupd's tombstone request, without effect",
+      ...gossip,
+      required: { ...anyTopic, node: text('HTTP address of an nsqd.') },
+    },
+  },
+  Debugging: {
+    'GET /debug/pprof/': {
+      summary: 'List the profiles',
+      notes: '`--debug-endpoints` controls all `/debug` routes.',
+      returns: ['text/html'],
+      plain: true,
+    },
+    'GET /debug/pprof/profile': {
+      summary: 'Record a V8 CPU profile',
+      optional: { seconds: count('Duration.', PROFILE_SECONDS) },
+      ...profile,
+    },
+    'GET /debug/pprof/heap': { summary: 'Take a V8 heap snapshot, which blocks nsqd', ...profile },
+    'GET /debug/pprof/goroutine': {
+      summary: 'List active sockets, timers and file operations',
+      ...plainText,
+    },
+    'GET /debug/pprof/block': { summary: 'List event loop stalls', ...plainText },
+    'GET /debug/pprof/cmdline': { summary: 'Show the command line', ...plainText },
+    'PUT /debug/setblockrate': {
+      summary: 'Set the threshold for recording a stall',
+      required: {
+        rate: { ...integer('Nanoseconds; 0 or less stops recording.'), format: 'int64' },
+      },
+      plain: true,
+    },
+    'POST /debug/freememory': { summary: 'Run the garbage collector' },
+  },
+}
+
+export const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map(
+  Object.values(SECTIONS).flatMap((section) => Object.entries(section)),
+)
+
+/** @throws if the route is missing from the table, which would leave it without a permission. */
+export function endpointOf({
+  method,
+  path,
+}: {
+  readonly method: string
+  readonly path: string
+}): Endpoint {
+  const endpoint = ENDPOINTS.get(`${method} ${path}`)
+  if (endpoint === undefined)
+    throw new Error(`${method} ${path} is missing from http/spec/endpoints.ts`)
+  return endpoint
+}

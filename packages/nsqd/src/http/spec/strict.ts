@@ -1,0 +1,64 @@
+// Refuses parameters that a route would ignore, since `limt=1` or `dryrun=true` would otherwise discard everything.
+
+import { HttpError, type HttpRequest, isSelectorName, type Route } from '@tsq/daemon'
+
+import { type Endpoint, endpointOf } from './endpoints.ts'
+
+const MAX_NAME_SHOWN = 64
+
+export function strict(route: Route): Route {
+  const endpoint = endpointOf(route)
+  if (endpoint.refuses === undefined) return route
+  return {
+    ...route,
+    handle: (request) => {
+      checkParameters(request, endpoint)
+      return route.handle(request)
+    },
+  }
+}
+
+function checkParameters(
+  request: HttpRequest,
+  { required, optional, refuses, body }: Endpoint,
+): void {
+  const known = Object.keys({ ...required, ...optional })
+  const matters = (name: string, value: string): boolean => {
+    // `_` is the usual cache buster.
+    if (refuses === 'all') return name !== '_'
+    if (/^dry.?run$/i.test(name)) return true
+    return refuses === 'selectors' && value !== '' && isSelectorName(name)
+  }
+  const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
+  for (const [name, value] of query) {
+    if (!matters(name, value)) continue
+    if (!known.includes(name))
+      refuse(name, `is not supported here; this route takes ${known.join(', ') || 'none'}`)
+    if (value !== query.get(name)) refuse(name, 'is given more than once')
+  }
+  if (body !== undefined) return
+  // `curl -d limit=1` sends its parameter in the body. Required ones are either in the query or reported as missing.
+  for (const [name, value] of fieldsOf(request.body.toString().trim())) {
+    if (Object.hasOwn(required ?? {}, name)) continue
+    if (matters(name, value) && value !== query.get(name))
+      refuse(name, 'is in the body, but only the query string is read')
+  }
+}
+
+function fieldsOf(body: string): Iterable<[string, string]> {
+  try {
+    const json = (JSON.parse(body) ?? {}) as Record<string, unknown>
+    return Object.entries(json).map(([name, value]) => [name, String(value)])
+  } catch {
+    return new URLSearchParams(body)
+  }
+}
+
+function refuse(name: string, problem: string): never {
+  throw new HttpError(
+    400,
+    'UNSUPPORTED_ARG',
+    {},
+    `parameter "${name.slice(0, MAX_NAME_SHOWN)}" ${problem}`,
+  )
+}
