@@ -128,31 +128,9 @@ export class Api {
     }
   }
 
-  /**
-   * A write with an answer.
-   *
-   * @param read as for {@link get}.
-   * @throws {SourceError}
-   */
-  async postFor<T>(
-    address: string,
-    path: string,
-    params: Params,
-    read: (json: Json) => T,
-  ): Promise<T> {
-    const url = urlOf(address, path, params)
-    const text = await this.#ask('Post', this.#writes, address, url, {})
-    return this.#readJson(`Post "${url}"`, address, text, read)
-  }
-
   /** @throws {SourceError} */
   async post(address: string, path: string, params: Params, body?: Uint8Array): Promise<void> {
     await this.#ask('Post', this.#writes, address, urlOf(address, path, params), { body })
-  }
-
-  /** @param body sent as JSON. @throws {SourceError} */
-  async put(address: string, path: string, params: Params, body: string): Promise<void> {
-    await this.#ask('Put', this.#writes, address, urlOf(address, path, params), { body })
   }
 
   close(): void {

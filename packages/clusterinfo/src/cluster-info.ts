@@ -40,7 +40,7 @@ interface StatsFilter {
  * doesn't answer, or answers something unusable, is named in a warning; when none answers, that is an {@link
  * UpstreamError}.
  *
- * Changes to the cluster are in `cluster-writes.ts`.
+ * Changes to the cluster are in `admin/`.
  */
 export class ClusterInfo {
   /** For nsqds. Only this one sends the secret. */

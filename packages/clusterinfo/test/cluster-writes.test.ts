@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
 
-import { act, ClusterInfo, create, remove, tombstone } from '../src/index.ts'
+import { Admin } from '../src/admin/index.ts'
+import { Api } from '../src/api.ts'
+import { ClusterInfo, create, tombstone } from '../src/index.ts'
+import { localCluster } from '../src/nearest.ts'
 import { nobody, producer, type Say, upstream, type Upstream } from './support/upstream.ts'
 
 const done: Say = (_, response) => void response.end()
@@ -14,7 +17,19 @@ const WRITES = Object.fromEntries(
   ),
 )
 
+const STATS = {
+  topics: [
+    {
+      topic_name: 't',
+      channels: [{ channel_name: 'c', depth: 3, in_flight_count: 1, deferred_count: 1 }],
+    },
+  ],
+}
+
+const writesTo = ({ asked }: Upstream): string[] => asked.filter((line) => !line.startsWith('GET'))
+
 interface Small {
+  readonly admin: Admin
   readonly cluster: ClusterInfo
   readonly lookupd: Upstream
   readonly nsqd: Upstream
@@ -22,14 +37,17 @@ interface Small {
 
 /** An nsqlookupd and an nsqd that has the topic. */
 async function small(t: TestContext, nsqdSays = WRITES): Promise<Small> {
-  const nsqd = await upstream(t, nsqdSays)
+  const nsqd = await upstream(t, { '/stats': STATS, ...nsqdSays })
   const lookupd = await upstream(t, {
     ...WRITES,
+    '/nodes': { producers: [producer(nsqd.address)] },
     '/lookup': { channels: [], producers: [producer(nsqd.address)] },
   })
   const cluster = new ClusterInfo({ lookupds: [lookupd.address] })
   t.after(() => cluster.close())
-  return { cluster, lookupd, nsqd }
+  const admin = new Admin({ lookupd: lookupd.address })
+  t.after(() => admin.close())
+  return { admin, cluster, lookupd, nsqd }
 }
 
 void suite('writes', () => {
@@ -57,34 +75,78 @@ void suite('writes', () => {
     assert.deepEqual(nsqd.asked, ['POST /topic/create?topic=t'])
   })
 
-  void test('pausing concerns the nodes alone, deleting nsqlookupd first', async (t) => {
-    const { cluster, lookupd, nsqd } = await small(t)
-    await act(cluster, 'pause', 't')
-    await act(cluster, 'empty', 't', 'c')
-    assert.deepEqual(nsqd.asked, [
+  void test('pausing concerns the nodes alone, deleting nsqlookupd too', async (t) => {
+    const { admin, lookupd, nsqd } = await small(t)
+    await admin.pauseTopic('t')
+    await admin.emptyChannel('t', 'c')
+    assert.deepEqual(writesTo(nsqd), [
       'POST /topic/pause?topic=t',
       'POST /channel/empty?topic=t&channel=c',
     ])
-    assert.deepEqual(lookupd.asked, ['GET /lookup?topic=t', 'GET /lookup?topic=t'])
-    await remove(cluster, 't', 'c')
-    assert.deepEqual(lookupd.asked.slice(2), [
-      'GET /lookup?topic=t',
-      'POST /channel/delete?topic=t&channel=c',
-    ])
+    assert.deepEqual(writesTo(lookupd), [])
+    await admin.deleteChannel('t', 'c')
+    assert.deepEqual(writesTo(lookupd), ['POST /channel/delete?topic=t&channel=c'])
     assert.equal(nsqd.asked.at(-1), 'POST /channel/delete?topic=t&channel=c')
   })
 
-  void test('what fails somewhere is a warning, and is told of that node', async (t) => {
-    const missing = { status: 404, json: { message: 'CHANNEL_NOT_FOUND' } }
-    const { cluster, nsqd } = await small(t, { ...WRITES, '/channel/pause': missing })
-    const { value, warnings } = await act(cluster, 'pause', 't', 'c')
-    assert.match(
-      warnings.join(),
-      /^got response 404 Not Found "\{\\"message\\":\\"CHANNEL_NOT_FOUND/,
-    )
-    assert.deepEqual(
-      value.map(({ node, ok }) => [node, ok]),
-      [[nsqd.address, false]],
+  void test('a refusal names its node and its code', async (t) => {
+    const refusing = { status: 503, json: { message: 'NOT_REPLICATED' } }
+    const { admin, nsqd } = await small(t, { ...WRITES, '/channel/pause': refusing })
+    await assert.rejects(admin.pauseChannel('t', 'c'), {
+      code: 'INCOMPLETE',
+      message: `failed on ${nsqd.address}: NOT_REPLICATED; succeeded on no node`,
+    })
+  })
+
+  void test('an older nsqd gets no parameter that it would ignore', async (t) => {
+    const { admin, lookupd, nsqd } = await small(t, {
+      '/info': { features: ['settings', 'headers', 'replay', 'dead'] },
+      '/dead/list': { messages: [], left: 7 },
+      '/channel/seek': { from: null, time: null, messages: 0 },
+    })
+    const dryRun = true
+    assert.equal((await admin.deleteTopic('t', { dryRun })).messages, 5)
+    assert.equal((await admin.emptyChannel('t', 'c', { dryRun })).messages, 5)
+    assert.equal((await admin.dropDeadLetters('t', 'c', { dryRun })).count, 7)
+    await admin.createChannel('t', 'new', { dryRun })
+    await assert.rejects(admin.cancel('t', '0140010000000007', { dryRun }), {
+      code: 'NOT_SUPPORTED',
+    })
+    await assert.rejects(admin.seek('t', 'c', '2h', { keepUnread: true }), {
+      code: 'NOT_SUPPORTED',
+    })
+    assert.deepEqual([...writesTo(nsqd), ...writesTo(lookupd)], [])
+    assert.equal((await admin.seek('t', 'c', '2h', { dryRun })).skipped, null)
+  })
+
+  void test('a node that gossip reports as down counts as missed', async (t) => {
+    const node = 'nsqd-2:4151'
+    const { admin } = await small(t, {
+      '/stats': { ...STATS, gossip: { absent: [{ node, state: 'dead' }] } },
+    })
+    await assert.rejects(admin.listTopics(), { code: 'INCOMPLETE', message: /^failed on nsqd-2/ })
+  })
+
+  void test('without addresses, one node is never taken for its cluster', async (t) => {
+    const nsqdWith = async (lookupds: string): Promise<string> => {
+      const says: Record<string, Say> = {
+        '/nodes': { status: 404, json: { message: 'NOT_FOUND' } },
+        '/config/nsqlookupd_tcp_addresses': (_, response) => void response.end(lookupds),
+      }
+      return (await upstream(t, says)).address
+    }
+    const api = new Api()
+    const impatient = new Api({ requestTimeoutMs: 20 })
+    t.after(() => [api, impatient].forEach((one) => one.close()))
+    const nsqd = await nsqdWith('[]')
+    const member = await nsqdWith('["lookupd-1:4160"]')
+    const stalled = await upstream(t, { '/nodes': () => undefined })
+    const lookupd = await nobody()
+    assert.deepEqual(await localCluster(api, { lookupd, nsqd }), { lookupds: [], nsqds: [nsqd] })
+    await assert.rejects(localCluster(api, { lookupd, nsqd: member }), /belongs to a cluster/)
+    await assert.rejects(
+      localCluster(impatient, { lookupd: stalled.address, nsqd }),
+      /cannot list the cluster's nodes/,
     )
   })
 

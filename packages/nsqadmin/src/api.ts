@@ -193,12 +193,16 @@ export interface NodeResult {
   readonly error?: string
   /** How many messages it was about, where the node tells. */
   readonly count?: number
+  /** Unfinished messages that a seek discarded, where the node reports it. */
+  readonly skipped?: number
 }
 
 /** The answer to every action: `message` as in NSQ's nsqadmin, and the result on each node. */
 export interface ActionResult {
   readonly message: string
   readonly results: readonly NodeResult[]
+  /** Settings that were accepted but may be mistakes. */
+  readonly warnings?: readonly string[]
 }
 
 /** `POST /api/bulk`. Needs the same role as the single action. */
@@ -279,6 +283,8 @@ export interface Start {
   readonly nodes: readonly {
     readonly node: string
     readonly messages: number
+    /** Unfinished messages before the position; null if the node is too old to report it. */
+    readonly skipped: number | null
     /** When the first of them was published; empty if there is none yet. */
     readonly time: string
   }[]
@@ -290,6 +296,9 @@ export interface SeekRequest {
   readonly topic: string
   readonly channel: string
   readonly to: string
+  /** Keep unfinished messages that are older than the position. */
+  readonly keep_unread?: boolean
+  readonly dry_run?: boolean
 }
 
 export type MessageState = 'waiting' | 'in_flight' | 'deferred'
@@ -345,6 +354,8 @@ export interface DeadRequest extends DeadChoice {
   readonly action: 'return' | 'drop'
   readonly topic: string
   readonly channel: string
+  /** Maximum number in the whole cluster. Not with `letters`. */
+  readonly limit?: number
   /** These alone, at most 100. */
   readonly letters?: readonly { readonly node: string; readonly id: string }[]
 }
@@ -395,4 +406,6 @@ export interface SampleEvent {
 /** The answer to every request that fails. */
 export interface ApiError {
   readonly message: string
+  /** An explanation of the code in `message`. */
+  readonly detail?: string
 }

@@ -71,7 +71,7 @@ export class Operation {
     const problem = `no nsqd with this topic supports ${description}: ${nodes.join(', ')}`
     this.expectSome(able, 'NOT_SUPPORTED', problem)
     for (const node of features.keys()) {
-      const message = `this nsqd does not support ${description}`
+      const message = `${node} does not support ${description}`
       if (!able.includes(node)) lacking.push({ node, kind: 'nsqd', code: 'NOT_SUPPORTED', message })
     }
     return able

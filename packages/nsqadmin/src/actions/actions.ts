@@ -3,6 +3,7 @@
 import os from 'node:os'
 
 import { type Answer, type NodeResult, UpstreamError, warningMessage } from '@tsq/clusterinfo'
+import { AdminError } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
 import type { ActionResult } from '../api.ts'
@@ -119,6 +120,14 @@ export function asHttpError(error: unknown): Error {
     return error.isNotFound
       ? new HttpError(404, 'TOPIC_NOT_FOUND')
       : new HttpError(502, `UPSTREAM_ERROR: ${error.message}`)
+  }
+  if (error instanceof AdminError) {
+    return new HttpError(
+      error.code === 'INVALID_ARGUMENT' ? 400 : 404,
+      error.code,
+      {},
+      error.message,
+    )
   }
   return error instanceof Error ? error : new Error(String(error))
 }

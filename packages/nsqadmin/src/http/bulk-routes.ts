@@ -2,7 +2,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Doer } from '../actions/actions.ts'
 import type { BulkRequest, BulkResult, Role } from '../api.ts'
-import { channelIn, jsonBody, topicIn } from './params.ts'
+import { channelIn, onlyFields, strictBody, topicIn } from './params.ts'
 import { actOn, deleteOne, type Target, type WriteContext } from './write-routes.ts'
 
 const MAX_TARGETS = 1_000
@@ -37,7 +37,7 @@ function bulkIn(request: HttpRequest): {
   readonly action: BulkRequest['action']
   readonly targets: readonly Target[]
 } {
-  const body = jsonBody(request.body)
+  const body = strictBody(request, ['action', 'targets'])
   const action = ACTIONS.find((known) => known === body['action'])
   if (action === undefined) throw new HttpError(400, 'INVALID_ACTION')
   const list: unknown = body['targets']
@@ -46,6 +46,7 @@ function bulkIn(request: HttpRequest): {
   }
   const targets = list.map((value: unknown): Target => {
     if (typeof value !== 'object' || value === null) throw new HttpError(400, 'INVALID_TARGETS')
+    onlyFields(value, ['topic', 'channel'])
     const { topic, channel } = value as { readonly topic?: unknown; readonly channel?: unknown }
     return {
       topic: topicIn(topic),

@@ -1,33 +1,24 @@
 // Dead letters of a channel: looked at, returned to it, or thrown away.
 
 import { deadTopicName, parseFailure, parseWhere } from '@tsq/broker'
-import {
-  type ClusterInfo,
-  doAtEach,
-  type Json,
-  numberIn,
-  type Params,
-  settleLetters,
-  SourceError,
-  warningMessage,
-} from '@tsq/clusterinfo'
+import { type Answer, httpAddressOf, type NodeResult } from '@tsq/clusterinfo'
+import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { asHttpError } from '../actions/actions.ts'
-import type { DeadLetters, DeadRequest, DeadResult, PeekedMessage } from '../api.ts'
-import { ableNodes } from './able-nodes.ts'
-import { channelIn, integerParam, jsonBody, topicIn } from './params.ts'
-import { messagesIn } from './peek-routes.ts'
+import { messageOf, nodeResults, orAbsent } from '../actions/cluster-admin.ts'
+import type { DeadChoice, DeadLetters, DeadRequest, DeadResult, PeekedMessage } from '../api.ts'
+import { channelIn, integerParam, strictBody, topicIn } from './params.ts'
+import { losslessReply } from './peek-routes.ts'
 import type { WriteContext } from './write-routes.ts'
 
 const BODY_BYTES = 16 * 1024
-const NOT_FOUND = 404
 const MAX_CHOSEN = 100
 /** The page waits 20 s for an answer. */
 const MAX_MS = 10_000
 
 export function deadRoutes(context: WriteContext): Route[] {
-  const { cluster, gatekeeper } = context
+  const { admin, gatekeeper } = context
   return [
     {
       method: 'GET',
@@ -35,7 +26,7 @@ export function deadRoutes(context: WriteContext): Route[] {
       // Viewers may not see message bodies.
       guard: (request) => void gatekeeper.mayRead(request, 'operator'),
       handle: (request) =>
-        show(cluster, request).catch((error: unknown) => {
+        show(admin, request).then(losslessReply, (error: unknown) => {
           throw asHttpError(error)
         }),
     },
@@ -48,84 +39,120 @@ export function deadRoutes(context: WriteContext): Route[] {
   ]
 }
 
-async function show(cluster: ClusterInfo, request: HttpRequest): Promise<DeadLetters> {
+async function show(admin: Admin, request: HttpRequest): Promise<DeadLetters> {
   const { query } = request
   const topic = topicIn(query.get('topic'))
   const channel = channelIn(query.get('channel'))
   const limit = integerParam(request, 'limit', { min: 1, max: 100, default: 50 })
-  const choice = choiceIn({ why: query.get('why'), where: query.get('where') })
-  const able = await ableNodes(cluster, topic, 'dead')
-  const params = { topic, channel, ...choice, limit: String(limit), max_bytes: String(BODY_BYTES) }
-  const messages: PeekedMessage[] = []
-  const { value, warnings } = await doAtEach(able.value, (node) => {
-    const read = (json: Json): number => {
-      const listed = messagesIn(json, node, 'waiting', BODY_BYTES)
-      messages.push(...listed)
-      return listed.length + numberIn(json, 'left')
-    }
-    return cluster.api.get(node, '/dead/list', params, read).catch((error: unknown) => {
-      // Not every node of the topic has the channel.
-      if (error instanceof SourceError && error.status === NOT_FOUND) return 0
-      throw error
-    })
+  const filter = filterIn({
+    why: query.get('why') || undefined,
+    where: query.get('where') || undefined,
   })
+  const result = await orAbsent(
+    admin.listDeadLetters(topic, channel, { ...filter, limit, maxBytes: BODY_BYTES }),
+  )
   return {
     topic: deadTopicName(topic, channel) ?? null,
-    count: value.reduce((sum, { count = 0 }) => sum + count, 0),
-    messages: messages
-      .toSorted((a, b) => Number(a.timestamp_ns) - Number(b.timestamp_ns))
-      .slice(0, limit),
-    message: warningMessage([...able.warnings, ...warnings]),
+    count: result.nodes.reduce((sum, { count }) => sum + count, 0),
+    messages: result.nodes
+      .flatMap(({ letters }) => letters)
+      .toSorted((a, b) => Number(a.timestampNs) - Number(b.timestampNs))
+      .slice(0, limit)
+      .map(asMessage),
+    // Not every node of the topic has the channel.
+    message: messageOf({ ...result, absent: [] }),
+  }
+}
+
+function asMessage({ timestampNs, body, bodyBytes, ...rest }: DeadLetter): PeekedMessage {
+  return {
+    ...rest,
+    timestamp_ns: timestampNs,
+    state: 'waiting',
+    body_base64: body.toString('base64'),
+    body_bytes: bodyBytes,
+    truncated: body.length < bodyBytes,
   }
 }
 
 /** @throws {HttpError} 400 `INVALID_ARG_…` */
-function choiceIn({ why, where }: { readonly why: unknown; readonly where: unknown }): Params {
+function filterIn({ why, where }: Readonly<Record<string, unknown>>): DeadChoice {
   const isFailure = typeof why === 'string' && parseFailure(why) !== undefined
-  if (why !== undefined && why !== '' && !isFailure) throw new HttpError(400, 'INVALID_ARG_WHY')
+  if (why !== undefined && !isFailure) throw new HttpError(400, 'INVALID_ARG_WHY')
   const isWhere = typeof where === 'string' && parseWhere(where) !== undefined
-  if (where !== undefined && where !== '' && !isWhere) throw new HttpError(400, 'INVALID_ARG_WHERE')
+  if (where !== undefined && !isWhere) throw new HttpError(400, 'INVALID_ARG_WHERE')
   return { ...(isFailure ? { why } : {}), ...(isWhere ? { where } : {}) }
 }
 
-async function settle(
-  { cluster, gatekeeper, actions }: WriteContext,
-  request: HttpRequest,
-): Promise<DeadResult> {
-  const json = jsonBody(request.body)
+async function settle(context: WriteContext, request: HttpRequest): Promise<DeadResult> {
+  const { admin, gatekeeper, actions } = context
+  const json = strictBody(request, [
+    'action',
+    'topic',
+    'channel',
+    'why',
+    'where',
+    'letters',
+    'limit',
+  ])
   const verb = json['action']
   if (verb !== 'return' && verb !== 'drop') throw new HttpError(400, 'INVALID_ACTION')
   const topic = topicIn(json['topic'])
   const channel = channelIn(json['channel'])
-  const choice = choiceIn({ why: json['why'], where: json['where'] })
+  const filter = filterIn(json)
   const letters = lettersIn(json['letters'])
+  const limit = limitIn(json)
   const doer = { request, identity: gatekeeper.identify(request) }
-  const chosen = [...Object.values(choice), ...(letters ?? []).map(({ id }) => id)]
-  const detail = chosen.length === 0 ? 'all' : chosen.join(' ')
+  const chosen = [
+    filter.why,
+    filter.where,
+    ...(letters ?? []).map(({ id }) => id),
+    limit && `limit ${limit}`,
+  ]
+  const detail = chosen.filter(Boolean).join(' ') || 'all'
   const action = { name: `${verb}_dead`, topic, channel, detail, isPrivate: true }
   let left = 0
-  const result = await actions.run(doer, action, async () => {
-    const able = await ableNodes(cluster, topic, 'dead')
-    // Only nodes of the topic: nobody may make nsqadmin connect to an address of their choice.
-    if (letters?.some(({ node }) => !able.value.includes(node)) === true) {
-      throw new HttpError(404, 'NODE_NOT_FOUND')
-    }
-    const nodes = able.value.filter((node) => letters?.some((one) => one.node === node) ?? true)
-    const { value, warnings } = await doAtEach(nodes, async (node) => {
-      const ids = letters?.filter((one) => one.node === node).map(({ id }) => id)
-      const which = {
-        topic,
-        channel,
-        ...choice,
-        ...(ids === undefined ? {} : { id: ids.join(',') }),
-      }
-      const done = await settleLetters(cluster.api, node, verb, which, MAX_MS)
+  const settlePart = (part: DeadLetterFilter): Promise<Answer<NodeResult[]>> => {
+    const options = { ...filter, ...part, limit, timeLimitMs: MAX_MS }
+    return nodeResults(admin[`${verb}DeadLetters`](topic, channel, options), (done) => {
       left += done.left
-      return done.count
+      return { count: done.count }
     })
-    return { value, warnings: [...able.warnings, ...warnings] }
+  }
+  const result = await actions.run(doer, action, async () => {
+    const parts = letters === undefined ? [{}] : await byNode(context, topic, letters)
+    const answers = await Promise.all(parts.map(settlePart))
+    return {
+      value: answers.flatMap(({ value }) => value),
+      warnings: [...new Set(answers.flatMap(({ warnings }) => warnings))],
+    }
   })
   return { ...result, left }
+}
+
+/** Checks all nodes first, so that a request with one wrong address changes nothing. */
+async function byNode(
+  { cluster }: WriteContext,
+  topic: string,
+  letters: NonNullable<DeadRequest['letters']>,
+): Promise<DeadLetterFilter[]> {
+  const known = new Set((await cluster.topicNodes(topic)).value.map(httpAddressOf))
+  return [...new Set(letters.map(({ node }) => node))].map((node) => {
+    if (!known.has(node)) throw new HttpError(404, 'NODE_NOT_FOUND')
+    return { node, ids: letters.filter((one) => one.node === node).map(({ id }) => id) }
+  })
+}
+
+function limitIn({ limit, letters }: Readonly<Record<string, unknown>>): number | undefined {
+  if (limit === undefined) return undefined
+  if (Number.isSafeInteger(limit) && Number(limit) > 0 && letters === undefined)
+    return Number(limit)
+  throw new HttpError(
+    400,
+    'INVALID_ARG_LIMIT',
+    {},
+    'limit must be a positive integer, and cannot be combined with letters',
+  )
 }
 
 /** @throws {HttpError} 400 `INVALID_LETTERS` */

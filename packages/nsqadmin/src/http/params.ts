@@ -1,4 +1,4 @@
-import { HttpError, type HttpRequest } from '@tsq/daemon'
+import { HttpError, type HttpRequest, isSelectorName } from '@tsq/daemon'
 import { type ChannelName, parseChannelName, parseTopicName, type TopicName } from '@tsq/protocol'
 
 /** @throws {HttpError} 400 `INVALID_TOPIC` */
@@ -46,4 +46,49 @@ export function jsonBody(body: Buffer): Readonly<Record<string, unknown>> {
     return value as Readonly<Record<string, unknown>>
   }
   throw new HttpError(400, 'the body is not a JSON object')
+}
+
+/** A boolean field of a body; false if absent. @throws {HttpError} 400 `INVALID_ARG_…` */
+export function flagIn(body: Readonly<Record<string, unknown>>, name: string): boolean {
+  const { [name]: value = false } = body
+  if (typeof value === 'boolean') return value
+  throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, `${name} must be true or false`)
+}
+
+/** Refuses fields that the route would ignore, since one of them may be meant to narrow the action. @throws {HttpError} 400 */
+export function onlyFields(fields: object, known: readonly string[]): void {
+  const unknown = Object.keys(fields).find((name) => !known.includes(name))
+  if (unknown === undefined) return
+  throw new HttpError(400, 'UNSUPPORTED_ARG', {}, `"${unknown.slice(0, 64)}" is not supported here`)
+}
+
+/** The JSON body of a request that takes these fields and no query. @throws {HttpError} 400 */
+export function strictBody(
+  request: HttpRequest,
+  known: readonly string[],
+): Readonly<Record<string, unknown>> {
+  const body = jsonBody(request.body)
+  onlyFields(body, known)
+  onlyFields(queryFields(request), ['_'])
+  return body
+}
+
+/** For NSQ's routes, which ignore unknown fields: refuses only selectors that differ from the path. @throws {HttpError} 400 */
+export function refuseSelectors(request: HttpRequest, knownInBody: readonly string[]): void {
+  const selectors = (fields: object): object =>
+    Object.fromEntries(
+      Object.entries(fields).filter(
+        ([name, value]) => isSelectorName(name) && value !== request.params[name],
+      ),
+    )
+  const text = request.body.toString().trimStart()
+  const body = text.startsWith('{')
+    ? jsonBody(request.body)
+    : Object.fromEntries(new URLSearchParams(text))
+  onlyFields(selectors(body), knownInBody)
+  onlyFields(selectors(queryFields(request)), [])
+}
+
+export function queryFields({ url }: HttpRequest): Readonly<Record<string, string>> {
+  return Object.fromEntries(new URLSearchParams(/\?(.*)/.exec(url)?.[1]))
 }

@@ -11,7 +11,8 @@ import {
   textLike,
   warningMessage,
 } from '@tsq/clusterinfo'
-import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
+import { stringifyJson } from '@tsq/daemon/json'
 
 import { asHttpError } from '../actions/actions.ts'
 import type { MessageState, PeekedMessage, PeekResult } from '../api.ts'
@@ -31,11 +32,16 @@ export function peekRoutes(cluster: ClusterInfo, gatekeeper: Gatekeeper): Route[
       // Viewers may not see message bodies.
       guard: (request) => void gatekeeper.mayRead(request, 'operator'),
       handle: (request) =>
-        peek(cluster, request).catch((error: unknown) => {
+        peek(cluster, request).then(losslessReply, (error: unknown) => {
           throw asHttpError(error)
         }),
     },
   ]
+}
+
+/** For responses with message headers, whose numbers must not be rounded. */
+export function losslessReply(value: object): HttpReply {
+  return new HttpReply({ contentType: JSON_TYPE, body: stringifyJson(value) })
 }
 
 async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekResult> {
@@ -110,8 +116,8 @@ function stateParam({ query }: HttpRequest): MessageState {
   return state
 }
 
-/** Messages of one node, as `/peek` and `/dead/list` have them. @throws {ShapeError} */
-export function messagesIn(
+/** Messages of one node, as `/peek` has them. @throws {ShapeError} */
+function messagesIn(
   json: Json,
   node: string,
   state: MessageState,

@@ -1,5 +1,6 @@
 import type { Route } from '@tsq/daemon'
 
+import { clusterAdmin } from '../actions/cluster-admin.ts'
 import type { Nsqadmin } from '../nsqadmin.ts'
 import { auditRoutes } from './audit-routes.ts'
 import { bulkRoutes } from './bulk-routes.ts'
@@ -22,7 +23,7 @@ import { writeRoutes } from './write-routes.ts'
 export function nsqadminRoutes(admin: Nsqadmin): Route[] {
   const { options, settings, cluster, gatekeeper, actions, sampler, history, logger } = admin
   const { basePath, configFrom } = settings
-  const writes = { cluster, gatekeeper, actions }
+  const writes = { cluster, admin: clusterAdmin(cluster), gatekeeper, actions }
   const routes: Route[] = [
     { method: 'GET', path: '/ping', plain: true, quiet: true, handle: () => 'OK' },
     ...pageRoutes({

@@ -1,17 +1,12 @@
 import { CHANNEL_SETTINGS, checkSettings, SETTINGS, SettingsError } from '@tsq/broker'
-import {
-  doAtEach,
-  featuresOf,
-  type NodeSettings,
-  settingsOn,
-  warningMessage,
-} from '@tsq/clusterinfo'
+import { featuresOf, warningMessage } from '@tsq/clusterinfo'
+import type { SettingsChange } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { asHttpError } from '../actions/actions.ts'
+import { messageOf, nodeResults } from '../actions/cluster-admin.ts'
 import type { ActionResult, Features, SettingRow, Settings } from '../api.ts'
-import { ableNodes } from './able-nodes.ts'
-import { jsonBody, optionalChannelIn, topicIn } from './params.ts'
+import { jsonBody, onlyFields, optionalChannelIn, queryFields, topicIn } from './params.ts'
 import type { Target, WriteContext } from './write-routes.ts'
 
 /** `/api/settings` of a topic or a channel, on every node that has settings; and `/api/features`. */
@@ -45,14 +40,13 @@ function targetIn({ query }: HttpRequest): Target {
   return { topic: topicIn(query.get('topic')), channel: optionalChannelIn(query.get('channel')) }
 }
 
-async function show({ cluster }: WriteContext, { topic, channel }: Target): Promise<Settings> {
-  const able = await ableNodes(cluster, topic, 'settings')
-  const { value, warnings } = await settingsOn(cluster, able.value, topic, channel)
-  return {
-    rows: rowsOf(channel === undefined ? 'topic' : 'channel'),
-    nodes: value.map(({ isDamaged, ...said }: NodeSettings) => ({ ...said, damaged: isDamaged })),
-    message: warningMessage([...able.warnings, ...warnings]),
-  }
+async function show({ admin }: WriteContext, { topic, channel }: Target): Promise<Settings> {
+  const result = await (channel === undefined
+    ? admin.topicSettings(topic)
+    : admin.channelSettings(topic, channel))
+  const message = messageOf(result)
+  if (result.nodes.length === 0) throw new HttpError(502, `UPSTREAM_ERROR: ${message}`)
+  return { rows: rowsOf(channel === undefined ? 'topic' : 'channel'), nodes: result.nodes, message }
 }
 
 function rowsOf(subject: 'topic' | 'channel'): SettingRow[] {
@@ -66,35 +60,53 @@ function rowsOf(subject: 'topic' | 'channel'): SettingRow[] {
   }))
 }
 
-function change(
-  { cluster, gatekeeper, actions }: WriteContext,
+async function change(
+  { admin, gatekeeper, actions }: WriteContext,
   request: HttpRequest,
 ): Promise<ActionResult> {
+  // A misspelled or empty channel would apply the settings to every channel.
+  onlyFields(queryFields(request), ['topic', 'channel', '_'])
+  if (request.query.get('channel') === '') throw new HttpError(400, 'INVALID_CHANNEL')
   const { topic, channel } = targetIn(request)
-  const said = settingsIn(request.body, channel === undefined ? 'topic' : 'channel')
-  const name = `set_${channel === undefined ? 'topic' : 'channel'}`
-  const words = Object.entries(said).map(([setting, value]) => `${setting}=${value ?? ''}`)
-  const action = { name, topic, channel, detail: words.join(' '), isPrivate: true }
-  return actions.run({ request, identity: gatekeeper.identify(request) }, action, async () => {
-    const able = await ableNodes(cluster, topic, 'settings')
-    const params = channel === undefined ? { topic } : { topic, channel }
-    const { value, warnings } = await doAtEach(able.value, async (address) => {
-      await cluster.api.put(address, '/topic/settings', params, JSON.stringify(said))
-      return undefined
+  const subject = channel === undefined ? 'topic' : 'channel'
+  const settings = settingsIn(request.body, subject)
+  const words = Object.entries(settings).map(([setting, value]) => `${setting}=${value ?? ''}`)
+  const action = {
+    name: `set_${subject}`,
+    topic,
+    channel,
+    detail: words.join(' '),
+    isPrivate: true,
+  }
+  const doer = { request, identity: gatekeeper.identify(request) }
+  const warnings = new Set<string>()
+  const result = await actions.run(doer, action, async () => {
+    const work =
+      channel === undefined
+        ? admin.setTopicSettings(topic, settings)
+        : admin.setChannelSettings(topic, channel, settings)
+    const answer = await nodeResults(work, (node) => {
+      for (const warning of node.warnings) warnings.add(warning)
+      return {}
     })
-    return { value, warnings: [...able.warnings, ...warnings] }
+    // A warning about a value does not make the action a failure.
+    return { ...answer, warnings: answer.warnings.filter((text) => !warnings.has(text)) }
   })
+  return { ...result, warnings: [...warnings] }
 }
 
-/** Checked as nsqd does it, but for `--max-req-timeout`, which is each node's own. @throws {HttpError} 400 */
-function settingsIn(
-  body: Buffer,
-  subject: 'topic' | 'channel',
-): Readonly<Record<string, string | number | null>> {
+/**
+ * Checks the settings as nsqd does, except against `--max-req-timeout`, which differs by node. Returns them as typed,
+ * so that nsqd can warn about a missing unit.
+ *
+ * @throws {HttpError} 400
+ */
+function settingsIn(body: Buffer, subject: 'topic' | 'channel'): SettingsChange {
   const given = jsonBody(body)
   if (Object.keys(given).length === 0) throw new HttpError(400, 'INVALID_SETTING nothing is set')
   try {
-    return checkSettings(given, subject, { maxReqTimeoutMs: Infinity })
+    checkSettings(given, subject, { maxReqTimeoutMs: Infinity })
+    return given as SettingsChange
   } catch (error) {
     if (!(error instanceof SettingsError)) throw error
     throw new HttpError(400, `INVALID_SETTING ${error.message}`)

@@ -1,27 +1,23 @@
 // The changes that nsqadmin 1.3.0 offers.
 
-import {
-  act,
-  type ClusterInfo,
-  create,
-  httpAddressOf,
-  remove,
-  tombstone,
-  type TopicAction,
-} from '@tsq/clusterinfo'
+import { type ClusterInfo, create, httpAddressOf, tombstone } from '@tsq/clusterinfo'
+import type { Admin, AdminResult } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpMethod, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Action, Actions, Doer, Work } from '../actions/actions.ts'
+import type { Action, Actions, Doer } from '../actions/actions.ts'
+import { nodeResults } from '../actions/cluster-admin.ts'
 import type { ActionResult, Role } from '../api.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'
-import { channelIn, jsonBody, optionalChannelIn, topicIn } from './params.ts'
+import { channelIn, jsonBody, optionalChannelIn, refuseSelectors, topicIn } from './params.ts'
 import { createAt } from './replay-routes.ts'
 
-const ACTIONS: readonly TopicAction[] = ['pause', 'unpause', 'empty']
+const ACTIONS = ['pause', 'unpause', 'empty'] as const
+type TopicAction = (typeof ACTIONS)[number]
 
 /** What routes that change something need. */
 export interface WriteContext {
   readonly cluster: ClusterInfo
+  readonly admin: Admin
   readonly gatekeeper: Gatekeeper
   readonly actions: Actions
 }
@@ -63,7 +59,9 @@ export interface Target {
   readonly channel: string | undefined
 }
 
-function target({ params }: HttpRequest): Target {
+function target(request: HttpRequest): Target {
+  refuseSelectors(request, [])
+  const { params } = request
   return {
     topic: topicIn(params['topic']),
     channel: params['channel'] === undefined ? undefined : channelIn(params['channel']),
@@ -73,6 +71,7 @@ function target({ params }: HttpRequest): Target {
 function createIn(context: WriteContext, doer: Doer): Promise<ActionResult> {
   const { cluster, actions } = context
   const body = jsonBody(doer.request.body)
+  refuseSelectors(doer.request, ['topic', 'channel', 'from'])
   const topic = topicIn(body['topic'])
   const channel = optionalChannelIn(body['channel'])
   if (channel !== undefined && body['from'] !== undefined) {
@@ -95,39 +94,49 @@ function actionIn(request: HttpRequest): TopicAction {
 
 /** Pauses, unpauses or empties. */
 export function actOn(
-  { cluster, actions }: WriteContext,
+  { admin, actions }: WriteContext,
   doer: Doer,
   action: TopicAction,
   { topic, channel }: Target,
 ): Promise<ActionResult> {
   const name = `${action}_${channel === undefined ? 'topic' : 'channel'}`
   return actions.run(doer, { name, topic, channel, isToldAnyway: true }, () =>
-    found(cluster, act(cluster, action, topic, channel)),
+    nodeResults(run(admin, action, { topic, channel })),
   )
 }
 
 export function deleteOne(
-  { cluster, actions }: WriteContext,
+  { admin, cluster, actions }: WriteContext,
   doer: Doer,
   { topic, channel }: Target,
 ): Promise<ActionResult> {
   const name = `delete_${channel === undefined ? 'topic' : 'channel'}`
-  return actions.run(doer, { name, topic, channel }, () =>
-    found(cluster, remove(cluster, topic, channel)),
-  )
+  return actions.run(doer, { name, topic, channel }, async () => {
+    const { value, warnings } = await nodeResults(run(admin, 'delete', { topic, channel }))
+    const lookupds = cluster.lookupds
+      .filter(
+        (address) => !value.some(({ node, kind }) => node === address && kind === 'nsqlookupd'),
+      )
+      .map((node) => ({ node, kind: 'nsqlookupd', ok: true }) as const)
+    return { value: [...lookupds, ...value], warnings }
+  })
 }
 
-/** Without nsqlookupd, a topic that no nsqd has does not exist. */
-async function found(cluster: ClusterInfo, work: ReturnType<Work>): ReturnType<Work> {
-  const answer = await work
-  if (answer.value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
-  return answer
+function run(
+  admin: Admin,
+  action: TopicAction | 'delete',
+  { topic, channel }: Target,
+): Promise<AdminResult> {
+  return channel === undefined
+    ? admin[`${action}Topic`](topic)
+    : admin[`${action}Channel`](topic, channel)
 }
 
 function tombstoneOne(context: WriteContext, doer: Doer): Promise<ActionResult> {
   const { cluster, actions } = context
   const { params, body } = doer.request
   const topic = topicIn(tombstoneBody(body)['topic'])
+  refuseSelectors(doer.request, ['topic'])
   const node = params['node'] ?? ''
   const action: Action = { name: 'tombstone_topic_producer', topic, node }
   return actions.run(doer, action, async () => {

@@ -33,6 +33,10 @@ export async function createChannel(
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
   const nodes = await operation.each(addresses, async (node) => {
+    const request = { method: 'GET', path: '/stats', params: statsParams(topic, channel) } as const
+    if (channelsIn(await operation.transport.request(node, request)).length > 0) {
+      throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
+    }
     if (able.includes(node)) return createAt(operation, node, topic, channel, position, dryRun)
     // Without the channel, this node's new messages would be missed too.
     if (!dryRun) await operation.post(node, '/channel/create', { topic, channel })

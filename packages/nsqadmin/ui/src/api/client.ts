@@ -57,8 +57,12 @@ async function request<Answer>(method: string, url: string, body?: unknown): Pro
     throw new ApiFailure(response.status, `${response.status} ${response.statusText}`)
   }
   if (response.ok) return answer as Answer
-  const { message = response.statusText } = answer as Partial<ApiError>
-  throw new ApiFailure(response.status, message)
+  throw new ApiFailure(response.status, errorTextOf(response, answer))
+}
+
+function errorTextOf({ statusText }: Response, answer: unknown): string {
+  const { message = statusText, detail } = answer as Partial<ApiError>
+  return detail === undefined ? message : `${message}: ${detail}`
 }
 
 /** Why the server refused a stream; browsers keep that from those who listen to events. */
@@ -67,8 +71,7 @@ export async function refusalOf(url: string): Promise<string> {
   try {
     const response = await answerOf(url, { signal: cancel.signal })
     if (response.ok) return 'The connection was lost.'
-    const { message = response.statusText } = (await response.json()) as Partial<ApiError>
-    return message
+    return errorTextOf(response, await response.json())
   } catch (error) {
     return error instanceof Error ? error.message : String(error)
   } finally {

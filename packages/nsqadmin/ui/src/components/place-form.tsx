@@ -21,8 +21,8 @@ const KINDS = [
 export interface Found {
   readonly place: string
   readonly messages: number
-  /** Milliseconds since 1970; null for the beginning. */
-  readonly at: number | null
+  /** Unread messages before it; null if a node is too old to report them. */
+  readonly skipped: number | null
 }
 
 interface PlaceFormProps {
@@ -37,6 +37,10 @@ export function PlaceForm({ queue, children }: PlaceFormProps) {
   const place = placeOf(choice)
   const { data, error } = useQuery({ ...startQuery(queue, place), enabled: place !== '' })
   const messages = (data?.nodes ?? []).reduce((sum, one) => sum + one.messages, 0)
+  const skipped = (data?.nodes ?? []).reduce<number | null>(
+    (sum, one) => (sum === null || one.skipped === null ? null : sum + one.skipped),
+    0,
+  )
   const times = (data?.nodes ?? []).map(({ time }) => Date.parse(time)).filter((ms) => ms > 0)
   return (
     <>
@@ -85,7 +89,7 @@ export function PlaceForm({ queue, children }: PlaceFormProps) {
           </>
         )}
       </div>
-      {children(data?.nodes.length ? { place, messages, at: data.at } : undefined)}
+      {children(data?.nodes.length ? { place, messages, skipped } : undefined)}
     </>
   )
 }

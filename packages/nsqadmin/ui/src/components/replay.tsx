@@ -1,12 +1,12 @@
 // A channel gets messages again, or a new one begins in the past.
 
-import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Button, Field, inputClass, Notice, Panel, Row } from '@tsq/ui'
-import { formatDate, plural } from '@tsq/ui/format'
+import { plural } from '@tsq/ui/format'
 
+import type { SeekRequest } from '../../../src/api.ts'
 import { createQueue, seek } from '../api/actions.ts'
-import { topicDetailQuery } from '../api/queries.ts'
 import { channelPath } from '../lib/routes.ts'
 import { commandLine } from '../lib/settings.ts'
 import { Command } from './command.tsx'
@@ -23,7 +23,7 @@ interface ReplayProps {
 export function Replay({ topic, channel }: ReplayProps) {
   const queries = useQueryClient()
   const going = useMutation({
-    mutationFn: (to: string) => seek({ topic, channel, to }),
+    mutationFn: (request: SeekRequest) => seek(request),
     onSettled: () =>
       queries.invalidateQueries({ predicate: (query) => query.meta?.['live'] === true }),
   })
@@ -31,29 +31,27 @@ export function Replay({ topic, channel }: ReplayProps) {
     <Panel title={`Deliver to ${channel} again`}>
       <NotEverywhere topic={topic} feature="replay" />
       <p>
-        The channel goes to this place, as if it had been made there. Other channels are not
-        touched. There is as much history as the topic's <code>retain_for</code> has kept.
+        The channel receives every message from this position on again. Other channels are not
+        affected. The topic's <code>retain_for</code> sets how much history there is.
       </p>
       <PlaceForm queue={{ topic, channel }}>
-        {(found) => (
-          <>
-            <Skipped topic={topic} channel={channel} found={found} />
+        {(found) =>
+          found === undefined ? (
             <Row>
-              <Button
-                kind="primary"
-                disabled={found === undefined || going.isPending}
-                onClick={() => going.mutate(found!.place)}
-              >
-                {found === undefined ? 'Replay' : `Replay ${plural(found.messages, 'message')}`}
+              <Button kind="primary" disabled>
+                Replay
               </Button>
-              {found === undefined ? undefined : (
-                <Command
-                  lines={[commandLine(['tsq', 'channel', 'seek', topic, channel, found.place])]}
-                />
-              )}
             </Row>
-          </>
-        )}
+          ) : (
+            <ReplayButton
+              topic={topic}
+              channel={channel}
+              found={found}
+              isBusy={going.isPending}
+              onSeek={going.mutate}
+            />
+          )
+        }
       </PlaceForm>
       <Outcome
         of={going}
@@ -63,21 +61,57 @@ export function Replay({ topic, channel }: ReplayProps) {
   )
 }
 
-interface SkippedProps extends ReplayProps {
-  readonly found: Found | undefined
+interface ReplayButtonProps extends ReplayProps {
+  readonly found: Found
+  readonly isBusy: boolean
+  readonly onSeek: (request: SeekRequest) => void
 }
 
-/** A channel that lags may go forward: what it would lose is said before. */
-function Skipped({ topic, channel, found }: SkippedProps) {
-  const { data } = useQuery(topicDetailQuery(topic))
-  const lag = data?.channels.find((one) => one.channel === channel)?.lag
-  if (data === undefined || !lag?.oldest_ms || !found?.at) return undefined
-  const oldest = data.sampled_at - lag.oldest_ms
-  if (oldest >= found.at) return undefined
+/** Keeps unread messages unless the user chooses to skip them, even if the count shown is out of date. */
+function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonProps) {
+  const [skipsAt, setSkipsAt] = useState<string>()
+  const { place, messages, skipped } = found
+  const keepsUnread =
+    skipped !== null && place !== 'beginning' && !(skipped > 0 && skipsAt === place)
+  const flags = keepsUnread ? ['--keep-unread'] : []
+  return (
+    <>
+      {skipped === null || skipped === 0 ? undefined : (
+        <p>
+          <label>
+            <input
+              type="checkbox"
+              checked={!keepsUnread}
+              onChange={() => setSkipsAt(keepsUnread ? place : undefined)}
+            />{' '}
+            Skip {plural(skipped, 'older unread message')}
+          </label>
+        </p>
+      )}
+      {keepsUnread ? undefined : <Skipped found={found} />}
+      <Row>
+        <Button
+          kind="primary"
+          disabled={isBusy}
+          onClick={() => onSeek({ topic, channel, to: place, keep_unread: keepsUnread })}
+        >
+          Replay {plural(messages, 'message')}
+        </Button>
+        <Command
+          lines={[commandLine(['tsq', 'channel', 'seek', topic, channel, place, ...flags])]}
+        />
+      </Row>
+    </>
+  )
+}
+
+function Skipped({ found }: { readonly found: Found | undefined }) {
+  if (found === undefined || found.skipped === 0 || found.place === 'beginning') return undefined
   return (
     <Notice tone="warn">
-      {channel} still has messages to deliver from {formatDate(oldest)} on. Those from before{' '}
-      {formatDate(found.at)} will be skipped.
+      {found.skipped === null
+        ? 'Unread messages before this position may be discarded. An nsqd of this topic is too old to count or keep them.'
+        : `${plural(found.skipped, 'unread message')} before this position will be discarded.`}
     </Notice>
   )
 }
@@ -110,22 +144,25 @@ export function NewChannel({ topic }: NewChannelProps) {
       </Field>
       <PlaceForm queue={{ topic }}>
         {(found) => (
-          <Row>
-            <Button
-              kind="primary"
-              disabled={found === undefined || channel === '' || creating.isPending}
-              onClick={() => creating.mutate({ channel, from: found!.place })}
-            >
-              {found === undefined
-                ? 'Create channel'
-                : `Create channel with ${plural(found.messages, 'message')}`}
-            </Button>
-            {found === undefined || channel === '' ? undefined : (
-              <Command
-                lines={[commandLine(['tsq', 'channel', 'create', topic, channel, found.place])]}
-              />
-            )}
-          </Row>
+          <>
+            <Skipped found={found} />
+            <Row>
+              <Button
+                kind="primary"
+                disabled={found === undefined || channel === '' || creating.isPending}
+                onClick={() => creating.mutate({ channel, from: found!.place })}
+              >
+                {found === undefined
+                  ? 'Create channel'
+                  : `Create channel with ${plural(found.messages, 'message')}`}
+              </Button>
+              {found === undefined || channel === '' ? undefined : (
+                <Command
+                  lines={[commandLine(['tsq', 'channel', 'create', topic, channel, found.place])]}
+                />
+              )}
+            </Row>
+          </>
         )}
       </PlaceForm>
       <Outcome

@@ -23,6 +23,8 @@ function checkParameters(
   { required, optional, refuses, body }: Endpoint,
 ): void {
   const known = Object.keys({ ...required, ...optional })
+  // A malformed query or a missing topic keeps NSQ's error.
+  if (known.includes('topic') && !request.query.has('topic')) return
   const matters = (name: string, value: string): boolean => {
     // `_` is the usual cache buster.
     if (refuses === 'all') return name !== '_'

@@ -1,0 +1,86 @@
+// Connects nsqadmin to Admin, and converts Admin's results into the responses of nsqadmin's API.
+
+import {
+  type Answer,
+  type ClusterInfo,
+  httpAddressOf,
+  type NodeResult,
+  TRANSPORT,
+  type Transport,
+  warningMessage,
+} from '@tsq/clusterinfo'
+import { Admin, AdminError, type AdminResult, type NodeFailure } from '@tsq/clusterinfo/admin'
+import { HttpError } from '@tsq/daemon'
+
+/** An Admin that finds and names nodes as the rest of nsqadmin does, and shares its connections. */
+export function clusterAdmin(cluster: ClusterInfo): Admin {
+  const transport: Transport = {
+    get lookupds() {
+      return cluster.lookupds
+    },
+    async discover(topic) {
+      const { value, warnings } = await (topic === undefined
+        ? cluster.nodes()
+        : cluster.topicNodes(topic))
+      // Without nsqlookupd, a topic that no nsqd has does not exist.
+      if (value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
+      return { addresses: value.map(httpAddressOf), failed: [], warnings }
+    },
+    request: (address, request) =>
+      (request.kind === 'nsqlookupd' ? cluster.lookupApi : cluster.api).request(address, request),
+    readAll: (addresses, read) => cluster.askAll(addresses, read),
+    close() {},
+  }
+  const options = { allowPartial: true, [TRANSPORT]: transport }
+  return new Admin(options)
+}
+
+/** As in NSQ's nsqadmin, a name that is missing on the nodes is a warning for each of them, not an error. */
+export async function orAbsent<T>(work: Promise<AdminResult<T>>): Promise<AdminResult<T>> {
+  try {
+    return await work
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.result === undefined) throw error
+    if (error.code !== 'TOPIC_NOT_FOUND' && error.code !== 'CHANNEL_NOT_FOUND') throw error
+    return { ...error.result, nodes: [] }
+  }
+}
+
+/** @param counts the numbers to report for a node that succeeded. */
+export async function nodeResults<T extends object>(
+  work: Promise<AdminResult<T>>,
+  counts?: (node: T) => Pick<NodeResult, 'count' | 'skipped'>,
+): Promise<Answer<NodeResult[]>> {
+  const result = await orAbsent(work)
+  const done = result.nodes.map((one): NodeResult => ({
+    node: one.node,
+    kind: 'nsqd',
+    ok: true,
+    ...counts?.(one),
+  }))
+  const failed = problemsOf(result).map(({ node, kind, message }) => ({
+    node,
+    kind,
+    ok: false,
+    error: message,
+  }))
+  return { value: [...done, ...failed], warnings: warningsOf(result) }
+}
+
+/** The `message` of a read. `/api/features` already names the nodes that lack a feature. */
+export function messageOf(result: AdminResult): string {
+  return warningMessage(warningsOf({ ...result, failed: result.failed.filter(isSupported) }))
+}
+
+function warningsOf(result: AdminResult): string[] {
+  const lines = problemsOf(result).map(({ message }) => message)
+  return [...result.warnings, ...(lines.length === 0 ? [] : [lines.join('\n')])]
+}
+
+function problemsOf({ failed, absent }: AdminResult): NodeFailure[] {
+  return [...failed, ...absent.filter(isSupported)]
+}
+
+function isSupported({ code }: NodeFailure): boolean {
+  return code !== 'NOT_SUPPORTED'
+}
