@@ -18,8 +18,8 @@ import { startNsqd } from './support/tsq.ts'
 
 type Target = string | EmbeddedBroker
 
-async function cluster(t: TestContext) {
-  const nsqds = [await startNsqd(t), await startNsqd(t)]
+async function cluster(t: TestContext, nodeId?: number) {
+  const nsqds = [await startNsqd(t, nodeId), await startNsqd(t, nodeId)]
   const addresses = nsqds.map(({ httpAddress }) => httpAddress)
   const admin = new Admin({ nsqd: addresses })
   t.after(() => admin.close())
@@ -140,6 +140,18 @@ describe('Admin', { concurrency: true }, () => {
       assert.deepEqual(await depths(admin), { billing: 1 })
     })
   }
+})
+
+test('an id that two nodes have issued is refused', async (t) => {
+  const { admin, targets } = await cluster(t, 7)
+  await admin.createChannel('orders', 'billing')
+  await publish(targets)
+  const { from } = await admin.seek('orders', 'billing', 'beginning', { dryRun: true })
+  await assert.rejects(admin.cancel('orders', from!), { code: 'AMBIGUOUS_ID' })
+  await deadLetter(admin, targets, 6)
+  await assert.rejects(admin.dropDeadLetters('orders', 'billing', { ids: [from!] }), {
+    code: 'AMBIGUOUS_ID',
+  })
 })
 
 test('a missed node rejects the call and is named', async (t) => {

@@ -11,6 +11,7 @@ export type AdminErrorCode =
   | 'CHANNEL_NOT_FOUND'
   | 'MESSAGE_NOT_FOUND'
   | 'CHANNEL_EXISTS'
+  | 'AMBIGUOUS_ID'
   | 'CLOSED'
 
 /** An operation failed. Unless the code is `INCOMPLETE`, nothing was changed. */

@@ -37,10 +37,13 @@ export function wordsOf(line: string): string[] {
   return words.filter((word) => !/^[<>]/.test(word)).map((word) => word.replace(/^['"]|['"]$/g, ''))
 }
 
+let started = 0
+
 /** An nsqd for one test, inside this process. */
-export async function startNsqd(t: TestContext): Promise<Nsqd> {
+export async function startNsqd(t: TestContext, nodeId = ++started): Promise<Nsqd> {
   const folder = new TempFolder('tsq')
   const nsqd = await Nsqd.start({
+    nodeId,
     dataPath: folder.path,
     tcpAddress: '127.0.0.1:0',
     httpAddress: '127.0.0.1:0',

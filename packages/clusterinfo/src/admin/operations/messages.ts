@@ -11,6 +11,7 @@ import {
   textLike,
 } from '../../shapes.ts'
 import { SourceError } from '../../upstream-error.ts'
+import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
 import type {
   Cancellation,
@@ -38,11 +39,19 @@ export async function cancel(
   const able = dryRun
     ? await operation.supporting(having, 'dry_run', 'a dry run of cancel')
     : await operation.supporting(having, 'dead', 'cancelling messages', operation.absent)
-  const params = { topic, id, ...(dryRun ? { dry_run: 'true' } : {}) }
-  const nodes = await operation.each(able, async (node) => {
-    const json = await operation.post(node, '/message/cancel', params)
-    return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
-  })
+  const run = (addresses: readonly string[], params: Params): Promise<OnNode<Cancellation>[]> =>
+    operation.each(addresses, async (node) => {
+      const json = await operation.post(node, '/message/cancel', { topic, id, ...params })
+      return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
+    })
+  const features = await operation.features(able)
+  const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
+  const current = able.filter((node) => features.get(node)?.includes('dry_run'))
+  const found = await run(current, { dry_run: 'true' })
+  refuseAmbiguous(id, found)
+  const nodes = dryRun
+    ? found
+    : await run([...found.map(({ node }) => node), ...older].toSorted(), {})
   operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}`)
   return {
     ...operation.result(nodes),
@@ -85,6 +94,21 @@ export async function settleDeadLetters(
 ): Promise<TotalResult<SettledDeadLetters>> {
   const addresses = await nodesOf(operation, topic, filter)
   const params = paramsOf(topic, channel, filter)
+  if (filter.ids !== undefined && addresses.length > 1) {
+    const listed = await listDeadLetters(operation, topic, channel, {
+      ...filter,
+      limit: 100,
+      maxBytes: 1,
+    })
+    for (const id of filter.ids) {
+      const hasId = (one: DeadLetter): boolean =>
+        one.id === id || String(one.headers['##dead_id']).startsWith(id)
+      refuseAmbiguous(
+        id,
+        listed.nodes.filter(({ letters }) => letters.some(hasId)),
+      )
+    }
+  }
   const deadline = performance.now() + timeLimitMs
   const settle = (node: string, most: number): Promise<SettledDeadLetters> =>
     settleOnNode(operation, node, verb, params, most, deadline)
@@ -100,6 +124,14 @@ export async function settleDeadLetters(
   }
   operation.expectTarget(nodes, topic, channel)
   return { ...operation.result(nodes), count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+}
+
+/** Nodes with the same `--node-id`, the default on one host, give the same ids to different messages. */
+function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
+  if (found.length < 2) return
+  const nodes = found.map(({ node }) => node).join(', ')
+  const advice = 'address one nsqd directly, and give each its own --node-id'
+  throw new AdminError('AMBIGUOUS_ID', `id ${id} matches a message on each of ${nodes}: ${advice}`)
 }
 
 /** Divides the limit before anything changes, so that it holds even if a response is lost. */
