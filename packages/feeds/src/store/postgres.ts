@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { StartupError } from '@tsq/daemon'
 import type * as Postgres from 'pg'
 
+import { clientClass } from './postgres-client.ts'
 import type { Change, Entry, Range, Store } from './store.ts'
 
 const TABLE = 'tsq_feeds'
@@ -35,7 +36,7 @@ interface Row {
  * through one connection, which has the lock on the table: who lost it can't write.
  */
 export class PostgresStore implements Store {
-  readonly #library: typeof Postgres
+  readonly #Client: typeof Postgres.Client
   readonly #url: string
   readonly #readers: Postgres.Pool
   #writer: Promise<Postgres.Client> | undefined
@@ -61,9 +62,9 @@ export class PostgresStore implements Store {
   }
 
   private constructor(library: typeof Postgres, url: string) {
-    this.#library = library
+    this.#Client = clientClass(library)
     this.#url = url
-    this.#readers = new library.Pool({ ...this.#settings(), max: READERS })
+    this.#readers = new library.Pool({ ...this.#settings(), Client: this.#Client, max: READERS })
     // A connection that breaks while nobody uses it is replaced by the next reader.
     this.#readers.on('error', () => {})
   }
@@ -129,7 +130,7 @@ export class PostgresStore implements Store {
   }
 
   async #connect(onBroken: () => void): Promise<Postgres.Client> {
-    const client = new this.#library.Client(this.#settings())
+    const client = new this.#Client(this.#settings())
     client.on('error', onBroken)
     await client.connect()
     for (let tries = 0; tries < LOCK_TRIES; tries++) {
