@@ -299,7 +299,7 @@ void test('asks every nsqlookupd, and unites what they say', async () => {
   await subscribed(two)
   assert.equal(one.sessions.length + two.sessions.length, 2)
   assert.equal(errors.length, 1)
-  assert.match(String(errors[0]?.message), /answered 500 no$/)
+  assert.match(String(errors[0]?.message), /returned 500 no$/)
   const [request] = first.requests
   assert.equal(request?.url, '/lookup?topic=t')
   assert.equal(request.headers['accept'], 'application/vnd.nsq; version=1.0')
@@ -424,5 +424,5 @@ void test('an nsqd that cannot begin in the past is not subscribed at', async ()
     message: `${fake.address} does not support starting a channel in the past`,
   })
   assert.deepEqual(fake.commands, [])
-  assert.throws(() => consumerOf(fake, { from: '2 h' }), /invalid from: "2 h" is not a text/)
+  assert.throws(() => consumerOf(fake, { from: '2 h' }), /invalid from: "2 h" is not a string/)
 })

@@ -62,7 +62,7 @@ void test('a member that only TCP reaches lives, and a warning says so', () => {
     others.reduce((sum, member) => sum + member.count('leave'), 0),
     0,
   )
-  assert.ok(others[0]!.warnings.some((text) => text.startsWith('UDP_BLOCKED node-1 answers')))
+  assert.ok(others[0]!.warnings.some((text) => text.startsWith('UDP_BLOCKED node-1 responds')))
 })
 
 void test('standing still for three seconds kills nobody, and is blamed on oneself', () => {

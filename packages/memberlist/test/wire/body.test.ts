@@ -85,7 +85,7 @@ void test('what is cut short is never taken for whole', () => {
     assert.equal(pushPullRecordBody.read(new Reader(record.subarray(0, length))), undefined)
   }
   for (let length = 1; length < all['aliveB']!.length; length++) {
-    assert.throws(() => aliveBody.decode(all['aliveB']!.subarray(0, length)), /cut short/)
+    assert.throws(() => aliveBody.decode(all['aliveB']!.subarray(0, length)), /truncated/)
   }
 })
 

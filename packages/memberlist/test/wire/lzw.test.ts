@@ -47,6 +47,6 @@ void test('a bomb is given up at its limit, and what is cut short or wrong is an
   const bomb = deflateLzw(Buffer.alloc(limit + 1))
   assert.ok(bomb.length < 100_000)
   assert.throws(() => inflateLzw(bomb, limit), /more than 41943040 bytes when inflated/)
-  assert.throws(() => inflateLzw(bomb.subarray(0, -5), MANY), /cut short/)
+  assert.throws(() => inflateLzw(bomb.subarray(0, -5), MANY), /truncated/)
   assert.throws(() => inflateLzw(hex('00 ff ff'), MANY), /invalid LZW code/)
 })

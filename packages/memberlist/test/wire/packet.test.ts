@@ -77,10 +77,10 @@ void test('what is encrypted and empty, or badly padded, is an error', () => {
   const none = Buffer.alloc(0)
   assert.throws(() => strict.open(encrypt(none, KEY, none)), /a message is empty/)
   assert.throws(() => strict.open(encrypt(ack, Buffer.alloc(16), none)), /no installed key/)
-  assert.throws(() => strict.open(hex('01 00')), /cut short/)
+  assert.throws(() => strict.open(hex('01 00')), /truncated/)
   for (const text of [none, Buffer.of(0), Buffer.of(200), Buffer.of(1, 1, 5)]) {
     const padded = encrypt(text, KEY, none)
     padded[0] = 0
-    assert.throws(() => strict.open(padded), /wrong padding/)
+    assert.throws(() => strict.open(padded), /invalid padding/)
   }
 })

@@ -76,7 +76,7 @@ void suite('nsqd and an nsqlookupd with TLS', () => {
     await using lookupd = await FakeNsqlookupd.start({ tls: server() })
     const { isLive, log } = await tryOnce({ lookupd, tls: client({ lookupdTlsRootCaFile: '' }) })
     assert.equal(isLive, false)
-    assert.match(log, /unable to verify|self.signed/)
+    assert.match(log, /unable to get local issuer/)
   })
 
   void test('shows its own certificate', async () => {
