@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import path from 'node:path'
 import { test } from 'node:test'
@@ -47,6 +47,17 @@ test('Ctrl-C waits for the answers, and the same command goes on from there', as
   using other = new Command('replay', '--map=orders=copies', ...words)
   assert.equal(await other.end(), 1)
   assert.match(other.said, /belongs to another replay/)
+})
+
+test('a replay keeps the digits of a 64-bit id in a header', async () => {
+  await using nsqd = await TestNsqd.start()
+  using folder = new TempFolder('replay')
+  const message = '{"headers":{"order":9007199254740993},"body":"x"}'
+  const line = `{"t":"1000","cmd":"PUB_EXT","topic":"orders","answer":"OK","messages":[${message}]}`
+  writeFileSync(folder.at('lines'), line)
+  using replay = new Command('replay', `--to=${nsqd.process.tcpAddress}`, folder.at('lines'))
+  assert.equal(await replay.end(), 0, replay.said)
+  assert.match(await nsqd.process.get('/peek?topic=orders'), /"order":9007199254740993/)
 })
 
 test('a second Ctrl-C waits for no answers', async () => {
