@@ -13,6 +13,8 @@ const KEPT_BYTES = 16_384
 interface NatsClusterOptions {
   /** Lines added to each server's configuration. */
   readonly config?: string
+  /** Each server's `max_file_store`, such as `24MB`. */
+  readonly maxFileStore?: string
   readonly syncInterval?: string
 }
 
@@ -51,7 +53,8 @@ export class NatsCluster implements AsyncDisposable {
 
   private constructor(program: string, ports: readonly Ports[], options: NatsClusterOptions) {
     const routes = ports.map(({ route }) => `nats://127.0.0.1:${route}`)
-    const { config = '', syncInterval = 'always' } = options
+    const { config = '', syncInterval = 'always', maxFileStore } = options
+    const limit = maxFileStore === undefined ? '' : `, max_file_store: ${maxFileStore}`
     this.servers = ports.map(({ client, route, monitor }, i) => {
       const name = `nats-${i + 1}`
       const file = this.#folder.at(`${name}.conf`)
@@ -59,7 +62,7 @@ export class NatsCluster implements AsyncDisposable {
       const text = `server_name: ${name}
 listen: "127.0.0.1:${client}"
 http: "127.0.0.1:${monitor}"
-jetstream { store_dir: ${JSON.stringify(folder)}, sync_interval: ${syncInterval} }
+jetstream { store_dir: ${JSON.stringify(folder)}, sync_interval: ${syncInterval}${limit} }
 cluster { name: test, listen: "127.0.0.1:${route}", routes: ${JSON.stringify(routes)} }
 ${config}
 `

@@ -88,6 +88,14 @@ function quorumWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
   const cut = nodes.filter(({ state }) => state === 'no quorum')
   const closed = nodes.filter(({ state, upMs }) => state === 'connecting' && upMs >= STARTING_MS)
   const found: Warning[] = []
+  const full = nodes.filter(({ state }) => state === 'full')
+  if (full.length > 0) {
+    found.push({
+      level: 'error',
+      text: `NATS storage is full, so ${listed(full, nameOf)} cannot accept publishes to replicated topics. Let consumers catch up, or raise the limit.`,
+      link: linkToAll(full),
+    })
+  }
   if (cut.length > 0) {
     const longest = Math.max(...cut.map((node) => node.last_ok_ms ?? 0))
     found.push({

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { Broker, Copies, LogFiles } from '@tsq/broker'
+import type { Broker, Clock, Copies, LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
 import type { AdoptedHome } from './owners/adopted-home.ts'
@@ -20,6 +20,8 @@ export interface Cluster {
   readonly isSynced: boolean | undefined
   /** Why the last request failed, in the servers' words; empty if it did not. */
   readonly error: string
+  /** Turns on `Homes.reserveStorage` and `Homes.fullBecause`, until `close`. */
+  enableReserve?(clock: Clock): void
   close(): Promise<void>
 }
 
@@ -84,6 +86,7 @@ export class Replication implements ReplicationView {
     const { signal } = this.#stopping
     const cluster = await this.#world.connect(signal)
     this.#cluster = cluster
+    cluster.enableReserve?.(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
     const world: HomeWorld = {
       homes: cluster.homes,
@@ -165,13 +168,16 @@ export class Replication implements ReplicationView {
 
   get state(): HomeState {
     const owned = this.#own.owned
+    if (this.#cluster?.homes.fullBecause !== undefined) return 'full'
     if (owned === undefined) return 'connecting'
     if (owned.home.isWaitingLong) return 'no quorum'
     return owned.withoutCopyBytes > 0 ? 'stating' : 'open'
   }
 
   get error(): string {
-    return this.state === 'no quorum' ? (this.#cluster?.error ?? '') : ''
+    return this.state === 'no quorum'
+      ? (this.#cluster?.error ?? '')
+      : (this.#cluster?.homes.fullBecause ?? '')
   }
 
   get term(): number {

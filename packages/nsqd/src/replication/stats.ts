@@ -5,9 +5,9 @@ import type { Durations } from '@tsq/daemon'
 
 /**
  * How the node's own home is: not reached since the start; written, while older messages still wait for their first copy;
- * written, with nothing behind; not acknowledged for so long that publishes wait or are refused.
+ * written, with nothing behind; not acknowledged for so long that publishes wait or are refused; out of storage.
  */
-export type HomeState = 'connecting' | 'stating' | 'open' | 'no quorum'
+export type HomeState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'full'
 
 /** Replication as operators see it. Read at every look, so that nothing of it may take long. */
 export interface ReplicationView {

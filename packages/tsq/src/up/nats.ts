@@ -6,7 +6,6 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 
 import { hostPort, makeFolder, StartupError } from '@tsq/daemon'
-import { isNatsServerTooOld, OLDEST_NATS_SERVER } from '@tsq/nsqd/nats'
 
 import type { Ports } from './options.ts'
 
@@ -16,6 +15,7 @@ const DOWNLOAD = 'https://nats.io/download'
 
 /** @throws {StartupError} where the program is missing or too old. */
 export async function checkNatsProgram(): Promise<void> {
+  const { isNatsServerTooOld, OLDEST_NATS_SERVER } = await import('@tsq/nsqd/nats')
   const wanted = `${NATS_PROGRAM} ${OLDEST_NATS_SERVER} or later`
   let version: string
   try {

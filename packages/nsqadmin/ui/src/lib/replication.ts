@@ -36,6 +36,12 @@ export function copyState({ state, error, last_ok_ms: lastOk }: Replication): To
           `NATS has not confirmed a copy${lastOk === null ? '' : ` for ${formatWait(lastOk)}`}, so nothing can be published to ` +
           `replicated topics here. Messages that are already there are still delivered.${reason}`,
       }
+    case 'full':
+      return {
+        tone: 'bad',
+        label: 'NATS is full',
+        sentence: `${error}. Publishes to replicated topics are refused until consumers catch up or the limit is raised.`,
+      }
     case 'connecting':
       return {
         tone: 'bad',

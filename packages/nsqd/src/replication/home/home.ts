@@ -6,6 +6,7 @@ import { type Chain, HomeLost } from './chain.ts'
 import { Changes } from './changes.ts'
 import { CheckpointSpacing } from './checkpoint-spacing.ts'
 import type { CopiedTopic } from './copied-topic.ts'
+import type { Homes } from './homes.ts'
 import { Draft, type Mark } from '../record/draft.ts'
 import { channelNameIn } from '../record/entries.ts'
 import type { Outgoing } from '../letting-go/kept.ts'
@@ -58,6 +59,7 @@ export class Home implements Outgoing, Pumper {
   /** When the last record was acknowledged, on the broker's clock. */
   lastAckedMs: number
   readonly #clock: Clock
+  readonly #homes: Pick<Homes, 'fullBecause'> | undefined
   readonly #turn: Turn
   readonly #figures: ReplicationFigures
   readonly #recordBytes: number
@@ -95,6 +97,7 @@ export class Home implements Outgoing, Pumper {
     world: {
       clock: Clock
       turn: Turn
+      homes?: Pick<Homes, 'fullBecause'>
       recordBytes: number
       /** Longer entries are cut into parts of this size. */
       partBytes?: number
@@ -106,6 +109,7 @@ export class Home implements Outgoing, Pumper {
   ) {
     this.#clock = world.clock
     this.spacing = new CheckpointSpacing(world.clock)
+    this.#homes = world.homes
     this.#turn = world.turn
     this.#figures = world.figures
     this.#recordBytes = world.recordBytes
@@ -147,7 +151,8 @@ export class Home implements Outgoing, Pumper {
 
   /** Why publishes are refused now. */
   get refusal(): string | undefined {
-    if (this.#noQuorum !== undefined) return this.#noQuorum
+    const reason = this.#homes?.fullBecause ?? this.#noQuorum
+    if (reason !== undefined) return reason
     return this.waitingBytes > MAX_WAITING_BYTES
       ? 'too much waits for the quorum of NATS servers'
       : undefined

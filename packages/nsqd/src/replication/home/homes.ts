@@ -38,6 +38,10 @@ export interface Presence {
 /** All homes, as a JetStream cluster keeps them. Tests put a small one in memory in its place. Every call throws without an answer. */
 export interface Homes {
   readonly presence: Presence
+  /** Defined while NATS has no room for messages. Other records may still fit. */
+  readonly fullBecause?: string | undefined
+  /** Sets storage aside for the records that precede a purge of this node's own stream. */
+  reserveStorage?(home: string): void
   list(): Promise<HomeView[]>
   /** Creates a home without records. One that is there already, made with the same key, is fine. */
   create(home: string, nodeId: number, key: string): Promise<void>

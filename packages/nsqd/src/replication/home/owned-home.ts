@@ -10,7 +10,7 @@ import {
 import type { Claim } from '../owners/claim.ts'
 import { CopiedTopic } from './copied-topic.ts'
 import type { ReplicationFigures } from '../figures.ts'
-import type { Limits } from '../letting-go/due.ts'
+import { LIMITS, type Limits } from '../letting-go/due.ts'
 import { Home } from './home.ts'
 import { HomeFile } from './home-file.ts'
 import type { Homes, HomeView } from './homes.ts'
@@ -141,6 +141,23 @@ export class OwnedHome {
     return !view.isWhole || view.last < last || view.first > first
   }
 
+  /**
+   * Whether only deleting the stream can free its space: NATS is too full even for the records that precede a purge, and no
+   * message is pending.
+   */
+  get isStuckFull(): boolean {
+    if (
+      this.#world.homes.fullBecause === undefined ||
+      !this.home.isWaitingLong ||
+      this.#kept === undefined
+    )
+      return false
+    return (
+      this.bytes > LIMITS.lastPurgeBytes &&
+      ![...this.#kept.topics()].some((topic) => topic.owes(1, topic.end))
+    )
+  }
+
   /** @param endAtStart behind the last message of the topic that the home was given. */
   copyOf(epoch: number, events: CopyEvents, endAtStart = Infinity): CopiedTopic {
     return new CopiedTopic(this.home, epoch, events, endAtStart)
@@ -178,6 +195,7 @@ export class OwnedHome {
       limits,
     )
     this.#lettingGo.start()
+    if (this.#statement().from === undefined) homes.reserveStorage?.(this.name)
     this.#whole = this.#state(this.#stating)
     void this.#catchUp()
   }

@@ -16,6 +16,8 @@ export interface Limits {
   readonly copiedBytes: number
   /** Messages that are not owed are copied along where reading around them would take longer. */
   readonly gapBytes: number
+  /** A stretch with more pending bytes is not copied forward. Unlimited by default. */
+  readonly maxCopyBytes?: number
 }
 
 const MIB = 1024 * 1024
@@ -27,6 +29,15 @@ export const LIMITS: Limits = {
   stretchBytes: 4 * MIB,
   copiedBytes: MIB,
   gapBytes: 4 * 1024,
+}
+
+/** While NATS is full, small gains count, and copies must fit into the reserve. */
+export const LIMITS_WHEN_FULL: Limits = {
+  ...LIMITS,
+  purgeBytes: MIB / 4,
+  lastPurgeBytes: MIB / 4,
+  unneededBytes: MIB,
+  maxCopyBytes: MIB,
 }
 
 /** How finely the needed part of a range is estimated. */
@@ -98,7 +109,7 @@ function findCopies(shares: readonly Share[], limits: Limits): Due | undefined {
   const most = Math.max(needed, limits.unneededBytes)
   const stretches: Stretch[] = []
   for (const share of shares) {
-    if (free <= most) break
+    if (free <= most || share.needed > (limits.maxCopyBytes ?? Infinity)) break
     if (share.needed > 0) stretches.push(share.stretch)
     if (stretches.length > 0) free -= freeBytes(share)
   }

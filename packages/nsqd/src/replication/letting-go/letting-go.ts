@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type Clock, type Note, type Steps, TimeSlicer } from '@tsq/broker'
 
 import { HomeLost } from '../home/chain.ts'
-import { findDue, LIMITS, type Limits } from './due.ts'
+import { findDue, LIMITS, LIMITS_WHEN_FULL, type Limits } from './due.ts'
 import { channelHead } from '../record/entries.ts'
 import type { Homes } from '../home/homes.ts'
 import type { Kept, Outgoing } from './kept.ts'
@@ -12,11 +12,12 @@ import { OwedMessages } from './owed-messages.ts'
 import { ENTRY } from '../record/record.ts'
 
 const ROUND_MS = 10_000
+const ROUND_WHEN_FULL_MS = 1_000
 
 /** What is needed to keep a home small. */
 export interface LettingGoParts {
   readonly home: string
-  readonly homes: Pick<Homes, 'purge'>
+  readonly homes: Pick<Homes, 'purge' | 'fullBecause'>
   readonly ledger: Ledger
   /** What the home is a copy of. */
   readonly kept: Kept
@@ -38,7 +39,7 @@ export interface LettingGoParts {
  */
 export class LettingGo {
   readonly #parts: LettingGoParts
-  readonly #limits: Limits
+  readonly #usualLimits: Limits
   #cancel: (() => void) | undefined
   readonly #slicer: TimeSlicer
   readonly #owed: OwedMessages
@@ -46,7 +47,7 @@ export class LettingGo {
 
   constructor(parts: LettingGoParts, limits = LIMITS) {
     this.#parts = parts
-    this.#limits = limits
+    this.#usualLimits = limits
     this.#slicer = new TimeSlicer(parts.clock)
     this.#owed = new OwedMessages(parts.kept, parts.outgoing, this.#slicer, limits)
   }
@@ -59,10 +60,21 @@ export class LettingGo {
     return this.#owed.sentBytes
   }
 
-  /** Begins a round every 10 s, or that long after the last one has ended. */
+  get #isFull(): boolean {
+    return this.#parts.homes.fullBecause !== undefined
+  }
+
+  get #limits(): Limits {
+    return this.#isFull ? LIMITS_WHEN_FULL : this.#usualLimits
+  }
+
+  /** Schedules the next round. */
   start(): void {
     if (this.#slicer.isStopped) return
-    this.#cancel = this.#parts.clock.after(ROUND_MS, () => void this.#run())
+    this.#cancel = this.#parts.clock.after(
+      this.#isFull ? ROUND_WHEN_FULL_MS : ROUND_MS,
+      () => void this.#run(),
+    )
   }
 
   /** A round that is under way ends where it next waits. */

@@ -1,3 +1,5 @@
+import type { MsgRequest, StreamInfo } from '@nats-io/jetstream'
+
 import type { HomeStream } from '../home/chain.ts'
 import {
   HomeGone,
@@ -7,54 +9,8 @@ import {
   type StoredRecord,
 } from '../home/homes.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
-
-/** What is asked of NATS. Every call throws when there is no answer. */
-export interface NatsRequests {
-  readonly presence: Presence
-  request(
-    subject: string,
-    body: Uint8Array | string,
-    headers?: Readonly<Record<string, string>>,
-  ): Promise<Buffer>
-  /**
-   * For requests with many answers. The last of them is empty; it is missing when the answers broke off after some had
-   * come.
-   */
-  requestMany(subject: string, body: string): Promise<NatsAnswer[]>
-  /** Tries another server. */
-  reconnect(): void
-}
-
-export interface NatsAnswer {
-  /** 0 for a record. */
-  readonly status: number
-  readonly description: string
-  readonly number: number
-  readonly bytes: Buffer
-}
-
-/** JetStream refused a request. */
-export class JetStreamError extends Error {
-  override readonly name = 'JetStreamError'
-  /** `err_code` as in NATS' documentation. */
-  readonly code: number
-
-  constructor(message: string, code: number) {
-    super(message)
-    this.code = code
-  }
-}
-
-/** Numbers that NATS gives its errors. */
-const ERROR = {
-  tooFewServers: 10005,
-  noMessage: 10037,
-  noStream: 10059,
-  notClustered: 10074,
-  wrongLastSequence: 10071,
-  /** The same, while another record is on its way. */
-  wrongLastSequenceSoon: 10164,
-} as const
+import { codeOf, ERROR, type NatsRequests, parseResponse } from './api.ts'
+import { type Reserve, StorageFull } from './reserve.ts'
 
 const PREFIX = 'TSQ_'
 const HOMES = 'tsq.home.*'
@@ -68,30 +24,12 @@ const READ_RECORDS = 20_000
 const NOT_FOUND = 404
 const END_OF_BATCH = 204
 
-interface ApiAnswer {
-  readonly error?: { readonly err_code?: number; readonly description?: string }
-}
-
-interface StreamList extends ApiAnswer {
+interface StreamList {
   readonly total: number
   readonly limit: number
   readonly streams: readonly StreamInfo[] | null
   /** Streams that nobody leads. */
   readonly missing?: readonly string[] | null
-}
-
-interface StreamInfo {
-  readonly config: { readonly name: string; readonly metadata?: Readonly<Record<string, string>> }
-  readonly state: {
-    readonly messages: number
-    readonly bytes: number
-    readonly first_seq: number
-    readonly last_seq: number
-  }
-}
-
-interface StoredMessage extends ApiAnswer {
-  readonly message: { readonly seq: number; readonly data?: string }
 }
 
 /** Homes as streams of a JetStream cluster. A home is `TSQ_<home>`, and its records have the numbers of their messages. */
@@ -100,6 +38,7 @@ export class JetStreamHomes implements Homes {
   readonly #now: () => number
   /** Why the last record was not taken; empty if it was, or had lost its place. */
   error = ''
+  reserve: Reserve | undefined
   /** When a record was last taken, of any home. */
   #takenMs = -Infinity
 
@@ -112,11 +51,23 @@ export class JetStreamHomes implements Homes {
     return this.#nats.presence
   }
 
+  get fullBecause(): string | undefined {
+    return this.reserve?.refusal
+  }
+
+  reserveStorage(home: string): void {
+    this.reserve?.hold(home)
+  }
+
   async list(): Promise<HomeView[]> {
     const views: HomeView[] = []
     let total: number | undefined
     for (let offset = 0; offset < (total ?? 1);) {
-      const page = (await this.#ask('STREAM.LIST', { subject: HOMES, offset })) as StreamList
+      // The library's list omits streams without a leader, which would then count as deleted.
+      const query = JSON.stringify({ subject: HOMES, offset })
+      const page = parseResponse(
+        await this.#nats.request('$JS.API.STREAM.LIST', query),
+      ) as StreamList
       // A home that comes or goes moves the others to other pages.
       if (total !== undefined && page.total !== total) throw new Error('homes changed meanwhile')
       total = page.total
@@ -134,7 +85,7 @@ export class JetStreamHomes implements Homes {
   async create(home: string, nodeId: number, key: string): Promise<void> {
     const name = PREFIX + home
     try {
-      await this.#ask(`STREAM.CREATE.${name}`, {
+      await this.#nats.streams.add({
         name,
         subjects: [recordSubject(home), ownerSubject(home)],
         retention: 'limits',
@@ -150,24 +101,25 @@ export class JetStreamHomes implements Homes {
         metadata: { tsq: '1', node_id: String(nodeId), key },
       })
     } catch (error) {
-      const { code, message } = error as JetStreamError
+      const code = codeOf(error)
       if (code !== ERROR.tooFewServers && code !== ERROR.notClustered) throw error
       const hint = 'three NATS servers with JetStream must be up and form a cluster'
-      throw new JetStreamError(`${message}: ${hint}`, code)
+      throw new Error(`NATS: ${(error as Error).message}: ${hint}`, { cause: error })
     }
   }
 
   async delete(home: string): Promise<void> {
+    this.reserve?.discard(home)
     try {
-      await this.#ask(`STREAM.DELETE.${PREFIX}${home}`)
+      await this.#nats.streams.delete(PREFIX + home)
     } catch (error) {
-      if ((error as JetStreamError).code !== ERROR.noStream) throw error
+      if (codeOf(error) !== ERROR.noStream) throw error
     }
   }
 
   async purge(home: string, number: number): Promise<void> {
     // NATS takes 0 for "all of them".
-    if (number > 0) await this.#ask(`STREAM.PURGE.${PREFIX}${home}`, { seq: number })
+    if (number > 0) await this.#nats.streams.purge(PREFIX + home, { seq: number })
   }
 
   stream(home: string): HomeStream {
@@ -193,7 +145,7 @@ export class JetStreamHomes implements Homes {
     for (const { status, description, number, bytes } of answers) {
       if (status === 0) records.push({ number, record: bytes })
       else if (status !== END_OF_BATCH && status !== NOT_FOUND) {
-        throw new JetStreamError(`NATS refuses to read ${home}: ${description}`, status)
+        throw new Error(`NATS refuses to read ${home}: ${description}`)
       }
     }
     return records
@@ -207,13 +159,14 @@ export class JetStreamHomes implements Homes {
     }
     let number: number | undefined
     try {
-      const answer = parse(await this.#nats.request(subject, record, headers))
+      const answer = parseResponse(await this.#nats.request(subject, record, headers))
       number = (answer as { readonly seq: number }).seq
       this.#takenMs = this.#now()
     } catch (error) {
-      const { code, message } = error as JetStreamError
+      const code = codeOf(error)
       if (code !== ERROR.wrongLastSequence && code !== ERROR.wrongLastSequenceSoon) {
-        this.error = message
+        this.error = (error as Error).message
+        if (error instanceof StorageFull) this.reserve?.release(home, error)
         throw error
       }
     }
@@ -222,22 +175,18 @@ export class JetStreamHomes implements Homes {
   }
 
   /** Asks who leads the stream. */
-  async #find(home: string, which: object): Promise<StoredRecord | undefined> {
+  async #find(
+    home: string,
+    which: MsgRequest | { seq: number; next_by_subj: string },
+  ): Promise<StoredRecord | undefined> {
     try {
-      const found = await this.#ask(`STREAM.MSG.GET.${PREFIX}${home}`, which)
-      const { seq, data = '' } = (found as StoredMessage).message
-      return { number: seq, record: Buffer.from(data, 'base64') }
+      const found = await this.#nats.streams.getMessage(PREFIX + home, which)
+      return found === null ? undefined : { number: found.seq, record: Buffer.from(found.data) }
     } catch (error) {
-      const { code, message } = error as JetStreamError
-      if (code === ERROR.noMessage) return undefined
-      if (code === ERROR.noStream) throw new HomeGone(message, { cause: error })
+      if (codeOf(error) === ERROR.noStream)
+        throw new HomeGone((error as Error).message, { cause: error })
       throw error
     }
-  }
-
-  async #ask(what: string, body?: object): Promise<unknown> {
-    const text = body === undefined ? '' : JSON.stringify(body)
-    return parse(await this.#nats.request(`$JS.API.${what}`, text))
   }
 }
 
@@ -253,15 +202,6 @@ function ownerSubject(home: string): string {
 function isOfOwner(record: Uint8Array): boolean {
   const kind = record[RECORD_HEADER_BYTES]
   return kind === ENTRY.owner || kind === ENTRY.stopped
-}
-
-/** @throws {JetStreamError} when the answer is an error. */
-function parse(answer: Buffer): unknown {
-  const parsed = JSON.parse(answer.toString()) as ApiAnswer
-  const { error } = parsed
-  if (error === undefined) return parsed
-  const { description = 'unknown error', err_code: code = 0 } = error
-  throw new JetStreamError(`NATS: ${description}`, code)
 }
 
 function viewOf(

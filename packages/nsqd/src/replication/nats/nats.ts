@@ -4,10 +4,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { SecureContextOptions } from 'node:tls'
 
 import { hostPort, type Logger, StartupError } from '@tsq/daemon'
-import type * as Library from '@nats-io/transport-node'
-import type { Msg, NatsConnection, NodeConnectionOptions } from '@nats-io/transport-node'
+import type { Clock } from '@tsq/broker'
+import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream'
+import {
+  connect,
+  credsAuthenticator,
+  headers as createHeaders,
+  type Msg,
+  type NatsConnection,
+  type NodeConnectionOptions,
+} from '@nats-io/transport-node'
 
-import { JetStreamHomes, type NatsAnswer, type NatsRequests } from './jetstream.ts'
+import type { NatsAnswer, NatsRequests } from './api.ts'
+import { JetStreamHomes } from './jetstream.ts'
 import {
   checkServer,
   checkSyncing,
@@ -16,12 +25,12 @@ import {
   parseNatsAddress,
   readGreeting,
 } from './nats-server.ts'
+import { StreamPadding } from './padding.ts'
 import { NatsPresence } from './presence.ts'
+import { Reserve } from './reserve.ts'
 
 /** The library passes on whatever Node's `tls.connect` takes. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
-
-const LIBRARY = '@nats-io/transport-node@3.3.1'
 
 const MAX_RECORD_BYTES = 1024 * 1024
 /** Room for headers. */
@@ -57,42 +66,30 @@ export interface NatsOptions {
 /**
  * Connects to the first NATS server that answers, and to the next one whenever that connection is lost, for ever.
  *
- * @throws {StartupError} when a server is reached that homes cannot be kept on, or the library is missing.
+ * @throws {StartupError} when a server is reached that homes cannot be kept on.
  */
 export async function connectHomes(options: NatsOptions): Promise<NatsHomes> {
-  return NatsHomes.connect(await loadLibrary(), options)
-}
-
-/** Whoever does not replicate need not have it installed. */
-async function loadLibrary(): Promise<typeof Library> {
-  try {
-    return await import('@nats-io/transport-node')
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw cause
-    const wanted = `--replicate-to needs a package that is not installed: npm install ${LIBRARY}`
-    throw new StartupError(wanted, { cause })
-  }
+  return NatsHomes.connect(options)
 }
 
 /** The homes on a NATS cluster, and the connection to one of its servers. */
 export class NatsHomes implements NatsRequests, AsyncDisposable {
   readonly presence = new NatsPresence()
   readonly homes = new JetStreamHomes(this)
-  readonly #library: typeof Library
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
   /** The place in the list of the server to try next. Nodes begin at different ones. */
   #next: number
   #connection: NatsConnection | undefined
+  #streams: StreamAPI | undefined
   #server = ''
   #maxPayload = 0
   #isSynced: boolean | undefined
   #staying: Promise<void> = Promise.resolve()
   #isLeaving = false
 
-  private constructor(library: typeof Library, options: NatsOptions) {
-    this.#library = library
+  private constructor(options: NatsOptions) {
     this.#options = options
     this.#servers = options.servers.map((text) => {
       const address = parseNatsAddress(text)
@@ -102,8 +99,8 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     this.#next = Math.floor(Math.random() * this.#servers.length)
   }
 
-  static async connect(library: typeof Library, options: NatsOptions): Promise<NatsHomes> {
-    const nats = new NatsHomes(library, options)
+  static async connect(options: NatsOptions): Promise<NatsHomes> {
+    const nats = new NatsHomes(options)
     const { monitor, logger, signal } = options
     const giveUp = (): void => nats.#closing.abort()
     signal?.throwIfAborted()
@@ -141,12 +138,24 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     return Math.min(this.#maxPayload, MAX_RECORD_BYTES) - SPARE_BYTES
   }
 
+  get streams(): StreamAPI {
+    this.#connected()
+    return this.#streams!
+  }
+
+  enableReserve(clock: Clock): void {
+    const padding = new StreamPadding(this, this.maxRecordBytes)
+    this.homes.reserve = new Reserve(padding, clock, (level, text) =>
+      this.#options.logger[level](`REPLICATION: ${text}`),
+    )
+  }
+
   async request(
     subject: string,
     body: Uint8Array | string,
     headers: Readonly<Record<string, string>> = {},
   ): Promise<Buffer> {
-    const sent = this.#library.headers()
+    const sent = createHeaders()
     for (const [name, value] of Object.entries(headers)) sent.set(name, value)
     const options = { timeout: REQUEST_MS, headers: sent }
     const { data } = await this.#connected().request(subject, body, options)
@@ -194,6 +203,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   /** Disconnects for good. */
   async close(): Promise<void> {
+    this.homes.reserve?.stop()
     this.#closing.abort()
     await this.#connection?.close()
     await this.#staying
@@ -262,7 +272,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     const greeting = await readGreeting(address, signal)
     checkServer(address, greeting, this.#maxPayload || LEAST_PAYLOAD_BYTES)
     const wantsTls = address.wantsTls || greeting.tls_required === true
-    const connection = await this.#library.connect({
+    const connection = await connect({
       servers: hostPort(address.host, address.port),
       ...(await this.#credentials()),
       name: this.#options.name,
@@ -275,6 +285,9 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
       ignoreClusterUpdates: true,
       noAsyncTraces: true,
     })
+    this.#streams = (
+      await jetstreamManager(connection, { checkAPI: false, timeout: REQUEST_MS })
+    ).streams
     if (signal.aborted) await connection.close()
     signal.throwIfAborted()
     void closeWhenSilent(connection)
@@ -290,7 +303,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     const { credentials } = this.#options
     if (credentials === '') return {}
     try {
-      return { authenticator: this.#library.credsAuthenticator(await readFile(credentials)) }
+      return { authenticator: credsAuthenticator(await readFile(credentials)) }
     } catch (cause) {
       const reason = (cause as Error).message
       throw new StartupError(`failed to read --replicate-credentials - ${reason}`, { cause })

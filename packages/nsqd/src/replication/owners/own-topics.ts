@@ -400,12 +400,25 @@ export class OwnTopics implements Copies {
   look(views: readonly HomeView[], last: number): void {
     const owned = this.#owned
     if (owned === undefined || this.closedBecause !== undefined) return
+    if (this.#harmedLooks >= 0 && owned.isStuckFull) {
+      this.#harmedLooks = -Infinity
+      owned.close()
+      void this.#recreate(owned.name)
+      return
+    }
     const view = views.find(({ home }) => home === owned.name)
     this.#harmedLooks = owned.isHarmed(view, last) ? this.#harmedLooks + 1 : 0
     if (this.#harmedLooks < HARMED_LOOKS) return
     this.#harmedLooks = -Infinity
     owned.close()
     void this.#replace(owned.name, view === undefined)
+  }
+
+  async #recreate(home: string): Promise<void> {
+    const { homes, note } = this.#world
+    note('warn', `NATS is full: replacing replica stream ${home}, which has no pending messages`)
+    await this.#again(() => homes.delete(home))
+    await this.#again(() => this.#beginHome())
   }
 
   async #replace(home: string, isGone: boolean): Promise<void> {

@@ -3,16 +3,20 @@ import { test } from 'node:test'
 
 import { HomeGone } from '../../../src/replication/home/homes.ts'
 import {
-  JetStreamHomes,
   type NatsAnswer,
   type NatsRequests,
-} from '../../../src/replication/nats/jetstream.ts'
+  parseResponse,
+} from '../../../src/replication/nats/api.ts'
+import { JetStreamHomes } from '../../../src/replication/nats/jetstream.ts'
 
 /** Answers each request with the next of these. */
 function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []): NatsRequests {
   const left = [...answers]
+  const request = () => Promise.resolve(Buffer.from(JSON.stringify(left.shift())))
+  const call = async () => parseResponse(await request()) as never
   return {
-    request: () => Promise.resolve(Buffer.from(JSON.stringify(left.shift()))),
+    request,
+    streams: { add: call, info: call, delete: call, purge: call, getMessage: call },
     requestMany: () => Promise.resolve([...many]),
     reconnect: () => {},
     presence: { id: undefined, mayBeConnected: async () => true },

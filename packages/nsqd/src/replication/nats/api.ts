@@ -1,0 +1,60 @@
+// Requests to JetStream and their errors.
+
+import { type ApiError, JetStreamApiError, type StreamAPI } from '@nats-io/jetstream'
+
+import type { Presence } from '../home/homes.ts'
+import { StorageFull } from './reserve.ts'
+
+/** What is asked of NATS. Every call throws when there is no answer. */
+export interface NatsRequests {
+  readonly presence: Presence
+  readonly streams: Pick<StreamAPI, 'add' | 'info' | 'delete' | 'purge' | 'getMessage'>
+  request(
+    subject: string,
+    body: Uint8Array | string,
+    headers?: Readonly<Record<string, string>>,
+  ): Promise<Buffer>
+  /**
+   * For requests with many answers. The last of them is empty; it is missing when the answers broke off after some had
+   * come.
+   */
+  requestMany(subject: string, body: string): Promise<NatsAnswer[]>
+  /** Tries another server. */
+  reconnect(): void
+}
+
+export interface NatsAnswer {
+  /** 0 for a record. */
+  readonly status: number
+  readonly description: string
+  readonly number: number
+  readonly bytes: Buffer
+}
+
+/** `err_code` as in NATS's documentation. */
+export const ERROR = {
+  accountFull: 10002,
+  tooFewServers: 10005,
+  serverFull: 10023,
+  tooManyStreams: 10027,
+  storageFull: 10047,
+  nameInUse: 10058,
+  noStream: 10059,
+  wrongLastSequence: 10071,
+  notClustered: 10074,
+  /** The same as `wrongLastSequence`, while another record is in flight. */
+  wrongLastSequenceSoon: 10164,
+} as const
+const FULL = new Set<number>([ERROR.accountFull, ERROR.serverFull, ERROR.storageFull])
+
+export function codeOf(error: unknown): number | undefined {
+  return error instanceof JetStreamApiError ? error.code : undefined
+}
+
+/** For requests that bypass the library. @throws {StorageFull | JetStreamApiError} */
+export function parseResponse(response: Buffer): unknown {
+  const parsed = JSON.parse(response.toString()) as { readonly error?: ApiError }
+  const { error } = parsed
+  if (error === undefined) return parsed
+  throw FULL.has(error.err_code) ? new StorageFull(error.description) : new JetStreamApiError(error)
+}

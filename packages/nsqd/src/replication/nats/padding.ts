@@ -1,0 +1,67 @@
+// Padding has a stream of its own, because a server that is over its limit cannot purge a stream. It can only delete one.
+
+import { PermissionViolationError } from '@nats-io/transport-node'
+
+import { codeOf, ERROR, type NatsRequests, parseResponse } from './api.ts'
+import { type Padding, PaddingUnavailable, StorageFull } from './reserve.ts'
+
+const PREFIX = 'TSQ-RESERVE_'
+const RESERVE_BYTES = 4 * 1024 * 1024
+/** After NATS was full, publishes resume only if this much fits. */
+const RESUME_BYTES = 6 * 1024 * 1024
+
+export class StreamPadding implements Padding {
+  readonly #nats: NatsRequests
+  readonly #messageBytes: number
+
+  constructor(nats: NatsRequests, messageBytes: number) {
+    this.#nats = nats
+    this.#messageBytes = messageBytes
+  }
+
+  async store(home: string, wasFull: boolean): Promise<void> {
+    const name = PREFIX + home
+    const subject = `tsq.reserve.${home}`
+    const keep = Math.floor(RESERVE_BYTES / this.#messageBytes)
+    const count = wasFull ? Math.floor(RESUME_BYTES / this.#messageBytes) : keep
+    try {
+      // With `max_bytes` a server that lacks the room refuses the stream, instead of filling up again.
+      const { state } = await this.#nats.streams
+        .add({
+          name,
+          subjects: [subject],
+          storage: 'file',
+          num_replicas: 3,
+          max_bytes: wasFull ? RESUME_BYTES : -1,
+        })
+        .catch((error: unknown) => {
+          if (codeOf(error) !== ERROR.nameInUse) throw error
+          return this.#nats.streams.info(name)
+        })
+      const message = Buffer.alloc(this.#messageBytes)
+      for (let i = state.messages; i < count; i++)
+        parseResponse(await this.#nats.request(subject, message))
+      if (wasFull) await this.#nats.streams.purge(name, { keep })
+    } catch (error) {
+      throw classify(error as Error)
+    }
+  }
+
+  async remove(home: string): Promise<void> {
+    try {
+      await this.#nats.streams.delete(PREFIX + home)
+    } catch (error) {
+      if (codeOf(error) !== ERROR.noStream) throw classify(error as Error)
+    }
+  }
+}
+
+function classify(error: Error): Error {
+  const code = codeOf(error)
+  if (error.message.includes('insufficient storage')) return new StorageFull(error.message)
+  const isUnavailable =
+    error.cause instanceof PermissionViolationError ||
+    code === ERROR.tooManyStreams ||
+    code === ERROR.tooFewServers
+  return isUnavailable ? new PaddingUnavailable(error.message, { cause: error }) : error
+}

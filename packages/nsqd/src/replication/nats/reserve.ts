@@ -1,0 +1,127 @@
+// A full JetStream refuses every write, also the checkpoints that must precede a purge, and clients cannot read a
+// server's limit. So each replica stream has a companion stream of padding. When NATS is full, the node deletes the
+// padding, and refuses publishes until it has stored it again.
+
+import type { Clock, Note } from '@tsq/broker'
+
+const RETRY_MS = 3_000
+const RELEASE_RETRY_MS = 500
+
+export interface Padding {
+  /**
+   * @param wasFull whether to demand spare room as well, so that NATS is not full again at once.
+   * @throws {StorageFull | PaddingUnavailable}, or when NATS does not respond.
+   */
+  store(home: string, wasFull: boolean): Promise<void>
+  remove(home: string): Promise<void>
+}
+
+/** NATS refused a request because of a server's or the account's storage limit. */
+export class StorageFull extends Error {
+  override readonly name = 'StorageFull'
+}
+
+/** Padding cannot be stored however much room there is: permissions, a stream limit or too few servers. */
+export class PaddingUnavailable extends Error {
+  override readonly name = 'PaddingUnavailable'
+}
+
+export class Reserve {
+  /** Why publishes are refused; undefined while NATS has room. */
+  refusal: string | undefined
+  readonly #padding: Padding
+  readonly #clock: Pick<Clock, 'after'>
+  readonly #note: Note
+  /** This node's replica stream, and the one whose padding is stored. */
+  #own: string | undefined
+  #stored: string | undefined
+  readonly #toRemove = new Set<string>()
+  #cancel: (() => void) | undefined
+  #isWorking = false
+  #isStopped = false
+  #hasWarned = false
+
+  constructor(padding: Padding, clock: Pick<Clock, 'after'>, note: Note) {
+    this.#padding = padding
+    this.#clock = clock
+    this.#note = note
+  }
+
+  /** Stores padding for this node's replica stream, in the background. */
+  hold(home: string): void {
+    this.#own = home
+    this.#workAfter(0)
+  }
+
+  /** NATS refused a write to this stream, which may be an adopted one. */
+  release(home: string, { message }: StorageFull): void {
+    if (this.refusal === undefined) {
+      this.refusal = `NATS storage is full (${message})`
+      this.#note(
+        'error',
+        `${this.refusal}. Publishes are refused until consumers catch up or the limit is raised`,
+      )
+    }
+    this.#stored = undefined
+    this.#toRemove.add(this.#own ?? home)
+    this.discard(home)
+  }
+
+  /** Removes the padding of a stream, in the background. */
+  discard(home: string): void {
+    this.#toRemove.add(home)
+    this.#workAfter(0)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel?.()
+  }
+
+  #workAfter(ms: number): void {
+    if (this.#isStopped || this.#isWorking) return
+    this.#cancel?.()
+    this.#cancel = this.#clock.after(ms, () => void this.#work())
+  }
+
+  /** One request at a time, so that removing and storing never overlap. */
+  async #work(): Promise<void> {
+    const [unwanted] = this.#toRemove
+    this.#isWorking = true
+    try {
+      if (unwanted !== undefined) {
+        await this.#padding.remove(unwanted)
+        this.#toRemove.delete(unwanted)
+      } else if (this.#own !== this.#stored) await this.#store(this.#own!)
+    } catch (error) {
+      if (error instanceof PaddingUnavailable) this.#toRemove.clear()
+      if (!this.#hasWarned && !this.#isStopped)
+        this.#note(
+          'warn',
+          `failed to update the storage reserve, will retry - ${(error as Error).message}`,
+        )
+      this.#hasWarned = true
+    }
+    this.#isWorking = false
+    if (this.#toRemove.size > 0) this.#workAfter(RELEASE_RETRY_MS)
+    else if (this.#own !== this.#stored) this.#workAfter(RETRY_MS)
+  }
+
+  async #store(home: string): Promise<void> {
+    try {
+      await this.#padding.store(home, this.refusal !== undefined)
+    } catch (error) {
+      // A reserve that cannot exist must not block publishes for ever.
+      if (error instanceof PaddingUnavailable) this.refusal = undefined
+      if (!(error instanceof StorageFull)) throw error
+      this.release(home, error)
+    }
+    if (this.#toRemove.has(home)) return
+    this.#note(
+      'info',
+      `reserved storage in NATS${this.refusal === undefined ? '' : ', accepting publishes again'}`,
+    )
+    this.#stored = home
+    this.refusal = undefined
+  }
+}
