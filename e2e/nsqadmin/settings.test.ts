@@ -64,7 +64,7 @@ describe('settings and replay in a browser', () => {
     await setting('max_attempts').getByText('default').waitFor()
     await page.getByLabel('New value of max_attempts').fill('many')
     await view.button('Save 1 change').click()
-    const refusal = page.getByText('max_attempts="many": must be 1 to 65535')
+    const refusal = page.getByText('max_attempts="many": must be an integer from 1 to 65535')
     await until('the refusal is inside the window', async () => {
       const box = await refusal.boundingBox()
       return box !== null && box.y >= 0 && box.y + box.height <= page.viewportSize()!.height + 1

@@ -31,6 +31,7 @@ export type { TopicRule } from './settings/rules.ts'
 export {
   CHANNEL_SETTINGS,
   checkSettings,
+  parseSettingsJson,
   SETTINGS,
   SettingsError,
   warningsOf,

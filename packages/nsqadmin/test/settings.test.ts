@@ -64,7 +64,7 @@ void suite('settings', () => {
       assert.match(String(message), problem)
     }
     const ofTopic = await admin.outcome(`PUT ${SETTINGS}&channel=channel-0`, { retain_for: '7d' })
-    assert.deepEqual(ofTopic, [400, 'INVALID_SETTING retain_for: can be set for a topic only'])
+    assert.deepEqual(ofTopic, [400, 'INVALID_SETTING retain_for: can only be set on a topic, not on a channel'])
     assert.deepEqual(writes(), [])
   })
 

@@ -209,6 +209,7 @@ export class TopicSaver {
 
   /** Writes what is said of the topic and its channels, or tries again until the disk lets it. */
   saveSettings(): void {
+    if (this.#topic.settings.preservesFile) return
     const write = (): void => this.#folder?.writeSettings(this.#topic.settings.encode())
     const error = this.#context.leftovers.attempt(this.#savingOfSettings, write)
     if (error !== undefined) this.#failed('saving the settings', error)

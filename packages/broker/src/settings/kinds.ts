@@ -1,6 +1,8 @@
 // The kinds of settings for the table. Each function makes one row.
 
-import { formatSize, formatSpan, parseSize, parseSpan } from './units.ts'
+import { parseBoolean, parseCount, parseDuration, parseSize } from '@tsq/protocol'
+
+import { formatSize, formatSpan } from './units.ts'
 
 /** A value as it is written in JSON. `null` stands for none. */
 export type Written = string | number | null
@@ -20,8 +22,8 @@ export interface Setting<T> {
   readonly choices?: readonly string[]
   /** For help and the reference page. */
   readonly doc: string
-  /** Whether it has an effect yet. Until then it is refused like an unknown one, and not documented. */
-  readonly isBuilt: boolean
+  /** Set if a number without a unit means milliseconds. */
+  readonly isDuration?: true
   /** Reads what a user wrote, from JSON, TOML or a command line. Undefined if it is not allowed. */
   read(written: unknown, limits: SettingLimits): T | undefined
   /** The one way to write this value. */
@@ -32,7 +34,6 @@ interface Description<T> {
   readonly name: string
   readonly default: T
   readonly doc: string
-  readonly isBuilt: boolean
 }
 
 interface Ranged {
@@ -47,23 +48,17 @@ export function choice<const T extends string>(
   return {
     ...row,
     allowed: row.choices.join(' or '),
-    read: (written) => row.choices.find((word) => word === written),
+    read: (written) => row.choices.find((word) => word === wordOf(written)),
     write: (value) => value,
   }
 }
 
 export function yesOrNo(row: Description<boolean>): Setting<boolean> {
-  const words = new Map<unknown, boolean>([
-    ['yes', true],
-    ['no', false],
-    [true, true],
-    [false, false],
-  ])
   return {
     ...row,
     allowed: 'yes or no',
     choices: ['yes', 'no'],
-    read: (written) => words.get(written),
+    read: (written) => parseBoolean(wordOf(written)),
     write: (value) => (value ? 'yes' : 'no'),
   }
 }
@@ -72,7 +67,7 @@ export function yesOrNo(row: Description<boolean>): Setting<boolean> {
 export function number(
   row: Description<number> & Ranged & { readonly isWhole: boolean; readonly zero?: string },
 ): Setting<number> {
-  const range = `${row.min} to ${row.max}`
+  const range = `${row.isWhole ? 'an integer' : 'a number'} from ${row.min} to ${row.max}`
   return {
     ...row,
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
@@ -92,6 +87,7 @@ export function span(
   const range = `a duration from ${formatSpan(row.min)} to ${formatSpan(row.max)}`
   return {
     ...row,
+    isDuration: true,
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
     read: (written) => {
       const value = millisecondsOf(written)
@@ -107,7 +103,7 @@ export function size(
 ): Setting<number> {
   return {
     ...row,
-    allowed: `a size from ${formatSize(row.min)}, or 0 for ${row.zero}`,
+    allowed: `a size of at least ${formatSize(row.min)}, or 0 for ${row.zero}`,
     read: (written) => {
       const value =
         numberOf(written) ?? (typeof written === 'string' ? parseSize(written) : undefined)
@@ -130,8 +126,9 @@ export function source(
     ...row,
     allowed: `${row.words.join(', ')} or json:/path`,
     read: (written) => {
-      if (typeof written !== 'string') return undefined
-      return row.words.includes(written) || isPointer(written) ? written : undefined
+      if (isOff(written)) return 'off'
+      if (typeof written === 'string' && isPointer(written)) return written
+      return row.words.find((word) => word === wordOf(written))
     },
     write: (value) => value,
   }
@@ -147,16 +144,41 @@ function isIn({ min, max, zero }: Ranged & { readonly zero?: string }, value: nu
   return (value === 0 && zero !== undefined) || (value >= min && value <= max)
 }
 
-/** Of a number, one from TOML, or one from a command line. */
-export function numberOf(written: unknown): number | undefined {
-  if (typeof written === 'bigint') return Number(written)
-  if (typeof written === 'string' && /^\d+(?:\.\d+)?$/.test(written)) return Number(written)
-  return typeof written === 'number' ? written : undefined
+/** A scalar as a keyword: trimmed, in lower case, with `_` for `-`. Empty for anything else. */
+function wordOf(written: unknown): string {
+  const isScalar = ['string', 'number', 'bigint', 'boolean'].includes(typeof written)
+  return isScalar ? String(written).trim().toLowerCase().replaceAll('-', '_') : ''
 }
 
-/** A bare number of milliseconds is taken only from JSON and TOML, but for 0. */
+/** Whether the value is `off`, `no` or `false`. What 0 means depends on the setting. */
+export function isOff(written: unknown): boolean {
+  const word = wordOf(written)
+  return word !== '0' && parseBoolean(word) === false
+}
+
+/** Whether the text has a number such as `10.000`, whose point is a thousands separator in many locales. */
+export function hasAmbiguousPoint(text: string): boolean {
+  return /(?<![\d.])[1-9]\d{0,2}\.\d{3}(?!\d)/.test(text)
+}
+
+/** Reads a number from JSON, TOML or a command line. `off` means 0. */
+export function numberOf(written: unknown): number | undefined {
+  if (typeof written === 'bigint' || typeof written === 'number') return Number(written)
+  if (isOff(written)) return 0
+  if (typeof written !== 'string') return undefined
+  // 1.125 is a plausible fraction; 1.500 probably means 1500.
+  const text = written.trim()
+  if (hasAmbiguousPoint(text) && text.endsWith('0')) return undefined
+  return /^\d+\.\d+$/.test(text) ? Number(text) : parseCount(text)
+}
+
+/** Text needs a unit. A number, which only JSON and TOML can express, means milliseconds. */
 export function millisecondsOf(written: unknown): number | undefined {
-  if (typeof written === 'string') return written === '0' ? 0 : parseSpan(written)
-  const value = numberOf(written)
-  return Number.isInteger(value) ? value : undefined
+  if (typeof written !== 'string' || isOff(written)) {
+    const value = numberOf(written)
+    return Number.isInteger(value) ? value : undefined
+  }
+  const ms = parseDuration(written)
+  // Rounding to 0 would turn the setting off.
+  return ms === undefined || (ms !== 0 && ms < 0.5) ? undefined : Math.round(ms)
 }

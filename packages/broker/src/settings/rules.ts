@@ -9,6 +9,7 @@ interface Rule {
   readonly match: string
   readonly pattern: RegExp
   readonly said: Said
+  readonly warnings: readonly string[]
 }
 
 /** What the configuration file says of topics. */
@@ -23,8 +24,8 @@ export class TopicRules {
   }
 
   get warnings(): string[] {
-    return this.#rules.flatMap(({ match, said }) =>
-      warningsOf(said).map((text) => `topics ${JSON.stringify(match)}: ${text}`),
+    return this.#rules.flatMap(({ match, warnings }) =>
+      warnings.map((text) => `topics ${JSON.stringify(match)}: ${text}`),
     )
   }
 
@@ -40,7 +41,12 @@ export class TopicRules {
 /** @throws {SettingsError} */
 export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits): Rule {
   if (typeof match === 'string' && match !== '') {
-    return { match, pattern: patternOf(match), said: checkSettings(given, 'topic', limits) }
+    return {
+      match,
+      pattern: patternOf(match),
+      said: checkSettings(given, 'topic', limits),
+      warnings: warningsOf(given),
+    }
   }
   const problem = 'match: must be the name of a topic, or a pattern such as orders.*'
   throw new SettingsError([problem], [])

@@ -1,6 +1,9 @@
 // What users say of topics and channels: settings by name, each in the one way to write it.
 
-import type { Setting, SettingLimits, Written } from './kinds.ts'
+import { formatDuration } from '@tsq/protocol'
+
+import { CLIENT_MAX_ATTEMPTS } from '../channel/failures.ts'
+import { hasAmbiguousPoint, type Setting, type SettingLimits, type Written } from './kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
 
 export type Said = Readonly<Record<string, Written>>
@@ -9,13 +12,12 @@ const topicRows = byName(topicTable)
 const channelRows = byName(channelTable)
 const allRows = new Map([...topicRows, ...channelRows])
 
-/** Those that can be used, topics' own first. */
+/** All settings, topic-only ones first. */
 export const SETTINGS: readonly Setting<unknown>[] = [...allRows.values()]
 export const CHANNEL_SETTINGS: readonly Setting<unknown>[] = [...channelRows.values()]
 
 function byName(table: Readonly<Record<string, Setting<unknown>>>): Map<string, Setting<unknown>> {
-  const built = Object.values(table).filter(({ isBuilt }) => isBuilt)
-  return new Map(built.map((row) => [row.name, row]))
+  return new Map(Object.values(table).map((row) => [row.name, row]))
 }
 
 /** Settings that can't be used, every reason at once. */
@@ -54,12 +56,13 @@ export function checkSettings(
     if (row === undefined) {
       unknown.push(spelling)
     } else if (of === 'channel' && !channelRows.has(name)) {
-      problems.push(`${name}: can be set for a topic only`)
+      problems.push(`${name}: can only be set on a topic, not on a channel`)
     } else if (written === null) {
       said[name] = null
     } else {
       const value = row.read(written, limits)
-      if (value === undefined) problems.push(`${name}=${shown(written)}: must be ${row.allowed}`)
+      if (value === undefined)
+        problems.push(`${name}=${shown(written)}: must be ${row.allowed}${hintFor(row, written)}`)
       else said[name] = row.write(value)
     }
   }
@@ -73,15 +76,58 @@ function shown(written: unknown): string {
   )
 }
 
-/** Unless told otherwise, go-nsq and pynsq finish what comes more often, as if it had been handled. */
-const MOST_ATTEMPTS_OF_CLIENTS = 5
+/** Names the likely cause of an invalid value. */
+function hintFor(row: Setting<unknown>, written: unknown): string {
+  if (typeof written !== 'string') return ''
+  if (/\d[.,' ]\d{3}(?!\d)/.test(written)) return ' (omit thousands separators)'
+  return row.isDuration && /^[1-9]\d*$/.test(written) ? ` (add a unit, such as ${written}s)` : ''
+}
 
-/** What is allowed, but seldom does what its user wants. */
-export function warningsOf({ max_attempts: attempts }: Said): string[] {
-  if (typeof attempts !== 'number' || attempts <= MOST_ATTEMPTS_OF_CLIENTS) return []
-  const most = MOST_ATTEMPTS_OF_CLIENTS
-  const text = `go-nsq and pynsq finish what has failed ${most} times, so it is lost and no dead letter`
-  return [`max_attempts=${attempts}: ${text}. Take ${most}, or raise their own limit`]
+/** Matches the strings and numbers of valid JSON. */
+const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g
+
+/**
+ * Parses settings that a user wrote as JSON. A number such as `10.000` becomes a string, so that validation sees it as typed.
+ *
+ * @throws {SyntaxError}
+ */
+export function parseSettingsJson(text: string): unknown {
+  // Trimming also removes a BOM.
+  const json = text.trim()
+  // The pattern takes linear time on valid JSON only.
+  JSON.parse(json)
+  return JSON.parse(
+    json.replace(JSON_TOKEN, (token) =>
+      /^\d+\.\d{3}$/.test(token) && hasAmbiguousPoint(token) ? `"${token}"` : token,
+    ),
+  )
+}
+
+/**
+ * Warns about valid values that may not do what the user expects.
+ *
+ * @param given by name, as the user wrote them.
+ */
+export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
+  return Object.entries(given).flatMap(([spelling, written]) => {
+    const row = allRows.get(spelling.replaceAll('-', '_'))
+    return (row && warningFor(row, written)) ?? []
+  })
+}
+
+function warningFor(row: Setting<unknown>, written: unknown): string | undefined {
+  const value = row.read(written, { maxReqTimeoutMs: Infinity })
+  if (value === undefined || typeof value === 'string' || value === 0) return undefined
+  const setting = `${row.name}=${String(written)}`
+  if (typeof written === 'string' && hasAmbiguousPoint(written)) {
+    return `${setting} is read as ${row.write(value)}: "." is a decimal point, not a thousands separator`
+  }
+  if (typeof value !== 'number') return undefined
+  if (row.isDuration && typeof written !== 'string') {
+    return `${setting} has no unit and is read as milliseconds: ${formatDuration(value)}. Write "${value}s" for seconds`
+  }
+  if (row !== channelTable.maxAttempts || value <= CLIENT_MAX_ATTEMPTS) return undefined
+  return `${setting}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Use ${CLIENT_MAX_ATTEMPTS} or less, or raise the clients' limit`
 }
 
 /** What was said before, with a change. */

@@ -1,8 +1,11 @@
 // Every setting of topics and channels, each said once. Checks, help, the reference page and what a broker goes by are
 // made of these rows.
 
+import { parseSize } from '@tsq/protocol'
+
 import {
   choice,
+  isOff,
   millisecondsOf,
   number,
   numberOf,
@@ -12,7 +15,7 @@ import {
   span,
   yesOrNo,
 } from './kinds.ts'
-import { DAY_MS, formatSize, formatSpan, parseSize } from './units.ts'
+import { DAY_MS, formatSize, formatSpan } from './units.ts'
 
 const LONGEST_MS = 3_650 * DAY_MS
 const MIB = 1024 ** 2
@@ -23,16 +26,14 @@ export const topicTable = {
     name: 'dedupe_by',
     words: ['off', 'id', 'body'],
     default: 'off',
-    isBuilt: true,
-    doc: 'what makes two publishes the same, so that the second is not stored',
+    doc: 'what identifies a message for deduplication; a duplicate is acknowledged but not stored',
   }),
   dedupeForMs: span({
     name: 'dedupe_for',
     min: 1_000,
     max: DAY_MS,
     default: 300_000,
-    isBuilt: true,
-    doc: 'how long after the first publish another one counts as the same',
+    doc: 'how long an id is remembered after its first publish',
   }),
   dedupeCount: number({
     name: 'dedupe_count',
@@ -40,8 +41,7 @@ export const topicTable = {
     min: 1_000,
     max: 10_000_000,
     default: 1_000_000,
-    isBuilt: true,
-    doc: 'how many ids are remembered at most; the oldest are forgotten first',
+    doc: 'maximum number of ids remembered; the oldest are evicted first',
   }),
   retainForMs: span({
     name: 'retain_for',
@@ -49,22 +49,19 @@ export const topicTable = {
     max: LONGEST_MS,
     zero: 'no history',
     default: 0,
-    isBuilt: true,
-    doc: 'how long messages are kept after every channel has finished them',
+    doc: 'how long after publishing finished messages are kept for replay',
   }),
   retainBytes: size({
     name: 'retain_bytes',
     min: MIB,
-    zero: 'any size',
+    zero: 'unlimited',
     default: 0,
-    isBuilt: true,
-    doc: 'how much history is kept at most; none is without retain_for',
+    doc: 'maximum size of the history kept for replay; requires retain_for',
   }),
   traceHeaders: yesOrNo({
     name: 'trace_headers',
     default: false,
-    isBuilt: true,
-    doc: 'whether messages published over HTTP keep the trace context of their request',
+    doc: 'copy the trace context of an HTTP publish request into the message headers',
   }),
 }
 
@@ -78,13 +75,12 @@ const retry: Setting<Retry | 'off'> = {
   name: 'retry',
   default: 'off',
   allowed: 'off, or min..max such as 1s..10m, from 10ms to --max-req-timeout',
-  isBuilt: true,
-  doc: 'how long a failed message waits for its next delivery where the client names no delay; doubles each time',
+  doc: 'exponential backoff before a failed message is redelivered, unless the client requests a delay',
   read: (written, { maxReqTimeoutMs }) => {
+    if (isOff(written)) return 'off'
     if (typeof written !== 'string') return undefined
-    if (written === 'off') return written
-    const [minMs, maxMs, more] = written.split('..').map(millisecondsOf)
-    if (minMs === undefined || maxMs === undefined || more !== undefined) return undefined
+    const [minMs, maxMs, ...more] = written.split('..').map(millisecondsOf)
+    if (minMs === undefined || maxMs === undefined || more.length > 0) return undefined
     return minMs >= 10 && minMs <= maxMs && maxMs <= maxReqTimeoutMs ? { minMs, maxMs } : undefined
   },
   write: (value) =>
@@ -95,11 +91,11 @@ const retry: Setting<Retry | 'off'> = {
 const ttl: Setting<number | 'unset' | 'off'> = {
   name: 'ttl',
   default: 'unset',
+  isDuration: true,
   allowed: `off, or a duration from 10ms to ${formatSpan(LONGEST_MS)}`,
-  isBuilt: true,
-  doc: 'older messages are not delivered; off delivers even those that name a time themselves',
+  doc: 'messages older than this expire undelivered; off also disables per-message TTLs',
   read: (written) => {
-    if (written === 'off') return written
+    if (isOff(written)) return 'off'
     const ms = millisecondsOf(written)
     return ms !== undefined && ms >= 10 && ms <= LONGEST_MS ? ms : undefined
   },
@@ -120,9 +116,8 @@ const ANY_DEPTH: MaxDepth = { messages: Infinity, bytes: Infinity }
 const maxDepth: Setting<MaxDepth> = {
   name: 'max_depth',
   default: ANY_DEPTH,
-  allowed: 'a number of messages such as 1000000, a size such as 20GB, or 0 for any',
-  isBuilt: true,
-  doc: 'what may wait in a channel, deferred messages included: so many messages, or so many bytes',
+  allowed: 'a number of messages such as 1000000, a size such as 20GB, or 0 for unlimited',
+  doc: 'maximum backlog of a channel, in messages or bytes; requeued messages count, and so do deferred ones with when_full=refuse',
   read: (written) => {
     const messages = numberOf(written)
     if (messages === 0) return ANY_DEPTH
@@ -130,7 +125,9 @@ const maxDepth: Setting<MaxDepth> = {
       const isCount = Number.isSafeInteger(messages) && messages > 0
       return isCount ? { messages, bytes: Infinity } : undefined
     }
-    const bytes = typeof written === 'string' ? parseSize(written) : undefined
+    // `10k` could mean messages or bytes.
+    const bytes =
+      typeof written === 'string' && /[bi]/i.test(written) ? parseSize(written) : undefined
     return bytes === undefined || bytes === 0 ? undefined : { messages: Infinity, bytes }
   },
   write: ({ messages, bytes }) => {
@@ -145,25 +142,22 @@ export const channelTable = {
     name: 'order_by',
     words: ['off', 'key'],
     default: 'off',
-    isBuilt: true,
-    doc: 'messages with the same value here are delivered one after another',
+    doc: 'ordering key; messages with the same key are delivered one at a time, in publish order',
   }),
   maxAttempts: number({
     name: 'max_attempts',
     isWhole: true,
     min: 1,
     max: 65_535,
-    zero: 'any number',
+    zero: 'unlimited',
     default: 0,
-    isBuilt: true,
-    doc: 'after so many failed deliveries a message goes to the dead letters; at most 5 for go-nsq and pynsq, which finish it themselves after that',
+    doc: 'dead-letter a message after this many failed deliveries; use at most 5 with go-nsq and pynsq, which discard it after that',
   }),
   retry,
   countRequeues: yesOrNo({
     name: 'count_requeues',
     default: true,
-    isBuilt: true,
-    doc: 'whether a requeue counts as a failed delivery; no for consumers that requeue to say "not now"',
+    doc: 'whether a requeue counts as a failed delivery; set to no if consumers requeue to postpone work',
   }),
   ttl,
   maxDepth,
@@ -171,18 +165,16 @@ export const channelTable = {
     name: 'when_full',
     choices: ['refuse', 'drop_oldest'],
     default: 'refuse',
-    isBuilt: true,
-    doc: 'what happens at max_depth: the topic takes no publishes, or the channel loses its oldest messages',
+    doc: 'what happens at max_depth: the topic refuses publishes, or the channel drops its oldest messages',
   }),
   rate: number({
     name: 'rate',
     isWhole: false,
     min: 0.1,
     max: 1_000_000,
-    zero: 'any number',
+    zero: 'unlimited',
     default: 0,
-    isBuilt: true,
-    doc: 'messages a second that this nsqd hands out, redeliveries included',
+    doc: 'maximum deliveries per second on this nsqd, including redeliveries',
   }),
 }
 
@@ -192,4 +184,7 @@ type ValuesOf<T extends Table> = { readonly [K in keyof T]: T[K]['default'] }
 /** What counts for a topic, ready to be used. */
 export type TopicValues = ValuesOf<typeof topicTable>
 /** What counts for a channel, ready to be used. */
-export type ChannelValues = ValuesOf<typeof channelTable>
+export type ChannelValues = ValuesOf<typeof channelTable> & {
+  /** Set while the stored settings are unknown. */
+  readonly isDamaged?: true
+}

@@ -1,6 +1,6 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import { decodeChecked, encodeChecked } from '../checked-json.ts'
+import { encodeChecked } from '../checked-json.ts'
 import { DEAD } from '../dead/letter.ts'
 import { refuseNewer } from '../newer-format.ts'
 import type { Written } from './kinds.ts'
@@ -12,8 +12,11 @@ import {
   checkSettings,
   type Said,
   SETTINGS,
+  SettingsError,
   topicValues,
+  warningsOf,
 } from './said.ts'
+import { decodeSettings } from './settings-file.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
 
 export const SETTINGS_FILE = 'settings.json'
@@ -42,6 +45,11 @@ type Rest = Readonly<Record<string, unknown>>
 const NOTHING: Said = {}
 /** They wait for somebody to look after them, whatever their messages say. */
 const OF_DEAD_LETTERS: Layer = { from: 'dead letters', said: { ttl: 'off' } }
+/** Overrides every setting that discards messages while the real settings are unknown. */
+const KEEP_EVERYTHING: Layer = {
+  from: `damaged ${SETTINGS_FILE}`,
+  said: { retain_for: '3650d', retain_bytes: 0, dedupe_by: 'off', ttl: 'off', max_depth: 0 },
+}
 const FORMAT = 1
 
 /**
@@ -51,8 +59,13 @@ const FORMAT = 1
 export class TopicSettings {
   /** Whether there is a `settings.json`, or must be one. */
   isSaid: boolean
-  /** Whether `settings.json` could not be read. */
-  isDamaged = false
+  /** Set while the file on disk is damaged. It must not be overwritten, since the operator may want to fix it. */
+  preservesFile = false
+  /** Why the settings are unknown; undefined if they are known. */
+  #damage: string | undefined
+  readonly #name: string
+  /** About the values in a file that was written by hand. */
+  readonly #warnings: string[] = []
   /** What it says that has no effect, and why. */
   readonly ignored: string[] = []
   readonly #rules: TopicRules
@@ -63,11 +76,25 @@ export class TopicSettings {
 
   /** @param content of `settings.json`; undefined if there is none. */
   constructor(topic: string, rules: TopicRules, content: Buffer | undefined) {
+    this.#name = topic
     this.#rules = rules
     const said = rules.of(topic).map((rule) => ({ from: rule.match, said: rule.said }))
     this.#layers = topic.endsWith(DEAD) ? [OF_DEAD_LETTERS, ...said] : said
     this.isSaid = content !== undefined
     if (content !== undefined) this.#read(topic, content)
+  }
+
+  /** Whether the settings are unknown. Nothing is discarded until they are repaired. */
+  get isDamaged(): boolean {
+    return this.#damage !== undefined
+  }
+
+  /** The damage, its effect and how to repair it; undefined without damage. */
+  get damageReport(): string | undefined {
+    if (this.#damage === undefined) return undefined
+    const repair = `review "tsq topic show ${this.#name}", then run "tsq topic set ${this.#name} retain_for=<duration or 0>" with any other corrections`
+    const restore = this.preservesFile ? '; or restore the file and restart nsqd' : ''
+    return `${SETTINGS_FILE} is damaged (${this.#damage}). All history is kept, and ttl, max_depth and dedupe_by are suspended. To repair it, ${repair}${restore}`
   }
 
   // ---- What counts ----------------------------------------------------------------------------------------------
@@ -78,12 +105,14 @@ export class TopicSettings {
 
   /** @param name undefined for what a new channel would have. */
   forChannel(name?: ChannelName): ChannelValues {
-    return channelValues(merge(this.#layersOf(name)), this.#rules.limits)
+    const values = channelValues(merge(this.#layersOf(name)), this.#rules.limits)
+    return this.isDamaged ? { ...values, isDamaged: true } : values
   }
 
   #layersOf(channel: string | undefined): readonly Layer[] {
     const layers = [...this.#layers, { from: 'the topic', said: this.#topic }]
     if (channel !== undefined) layers.push({ from: 'the channel', said: this.#ownOf(channel) })
+    if (this.isDamaged) layers.push(KEEP_EVERYTHING)
     return layers
   }
 
@@ -127,13 +156,18 @@ export class TopicSettings {
   change(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
     const of = channel === undefined ? 'topic' : 'channel'
     const change = checkSettings(given, of, this.#rules.limits)
+    // An unrelated change must not end the protection, and with it the history.
+    if (this.isDamaged && !Object.hasOwn(change, 'retain_for')) {
+      throw new SettingsError([this.damageReport!], [])
+    }
     const said = changed(this.#ownOf(channel), change)
     this.#forgetRest(change, channel)
     if (channel === undefined) this.#topic = said
     else if (Object.keys(said).length > 0) this.#channels.set(channel, said)
     else this.#channels.delete(channel)
     this.isSaid = true
-    this.isDamaged = false
+    this.#damage = undefined
+    this.preservesFile = false
   }
 
   /** A value that was not allowed any more must not come back once it is. */
@@ -154,6 +188,8 @@ export class TopicSettings {
   takeFrom(other: TopicSettings, channel?: ChannelName): boolean {
     const before = this.encode()
     if (channel === undefined) {
+      this.#damage = other.#damage
+      this.preservesFile = false
       this.#topic = other.#topic
       this.#rest.topic = other.#rest.topic
       this.#channels.clear()
@@ -184,10 +220,9 @@ export class TopicSettings {
 
   /** For the log. */
   tellOfFile(note: (level: 'warn' | 'error', text: string) => void): void {
-    if (this.isDamaged) note('error', `${SETTINGS_FILE} is damaged: only the configuration counts`)
-    for (const text of this.ignored) {
-      note('warn', `${SETTINGS_FILE} has no effect where it says ${text}`)
-    }
+    if (this.isDamaged) note('error', this.damageReport!)
+    for (const text of this.ignored) note('warn', `${SETTINGS_FILE}: ignoring ${text}`)
+    for (const text of this.#warnings) note('warn', `${SETTINGS_FILE}: ${text}`)
   }
 
   /** What `settings.json` holds. */
@@ -199,24 +234,36 @@ export class TopicSettings {
       version: FORMAT,
       topic: { ...this.#rest.topic, ...this.#topic },
       channels: Object.fromEntries(channels),
+      ...(this.isDamaged ? { damaged: true } : {}),
     })
   }
 
   #read(topic: string, content: Buffer): void {
     const file = decodeSettings(content)
     if (file === undefined) {
-      this.isDamaged = true
+      this.#fileDamaged('it cannot be parsed')
       return
     }
-    refuseNewer(`${SETTINGS_FILE} of topic ${topic}`, file.version, FORMAT)
+    if (file.isMarkedDamaged) this.#damage = 'on the node that this topic was replicated from'
+    if (file.checksum === 'invalid') this.#fileDamaged('checksum mismatch; was it edited by hand?')
+    else refuseNewer(`${SETTINGS_FILE} of topic ${topic}`, file.version, FORMAT)
     const own = this.#sortOut(file.topic, 'topic')
     this.#topic = own.said
     this.#rest.topic = own.rest
     for (const [name, stored] of Object.entries(file.channels)) {
-      const { said, rest } = this.#sortOut(isObject(stored) ? stored : {}, 'channel')
+      const { said, rest } = this.#sortOut(stored, 'channel')
       if (Object.keys(said).length > 0) this.#channels.set(name, said)
       if (Object.keys(rest).length > 0) this.#rest.channels.set(name, rest)
     }
+    if (file.checksum !== 'absent') return
+    // Written by hand, so an entry that makes no sense is a typo and not from a newer release.
+    if (this.ignored.length > 0) this.#fileDamaged('it has invalid entries')
+    this.#warnings.push(...[file.topic, ...Object.values(file.channels)].flatMap(warningsOf))
+  }
+
+  #fileDamaged(reason: string): void {
+    this.#damage = reason
+    this.preservesFile = true
   }
 
   /** Keeps apart what this version does not know, or what `--max-req-timeout` no longer allows. */
@@ -225,7 +272,7 @@ export class TopicSettings {
     const rest: Record<string, unknown> = {}
     for (const [name, written] of Object.entries(stored)) {
       try {
-        said = { ...said, ...checkSettings({ [name]: written }, of, this.#rules.limits) }
+        said = changed(said, checkSettings({ [name]: written }, of, this.#rules.limits))
       } catch (error) {
         rest[name] = written
         this.ignored.push((error as Error).message)
@@ -235,29 +282,12 @@ export class TopicSettings {
   }
 }
 
-interface SettingsContent {
-  readonly version: unknown
-  readonly topic: Rest
-  readonly channels: Rest
-}
-
-/** Undefined if it is damaged. */
-function decodeSettings(content: Buffer): SettingsContent | undefined {
-  const file = decodeChecked(content)
-  if (!isObject(file)) return undefined
-  const { version, topic, channels } = file
-  return isObject(topic) && isObject(channels) ? { version, topic, channels } : undefined
-}
-
 /** Whether a file like `settings.json` is whole. */
 export function areSettings(content: Buffer): boolean {
-  return decodeSettings(content) !== undefined
+  const file = decodeSettings(content)
+  return file !== undefined && file.checksum !== 'invalid'
 }
 
 function merge(layers: readonly Layer[]): Said {
   return Object.assign({}, ...layers.map(({ said }) => said)) as Said
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null
 }

@@ -1,4 +1,4 @@
-// Spans of time and numbers of bytes as users write them: `5m`, `7d`, `20GB`.
+// How durations and sizes are written in settings.json and API responses. Earlier releases must be able to read them.
 
 type Units = Readonly<Record<string, number>>
 
@@ -10,20 +10,6 @@ export const DAY_MS = 24 * HOUR
 const SPANS: Units = { d: DAY_MS, h: HOUR, m: MINUTE, s: SECOND, ms: 1 }
 const SIZES: Units = { TB: 1024 ** 4, GB: 1024 ** 3, MB: 1024 ** 2, KB: 1024 }
 
-const SPAN = /^(?:\d+(?:\.\d+)?(?:ms|[dhms]))+$/
-const SIZE = /^\d+(?:\.\d+)?[KMGT]B$/
-const PART = /(\d+(?:\.\d+)?)([A-Za-z]+)/g
-
-/** Milliseconds of `1h30m` or `7d`. Undefined if the text is no span of time. */
-export function parseSpan(text: string): number | undefined {
-  return SPAN.test(text) ? sumOf(text, SPANS) : undefined
-}
-
-/** Bytes of `20GB`, in powers of 1024. Undefined if the text is no size. */
-export function parseSize(text: string): number | undefined {
-  return SIZE.test(text) ? sumOf(text, SIZES) : undefined
-}
-
 /** The shortest way to write a whole number of milliseconds. */
 export function formatSpan(ms: number): string {
   return inUnits(ms, SPANS) ?? `${ms}ms`
@@ -31,12 +17,6 @@ export function formatSpan(ms: number): string {
 
 export function formatSize(bytes: number): string {
   return inUnits(bytes, SIZES) ?? `${bytes / 1024}KB`
-}
-
-function sumOf(text: string, units: Units): number {
-  let sum = 0
-  for (const [, number, unit] of text.matchAll(PART)) sum += Number(number) * units[unit!]!
-  return Math.round(sum)
 }
 
 function inUnits(value: number, units: Units): string | undefined {

@@ -5,6 +5,8 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { encodeChecked } from '../../src/checked-json.ts'
 import { SettingsError } from '../../src/settings/said.ts'
+import { TopicSettings } from '../../src/settings/topic-settings.ts'
+import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
 const FILE = '/data/topics/t/settings.json'
@@ -84,8 +86,8 @@ test('what a file says that is unknown here is kept and reported', () => {
   broker.files.replace(FILE, encodeChecked({ version: 1, topic, channels: { c: { a: 1 } } }), true)
   const next = broker.afterKill()
   assert.deepEqual(next.notes.slice(-2), [
-    'TOPIC(t): settings.json has no effect where it says colour: unknown',
-    'TOPIC(t): settings.json has no effect where it says a: unknown',
+    'TOPIC(t): settings.json: ignoring colour: unknown',
+    'TOPIC(t): settings.json: ignoring a: unknown',
   ])
   assert.equal(next.t.settings.forChannel(c).rate, 6)
   next.t.changeSettings({ rate: 7 })
@@ -115,7 +117,7 @@ test('a value that --max-req-timeout no longer allows is kept until it is change
   broker.channel('t', 'c')
   broker.t.changeSettings({ retry: '1s..3h' }, c)
   broker = await broker.reopen(0, hour)
-  assert.match(broker.notes.join(), /settings.json has no effect where it says retry="1s..2h"/)
+  assert.match(broker.notes.join(), /settings.json: ignoring retry="1s..2h"/)
   broker.t.changeSettings({ retry: null })
   broker = await broker.reopen(0, day)
   assert.deepEqual(broker.t.settings.view().own, {})
@@ -134,4 +136,81 @@ test('more attempts than go-nsq and pynsq make are warned of', () => {
   const [warning, ...others] = new MemoryBroker({ topics }).notes
   assert.match(warning!, /^topics "b": max_attempts=6: go-nsq and pynsq finish/)
   assert.deepEqual(others, [])
+})
+
+test('a duration without a unit in the configuration file is logged as understood', () => {
+  const { notes } = new MemoryBroker({ topics: [{ match: 'a', ttl: 3600n, retain_for: 0 }] })
+  assert.deepEqual(notes, [
+    'topics "a": ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
+  ])
+})
+
+const withoutChecksum = (text: string) => text.replace(/,\s*"crc": \d+/, '')
+const EDITS: Record<string, (text: string) => string> = {
+  'a changed value': (text) => text.replace('7d', '9d'),
+  'a truncated file': (text) => text.slice(0, 40),
+  'an empty file': () => '',
+  'an invalid value without a checksum': (text) => withoutChecksum(text).replace('7d', '9 dys'),
+  'a misspelled name without a checksum': (text) =>
+    withoutChecksum(text).replace('retain_', 'retian_'),
+}
+
+for (const [name, edit] of Object.entries(EDITS)) {
+  test(`nothing is discarded until settings.json is repaired: ${name}`, async () => {
+    const topics = [
+      { match: 't', ttl: '1s', max_depth: 2, when_full: 'drop_oldest', dedupe_by: 'body' },
+    ]
+    let broker = new MemoryBroker({ topics, maxBytesPerFile: 100 })
+    broker.t.changeSettings({ retain_for: '7d', ttl: 'off', max_depth: 0, dedupe_by: 'off' })
+    broker.t.changeSettings({ rate: 1 }, broker.channel('t', 'gone').name)
+    const consumer = broker.consume()
+    for (const body of bodies(1, 10)) broker.pub(body)
+    consumer.finishAll()
+    const edited = Buffer.from(edit(broker.files.readWhole(FILE)!.toString()))
+    broker.files.replace(FILE, edited, true)
+
+    broker = await broker.reopen()
+    assert.match(broker.notes[0]!, /settings.json is damaged.*tsq topic set t retain_for=/)
+    broker.t.deleteChannel('gone' as ChannelName)
+    assert.throws(() => broker.t.changeSettings({ rate: 5 }), /To repair it/)
+    for (let i = 0; i < 5; i++) broker.publish('t', 'same', 0, { '##ttl': '10' })
+    broker = await broker.reopen(30 * 86_400_000)
+    const late = broker.consume()
+    broker.advance(10_000)
+    assert.equal(late.finishAll().length, 5)
+    assert.equal(broker.t.log.firstSequence, 1)
+    assert.deepEqual(broker.files.readWhole(FILE), edited)
+    const replica = new TopicSettings('t', broker.topicRules, broker.t.settings.encode())
+    assert.ok(replica.isDamaged)
+
+    broker.t.changeSettings({ retain_for: '1d' })
+    broker.advance(10_000)
+    assert.ok(broker.t.log.firstSequence > 1)
+    assert.equal(broker.afterKill().t.settings.isDamaged, false)
+  })
+}
+
+test('while max_attempts is unknown, no delivery has an attempt count that clients discard', async () => {
+  let broker = new MemoryBroker()
+  broker.pub('m')
+  broker.files.replace(FILE, Buffer.alloc(0), true)
+  broker = await broker.reopen()
+  const consumer = broker.consume()
+  for (let i = 0; i < 7; i++) {
+    broker.run()
+    consumer.requeue(consumer.newest, 0)
+  }
+  assert.deepEqual(
+    consumer.take().map(({ attempts }) => attempts),
+    [1, 2, 3, 4, 5, 5, 5],
+  )
+})
+
+test('a valid file that was saved by an editor with a BOM and no checksum is used', async () => {
+  const broker = new MemoryBroker()
+  broker.pub('m')
+  const text = '\uFEFF{"version":1,"topic":{"retain_for":"9d","ttl":null},"channels":{}}\r\n'
+  broker.files.replace(FILE, Buffer.from(text), true)
+  const next = await broker.reopen()
+  assert.deepEqual([next.notes, next.t.settings.view().own], [[], { retain_for: '9d' }])
 })

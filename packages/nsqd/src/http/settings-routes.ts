@@ -1,4 +1,11 @@
-import { checkSettings, PublishFailure, SettingsError, type Topic } from '@tsq/broker'
+import {
+  checkSettings,
+  parseSettingsJson,
+  PublishFailure,
+  SettingsError,
+  type Topic,
+  warningsOf,
+} from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
@@ -32,8 +39,11 @@ export function settingsRoutes(nsqd: Nsqd): Route[] {
         // Only now, since a change that is refused must not make a topic.
         const topic = isOfChannel ? topicOf(nsqd, topicParam(request)) : topicFor(request)
         const channel = channelParam(request, topic)
-        topic.changeSettings(given, channel)
-        return answer(topic, channel)
+        change(topic, given, channel)
+        const warnings = warningsOf(given)
+        const scope = channel === undefined ? '' : `channel(${channel}): `
+        for (const text of warnings) topic.note('warn', scope + text)
+        return { ...answer(topic, channel), warnings }
       },
     },
   ]
@@ -56,8 +66,26 @@ export function settingsRoutes(nsqd: Nsqd): Route[] {
   }
 }
 
+function change(
+  topic: Topic,
+  given: Readonly<Record<string, unknown>>,
+  channel: ChannelName | undefined,
+): void {
+  try {
+    topic.changeSettings(given, channel)
+  } catch (error) {
+    // The values have been validated, so only damage is left as a reason.
+    throw error instanceof SettingsError
+      ? new HttpError(409, `SETTINGS_DAMAGED ${error.message}`)
+      : error
+  }
+}
+
 function answer({ settings }: Topic, channel: ChannelName | undefined): object {
-  return { ...settings.view(channel), ...(settings.isDamaged ? { damaged: true } : {}) }
+  const { damageReport } = settings
+  const state =
+    damageReport === undefined ? { warnings: [] } : { damaged: true, warnings: [damageReport] }
+  return { ...settings.view(channel), ...state }
 }
 
 /** Undefined for the topic itself. */
@@ -72,7 +100,7 @@ function channelParam({ query }: HttpRequest, topic: Topic): ChannelName | undef
 
 function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
   try {
-    const given = JSON.parse(body.toString()) as unknown
+    const given = parseSettingsJson(body.toString())
     if (typeof given === 'object' && given !== null && !Array.isArray(given)) return { ...given }
   } catch {
     // Refused below.

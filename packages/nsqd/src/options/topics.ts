@@ -47,7 +47,7 @@ export function problemsOfSettings(
 
 /** What settings without problems may do that their user does not expect. */
 export function warningsOfSettings(given: Readonly<Record<string, unknown>>): string[] {
-  return warningsOf(checkSettings(given, 'topic', { maxReqTimeoutMs: Infinity }))
+  return warningsOf(given)
 }
 
 /** Says what is wrong, with the setting that was probably meant. */

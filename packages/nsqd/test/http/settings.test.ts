@@ -24,7 +24,13 @@ async function put(nsqd: Nsqd, target: string, settings: object): Promise<[numbe
 void test('settings are set, shown with where they come from, and taken back', async (t) => {
   const topics = [{ match: '*', rate: 7 }]
   const nsqd = await runNsqd(t, { topics })
-  const expected = { settings: [0, 'refuse', 7], own: {}, from: { rate: '*' }, channels: {} }
+  const expected = {
+    settings: [0, 'refuse', 7],
+    own: {},
+    from: { rate: '*' },
+    channels: {},
+    warnings: [],
+  }
   assert.deepEqual(some((await put(nsqd, PATH, {}))[1]), expected)
   await post(nsqd, '/channel/create?topic=t&channel=c')
   const [, ofChannel] = await put(nsqd, `${PATH}&channel=c`, { 'max-depth': '1024MB' })
@@ -33,6 +39,7 @@ void test('settings are set, shown with where they come from, and taken back', a
     own: { max_depth: '1GB' },
     from: { rate: '*' },
     channels: {},
+    warnings: [],
   })
   const channels = { c: { max_depth: '1GB' } }
   assert.deepEqual(some(await getJson(nsqd, PATH)), { ...expected, channels })
@@ -44,7 +51,8 @@ void test('settings are set, shown with where they come from, and taken back', a
 void test('what cannot be used is refused with every reason, and nothing changes', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/topic/create?topic=t')
-  const why = 'INVALID_SETTING rate="fast": must be 0.1 to 1000000, or 0 for any number'
+  const why =
+    'INVALID_SETTING rate="fast": must be a number from 0.1 to 1000000, or 0 for unlimited'
   assert.deepEqual(await put(nsqd, PATH, { rate: 'fast', max_dept: 5, when_full: 'refuse' }), [
     400,
     { message: `${why}; max_dept: unknown, did you mean max_depth?` },
@@ -93,4 +101,16 @@ void test('settings in options are checked at the start', async () => {
       'topics "a": ratee: unknown, did you mean rate?; ' +
       'topics undefined: match: must be the name of a topic, or a pattern such as orders.*',
   })
+})
+
+void test('ambiguous numbers are refused, or reported as understood', async (t) => {
+  const nsqd = await runNsqd(t)
+  const refused = await call(nsqd.httpAddress, 'PUT', PATH, '{"max_depth":10.000}')
+  assert.equal(refused.status, 400)
+  assert.match(refused.body, /10\.000.*omit thousands separators/)
+  const [, answer] = await put(nsqd, PATH, { ttl: 3600, retain_bytes: '1.000MB' })
+  assert.deepEqual((answer as { warnings: string[] }).warnings, [
+    'ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
+    'retain_bytes=1.000MB is read as 1MB: "." is a decimal point, not a thousands separator',
+  ])
 })

@@ -59,7 +59,7 @@ describe('the options of nsqd', () => {
     ])
     const wrong = resolve(['--config=example'], '[[topics]]\nmatch = "a"\nrate = -1\nmaxdepth = 1')
     if (wrong.kind !== 'error') assert.fail(wrong.kind)
-    const range = 'must be 0.1 to 1000000, or 0 for any number'
+    const range = 'must be a number from 0.1 to 1000000, or 0 for unlimited'
     const typo = 'topics "a": maxdepth: unknown, did you mean max_depth?'
     assert.equal(wrong.message, `topics "a": rate=-1: ${range}; ${typo}`)
     assert.equal(resolve(['--topics=a']).kind, 'error')
