@@ -19,16 +19,23 @@ const CLOSE_OBJECT = 0x7d
 /** Makes a letter small. */
 const SMALL = 0x20
 
-const WORDS = ['true', 'false', 'null'].map((word) => Buffer.from(word))
+/** Python's encoder writes the last three by default. They must not hide an id elsewhere in the body. */
+const WORDS = ['true', 'false', 'null', 'NaN', 'Infinity', '-Infinity'].map((word) =>
+  Buffer.from(word),
+)
+/** .NET and PowerShell write one. RFC 8259 allows parsers to ignore it. */
+const BOM = Buffer.from('\uFEFF')
 const SPACES = new Set(Buffer.from(' \t\n\r'))
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'))
 /** Documents with more levels count as no JSON. */
 const MAX_LEVELS = 512
 /** The closing bracket of each level that is open. Shared, since nothing else runs during a search. */
 const closers = new Uint8Array(MAX_LEVELS)
+/** The index of the next element in each open array. */
+const positions = new Uint32Array(MAX_LEVELS)
 
 /**
- * Finds the string or number that a JSON pointer (RFC 6901) leads to. It looks into objects only, and finds nothing in
+ * Finds the string or number that a JSON pointer (RFC 6901) leads to. It finds nothing in
  * bytes that are not valid JSON. It copies and decodes nothing, so it takes half the time of `JSON.parse`.
  */
 export class JsonPointer {
@@ -37,10 +44,13 @@ export class JsonPointer {
   /** Where it ends, exclusive. */
   end = 0
   readonly #names: readonly Buffer[]
+  /** Each name as an array index; -1 if it is not one. */
+  readonly #indexes: readonly number[]
 
   /** @param text such as `/customer/id`. */
   constructor(text: string) {
     const names = text.split('/').slice(1)
+    this.#indexes = names.map((name) => (/^(?:0|[1-9]\d*)$/.test(name) ? Number(name) : -1))
     this.#names = names.map((name) => Buffer.from(name.replaceAll('~1', '/').replaceAll('~0', '~')))
   }
 
@@ -55,7 +65,7 @@ export class JsonPointer {
     let matched = 0
     /** Whether it leads to the next value, or through it. */
     let isOnPath = true
-    let at = skipSpace(bytes, from, to)
+    let at = skipSpace(bytes, isWord(bytes, from, to, BOM) ? from + BOM.length : from, to)
     for (;;) {
       if (level > 0 && closers[level - 1] === CLOSE_OBJECT) {
         const keyEnd = at < to && bytes[at] === QUOTE ? endOfString(bytes, at + 1, to) : -1
@@ -66,6 +76,8 @@ export class JsonPointer {
         at = skipSpace(bytes, keyEnd, to)
         if (at >= to || bytes[at] !== COLON) return false
         at = skipSpace(bytes, at + 1, to)
+      } else if (level > 0) {
+        isOnPath = matched === level && positions[level - 1]!++ === this.#indexes[level - 1]
       }
       if (at >= to) return false
       const first = bytes[at]!
@@ -73,15 +85,19 @@ export class JsonPointer {
         if (level === MAX_LEVELS) return false
         const closer = first === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_ARRAY
         closers[level] = closer
-        if (isOnPath && closer === CLOSE_OBJECT && level < names.length) matched = level + 1
+        positions[level] = 0
+        if (isOnPath && level < names.length) matched = level + 1
         level += 1
-        isOnPath = false
         at = skipSpace(bytes, at + 1, to)
         if (at < to && bytes[at] !== closer) continue
       } else {
         const valueEnd = endOfScalar(bytes, at, to)
         if (valueEnd === -1) return false
-        if (isOnPath && level === names.length && isStringOrNumber(first)) {
+        if (
+          isOnPath &&
+          level === names.length &&
+          (first === QUOTE || isDigit(bytes[valueEnd - 1]))
+        ) {
           start = at
           end = valueEnd
         }
@@ -108,10 +124,6 @@ export class JsonPointer {
   }
 }
 
-function isStringOrNumber(first: number): boolean {
-  return first === QUOTE || first === MINUS || isDigit(first)
-}
-
 function isDigit(byte: number | undefined): boolean {
   return byte !== undefined && byte >= DIGIT_0 && byte <= DIGIT_9
 }
@@ -126,7 +138,7 @@ function skipSpace(bytes: Uint8Array, from: number, to: number): number {
 function endOfScalar(bytes: Uint8Array, at: number, to: number): number {
   const first = bytes[at]!
   if (first === QUOTE) return endOfString(bytes, at + 1, to)
-  if (isStringOrNumber(first)) return endOfNumber(bytes, at, to)
+  if (isDigit(first === MINUS ? bytes[at + 1] : first)) return endOfNumber(bytes, at, to)
   for (const word of WORDS) if (isWord(bytes, at, to, word)) return at + word.length
   return -1
 }

@@ -3,15 +3,14 @@
 import { HeaderFinder } from '@tsq/protocol'
 
 import { JsonPointer } from './json-pointer.ts'
+import { JsonValue } from './json-value.ts'
 
 const POINTER = 'json:'
 
 /** Finds the value of a message that a setting such as `dedupe_by` names. */
 export class ValueFinder {
-  /** Where the value that was found last begins, with its quotes if it is a JSON string. */
-  start = 0
-  /** Where it ends, exclusive. */
-  end = 0
+  /** The value that was found last. */
+  readonly value = new JsonValue()
   readonly #header: HeaderFinder
   readonly #pointer: JsonPointer | undefined
   readonly #isBody: boolean
@@ -26,24 +25,22 @@ export class ValueFinder {
     if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
   }
 
-  /** Looks at a message in `bytes`: its headers as JSON, which may be missing, from `headers` to `body`, then its body. */
+  /** Looks at a message in `bytes`: its headers as JSON, which may be missing, from `headers` to `body`, then its body. An empty string is no value: Go writes it for an unset field. */
   find(bytes: Uint8Array, headers: number, body: number, end: number): boolean {
+    const { value } = this
     if (this.#isBody) {
-      this.start = body
-      this.end = end
+      value.set(bytes, body, end)
       return true
     }
     const header = this.#header
     if (headers < body && header.find(bytes, headers, body)) {
-      // Headers like these are strings. The number 7 in a body is another value than "7".
-      this.start = header.start - 1
-      this.end = header.end + 1
-      return true
+      // These headers are always strings, and are found without their quotes.
+      value.read(bytes, header.start - 1, header.end + 1)
+      if (!value.isEmptyString) return true
     }
     const pointer = this.#pointer
     if (pointer?.find(bytes, body, end) !== true) return false
-    this.start = pointer.start
-    this.end = pointer.end
-    return true
+    value.read(bytes, pointer.start, pointer.end)
+    return !value.isEmptyString
   }
 }

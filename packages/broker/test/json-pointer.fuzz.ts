@@ -10,7 +10,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import { JsonPointer } from '../src/json-pointer.ts'
 
-const NAMES = ['id', 'a', 'a/b', '~', 'é', '"', '\\', '', '__proto__', '😀']
+const NAMES = ['id', '0', 'a', 'a/b', '~', 'é', '"', '\\', '', '__proto__', '😀']
 const SCALARS = ['7', '-0', '1.5e-3', '1E+9', '0.10', 'true', 'null', '""', '"x y"', '"\\u00e9\\n"']
 const SPACES = ['', '', '', ' ', '\n\t', '\r ']
 const MOST_STEPS = 3
@@ -19,7 +19,7 @@ const MOST_STEPS = 3
 function pathInto(random: Random, document: unknown): string[] {
   const names: string[] = []
   for (let value = document; names.length < MOST_STEPS;) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) break
+    if (typeof value !== 'object' || value === null) break
     const members = Object.entries(value)
     if (members.length === 0) break
     const [name, member] = random.pick(members)
@@ -73,7 +73,7 @@ function parsed(document: Buffer, names: readonly string[]): unknown {
     return undefined
   }
   for (const name of names) {
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
+    const isObject = typeof value === 'object' && value !== null
     if (!isObject || !Object.hasOwn(value as object, name)) return undefined
     value = (value as Record<string, unknown>)[name]
   }

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import * as fc from '@tsq/testing/fast-check'
+
 import { JsonPointer } from '../src/json-pointer.ts'
+import { JsonValue } from '../src/json-value.ts'
+import { MemoryBroker } from './support/memory-broker.ts'
 import { checkAgainstParse } from './json-pointer.fuzz.ts'
 
 function found(pointer: string, text: string): string | undefined {
@@ -29,7 +33,9 @@ test('nothing else is a value', () => {
     ['/id', '{"order":{"id":1}}'],
     ['/id', '{"id":1,"id":null}'],
     ['/a/b', '{"a":{"b":1},"a":{}}'],
-    ['/a/0', '{"a":[1]}'],
+    ['/a/00', '{"a":[1]}'],
+    ['/a/-', '{"a":[1]}'],
+    ['/id', '{"id":-Infinity}'],
     ['/id', '[{"id":1}]'],
     ['/id', '"id"'],
     ['/id', ''],
@@ -49,3 +55,72 @@ test('finds what JSON.parse finds, in broken documents too', () => {
   // The documents must be worth searching.
   assert.ok(values > 3_000 && broken > 3_000, `${values} values, ${broken} broken documents`)
 })
+
+test('array indexes, a BOM and the non-finite numbers of Python are understood', () => {
+  assert.equal(found('/a/1/id', '{"a":[{"id":1},{"id":2},{"id":3}]}'), '2')
+  assert.equal(found('/id', '\uFEFF{"id":1}'), '1')
+  assert.equal(found('/id', '{"a":[NaN,Infinity,-Infinity],"id":1}'), '1')
+})
+
+function canonical(json: string) {
+  const value = new JsonValue()
+  value.read(Buffer.from(` ${json} `), 1, Buffer.byteLength(json) + 1)
+  return Buffer.from(value.bytes.subarray(value.start, value.end)).toString('latin1')
+}
+
+test('spellings of one value are equal, and different values are not', () => {
+  const groups = [
+    ['"a/é"', '"a\\/\\u00e9"', '"a/\\u00E9"'],
+    ['"\\ud800"'],
+    ['"\\ud801"'],
+    ['"\\n"', '"\\u000a"'],
+    ['"\\\\n"'],
+    ['"100"'],
+    [`"${'é'.repeat(5_000)}"`, `"${'\\u00e9'.repeat(5_000)}"`],
+    ['100', '100.0', '1e2', '1.0E+2', '1000e-1'],
+    ['-100', '-1e2'],
+    ['0', '-0', '0.0', '0e9'],
+    ['0.25', '0.250', '2.5e-01'],
+    ['9007199254740992'],
+    ['9007199254740993', '9007199254740993.0'],
+    ['1e999999999'],
+    ['1e999999998'],
+  ]
+  for (const group of groups) assert.equal(new Set(group.map(canonical)).size, 1, group[0])
+  assert.equal(new Set(groups.flat().map(canonical)).size, groups.length)
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary' }), (text) => {
+      const escaped = text.replace(
+        /[^]/g,
+        (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+      )
+      const expected = Buffer.from(`"${text}"`).toString('latin1')
+      assert.deepEqual([JSON.stringify(text), `"${escaped}"`].map(canonical), [expected, expected])
+    }),
+  )
+  fc.assert(
+    fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (number) => {
+      assert.equal(canonical(number.toExponential()), canonical(String(number)))
+      assert.equal(Number(canonical(String(number))), number + 0)
+    }),
+  )
+})
+
+for (const [setting, header] of [
+  ['dedupe_by', '##id'],
+  ['order_by', '##key'],
+] as const) {
+  test(`${setting} compares values, and counts messages without one`, () => {
+    const broker = new MemoryBroker({ topics: [{ match: 't', [setting]: 'json:/v' }] })
+    const consumer = broker.consume()
+    const distinct = ['{"v":""}', '{"v":""}', 'not json', '{"v":"a&b"}', '{"v":7}']
+    broker.mpub([...distinct, '{"v":"a\\u0026b"}', '{"v":7.0}'])
+    broker.publish('t', 'by header', 0, { [header]: 'a&b' })
+    broker.publish('t', '{"v":7}', 0, { [header]: '' })
+    broker.pub('{}')
+    assert.deepEqual(consumer.takeBodies(), [...distinct, '{}'])
+    assert.equal(broker.t.intake.missingIdCount + broker.c.stats().missingKeyCount, 4)
+    assert.equal(broker.notes.length, 1)
+    assert.match(broker.notes[0]!, /without a value for \w+=json:\/v .*\(3 so far\)/)
+  })
+}

@@ -38,6 +38,7 @@ import { type Subscriber, totalInFlight } from '../subscriber.ts'
 import type { ChannelParts } from './parts.ts'
 import { ChannelCounts, type ChannelStats } from './stats/stats.ts'
 import type { Pumper } from '../turn.ts'
+import { WarningThreshold } from '../warning-threshold.ts'
 import { Window } from './window/window.ts'
 
 /** Epochs of channels are below. A checkpoint has room for so many. */
@@ -94,6 +95,7 @@ export class Channel implements TimeEvents {
   readonly #handOut: HandOut
   readonly #retries: Retries<Channel>
   readonly #random: () => number
+  readonly #missingKeys = new WarningThreshold()
   /** Undefined unless messages of a key go out one after another. */
   #order: KeyOrder | undefined
   /** Messages that only this channel gets have it for their due time. */
@@ -234,6 +236,11 @@ export class Channel implements TimeEvents {
     if (this.#fresh.isPassing) {
       this.#fresh.isPassing = false
       this.#host.channelChanged(this)
+    }
+    const { missingKey } = this.#counts
+    if (this.#missingKeys.advance(missingKey)) {
+      const text = `messages without a value for order_by=${this.settings.orderBy} are delivered unordered`
+      this.#host.note('warn', `channel(${this.name}): ${text} (${missingKey} so far)`)
     }
     this.#retries.sendLetters()
     // What an ephemeral channel gets of the past is read from disk, so it costs no memory.

@@ -5,6 +5,7 @@ import { HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 import type { Clock } from '../clock.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../value-finder.ts'
+import { WarningThreshold } from '../warning-threshold.ts'
 import { PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
@@ -16,6 +17,9 @@ export type DedupeSettings = Pick<TopicValues, 'dedupeBy' | 'dedupeForMs' | 'ded
 export class Duplicates {
   /** Messages that were not stored, since others with the same id were. */
   count = 0
+  /** Messages that were stored unchecked, because they have no id. */
+  missingCount = 0
+  readonly #missingThreshold = new WarningThreshold()
   readonly #clock: Clock
   readonly #random: () => number
   readonly #id: ValueFinder
@@ -58,7 +62,14 @@ export class Duplicates {
 
   /** The message that was looked at last is stored under this number. */
   stored(sequence: number): void {
+    if (!this.#hasId) this.missingCount += 1
     this.#add(sequence, this.#clock.now())
+  }
+
+  /** A warning about messages without an id, if one is due. */
+  takeWarning(): string | undefined {
+    if (!this.#missingThreshold.advance(this.missingCount)) return undefined
+    return `messages without a value for dedupe_by=${this.#settings.dedupeBy} are not deduplicated (${this.missingCount} so far)`
   }
 
   /**
@@ -80,6 +91,7 @@ export class Duplicates {
     let sequence = next
     let run = start
     let runCount = 0
+    let missing = 0
     const appendRun = (end: number): void => {
       if (runCount > 0) append(run, runCount, end - run - runCount * SIZE_BYTES)
       runCount = 0
@@ -93,6 +105,7 @@ export class Duplicates {
         if (first === 0) {
           // At once, since the next one may be the same.
           this.#add(sequence, nowMs)
+          if (!this.#hasId) missing += 1
           sequence += 1
           runCount += 1
         } else {
@@ -108,6 +121,7 @@ export class Duplicates {
       this.forget(sequence - runCount, Infinity)
       throw error
     }
+    this.missingCount += missing
     return lowest
   }
 
@@ -134,7 +148,7 @@ export class Duplicates {
     this.#hasId = id.find(source, headers, body, end)
     if (!this.#hasId) return 0
     this.#ids ??= this.#makeIds()
-    return this.#ids.find(source, id.start, id.end, nowMs)
+    return this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs)
   }
 
   #makeIds(): PublishedIds {

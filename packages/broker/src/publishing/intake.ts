@@ -57,6 +57,11 @@ export class Intake {
     return this.#duplicates?.count ?? 0
   }
 
+  /** Messages that have no value for `dedupe_by`. */
+  get missingIdCount(): number {
+    return this.#duplicates?.missingCount ?? 0
+  }
+
   /** Takes what counts from now on. */
   apply(values: TopicValues): void {
     if (this.#duplicates?.change(values) === true) return
@@ -285,6 +290,8 @@ export class Intake {
       throw error
     }
     if (this.#waiters.size > 0) this.wakeWaiters()
+    const warning = this.#duplicates?.takeWarning()
+    if (warning !== undefined) this.#topic.note('warn', warning)
   }
 
   /** The messages `from`…`to` (exclusive) could not be stored. */

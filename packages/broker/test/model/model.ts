@@ -139,6 +139,7 @@ export class ModelChannel {
         deadCount: 0,
         expiredCount: 0,
         heldCount: 0,
+        missingKeyCount: 0,
       },
       `stats of ${this.name}`,
     )

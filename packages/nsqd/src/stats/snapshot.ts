@@ -116,6 +116,7 @@ function topicSnapshot(
         requeue_count: counts.requeueCount,
         timeout_count: counts.timeoutCount,
         ...(counts.heldCount > 0 ? { held_count: counts.heldCount } : {}),
+        ...(counts.missingKeyCount > 0 ? { missing_key_count: counts.missingKeyCount } : {}),
         ...(counts.expiredCount > 0 ? { expired_count: counts.expiredCount } : {}),
         ...(counts.deadCount > 0 ? { dead_count: counts.deadCount } : {}),
         client_count: channel.subscribers.length,
@@ -135,6 +136,7 @@ function topicSnapshot(
     ...(stats.refusedCount > 0 ? { refused_count: stats.refusedCount } : {}),
     paused: topic.isPaused,
     ...(stats.duplicateCount > 0 ? { duplicate_count: stats.duplicateCount } : {}),
+    ...(topic.intake.missingIdCount > 0 ? { missing_id_count: topic.intake.missingIdCount } : {}),
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
@@ -277,6 +279,7 @@ export interface TopicSnapshot {
   readonly refused_count?: number
   readonly paused: boolean
   readonly duplicate_count?: number
+  readonly missing_id_count?: number
   readonly e2e_processing_latency: LatencySnapshot
   readonly lag: LagSnapshot
   readonly replicated?: boolean
@@ -295,6 +298,7 @@ export interface ChannelSnapshot {
   readonly requeue_count: number
   readonly timeout_count: number
   readonly held_count?: number
+  readonly missing_key_count?: number
   readonly expired_count?: number
   readonly dead_count?: number
   readonly client_count: number

@@ -186,6 +186,7 @@ export class KeyOrder {
       return true
     }
     if (key !== 0) this.#lineUp(sequence, key, last)
+    else if (window.attemptsOf(sequence) === 0) this.#channel.counts.missingKey += 1
     if (last === 0) {
       if (state === HELD) this.#free(sequence)
     } else if (state === DEFERRED) {
@@ -240,7 +241,8 @@ export class KeyOrder {
   /** The message that was looked at last goes out with the others of its run. */
   take(sequence: number): void {
     const key = this.#found
-    if (key !== 0) this.#lines.set(key, sequence)
+    if (key === 0) this.#channel.counts.missingKey += 1
+    else this.#lines.set(key, sequence)
     if (this.#runCount === this.#runKeys.length) this.#growRun()
     this.#runKeys[this.#runCount] = key
     this.#runCount += 1
@@ -280,7 +282,8 @@ export class KeyOrder {
     const body = hasHeaders ? start + extensionBytesAt(bytes, start) : start
     const finder = this.#key
     if (!finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, body, end)) return 0
-    murmurHash(bytes, finder.start, finder.end, this.#seed, this.#hash)
+    const { value } = finder
+    murmurHash(value.bytes, value.start, value.end, this.#seed, this.#hash)
     return this.#hash[0]! || 1
   }
 

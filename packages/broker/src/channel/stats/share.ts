@@ -59,6 +59,7 @@ export class Share {
       timeoutCount: counts.timedOut,
       droppedCount: counts.dropped,
       deadCount: counts.dead,
+      missingKeyCount: counts.missingKey,
       expiredCount: counts.expired,
       heldCount: window.order?.heldCount ?? 0,
     }

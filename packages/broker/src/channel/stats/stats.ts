@@ -11,6 +11,7 @@ export class ChannelCounts {
   /** Failed for the last time. */
   dead = 0
   expired = 0
+  missingKey = 0
   /** Handed out from memory. Redeliveries and messages dropped by sampling count too. */
   readonly handedOut = new LocalityCounts()
 
@@ -23,6 +24,7 @@ export class ChannelCounts {
     this.dropped += other.dropped
     this.dead += other.dead
     this.expired += other.expired
+    this.missingKey += other.missingKey
     this.handedOut.zone += other.handedOut.zone
     this.handedOut.region += other.handedOut.region
     this.handedOut.global += other.handedOut.global
@@ -51,6 +53,8 @@ export interface ChannelStats {
   readonly expiredCount: number
   /** Waits for another message with the same key. Part of `depth`. */
   readonly heldCount: number
+  /** Delivered unordered, because they have no value for `order_by`. */
+  readonly missingKeyCount: number
 }
 
 export function addStats(a: ChannelStats, b: ChannelStats): ChannelStats {

@@ -46,6 +46,12 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
     (_, topic) => topic.past.bytes,
     (topic) => topic.retention.keepsHistory,
   ],
+  [
+    'nsqd_topic_settings_damaged',
+    '1 while settings.json is damaged and nothing is deleted',
+    (_, topic) => Number(topic.settings.isDamaged),
+    (topic) => topic.settings.isDamaged,
+  ],
 ]
 
 const topicCounters: readonly Figure<Topic, TopicStats>[] = [
@@ -61,6 +67,12 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
     'nsqd_topic_duplicates_total',
     'publishes answered OK but not stored again',
     (stats) => stats.duplicateCount,
+    (topic) => topic.intake.knowsDuplicates,
+  ],
+  [
+    'nsqd_topic_missing_id_total',
+    'messages not deduplicated because they have no value for dedupe_by',
+    (_, topic) => topic.intake.missingIdCount,
     (topic) => topic.intake.knowsDuplicates,
   ],
 ]
@@ -114,6 +126,12 @@ const channelCounters: readonly Figure<Channel, ChannelStats>[] = [
     (stats) => stats.expiredCount,
     // Messages may have a ttl of their own.
     (channel, count) => channel.ttlMs < Infinity || count > 0,
+  ],
+  [
+    'nsqd_channel_missing_key_total',
+    'messages delivered unordered because they have no value for order_by',
+    (stats) => stats.missingKeyCount,
+    (channel) => channel.settings.orderBy !== 'off',
   ],
   [
     'nsqd_channel_dead_total',
