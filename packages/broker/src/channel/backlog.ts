@@ -4,6 +4,7 @@ import type { Deferral } from './deferral.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import type { ChannelParts } from './parts.ts'
+import { WaitingBytes } from './window/waiting-bytes.ts'
 import type { Window } from './window/window.ts'
 
 /** How many messages that wait for another delivery are dropped in one go. */
@@ -47,6 +48,17 @@ export class Backlog {
     return this.#kept !== undefined
   }
 
+  /** Starts or stops counting the bytes that wait behind the cursor. @param schedule asks for a turn of the channel. */
+  countBytes({ maxDepth }: ChannelValues, schedule: () => void): void {
+    const window = this.#window
+    if (maxDepth.bytes === Infinity || this.#memQueueSize !== undefined) {
+      window.waitingBytes = undefined
+    } else if (window.waitingBytes === undefined) {
+      window.waitingBytes = new WaitingBytes(this.#host.log, schedule)
+      window.countWaitingIn(0, window.cursor)
+    }
+  }
+
   /** Waiting messages that were never delivered, without deferred ones. */
   get freshCount(): number {
     const { log, releasedSequence } = this.#host
@@ -59,10 +71,27 @@ export class Backlog {
   /** Returns whether there was anything to drop. Then there may be more. */
   dropOldest(): boolean {
     if (this.#kept === undefined) return false
+    if (this.#dropWaitingBytes(this.#kept.bytes)) return true
     const hasDroppedHeld = this.#dropHeld(this.#kept.messages)
     // An ephemeral channel keeps what it has delivered once.
     const hasDropped = this.#memQueueSize === undefined && this.#dropAgain(this.#kept.messages)
     return this.#dropFresh(this.#kept) || hasDropped || hasDroppedHeld
+  }
+
+  /** Drops held and requeued messages, which are older than new ones, while the backlog is larger than `most` bytes. */
+  #dropWaitingBytes(most: number): boolean {
+    const { waitingBytes: bytes, order, cursor } = this.#window
+    // An estimate is no reason to drop a message.
+    if (bytes === undefined || bytes.hasEstimates || bytes.total === bytes.deferred) return false
+    const room = most - this.#host.log.diskBytesBetween(cursor, this.#host.releasedSequence)
+    let dropped = 0
+    for (; dropped < MAX_AT_ONCE && bytes.total - bytes.deferred > room; dropped++) {
+      if (order?.dropOldest() === true) continue
+      if (this.#again.next(this.#window) === 0) break
+      this.#window.settle(this.#again.shift())
+    }
+    this.#counts.dropped += dropped
+    return dropped > 0
   }
 
   /** Those go first that wait for others with their key. One that stands still would cost all others what is new. */

@@ -16,6 +16,7 @@ import { Deferral } from './deferral.ts'
 import { Delivery } from './delivery/delivery.ts'
 import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
+import { CLIENT_MAX_ATTEMPTS } from './failures.ts'
 import { FreshFrames } from './delivery/fresh-frames.ts'
 import { HandOut } from './delivery/hand-out.ts'
 import { Isolation } from './delivery/isolation.ts'
@@ -211,6 +212,7 @@ export class Channel implements TimeEvents {
     this.#fresh.isAwaited = false
     this.#again.isAwaited = false
     this.#retries.readBack()
+    if (this.#window.waitingBytes !== undefined) this.#window.waitingBytes.isAwaited = false
     if (this.#order !== undefined) this.#order.isAwaited = false
     this.#deferral.resume(this.#host.releasedSequence)
     this.#host.channelChanged(this)
@@ -229,6 +231,7 @@ export class Channel implements TimeEvents {
   }
 
   #pump(): void {
+    this.#window.waitingBytes?.measure()
     if (!this.isPaused) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       this.#handOut.run(released, this.#order, this.rate, this.isolation)
@@ -465,8 +468,11 @@ export class Channel implements TimeEvents {
   apply(settings: ChannelValues): void {
     const before = this.settings
     this.settings = settings
-    this.#window.maxAttempts = settings.maxAttempts || MAX_ATTEMPTS
+    // A lost max_attempts must not make clients discard what would have been dead-lettered.
+    const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
+    this.#window.maxAttempts = settings.maxAttempts || highest
     this.#expiry.apply(settings)
+    this.#backlog.countBytes(settings, () => this.#host.channelChanged(this))
     // There may be more now than is kept.
     if (this.#backlog.apply(settings)) this.#host.channelChanged(this)
     if (settings.rate !== before.rate) this.#setRate(settings.rate)
@@ -619,6 +625,11 @@ export class Channel implements TimeEvents {
   /** Messages of its own log that wait, deferred ones among them. */
   get waitingCount(): number {
     return this.#share.waiting
+  }
+
+  /** The size of deferred, requeued and held messages behind the cursor; 0 unless `max_depth` is a size. */
+  get bytesBehindCursor(): number {
+    return this.#window.waitingBytes?.total ?? 0
   }
 
   /** Includes the adopted channels joined to it. */

@@ -1,5 +1,6 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
+import type { Channel } from '../channel/channel.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { type Start, viewStart } from '../history/places.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
@@ -24,7 +25,8 @@ export function checkRoomFrom(topic: Topic, channel: ChannelName, start: Start):
   } else if (maxDepth.bytes < Infinity) {
     const like = start.likeChannel && topic.channels.get(start.likeChannel)
     const from = like?.cursor ?? start.sequenceIn(topic)
-    const bytes = topic.log.diskBytesBetween(from, topic.log.endSequence)
+    const bytes =
+      topic.log.diskBytesBetween(from, topic.log.endSequence) + (like?.bytesBehindCursor ?? 0)
     if (bytes >= maxDepth.bytes) throw full(bytes, 'bytes')
   }
 
@@ -68,17 +70,19 @@ export function refuseWhenFull(topic: Topic): void {
   if (topic.isEphemeral) return
   // What a paused topic holds back waits for each of its channels. What was adopted does not count.
   const held = log.countBetween(releasedSequence, log.committedSequence)
-  if (channels.size === 0) refuse(topic.name, settings.forChannel(), held, releasedSequence)
+  if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {
     if (channel.isEphemeral) continue
     const waiting = held + channel.waitingCount
-    refuse(`${topic.name}/${channel.name}`, channel.settings, waiting, channel.cursor)
+    refuse(`${topic.name}/${channel.name}`, channel.settings, waiting, channel)
   }
 
-  function refuse(where: string, limits: ChannelValues, messages: number, from: number): void {
+  function refuse(where: string, limits: ChannelValues, messages: number, channel?: Channel): void {
     const { maxDepth, whenFull } = limits
     if (whenFull !== 'refuse') return
-    const bytes = maxDepth.bytes < Infinity ? log.diskBytesBetween(from, log.endSequence) : 0
+    const from = channel?.cursor ?? releasedSequence
+    const ahead = maxDepth.bytes < Infinity ? log.diskBytesBetween(from, log.endSequence) : 0
+    const bytes = ahead + (channel?.bytesBehindCursor ?? 0)
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
     const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
     const most = channelTable.maxDepth.write(maxDepth)

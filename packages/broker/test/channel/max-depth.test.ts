@@ -173,3 +173,55 @@ test('bytes are those of the log from the cursor on', () => {
   assert.ok(broker.t.log.diskBytes < 130_000, 'the disk is freed')
   assert.deepEqual(consumer.take(), [])
 })
+
+const LARGE = 'x'.repeat(10_000)
+
+for (const kind of ['deferred', 'requeued', 'held']) {
+  test(`max_depth in bytes counts ${kind} messages, also after a restart`, async () => {
+    let broker = new MemoryBroker({ topics: [{ match: 't', max_depth: '100KB', order_by: 'key' }] })
+    const consumer = broker.consume()
+    let accepted = 0
+    assert.throws(() => {
+      for (; accepted < 50; accepted++) {
+        // Small finished messages in between must not hide the large ones.
+        broker.mpub(bodies(1, 100))
+        consumer.finishAll()
+        broker.publish(
+          't',
+          LARGE,
+          kind === 'deferred' ? 30_000 : 0,
+          kind === 'held' ? { '##key': 'k' } : undefined,
+        )
+        broker.run()
+        for (const message of consumer.take()) consumer.requeue(message, 30_000)
+      }
+    }, /is full/)
+    assert.equal(accepted, 11)
+    const bytes = broker.c.bytesBehindCursor
+    broker = await broker.reopen()
+    broker.run()
+    assert.equal(broker.c.bytesBehindCursor, bytes)
+    for (const limit of [0, '100KB']) broker.t.changeSettings({ max_depth: limit })
+    broker.run()
+    assert.throws(() => broker.pub('m'), /is full/)
+    const next = broker.consume()
+    do broker.advance(30_000)
+    while (next.finishAll().length > 0)
+    assert.equal(broker.c.bytesBehindCursor, 0)
+    broker.pub('m')
+  })
+}
+
+test('drop_oldest in bytes drops requeued messages', () => {
+  const broker = new MemoryBroker({
+    topics: [{ match: 't', max_depth: '100KB', when_full: 'drop_oldest' }],
+  })
+  const consumer = broker.consume()
+  for (let i = 0; i < 30; i++) broker.pub(`${i} ${LARGE}`)
+  consumer.leave()
+  broker.run()
+  assert.equal(broker.c.stats().droppedCount, 20)
+  const next = broker.consume()
+  broker.run()
+  assert.match(next.takeBodies()[0]!, /^20 /)
+})

@@ -17,6 +17,7 @@ import {
 } from './cells.ts'
 import type { KeyOrder } from '../order/key-order.ts'
 import { Stragglers } from './stragglers.ts'
+import type { WaitingBytes } from './waiting-bytes.ts'
 
 const SMALLEST_RING = 64
 /** The largest ring. Beyond that its oldest unsettled messages are moved to the stragglers. */
@@ -46,6 +47,8 @@ export class Window {
   maxAttempts = MAX_ATTEMPTS
   /** Is told before a message is settled. Undefined unless the channel is ordered. */
   order: KeyOrder | undefined
+  /** Undefined unless `max_depth` is a size. */
+  waitingBytes: WaitingBytes | undefined
   #ring: Cells = NO_CELLS
   #capacity = 0
   #mask = 0
@@ -91,10 +94,12 @@ export class Window {
     const slot = (this.cursor - 1) & this.#mask
     this.#ring.state[slot] = HELD
     this.#ring.attempts[slot] = 0
+    this.waitingBytes?.update(this.cursor - 1, HELD)
   }
 
   /** Moves the cursor past messages that are not delivered: dropped by sampling, or deferred. */
   pass(count: number): void {
+    this.countWaitingIn(this.cursor, this.cursor + count)
     if (this.floor === this.cursor) {
       this.floor += count
       this.cursor += count
@@ -108,10 +113,24 @@ export class Window {
   /** Moves the cursor far ahead. Unsettled messages behind it become stragglers. */
   jumpTo(sequence: number): void {
     if (sequence <= this.cursor) return
+    this.countWaitingIn(this.cursor, sequence)
     this.#evictBelow(this.cursor)
     this.floor = sequence
     this.cursor = sequence
     this.droppedAhead.dropBelow(sequence)
+  }
+
+  /** Adds the unsettled messages of a range, end exclusive, to `waitingBytes`, in log order. */
+  countWaitingIn(from: number, to: number): void {
+    const bytes = this.waitingBytes
+    if (bytes === undefined || this.unsettled === 0) return
+    if (to - from <= this.unsettled) {
+      for (let at = from; at < to; at++) bytes.update(at, this.stateOf(at))
+      return
+    }
+    for (const at of this.unsettledSequences().toSorted()) {
+      if (at >= from && at < to) bytes.update(at, this.stateOf(at))
+    }
   }
 
   stateOf(sequence: number): number {
@@ -159,6 +178,7 @@ export class Window {
 
   setState(sequence: number, state: number): void {
     this.#cellsOf(sequence).state[this.#slotOf(sequence)] = state
+    if (sequence < this.cursor) this.waitingBytes?.update(sequence, state)
   }
 
   setDeadline(sequence: number, deadline: number): void {
@@ -171,6 +191,7 @@ export class Window {
     const slot = this.#slotOf(sequence)
     assert(cells.state[slot] === WAITING, 'a message is handed out to one subscriber at a time')
     const attempts = Math.min(cells.attempts[slot]! + 1, this.maxAttempts)
+    this.waitingBytes?.update(sequence, IN_FLIGHT)
     cells.state[slot] = IN_FLIGHT
     cells.owner[slot] = owner
     cells.attempts[slot] = attempts
@@ -196,6 +217,7 @@ export class Window {
   /** Marks a message as settled, whatever it was before. */
   settle(sequence: number): void {
     this.order?.leave(sequence)
+    this.waitingBytes?.update(sequence, SETTLED)
     if (this.#isKeptInRing(sequence)) {
       this.#ring.state[sequence & this.#mask] = SETTLED
       this.#unsettled -= 1
@@ -208,6 +230,7 @@ export class Window {
   /** Adds a message outside the ring: a deferred one, or one from a checkpoint, which may have been delivered. */
   addStraggler(sequence: number, state: number, attempts: number, wasDelivered = false): void {
     this.stragglers.add(sequence, state, attempts)
+    if (sequence < this.cursor) this.waitingBytes?.update(sequence, state)
     if (wasDelivered) this.stragglers.cells.deliveredAt[this.stragglers.find(sequence)] = -1
   }
 
@@ -311,6 +334,7 @@ export class Window {
   /** Forgets everything and continues at `sequence`. */
   reset(sequence: number): void {
     this.stragglers.clear()
+    this.waitingBytes?.clear()
     this.droppedAhead.clear()
     this.#dropRing()
     this.floor = sequence
