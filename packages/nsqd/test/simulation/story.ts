@@ -4,6 +4,7 @@ import { OF_CLIENTS } from './steps/clients.ts'
 import { OF_CLUSTERS } from './steps/cluster.ts'
 import { OF_LETTERS } from './steps/letters.ts'
 import { FAULTS } from './steps/faults.ts'
+import { MAINTENANCE } from './steps/maintenance.ts'
 import { OF_OPERATORS } from './steps/operators.ts'
 import type { Operations } from './steps/operation.ts'
 import { type Settings, settingsOf } from './world/settings.ts'
@@ -14,6 +15,7 @@ export const OPERATIONS: Operations = {
   ...OF_LETTERS,
   ...FAULTS,
   ...OF_CLUSTERS,
+  ...MAINTENANCE,
 }
 
 /** In a crowded world each step is about hundreds of clients. */

@@ -1,5 +1,7 @@
 import { MemoryFiles, ManualClock } from '@tsq/broker'
 
+import type { NsqdOptions } from '../../../src/options/options.ts'
+import type { MemoryHomes } from '../../replication/home/memory-homes.ts'
 import type { Way } from '../../replication/way.ts'
 import type { Process } from './process.ts'
 
@@ -21,6 +23,13 @@ export interface Fate {
 
 export const KILLED: Fate = { cut: undefined, downMs: 0 }
 
+/** What an operator has changed on the command line of a replicated node. */
+export interface Flags extends Partial<
+  Pick<NsqdOptions, 'nodeId' | 'ackAfter' | 'replicatedTopics'>
+> {
+  readonly nats?: MemoryHomes | 'off'
+}
+
 /** A computer with its disk. One process after the other runs on it. */
 export class Machine {
   readonly nodeId: number
@@ -28,6 +37,9 @@ export class Machine {
   process: Process | undefined
   way: Way | undefined
   fate = KILLED
+  flags: Flags = {}
+  /** An earlier copy of its disk. */
+  backup: MemoryFiles | undefined
   /** When the next process starts; undefined while one runs. */
   startsMs: number | undefined
   /** When its process last stood still, or had a disk or a NATS that failed. */

@@ -69,6 +69,7 @@ export class Process {
       logger,
       dataPath: DATA_PATH,
       maxRecordBytes: MIB,
+      replicatedTopics: options.replicatedTopics,
       adoptStoppedAfterMs: ADOPT_STOPPED_AFTER_MS,
     }
     this.replication = way && replicationOver(way, node)

@@ -257,14 +257,15 @@ export class World {
     const { nodeId, files, fate } = machine
     machine.startsMs = undefined
     machine.fate = KILLED
-    machine.way = this.homes && new Way(this.homes)
+    const { nats = this.homes, ...flags } = machine.flags
+    machine.way = nats === undefined || nats === 'off' ? undefined : new Way(nats)
     try {
       machine.process = new Process({
-        nodeId,
+        nodeId: flags.nodeId ?? nodeId,
         files,
         wallMs: START_MS + this.nowMs + this.wallOffsetMs,
         seed: this.random.below(2 ** 32),
-        options: { ...this.settings.options, topics: this.#patterns },
+        options: { ...this.settings.options, ...flags, topics: this.#patterns },
         mostHeld: this.settings.mostHeld,
         way: machine.way,
         ...(fate.dieAfter === undefined ? {} : { dieAfter: fate.dieAfter }),
