@@ -4,12 +4,18 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { CHANNEL_SETTINGS, SETTINGS } from '@tsq/nsqd'
+import { httpReference, openApiDocument } from '@tsq/nsqd/http-reference'
 
 import { commandPages } from './command-reference.ts'
 
 const folder = path.resolve(import.meta.dirname, '../../docs/reference')
 
-const pages = [...commandPages, { file: 'settings.md', text: settingsText() }]
+const pages = [
+  ...commandPages,
+  { file: 'settings.md', text: settingsText() },
+  { file: 'nsqd-http.md', text: httpReference() },
+  { file: 'nsqd-openapi.json', text: `${JSON.stringify(openApiDocument(), undefined, 2)}\n` },
+]
 
 /** What can be set for topics and channels. */
 function settingsText(): string {

@@ -27,3 +27,14 @@ void test('a page of another site can change nothing', async (t) => {
   const link = await fetch(`http://${nsqd.httpAddress}/stats`, { headers: others[1]! })
   assert.equal(link.status, 200)
 })
+
+void test('behind a proxy that drops the port, the refusal names the header to set', async (t) => {
+  const nsqd = await runNsqd(t)
+  const through = async (origin: string, host?: string): Promise<string> =>
+    (await post(nsqd, '/pub?topic=t', { origin, ...(host && { 'x-forwarded-host': host }) })).text
+  const origin = 'http://queue.example:8080'
+  assert.match(await through(origin), /at queue.example:8080, .*proxy_set_header Host \$http_host/)
+  assert.match(await through(origin, 'queue.example'), /proxy_set_header X-Forwarded-Host/)
+  assert.equal(await through(origin, 'Queue.example:8080, inner.example'), 'OK')
+  assert.equal(await through('http://queue.example', 'queue.example:80'), 'OK')
+})

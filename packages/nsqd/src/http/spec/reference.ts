@@ -1,0 +1,105 @@
+// The reference page of nsqd's HTTP API, for scripts/reference.ts.
+
+import { type Content, type Endpoint, SECTIONS } from './endpoints.ts'
+import { codeList, COMMON_ERRORS } from './openapi.ts'
+import { type Schema, SCHEMAS } from './schemas.ts'
+
+export { openApiDocument } from './openapi.ts'
+
+const INTRODUCTION = `# nsqd HTTP API
+
+nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address\`. Each request acts on that node only; to act
+on a cluster, use the \`tsq\` command or [Admin](../guides/operate/admin-api.md). [nsqd-openapi.json](nsqd-openapi.json)
+describes the same routes in OpenAPI 3.1.
+
+Parameters go in the query string. A route that discards messages refuses a selector or \`dry_run\` that it would not
+honour. **NSQ and older versions of tsq ignore unknown parameters**, so check \`features\` in \`/info\` before you rely on
+\`dry_run\` or \`keep_unread\`.
+
+With [\`--http-auth\`](../guides/operate/auth.md), a route needs the permission listed, or any valid secret if none is listed.
+After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
+
+An error has an [Error](#error) body. Any route may respond with these:`
+
+export function httpReference(): string {
+  const errors = Object.entries(COMMON_ERRORS).map(([status, [codes, cause]]) => [
+    status,
+    codeList(codes),
+    cause,
+  ])
+  const blocks = [INTRODUCTION, table(['Status', 'Codes', 'Cause'], errors)]
+  for (const [title, endpoints] of Object.entries(SECTIONS)) {
+    blocks.push(`## ${title}`)
+    for (const [route, endpoint] of Object.entries(endpoints))
+      blocks.push(`### ${route}`, ...describe(endpoint))
+  }
+  blocks.push('## JSON bodies')
+  for (const [name, { description = '', properties = {}, required = [] }] of Object.entries<Schema>(
+    SCHEMAS,
+  )) {
+    blocks.push(`### ${name}`, description, fieldTable('Field', properties, required))
+  }
+  return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
+}
+
+function describe(endpoint: Endpoint): string[] {
+  const {
+    summary,
+    notes = '',
+    permission,
+    required = {},
+    optional,
+    body,
+    returns,
+    returnsWith,
+    errors = {},
+  } = endpoint
+  const extra = returnsWith ? `; with \`${returnsWith[0]}\`, ${link(returnsWith[1])}` : ''
+  const codes = Object.entries(errors)
+    .map(([status, list]) => `${status} ${codeList(list)}`)
+    .join('; ')
+  const facts = [
+    body && `- Body: ${link(body)}`,
+    `- Response: ${returns?.map(link).join(' or ') ?? 'empty'}${extra}`,
+    codes && `- Errors${endpoint.plain === true ? ' (plain text)' : ''}: ${codes}`,
+    permission && `- Permission: ${permission === 'none' ? 'no secret needed' : permission}`,
+  ]
+  return [
+    `${summary}. ${notes}`,
+    fieldTable('Parameter', { ...required, ...optional }, Object.keys(required)),
+    facts.filter(Boolean).join('\n'),
+  ]
+}
+
+function fieldTable(
+  heading: string,
+  fields: Readonly<Record<string, Schema>>,
+  required: readonly string[],
+): string {
+  const rows = Object.entries(fields).map(([name, schema]) => [
+    `\`${name}\`${required.includes(name) ? '' : ' (optional)'}`,
+    typeOf(schema),
+    `${schema.description ?? ''}${schema.default === undefined ? '' : ` Default: ${schema.default}.`}`,
+  ])
+  return rows.length === 0 ? '' : table([heading, 'Type', 'Description'], rows)
+}
+
+function typeOf({ $ref, type = [], items, enum: choices, minimum, maximum }: Schema): string {
+  if ($ref !== undefined) return link($ref.split('/').at(-1) as Content)
+  if (choices !== undefined) return choices.map((choice) => `\`${choice}\``).join(', ')
+  if (maximum !== undefined) return `${minimum} to ${maximum}`
+  return [type]
+    .flat()
+    .map((one) => (one === 'array' && items ? `array of ${typeOf(items)}` : one))
+    .join(' or ')
+}
+
+function link(content: Content): string {
+  return content in SCHEMAS ? `[${content}](#${content.toLowerCase()})` : `\`${content}\``
+}
+
+function table(heading: readonly string[], rows: readonly (readonly string[])[]): string {
+  return [heading, heading.map(() => '---'), ...rows]
+    .map((row) => `| ${row.join(' | ')} |`)
+    .join('\n')
+}
