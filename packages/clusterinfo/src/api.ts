@@ -124,7 +124,7 @@ export class Api {
       if (!(error instanceof ShapeError || error instanceof SyntaxError)) throw error
       // A syntax error quotes the answer.
       const reason = error instanceof ShapeError ? error.message : 'it is not JSON'
-      throw new SourceError(`${question}: unusable answer: ${reason}`, address, 200, error)
+      throw new SourceError(`${question}: invalid response: ${reason}`, address, 200, error)
     }
   }
 
@@ -206,7 +206,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: 'no such host',
   ECONNRESET: 'connection reset by peer',
   EHOSTUNREACH: 'no route to host',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate does not match the host name',
 }
 
 function urlOf(address: string, path: string, params: Params): string {

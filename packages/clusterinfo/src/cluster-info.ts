@@ -228,7 +228,7 @@ export class ClusterInfo {
 
 function complaintsOf(lookupd: string, path: string, { leftOut }: RegisteredNodes): SourceError[] {
   if (leftOut === 0) return []
-  const text = `Get "http://${lookupd}${path}": ${leftOut} registered that read as no nsqd: left out`
+  const text = `Get "http://${lookupd}${path}": ${leftOut} invalid nsqd registrations ignored`
   return [new SourceError(text, lookupd, 200)]
 }
 
@@ -247,7 +247,7 @@ function ownInfo(address: string, info: Json, topics: readonly string[]): NodeIn
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error)
     throw new SourceError(
-      `Get "http://${address}/info": unusable answer: ${reason}`,
+      `Get "http://${address}/info": invalid response: ${reason}`,
       address,
       200,
       error,

@@ -42,7 +42,10 @@ void suite('questions to several nsqlookupd', () => {
   void test('one that answers nonsense, too slowly or too much is named as well', async (t) => {
     const good = await upstream(t, { '/topics': { topics: ['a'] } })
     const bad: [ReturnType<typeof upstream>, RegExp][] = [
-      [upstream(t, { '/topics': (_, response) => void response.end('<html>') }), /unusable answer/],
+      [
+        upstream(t, { '/topics': (_, response) => void response.end('<html>') }),
+        /invalid response/,
+      ],
       [upstream(t, { '/topics': (_, response) => void response.end('[1]') }), /not an object/],
       [upstream(t, { '/topics': { topics: 'a' } }), /topics is not a list/],
       [upstream(t, { '/topics': { topics: {} } }), /topics is not a list/],

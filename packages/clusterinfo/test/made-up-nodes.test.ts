@@ -76,7 +76,7 @@ void suite('a made-up node', () => {
     t.after(() => cluster.close())
     const { value, warnings } = await cluster.nodes()
     assert.equal(value.length, 1)
-    assert.match(warnings.join(), /\/nodes": 2 registered that read as no nsqd: left out$/)
+    assert.match(warnings.join(), /\/nodes": 2 invalid nsqd registrations ignored$/)
   })
 })
 

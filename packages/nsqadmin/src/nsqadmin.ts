@@ -125,7 +125,9 @@ export class Nsqadmin implements AsyncDisposable {
     logger.info(`${serverTls === undefined ? 'HTTP' : 'HTTPS'}: listening on ${this.httpAddress}`)
     const { mode } = this.gatekeeper
     if (mode === 'open' && !options.readOnly && !isOnlyHere(this.httpAddress)) {
-      logger.warn('whoever reaches this nsqadmin may do everything: see --user and --admin-user')
+      logger.warn(
+        'no access control is configured, so every visitor is an admin: see --user and --admin-user',
+      )
     }
   }
 

@@ -15,7 +15,7 @@ import {
 
 const LISTENING = 'Listening'
 const CLUSTER = 'Cluster'
-const PEOPLE = 'People'
+const PEOPLE = 'Access control'
 const SAMPLES = 'Samples and history'
 const GRAPHITE = 'Graphite'
 
@@ -27,13 +27,13 @@ export const nsqadminOptions = defineOptions({
     flag: 'http-address',
     default: '0.0.0.0:4171',
     group: LISTENING,
-    doc: 'listen here for browsers and scripts: host:port, or the path of a Unix socket',
+    doc: 'address for the web UI and its API: host:port, or the path of a Unix socket',
   }),
   basePath: text({
     flag: 'base-path',
     default: '/',
     group: LISTENING,
-    doc: 'URL path under which everything is found',
+    doc: 'URL path prefix for the web UI and its API',
     check: (path) =>
       /^[\w./~-]*$/.test(path) && !path.includes('//')
         ? undefined
@@ -43,33 +43,33 @@ export const nsqadminOptions = defineOptions({
     flag: 'tls-cert',
     default: '',
     group: LISTENING,
-    doc: 'certificate file; the listener then speaks HTTPS',
+    doc: 'certificate file; enables HTTPS',
   }),
   tlsKey: text({
     flag: 'tls-key',
     default: '',
     group: LISTENING,
-    doc: 'key file of --tls-cert',
+    doc: 'private key file for --tls-cert',
   }),
   connectionBytes: connectionBytesOption(LISTENING),
   devStaticDir: text({
     flag: 'dev-static-dir',
     default: '',
     group: LISTENING,
-    doc: "serve /static and /fonts from this folder, for work on the page's files",
+    doc: 'serve /static and /fonts from this directory, for developing the web UI',
   }),
 
   lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
     key: 'nsqlookupd_http_addresses',
     group: CLUSTER,
-    doc: 'find the cluster by the nsqlookupd at this host:port',
+    doc: 'HTTP address of an nsqlookupd (host:port)',
   }),
   nsqdHttpAddresses: addressList({
     flag: 'nsqd-http-address',
     key: 'nsqd_http_addresses',
     group: CLUSTER,
-    doc: 'an nsqd of the cluster, where there is no nsqlookupd: host:port',
+    doc: 'HTTP address of an nsqd (host:port), for a cluster without nsqlookupd',
   }),
   nsqdSecretFile: nsqdSecretOption({ group: CLUSTER }),
   httpClientConnectTimeoutMs: duration({
@@ -77,97 +77,97 @@ export const nsqadminOptions = defineOptions({
     default: 2_000,
     min: 1,
     group: CLUSTER,
-    doc: 'how long connecting to an nsqlookupd or nsqd may take',
+    doc: 'timeout for connecting to nsqlookupd or nsqd',
   }),
   httpClientRequestTimeoutMs: duration({
     flag: 'http-client-request-timeout',
     default: 5_000,
     min: 1,
     group: CLUSTER,
-    doc: 'how long one of their answers may take',
+    doc: 'timeout for a request to nsqlookupd or nsqd',
   }),
   httpClientTlsInsecureSkipVerify: boolean({
     flag: 'http-client-tls-insecure-skip-verify',
     default: false,
     group: CLUSTER,
-    doc: "don't check the certificates of nsqlookupd and nsqd",
+    doc: 'do not verify the certificates of nsqlookupd and nsqd',
   }),
   httpClientTlsRootCaFile: text({
     flag: 'http-client-tls-root-ca-file',
     default: '',
     group: CLUSTER,
-    doc: "check them with these authorities instead of the system's",
+    doc: 'CA file for verifying nsqlookupd and nsqd, instead of the system trust store',
   }),
   httpClientTlsCert: text({
     flag: 'http-client-tls-cert',
     default: '',
     group: CLUSTER,
-    doc: 'certificate to show to nsqlookupd and nsqd',
+    doc: 'client certificate file for nsqlookupd and nsqd',
   }),
   httpClientTlsKey: text({
     flag: 'http-client-tls-key',
     default: '',
     group: CLUSTER,
-    doc: 'key file of --http-client-tls-cert',
+    doc: 'private key file for --http-client-tls-cert',
   }),
 
   users: textList({
     flag: 'user',
     key: 'users',
     group: PEOPLE,
-    doc: 'let people log in: name:role:hash, where role is viewer, operator or admin, and nsqadmin hash-password makes the hash',
+    doc: 'login account as name:role:hash; the role is viewer, operator or admin, and the hash comes from "nsqadmin hash-password"',
   }),
   sessionLifetimeMs: duration({
     flag: 'session-lifetime',
     default: 12 * 3_600_000,
     min: 60_000,
     group: PEOPLE,
-    doc: 'how long a login lasts',
+    doc: 'lifetime of a login session',
   }),
   adminUsers: textList({
     flag: 'admin-user',
     key: 'admin_users',
     group: PEOPLE,
-    doc: 'who may do everything, as named by the header of --acl-http-header; everybody when nobody is named',
+    doc: 'user name in --acl-http-header that has the admin role; if no users are configured, everyone is an admin',
   }),
   operatorUsers: textList({
     flag: 'operator-user',
     key: 'operator_users',
     group: PEOPLE,
-    doc: 'who may do everything but delete and configure, as named by the same header',
+    doc: 'user name in --acl-http-header that has the operator role: everything except deleting and /config',
   }),
   aclHttpHeader: text({
     flag: 'acl-http-header',
     default: 'X-Forwarded-User',
     group: PEOPLE,
-    doc: 'header in which a proxy says who asks',
+    doc: 'HTTP header in which a proxy passes the authenticated user name',
     check: (name) =>
-      /^[\w!#$%&'*+.^`|~-]+$/.test(name) ? undefined : 'must be the name of a header',
+      /^[\w!#$%&'*+.^`|~-]+$/.test(name) ? undefined : 'must be an HTTP header name',
   }),
   readOnly: boolean({
     flag: 'read-only',
     default: false,
     group: PEOPLE,
-    doc: 'only show; nobody can change anything',
+    doc: 'refuse all changes',
   }),
   allowConfigFromCidr: text({
     flag: 'allow-config-from-cidr',
     default: '127.0.0.1/8',
     group: PEOPLE,
-    doc: 'who may use /config, by the address they connect from; everybody when empty',
+    doc: 'CIDR range of client addresses that may use /config; empty allows all',
   }),
   auditLog: text({
     flag: 'audit-log',
     default: '',
     group: PEOPLE,
-    doc: 'append every action to this file, a JSON object a line',
+    doc: 'append every action to this file, one JSON object per line',
   }),
   notificationHttpEndpoint: text({
     flag: 'notification-http-endpoint',
     default: '',
     group: PEOPLE,
     doc: 'POST every action to this URL',
-    check: (url) => (url === '' || isHttpUrl(url) ? undefined : 'must be a URL of http or https'),
+    check: (url) => (url === '' || isHttpUrl(url) ? undefined : 'must be an http or https URL'),
   }),
 
   sampleIntervalMs: duration({
@@ -176,52 +176,52 @@ export const nsqadminOptions = defineOptions({
     min: 1_000,
     max: 60_000,
     group: SAMPLES,
-    doc: 'how often every node is asked for its statistics, once for all who look on',
+    doc: 'interval between polls of every node for statistics, shared by all viewers',
   }),
   maxHistorySeries: integer({
     flag: 'max-history-series',
     default: 1_000,
     min: 0,
     group: SAMPLES,
-    doc: 'topics, channels and nodes whose history is kept, some 70 kB each after a day; the least busy go first',
+    doc: 'maximum number of topics, channels and nodes with history (about 70 kB each after a day); the least busy are evicted first',
   }),
 
   graphiteUrl: text({
     flag: 'graphite-url',
     default: '',
     group: GRAPHITE,
-    doc: 'URL of graphite, for its graphs',
+    doc: 'URL of the Graphite server that renders graphs',
   }),
   proxyGraphite: boolean({
     flag: 'proxy-graphite',
     default: false,
     group: GRAPHITE,
-    doc: 'fetch its graphs for the browser, under /render',
+    doc: 'proxy requests for Graphite graphs through /render',
   }),
   statsdPrefix: text({
     flag: 'statsd-prefix',
     default: 'nsq.%s',
     group: GRAPHITE,
-    doc: "prefix of the nsqd's metrics, %s is the host; must be what nsqd is told",
+    doc: "prefix of statsd keys (%s is the host); must match nsqd's --statsd-prefix",
   }),
   statsdCounterFormat: text({
     flag: 'statsd-counter-format',
     default: 'stats.counters.%s.count',
     group: GRAPHITE,
-    doc: 'how statsd names a counter, %s is its key',
+    doc: 'format of statsd counter names (%s is the key)',
   }),
   statsdGaugeFormat: text({
     flag: 'statsd-gauge-format',
     default: 'stats.gauges.%s',
     group: GRAPHITE,
-    doc: 'how statsd names a gauge, %s is its key',
+    doc: 'format of statsd gauge names (%s is the key)',
   }),
   statsdIntervalMs: duration({
     flag: 'statsd-interval',
     default: 60_000,
     min: 1_000,
     group: GRAPHITE,
-    doc: 'how often nsqd sends; must be what nsqd is told',
+    doc: 'interval between statsd pushes; must match --statsd-interval of nsqd',
   }),
 })
 

@@ -140,7 +140,7 @@ function graphiteOf({ graphiteUrl }: NsqadminOptions): URL | undefined {
   if (graphiteUrl === '') return undefined
   const url = URL.canParse(graphiteUrl) ? new URL(graphiteUrl) : undefined
   if (url !== undefined && /^https?:$/.test(url.protocol)) return url
-  const reason = 'must be a URL of http or https'
+  const reason = 'must be an http or https URL'
   throw new StartupError(`failed to parse --graphite-url (${maskSecrets(graphiteUrl)}) - ${reason}`)
 }
 

@@ -22,7 +22,7 @@ test('nodes that see each other need no word', () => {
 test('a node that died is named, with who says so; a suspicion is no warning yet', () => {
   const nodes = [node('a:1', ['c:1', 'dead']), node('b:1', ['c:1', 'dead'], ['a:1', 'suspect'])]
   const texts = gossipWarnings(nodes).map(({ text }) => text)
-  assert.deepEqual(texts, ['node c:1 is dead, by the gossip of a:1, b:1'])
+  assert.deepEqual(texts, ['node c:1 is down, according to gossip from a:1, b:1'])
   const doubts = [{ node: 'b:1', state: 'suspect', incarnation: 7 }]
   assert.deepEqual(nodeGossip(nodes, nodes[0]!)?.doubted_by, doubts)
 })
@@ -31,5 +31,8 @@ test('a node that answers but is dead to others has its way to them cut', () => 
   const nodes = [node('a:1', ['c:1', 'dead']), node('c:1', ['a:1', 'dead'])]
   const texts = gossipWarnings(nodes).map(({ text }) => text)
   assert.equal(texts.length, 2)
-  assert.match(texts[1]!, /^nsqd c:1 answers, but is dead to a:1: is the way .* open/)
+  assert.match(
+    texts[1]!,
+    /^nsqd c:1 responds over HTTP, but is reported down by a:1: is the way .* open/,
+  )
 })

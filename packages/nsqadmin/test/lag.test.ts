@@ -113,7 +113,7 @@ void suite('the overview warns', () => {
     for (const timedOut of [0, 3, 3, 3]) watched.sample(stuck(timedOut))
     assert.deepEqual(watched.warnings, [], 'once may be one slow message')
     watched.sample(stuck(6))
-    const text = 'consumers of channel billing of orders finish nothing: what they get times out'
+    const text = 'consumers of channel billing of orders finish nothing: their messages time out'
     assert.deepEqual(watched.warnings, [text])
     watched.sample({ ...stuck(6), depth: 4 })
     assert.deepEqual(watched.warnings, [], 'one was finished')
@@ -128,7 +128,7 @@ void suite('the overview warns', () => {
     const [text] = watched.warnings
     assert.match(
       String(text),
-      /^channel billing of orders falls behind: 7,900 messages wait, more and more for 6 minutes$/,
+      /^channel billing of orders is falling behind: 7,900 messages waiting, growing for 6 minutes$/,
     )
     for (let i = 0; i < 24; i++) watched.sample({ depth: 7_900, published: 7_900 + i })
     assert.deepEqual(watched.warnings, [])

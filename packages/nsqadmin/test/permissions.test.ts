@@ -72,7 +72,7 @@ void suite('who may do what', () => {
         nsqdHttpAddresses: ['127.0.0.1:1'],
         httpAddress,
       })
-      return lines.filter((line) => line.includes('WARNING: whoever reaches this')).length
+      return lines.filter((line) => line.includes('WARNING: no access control')).length
     }
     assert.equal(await warnings('127.0.0.1:0'), 0)
     assert.equal(await warnings('0.0.0.0:0'), 1)

@@ -13,7 +13,7 @@ void suite('what is read of a cluster', () => {
     cluster.peeked = { messages: [], complete: false }
     const { message, messages } = (await admin.ask(PEEK)).json
     assert.deepEqual(messages, [])
-    assert.match(String(message), /^WARNING: the look at 127\.0\.0\.1:\d+ ended early/)
+    assert.match(String(message), /^WARNING: the search on 127\.0\.0\.1:\d+ reached its limit/)
   })
 
   void test('every topic without a node is told, whatever it is called', async (t) => {

@@ -303,7 +303,7 @@ void suite('starting', () => {
     ],
     [
       { ...NOBODY, users: ['ann:admin:nope'] },
-      /^--user number 1 \(ann\) has a hash that is none; make one with/,
+      /^--user number 1 \(ann\) has an invalid password hash; generate one with/,
     ],
     [{ ...NOBODY, auditLog: '/no/such/folder/audit.log' }, /^failed to open --audit-log - /],
     [{ ...NOBODY, httpAddress: '127.0.0.1:x' }, /^listen \(127\.0\.0\.1:x\) failed - /],

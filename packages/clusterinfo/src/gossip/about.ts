@@ -33,7 +33,7 @@ export function encodeAbout(about: NodeAbout): Uint8Array {
     .text(about.topologyZone)
     .text(about.topologyRegion)
   if (writer.length <= MAX_BYTES) return writer.bytes
-  const text = 'the names of address, host, zone and region are too long together'
+  const text = 'the broadcast address, host name, zone and region are too long in total'
   throw new RangeError(`${text}: ${writer.length} bytes > ${MAX_BYTES}`)
 }
 

@@ -84,7 +84,7 @@ export class ByteReader {
 
   text(): string {
     const end = this.number(1) + this.#at
-    if (end > this.#bytes.length) throw new RangeError('a text is cut off')
+    if (end > this.#bytes.length) throw new RangeError('truncated string')
     const text = this.#bytes.toString('utf8', this.#at, end)
     this.#at = end
     return text

@@ -215,7 +215,7 @@ export class Gossip {
     let size = more
     for (const node of this.directory.nodes.values()) size += node.size
     if (size <= this.#maxListed) return
-    throw new RangeError(`over ${this.#maxListed} topics and channels of all nodes`)
+    throw new RangeError(`over ${this.#maxListed} topics and channels in the cluster`)
   }
 
   #answer({ node, wantsNames }: Message & { readonly kind: 'ask' }): void {

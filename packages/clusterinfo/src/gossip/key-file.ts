@@ -22,7 +22,8 @@ export function followKeyFile(file: string, keyring: Keyring, logger: Logger): (
       logger.info(`GOSSIP: --gossip-key-file changed; keys: ${keys.length}, the first encrypts`)
     } catch (error) {
       const { message } = error as Error
-      if (message !== problem) logger.error(`GOSSIP: the keys stay as they were - ${message}`)
+      if (message !== problem)
+        logger.error(`GOSSIP: cannot reload the key file, keeping the current keys - ${message}`)
       problem = message
     }
   }

@@ -118,8 +118,7 @@ export class GossipMember {
       const message = (error as Error).message.replace('"advertise"', '--broadcast-address')
       throw new StartupError(`cannot gossip on ${gossipAddress}: ${message}`, { cause: error })
     }
-    const encryption =
-      this.#keys.length > 0 ? 'encrypted' : 'not encrypted, as there is no --gossip-key-file'
+    const encryption = this.#keys.length > 0 ? 'encrypted' : 'not encrypted (no --gossip-key-file)'
     this.#logger.info(`GOSSIP: listening on ${this.address}, ${encryption}`)
     this.#joined = this.#join(seeds)
     this.#start()
@@ -152,16 +151,18 @@ export class GossipMember {
       const { failed } = await this.#list!.join(seeds)
       const [first] = failed
       if (first !== undefined) {
-        const text = `${failed.length} in --gossip-join can't be reached: ${first.error.message}`
+        const text = `${failed.length} of the --gossip-join addresses unreachable: ${first.error.message}`
         this.#logger.info(`GOSSIP: joined, but ${text}`)
       }
       if (this.#list!.members().length > 1) return
       const names = seeds.join()
-      this.#logger.info(`GOSSIP: --gossip-join=${names} is this node alone; others must join it`)
+      this.#logger.info(
+        `GOSSIP: --gossip-join=${names} resolves only to this node; waiting for others to join`,
+      )
     } catch (error) {
       if (this.#isClosing) return
       // Normal for the first node of a cluster.
-      this.#logger.warn(`GOSSIP: ${(error as Error).message}; tried again until one answers`)
+      this.#logger.warn(`GOSSIP: ${(error as Error).message}; retrying until one responds`)
       await this.#joinLater(seeds, FIRST_PAUSE_MS)
     }
   }
@@ -188,16 +189,16 @@ export class GossipMember {
     const logger = this.#logger
     const came = (member: Member): void => {
       const about = decodeAbout(member.meta)
-      if (about === undefined) logger.warn(`GOSSIP: ${member.name} is no node of tsq; ignored`)
+      if (about === undefined) logger.warn(`GOSSIP: ${member.name} is not a tsq node; ignored`)
       else this.#gossip.nodeCame(member.name, about, hostPort(member.address, member.port))
     }
     list.on('join', (member) => {
-      logger.info(`GOSSIP: ${member.name} is here`)
+      logger.info(`GOSSIP: ${member.name} joined`)
       came(member)
     })
     list.on('update', came)
     list.on('leave', ({ name }, reason) => {
-      logger.info(`GOSSIP: ${name} is gone (${reason})`)
+      logger.info(`GOSSIP: ${name} removed (${reason})`)
       if (reason === 'left') this.#gossip.nodeLeft(name)
       else this.#gossip.nodeDied(name)
     })
@@ -224,7 +225,7 @@ export class GossipMember {
       const nowMs = performance.now()
       if (nowMs - this.#warnedAtMs < QUIET_MS) return
       this.#warnedAtMs = nowMs
-      this.#logger.warn(`GOSSIP: ${who} told what no node of tsq would - ${error.message}`)
+      this.#logger.warn(`GOSSIP: ${who} sent an invalid message - ${error.message}`)
     }
   }
 
@@ -244,7 +245,7 @@ export class GossipMember {
       await this.#list.sendReliable(node, bytes)
     } catch (error) {
       // What is missed is asked for later.
-      this.#logger.debug(`GOSSIP: ${node} not told - ${(error as Error).message}`)
+      this.#logger.debug(`GOSSIP: failed to send to ${node} - ${(error as Error).message}`)
     }
   }
 }

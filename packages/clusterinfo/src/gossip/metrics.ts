@@ -11,32 +11,32 @@ export function gossipMetrics(metrics: Metrics, program: string, gossip: GossipM
   }
   metrics.gauge({
     name: `${program}_gossip_members`,
-    help: 'nodes that are there, this one included',
+    help: 'live members, including this node',
     read: count(({ members }) => members),
   })
   metrics.gauge({
     name: `${program}_gossip_health_score`,
-    help: '0 while this process answers in time; up to 7 when its event loop or its network is slow',
+    help: 'local health score: 0 when healthy, up to 7 when the event loop or the network is slow',
     read: count(({ healthScore }) => healthScore),
   })
   metrics.counter({
     name: `${program}_gossip_suspicions_total`,
-    help: 'how often a node was suspected to be dead',
+    help: 'times a member was suspected of having failed',
     read: count(({ suspicions }) => suspicions),
   })
   metrics.counter({
     name: `${program}_gossip_refutations_total`,
-    help: 'how often this node had to say that it is alive',
+    help: 'times this node refuted a suspicion about itself',
     read: count(({ refutations }) => refutations),
   })
   metrics.counter({
     name: `${program}_gossip_received_bytes_total`,
-    help: 'bytes from other nodes',
+    help: 'gossip bytes received',
     read: count(({ packetBytesIn, streamBytesIn }) => packetBytesIn + streamBytesIn),
   })
   metrics.counter({
     name: `${program}_gossip_sent_bytes_total`,
-    help: 'bytes to other nodes',
+    help: 'gossip bytes sent',
     read: count(({ packetBytesOut, streamBytesOut }) => packetBytesOut + streamBytesOut),
   })
 }

@@ -24,5 +24,5 @@ void test('members that are no nodes of ours are recognised', () => {
 
 void test('names that are too long for a member are refused with their size', () => {
   const long = { hostname: 'h'.repeat(250), topologyZone: 'z'.repeat(250) }
-  assert.throws(() => encodeAbout(aboutNode(long)), /too long together: 529 bytes > 512/)
+  assert.throws(() => encodeAbout(aboutNode(long)), /too long in total: 529 bytes > 512/)
 })

@@ -63,7 +63,7 @@ void test('a node that was told to join only itself says so', async (t) => {
   await member.joined
   assert.match(
     lines.at(-1)!,
-    /GOSSIP: --gossip-join=127\S+ is this node alone; others must join it/,
+    /GOSSIP: --gossip-join=127\S+ resolves only to this node; waiting for others to join/,
   )
 })
 
@@ -76,8 +76,11 @@ void test('says whether it is encrypted, and which node of several it has not re
   await second.start(aboutNode({ tcpPort: 1 }), () => new Map())
   await second.joined
   const text = lines.join('')
-  assert.match(text, /listening on \S+, not encrypted, as there is no --gossip-key-file/)
-  assert.match(text, /joined, but 1 in --gossip-join can't be reached: 127\S+ .*ECONNREFUSED/)
+  assert.match(text, /listening on \S+, not encrypted (no --gossip-key-file)/)
+  assert.match(
+    text,
+    /joined, but 1 of the --gossip-join addresses unreachable: 127\S+ .*ECONNREFUSED/,
+  )
 })
 
 void test('keys that change while it is starting count', async (t) => {

@@ -72,7 +72,7 @@ export class Audit {
         await appendFile(this.#file, lines.join(''), { mode: 0o600 })
       } catch (error) {
         this.#lost += lines.length
-        this.#logger.error(`audit log ${this.#file} can't be written`, { err: error })
+        this.#logger.error(`cannot write audit log ${this.#file}`, { err: error })
       }
     }
   }

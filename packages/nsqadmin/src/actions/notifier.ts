@@ -71,7 +71,7 @@ export class Notifier {
           body: JSON.stringify(next),
           signal,
         })
-        if (status >= 300) throw new Error(`it answered ${status}`)
+        if (status >= 300) throw new Error(`HTTP status ${status}`)
       } catch (error) {
         this.#lost += 1
         this.#logger.error(`failed to notify ${endpoint.host} of ${next.action}`, { err: error })

@@ -15,14 +15,14 @@ const NAME = /^[\p{L}\p{N}._@+-]{1,64}$/u
 export function parseUser(entry: string): User | string {
   const [name = '', roleText = '', hashText = '', ...rest] = entry.split(':')
   if (hashText === '' || rest.length > 0) return 'is not name:role:hash'
-  if (!NAME.test(name)) return `has no usable name: ${JSON.stringify(name.slice(0, 64))}`
+  if (!NAME.test(name)) return `has an invalid name: ${JSON.stringify(name.slice(0, 64))}`
   const role = ROLES.find((known) => known === roleText)
   if (role === undefined) {
-    return `(${name}) has the role ${JSON.stringify(roleText.slice(0, 64))}; there are ${ROLES.join(', ')}`
+    return `(${name}) has the role ${JSON.stringify(roleText.slice(0, 64))}; valid roles are ${ROLES.join(', ')}`
   }
   const hash = parsePasswordHash(hashText)
   if (hash === undefined) {
-    return `(${name}) has a hash that is none; make one with: nsqadmin hash-password`
+    return `(${name}) has an invalid password hash; generate one with: nsqadmin hash-password`
   }
   return { name, role, hash }
 }

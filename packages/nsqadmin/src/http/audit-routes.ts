@@ -13,7 +13,10 @@ export function auditRoutes(audit: Audit, gatekeeper: Gatekeeper): Route[] {
       guard: (request) => void gatekeeper.mayRead(request, 'operator'),
       handle: (): AuditLog => ({
         entries: audit.entries,
-        message: audit.lost === 0 ? '' : `WARNING: ${audit.lost} lines are missing in the file`,
+        message:
+          audit.lost === 0
+            ? ''
+            : `WARNING: ${audit.lost} entries could not be written to the audit log`,
       }),
     },
   ]

@@ -58,7 +58,8 @@ export class Graphite {
     const start = request.url.indexOf('?')
     const target = renderUrl(url, start === -1 ? '' : request.url.slice(start))
     const answer = await this.#ask(target, request.remoteAddress)
-    if (answer.status >= 300) throw new HttpError(502, `graphite answered ${answer.status}`)
+    if (answer.status >= 300)
+      throw new HttpError(502, `Graphite responded with status ${answer.status}`)
     return new HttpReply({
       contentType: imageOrJson(answer.contentType),
       body: answer.bytes,
@@ -99,7 +100,7 @@ export class Graphite {
     try {
       return await this.#client.askForBytes(url, { method: 'GET', headers })
     } catch {
-      throw new HttpError(502, 'graphite does not answer')
+      throw new HttpError(502, 'Graphite is unreachable')
     }
   }
 }

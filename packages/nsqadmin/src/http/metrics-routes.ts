@@ -25,27 +25,27 @@ function clusterMetrics(metrics: Metrics, { sampler }: Nsqadmin): void {
   const { state } = sampler
   metrics.gauge({
     name: 'nsqadmin_cluster_depth',
-    help: 'messages that wait, by topic the topic or its fullest channel',
+    help: 'waiting messages, counting each topic or its deepest channel',
     read: () => state.figures.depth,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_in_flight',
-    help: 'messages handed out and unanswered',
+    help: 'messages in flight',
     read: () => state.figures.inFlight,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_deferred',
-    help: 'messages that wait for their time',
+    help: 'deferred messages',
     read: () => state.figures.deferred,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_topics',
-    help: 'topics that a node has',
+    help: 'topics that exist on at least one node',
     read: () => state.topics.size,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_nodes',
-    help: 'nsqd, by whether they could be read',
+    help: 'nsqd nodes, by reachability',
     labelNames: ['state'],
     read: () => {
       const failing = sampler.problems.filter(({ kind }) => kind === 'nsqd').length
@@ -60,7 +60,7 @@ function clusterMetrics(metrics: Metrics, { sampler }: Nsqadmin): void {
 function samplerMetrics(metrics: Metrics, { sampler, history }: Nsqadmin): void {
   metrics.gauge({
     name: 'nsqadmin_sample_seconds',
-    help: 'how long the last sample of all nodes took',
+    help: 'duration of the last poll of all nodes',
     read: () => sampler.tookMs / MS_PER_SECOND,
   })
   metrics.gauge({
@@ -75,7 +75,7 @@ function samplerMetrics(metrics: Metrics, { sampler, history }: Nsqadmin): void 
   })
   metrics.gauge({
     name: 'nsqadmin_history_bytes',
-    help: 'memory of their points',
+    help: 'memory used by history',
     read: () => history.bytes,
   })
 }
@@ -83,17 +83,17 @@ function samplerMetrics(metrics: Metrics, { sampler, history }: Nsqadmin): void 
 function peopleMetrics(metrics: Metrics, admin: Nsqadmin): void {
   metrics.gauge({
     name: 'nsqadmin_viewers',
-    help: 'pages that listen for samples, or tail a topic',
+    help: 'open event streams and live tails',
     read: () => admin.streams.count + admin.tails.count,
   })
   metrics.gauge({
     name: 'nsqadmin_sessions',
-    help: 'people who are logged in',
+    help: 'active login sessions',
     read: () => admin.gatekeeper.sessionCount,
   })
   metrics.counter({
     name: 'nsqadmin_actions_total',
-    help: 'changes that were asked for, by whether they were made everywhere',
+    help: 'actions, by whether they succeeded on every node',
     labelNames: ['outcome'],
     read: () => {
       const { done, failed } = admin.actions.counts

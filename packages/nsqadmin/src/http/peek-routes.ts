@@ -85,7 +85,7 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   const messages = gathered.answers.flatMap(({ value }) => value.messages)
   const cutShort = gathered.answers
     .filter(({ value }) => value.isCutShort)
-    .map(({ source }) => `the look at ${source} ended early: there may be more`)
+    .map(({ source }) => `the search on ${source} reached its limit: there may be more messages`)
   const order = compareBy(state)
   return {
     messages: messages.toSorted(order).slice(0, limit),
@@ -127,7 +127,7 @@ function messagesIn(
     const message = objectIn(value, 'a message')
     const body = message['body_base64']
     if (typeof body !== 'string' || Buffer.byteLength(body, 'base64') > maxBytes) {
-      throw new ShapeError('body_base64 is not what was asked for')
+      throw new ShapeError('body_base64 is missing or longer than requested')
     }
     const due = numberIn(message, 'due')
     const client = textIn(message, 'client')

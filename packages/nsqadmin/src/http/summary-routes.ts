@@ -110,7 +110,7 @@ function historyAnswer(
           ),
     message:
       recorder === undefined
-        ? 'WARNING: no history of this is kept: it is new, unknown, or there was no room (--max-history-series)'
+        ? 'WARNING: no history: the series is new, unknown or beyond --max-history-series'
         : '',
   }
 }

@@ -80,7 +80,7 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
   const mayGoOn = (): boolean => gatekeeper.mayStillRead(request, 'operator')
   const stream = tails.stream((viewer) => {
     for (const node of unchecked) {
-      const text = `${httpAddressOf(node)} did not say that it has a channel of ${topic}: it is left out`
+      const text = `${httpAddressOf(node)} is excluded from the tail: cannot confirm that ${topic} has a channel there`
       viewer.send('problem', { message: text })
     }
     const target = { topic, addresses, tls, secret }
@@ -116,8 +116,8 @@ export function tailableNodes(
   const answered = new Set(own.map(({ node }) => node))
   const safe = nodes.filter((node) => answered.has(httpAddressOf(node)))
   if (bare !== undefined || safe.length === 0) {
-    const where = bare?.node ?? 'any node that answers'
-    throw new HttpError(409, `TOPIC_HAS_NO_CHANNEL on ${where}: a tail would take what waits there`)
+    const where = bare?.node ?? 'any reachable node'
+    throw new HttpError(409, `TOPIC_HAS_NO_CHANNEL on ${where}: a tail would consume its backlog`)
   }
   return { safe, unchecked: nodes.filter((node) => !safe.includes(node)) }
 }

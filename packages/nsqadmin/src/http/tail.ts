@@ -75,7 +75,7 @@ export class Tail {
     this.#consumer.on('disconnect', (address) => {
       if (this.#isClosed) return
       this.#consumer.removeNsqd(address)
-      this.#say(new Error(`${address} closed the connection: it is left out from now on`))
+      this.#say(new Error(`${address} closed the connection and is no longer tailed`))
     })
     this.#consumer.run((message) => {
       this.#take(message)
@@ -144,10 +144,10 @@ export class Tail {
 const REASONS: Readonly<Record<string, string>> = {
   ERR_CONNECT: 'cannot be reached',
   ERR_CONNECT_TIMEOUT: 'cannot be reached',
-  ERR_TLS: 'does not speak the TLS that is asked for',
-  ERR_AUTH_REQUIRED: 'asks for a secret: see --nsqd-secret-file',
-  ERR_AUTH: 'does not take the secret of --nsqd-secret-file',
-  ERR_SERVER: 'refuses the tail',
+  ERR_TLS: 'failed the TLS negotiation',
+  ERR_AUTH_REQUIRED: 'requires a secret: see --nsqd-secret-file',
+  ERR_AUTH: 'rejected the secret in --nsqd-secret-file',
+  ERR_SERVER: 'refused the subscription',
 }
 
 /** The problem as the viewer is told. Anyone can pose as an nsqd, so its own text is only logged. */

@@ -33,11 +33,16 @@ export function gossipWarnings(nodes: readonly GossipingNode[]): Warning[] {
     const witnesses = by.map(({ node }) => node).join(', ')
     if (!nodes.some((node) => node.address === address)) {
       // It may be an nsqlookupd.
-      return [{ level: 'warning', text: `node ${address} is dead, by the gossip of ${witnesses}` }]
+      return [
+        {
+          level: 'warning',
+          text: `node ${address} is down, according to gossip from ${witnesses}`,
+        },
+      ]
     }
     const text =
-      `nsqd ${address} answers, but is dead to ${witnesses}: ` +
-      'is the way between their --gossip-address open, for UDP and TCP?'
+      `nsqd ${address} responds over HTTP, but is reported down by ${witnesses}: ` +
+      'check that UDP and TCP are open between their --gossip-address ports'
     return [{ level: 'warning', text, link: '/nodes' }]
   })
 }

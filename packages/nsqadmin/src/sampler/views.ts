@@ -157,6 +157,6 @@ function rounded(rate: number): number {
 }
 
 function messageOf({ problems, sampledAt }: Sampler): string {
-  if (sampledAt === 0) return 'WARNING: the cluster was not sampled yet'
+  if (sampledAt === 0) return 'WARNING: the cluster has not been sampled yet'
   return problems.length === 0 ? '' : `WARNING: ${problems.map(({ error }) => error).join('\n')}`
 }

@@ -58,7 +58,7 @@ function nodeWarnings({ nodes }: Pick<Sampler, 'nodes'>): Warning[] {
     .filter(({ info }) => info.out_of_date)
     .map(({ info, address }) => ({
       level: 'warning',
-      text: `nsqd ${address} runs ${info.version}, others a newer version`,
+      text: `nsqd ${address} runs ${info.version}, which is older than on other nodes`,
       link: `/nodes/${encodeURIComponent(address)}`,
     }))
 }
@@ -92,13 +92,13 @@ function queueWarnings({ state }: Pick<Sampler, 'state'>): Warning[] {
       if (isPaused) {
         paused.push(warning(`${name} is paused`))
       } else if (channel.samplesInVain >= DEAD_SAMPLES) {
-        const text = `consumers of ${name} finish nothing: what they get times out`
+        const text = `consumers of ${name} finish nothing: their messages time out`
         dead.push({ depth, warning: warning(text) })
       } else if (depth > 0 && clients === 0) {
         lonely.push({ depth, warning: warning(`${name} has ${waiting} and no consumer`) })
       } else if (channel.growingMs >= STEADY_MS) {
         const minutes = Math.floor(channel.growingMs / 60_000)
-        const text = `${name} falls behind: ${waiting} wait, more and more for ${minutes} minutes`
+        const text = `${name} is falling behind: ${waiting} waiting, growing for ${minutes} minutes`
         behind.push({ depth, warning: warning(text) })
       }
     }

@@ -55,7 +55,7 @@ describe('words', () => {
   })
 
   it('leave an answer that is there but odd as it is', () => {
-    const message = 'Get "http://b:1/nodes": 2 registered that read as no nsqd: left out'
+    const message = 'Get "http://b:1/nodes": 2 invalid nsqd registrations ignored'
     assert.equal(explain(`WARNING: ${message}`), message)
   })
 

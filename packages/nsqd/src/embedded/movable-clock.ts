@@ -62,7 +62,9 @@ export class MovableClock extends SystemClock {
   /** Lets so much time pass at once. Whatever comes due on the way happens in its order, before this resolves. */
   async advance(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) {
-      throw new RangeError(`time advances by a number of milliseconds from 0 on, not ${String(ms)}`)
+      throw new RangeError(
+        `advance() needs a non-negative number of milliseconds, not ${String(ms)}`,
+      )
     }
     const untilMs = this.now() + ms
     let mostTurns = MOST_TURNS
