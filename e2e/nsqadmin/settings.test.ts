@@ -128,6 +128,20 @@ describe('settings and replay in a browser', () => {
     await until('they wait again', async () => (await depth('reports')) === 6)
   })
 
+  it('keeps older unread messages unless told to skip them', async () => {
+    await view.open('/topics/orders/reports?view=replay')
+    await page.getByLabel('How long ago').fill('1ms')
+    await view.button('Replay 0 messages').click()
+    await page.getByText('6 messages on the way to reports').waitFor()
+    assert.equal(await depth('reports'), 6)
+    await page.getByLabel('Skip 6 older unread messages').check()
+    await page.getByText('6 unread messages before this position will be discarded').waitFor()
+    await view.inspect('replay-skip')
+    await view.button('Replay 0 messages').click()
+    await page.getByText('Skipped 6 unread messages').waitFor()
+    assert.equal(await depth('reports'), 0)
+  })
+
   it("shows nothing of it for NSQ's own nsqd", async () => {
     await using theirs = await startStubNsqd('localhost', 'orders')
     const link = page.getByRole('link', { name: 'Settings' })

@@ -230,4 +230,7 @@ test("nsqadmin's API honours or refuses selectors, and rounds no header", async 
     JSON.parse(await ask('POST', 'dead', { ...billing, action: 'drop', limit: 1 })).left,
     6,
   )
+  const changed = JSON.parse(await ask('PUT', `settings?${query}`, { ttl: 3600 }))
+  assert.equal(changed.message, '')
+  assert.match(changed.warnings.join(), /3\.6 ?s/)
 })

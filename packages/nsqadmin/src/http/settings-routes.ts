@@ -1,4 +1,10 @@
-import { CHANNEL_SETTINGS, checkSettings, SETTINGS, SettingsError } from '@tsq/broker'
+import {
+  CHANNEL_SETTINGS,
+  checkSettings,
+  parseSettingsJson,
+  SETTINGS,
+  SettingsError,
+} from '@tsq/broker'
 import { featuresOf, warningMessage } from '@tsq/clusterinfo'
 import type { SettingsChange } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -102,11 +108,12 @@ async function change(
  * @throws {HttpError} 400
  */
 function settingsIn(body: Buffer, subject: 'topic' | 'channel'): SettingsChange {
-  const given = jsonBody(body)
-  if (Object.keys(given).length === 0) throw new HttpError(400, 'INVALID_SETTING nothing is set')
+  if (Object.keys(jsonBody(body)).length === 0)
+    throw new HttpError(400, 'INVALID_SETTING nothing is set')
+  const given = parseSettingsJson(body.toString()) as SettingsChange
   try {
     checkSettings(given, subject, { maxReqTimeoutMs: Infinity })
-    return given as SettingsChange
+    return given
   } catch (error) {
     if (!(error instanceof SettingsError)) throw error
     throw new HttpError(400, `INVALID_SETTING ${error.message}`)

@@ -1,6 +1,5 @@
 import type { Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
 import { channelRoutes } from './channel-routes.ts'
 import { deadRoutes } from './dead-routes.ts'
 import { seekRoutes } from './seek-routes.ts'
@@ -11,6 +10,6 @@ import type { AdminHost } from './params.ts'
 /** The routes that manage topics and channels, shared by nsqd and the embedded broker. */
 export function adminRoutes(host: AdminHost): Route[] {
   return [topicRoutes, channelRoutes, seekRoutes, deadRoutes, settingsRoutes].flatMap((routes) =>
-    routes(host as Nsqd),
+    routes(host),
   )
 }

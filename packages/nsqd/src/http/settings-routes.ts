@@ -9,14 +9,13 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import type { Nsqd } from '../nsqd.ts'
 import { settingProblems } from '../options/topics.ts'
-import { topicOf, topicParam } from './params.ts'
+import { type AdminHost, topicOf, topicParam } from './params.ts'
 
 const MAX_BODY_BYTES = 64 * 1024
 
 /** `/topic/settings`: what counts for a topic or one of its channels, and where that comes from. */
-export function settingsRoutes(nsqd: Nsqd): Route[] {
+export function settingsRoutes(nsqd: AdminHost): Route[] {
   const { broker } = nsqd
   const path = '/topic/settings'
   return [
