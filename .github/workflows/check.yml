@@ -34,6 +34,5 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: '3.12'
-      # Not on the runner, and installing needs its rights.
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus
+      # It installs the remaining tools with sudo.
       - run: .ci/run

@@ -1,0 +1,66 @@
+import type { Cost } from './schedule.ts'
+
+/** Approximate seconds of the slow files, without `.test.ts`. They start first, and are not in the quick suite. */
+export const SLOW: Readonly<Record<string, number>> = {
+  'e2e/abuse/random': 15,
+  'e2e/client/conformance': 20,
+  'e2e/cluster/up': 20,
+  'e2e/crash/sigkill': 30,
+  'e2e/dead/sigkill': 10,
+  'e2e/nsqadmin/dead-letters': 10,
+  'e2e/nsqadmin/operator': 25,
+  'e2e/nsqadmin/page': 25,
+  'e2e/nsqadmin/people': 15,
+  'e2e/nsqadmin/replication': 10,
+  'e2e/nsqadmin/settings': 15,
+  'e2e/nsqadmin/walk': 10,
+  'e2e/tools/nsq-to-file': 20,
+  'e2e/tools/nsq-to-http': 15,
+  'interop/clients/client-suites': 160,
+  'interop/clients/dead-letters': 20,
+  'interop/clients/order': 20,
+  'interop/clients/our-client': 10,
+  'interop/clients/upgrades': 110,
+  'interop/differential/differential': 175,
+  'interop/memberlist/memberlist': 65,
+  'interop/migration/move-from-nsq': 20,
+  'interop/nsqd/gossip': 15,
+  'interop/nsqlookupd/differential': 25,
+  'interop/replication/clients': 15,
+  'interop/replication/drill': 20,
+  'interop/replication/full': 60,
+  'interop/replication/nats': 20,
+  'interop/replication/page': 15,
+  'interop/replication/rows': 115,
+  'interop/sniffer/recording': 20,
+  'interop/tools/our-tools': 95,
+  'packages/broker/test/crash-states/crash-states': 10,
+  'packages/broker/test/history/replay.model': 5,
+  'packages/feeds/test/model/model': 5,
+  'packages/nsqd/test/replication/home/chain': 15,
+  'packages/nsqd/test/replication/reading/reader': 10,
+  'packages/nsqd/test/simulation/simulation': 30,
+  'packages/nsqd/test/tcp/transcripts': 10,
+  'packages/nsqd/test/tcp/upgrades': 15,
+  'packages/nsqd/test/tcp/upgrades-tls': 10,
+  'packages/sniffer/test/command/masking': 10,
+  'packages/sniffer/test/command/sniff': 15,
+  'packages/sniffer/test/damage': 5,
+  'packages/sniffer/test/every-split': 5,
+  'packages/sniffer/test/nsq/tls': 10,
+  'packages/sniffer/test/record/commands': 20,
+  'packages/sniffer/test/record/recording': 5,
+  'packages/sniffer/test/replay/command': 15,
+  'packages/sniffer/test/replay/replay': 10,
+  'packages/sniffer/test/tcp/oracle': 10,
+  'packages/tsq/test/dead': 5,
+  'packages/tsq/test/settings': 10,
+  'scripts/examples': 10,
+}
+
+/** These keep several processes busy while real timeouts run, so little else runs beside them. */
+const BUSY = /^interop\/(differential|replication\/(rows|full)|clients\/client-suites)/
+
+export function costOf(name: string): Cost {
+  return { seconds: SLOW[name] ?? 1, cores: BUSY.test(name) ? 2 : 1 }
+}

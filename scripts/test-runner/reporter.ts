@@ -1,0 +1,44 @@
+// A node:test reporter that writes the outcome of one file as JSON.
+
+import type { TestEvent } from 'node:test/reporters'
+import { inspect } from 'node:util'
+
+export interface Failure {
+  readonly name: string
+  readonly error: string
+}
+
+export interface Report {
+  passed: number
+  todo: number
+  /** The reason of each skipped test. */
+  readonly skips: string[]
+  readonly failures: Failure[]
+}
+
+export function emptyReport(): Report {
+  return { passed: 0, todo: 0, skips: [], failures: [] }
+}
+
+function record(report: Report, event: TestEvent): void {
+  if (event.type !== 'test:pass' && event.type !== 'test:fail') return
+  const { name, skip, todo, details } = event.data
+  const isSuite = details.type === 'suite'
+  const fail = (error: string): void => void report.failures.push({ name, error })
+  if (todo) report.todo += 1
+  else if (event.type === 'test:fail') {
+    const { error } = event.data.details
+    const isEcho = isSuite && 'failureType' in error && error.failureType === 'subtestsFailed'
+    if (!isEcho) fail(inspect(error.cause ?? error))
+  } else if (isSuite) {
+    if (skip) fail('a skipped suite hides its tests: use skipEach from @tsq/testing')
+  } else if (skip === true) fail('skipped without a reason: say what the test requires')
+  else if (skip) report.skips.push(skip)
+  else report.passed += 1
+}
+
+export default async function* reporter(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
+  const report = emptyReport()
+  for await (const event of events) record(report, event)
+  yield JSON.stringify(report)
+}

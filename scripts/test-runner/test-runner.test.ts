@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+
+import { TempFolder } from '@tsq/testing'
+
+import { SLOW } from './costs.ts'
+import { formatSummary } from './format.ts'
+import { runFile } from './run-file.ts'
+import { schedule } from './schedule.ts'
+import { findTests } from './suites.ts'
+
+const ROOT = path.resolve(import.meta.dirname, '../../..')
+const files = findTests(ROOT)
+const quick = files.filter(({ suite }) => suite === 'quick').map(({ source }) => source)
+
+async function summaryOf(code: string, timeoutMs?: number) {
+  using folder = new TempFolder('runner')
+  const compiled = folder.at('a.test.mjs')
+  writeFileSync(compiled, `import { after, describe, test } from 'node:test'\n${code}`)
+  const result = await runFile(
+    { source: 'a.test.ts', compiled },
+    { cwd: ROOT, seed: '7', timeoutMs },
+  )
+  return formatSummary([result], '7', 0)
+}
+
+test('the summary names each failure, its cause and the command that reproduces it', async () => {
+  const summary = await summaryOf(`describe('suite', () => {
+    test('breaks', () => { throw new Error('seed ' + process.env.TSQ_SEED) })
+    test('holds', () => {})
+  })`)
+  assert.match(summary, /Failed: breaks\n# +Error: seed 7\n[^]*TSQ_SEED=7 npm test -- a.test.ts/)
+  assert.match(summary, /# tests 2\n# pass 1\n# fail 1\n/)
+  assert.doesNotMatch(summary, /holds/)
+})
+
+for (const [name, code, expected] of [
+  ['throws while loading', `throw new Error('broken')`, /exited with 1[^]*broken/],
+  ['has no tests', '', /no tests/],
+  ['exits early', `test('a', () => {}); test('b', () => process.exit(0))`, /no tests/],
+  ['throws after its tests', `test('a', () => { setTimeout(() => { throw 1 }, 20) })`, /Failed/],
+  ['has a failing hook', `describe('s', () => { after(() => x); test('a') })`, /x is not defined/],
+  ['skips a suite', `describe('s', { skip: 'why' }, () => test('a'))`, /skipEach/],
+  ['skips without a reason', `test('a', { skip: true })`, /without a reason/],
+] as const) {
+  test(`a file fails if it ${name}`, async () => {
+    const summary = await summaryOf(code)
+    assert.match(summary, expected)
+    assert.match(summary, /# fail 1\n/)
+  })
+}
+
+test('a file that never exits times out', async () => {
+  const summary = await summaryOf(`test('a', () => { setInterval(() => {}, 1000) })`, 200)
+  assert.match(summary, /Failed: timed out after 200 ms/)
+})
+
+const needsTool = (ci: string) => `
+  import { commandMissing, skipEach } from '${import.meta.resolve('@tsq/testing')}'
+  process.env.CI = '${ci}'
+  const { before, it } = skipEach(commandMissing('no-such-tool', 'install it'))
+  describe('suite', () => { before(() => x); it('a', () => x); it('b', () => x) })`
+
+test('a missing tool skips each test with instructions, and fails with CI=true', async () => {
+  assert.match(
+    await summaryOf(needsTool('')),
+    /2 {2}no-such-tool not found: install it[^]*# fail 0\n# skipped 2\n/,
+  )
+  assert.match(await summaryOf(needsTool('true')), /required because CI=true[^]*# fail 1\n/)
+})
+
+test('jobs start longest first and stay within the budget', async () => {
+  const jobs = [1, 1, 0.5, 0.5, 9].map((cores, seconds) => ({ cores, seconds }))
+  const started: number[] = []
+  const loads: number[] = []
+  let load = 0
+  await schedule(jobs, 2, async ({ cores, seconds }) => {
+    started.push(seconds)
+    loads.push((load += cores))
+    await setImmediate()
+    load -= cores
+  })
+  assert.deepEqual(started, [4, 3, 2, 1, 0])
+  assert.deepEqual(loads, [9, 0.5, 1, 2, 2])
+})
+
+test('the quick suite covers every package, the simulator and a killed process', () => {
+  const packages = readdirSync(path.join(ROOT, 'packages'))
+    .map((name) => `packages/${name}/`)
+    .filter((folder) => existsSync(path.join(ROOT, folder, 'package.json')))
+  for (const prefix of [...packages, 'packages/nsqd/test/simulation/', 'e2e/order/sigkill']) {
+    assert.ok(
+      quick.some((source) => source.startsWith(prefix)),
+      prefix,
+    )
+  }
+})
+
+test('no quick test needs an installed tool', () => {
+  const usesTool = /skip.*\b((?!ipv6)\w+Missing|missingTool|whyNoCapture)\(|= \w+Missing\(\)/
+  const others = quick.filter((source) => !source.startsWith('scripts/test-runner/'))
+  const found = others.filter((source) =>
+    usesTool.test(readFileSync(path.join(ROOT, source), 'utf8')),
+  )
+  assert.deepEqual(found, [], `rename to *.full.test.ts: ${found.join(', ')}`)
+})
+
+test('the table of costs names only files that exist', () => {
+  assert.deepEqual(
+    Object.keys(SLOW).filter((name) => !existsSync(path.join(ROOT, `${name}.test.ts`))),
+    [],
+  )
+})
