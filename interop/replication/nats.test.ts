@@ -214,7 +214,7 @@ test('with TLS, and credentials that allow no more than tsq needs', async (t) =>
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return
   using folder = new TempFolder('credentials')
-  const { cert, key, ca } = makeCertificates()
+  const { cert, key, ca } = makeCertificates('intermediate')
   const { config, credentials } = makeOperation()
   const file = folder.at('tsq.creds')
   writeFileSync(file, credentials)

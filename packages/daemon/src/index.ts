@@ -1,6 +1,6 @@
 // What every tsq daemon shares. Internal: promises nothing to others.
 
-export { formatGoDuration, parseGoDuration } from './go/duration.ts'
+export { formatGoDuration } from './go/duration.ts'
 export { goJson } from './go/json.ts'
 export { parseGoFloat, parseGoInteger } from './go/scalars.ts'
 

@@ -1,49 +1,6 @@
 // Durations in Go's notation. In the code a duration is a number of milliseconds, with a fraction for µs and ns.
 
-const UNIT_NS: Readonly<Record<string, bigint>> = {
-  ns: 1n,
-  us: 1_000n,
-  '\u00b5s': 1_000n, // micro sign
-  '\u03bcs': 1_000n, // Greek letter mu
-  ms: 1_000_000n,
-  s: 1_000_000_000n,
-  m: 60_000_000_000n,
-  h: 3_600_000_000_000n,
-}
-const MAX_NS = 2n ** 63n - 1n
 const NS_PER_MS = 1e6
-
-const PART = /([0-9]*)(?:\.([0-9]*))?(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/y
-
-/**
- * Reads `300ms`, `1h2m3.5s`, `-1.5h`, `100µs` or a bare `0`.
- *
- * @returns milliseconds, or undefined when the text isn't a Go duration of less than about 292 years.
- */
-export function parseGoDuration(text: string): number | undefined {
-  const isNegative = text.startsWith('-')
-  const unsigned = text.replace(/^[+-]/, '')
-  if (unsigned === '0') return 0
-  if (unsigned === '') return undefined
-
-  let totalNs = 0n
-  PART.lastIndex = 0
-  while (PART.lastIndex < unsigned.length) {
-    const match = PART.exec(unsigned)
-    if (match === null) return undefined
-    const [, whole = '', fraction = '', unit = ''] = match
-    if (whole === '' && fraction === '') return undefined
-    const unitNs = UNIT_NS[unit]
-    if (unitNs === undefined) return undefined
-    totalNs += BigInt(whole === '' ? '0' : whole) * unitNs
-    // Digits past the nanosecond are cut, as Go cuts them; 18 are more than any unit needs.
-    const digits = fraction.slice(0, 18)
-    if (digits !== '') totalNs += (BigInt(digits) * unitNs) / 10n ** BigInt(digits.length)
-    if (totalNs > MAX_NS) return undefined
-  }
-  const ms = nsToMs(totalNs)
-  return isNegative && ms !== 0 ? -ms : ms
-}
 
 /** Writes milliseconds as Go prints a duration: `1m0s`, `250ms`, `39.98µs`, `0s`. */
 export function formatGoDuration(ms: number): string {
@@ -66,10 +23,6 @@ export function formatGoDuration(ms: number): string {
 function msToNs(ms: number): bigint {
   const whole = Math.floor(ms)
   return BigInt(whole) * 1_000_000n + BigInt(Math.round((ms - whole) * NS_PER_MS))
-}
-
-function nsToMs(ns: bigint): number {
-  return Number(ns / 1_000_000n) + Number(ns % 1_000_000n) / NS_PER_MS
 }
 
 function decimal(value: bigint, unit: bigint): string {

@@ -143,7 +143,7 @@ export class HttpServer implements AsyncDisposable {
     return new Connections(this.#server, limit, () => {
       if (performance.now() - notedAt < FULL_NOTE_MS) return
       notedAt = performance.now()
-      this.#logger.warn(`HTTP: closing connections to make room, there are ${limit}`)
+      this.#logger.warn(`HTTP: closing connections at the limit of ${limit}`)
     })
   }
 

@@ -1,9 +1,9 @@
 // What an operator should know of replicated topics, in words that need no knowledge of how copies are made.
 
 import type { AdoptedHome, Replication } from '@tsq/clusterinfo'
+import { formatSize } from '@tsq/protocol'
 
 import type { Warning } from '../api.ts'
-import { formatBytes } from '../bytes.ts'
 
 /** How many nodes a sentence names. */
 const MAX_NAMED = 5
@@ -129,7 +129,7 @@ function copyWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
     .filter((node) => node.without_copy_bytes > 0)
     .map((node) => {
       const name = nameOf(node.address)
-      const bytes = formatBytes(node.without_copy_bytes)
+      const bytes = formatSize(node.without_copy_bytes)
       const when = node.state === 'stating' ? 'are being copied' : 'are copied once NATS answers'
       return {
         level: 'warning',
@@ -154,7 +154,7 @@ function silentWarnings(
     // It may have taken over others itself, and so have several.
     const sizes = new Map(homes.map(({ home, bytes }) => [home, bytes]))
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
-    const messages = `messages (${formatBytes(bytes)})`
+    const messages = `messages (${formatSize(bytes)})`
     const soonest = (why: string): string | undefined => {
       const due = homes.flatMap((home) => (home.why === why ? [home.due_ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
@@ -197,7 +197,7 @@ function takeOver(heir: string, homes: readonly AdoptedHome[]): Warning {
   if (shown.some(({ state }) => state === 'reading')) {
     const bytes = sum((home) => home.bytes)
     const percent = Math.floor((100 * sum((home) => home.read_bytes)) / Math.max(bytes, 1))
-    const text = `${heir} is taking over its messages: ${percent}% of ${formatBytes(bytes)} are copied. Delivery begins when all are.`
+    const text = `${heir} is taking over its messages: ${percent}% of ${formatSize(bytes)} are copied. Delivery begins when all are.`
     return { level: 'warning', text }
   }
   const count = sum((home) => home.message_count)

@@ -14,6 +14,7 @@ import {
   type NatsConnection,
   type NodeConnectionOptions,
 } from '@nats-io/transport-node'
+import { withTrust } from '@tsq/protocol/tls'
 
 import type { NatsAnswer, NatsRequests } from './api.ts'
 import { JetStreamHomes } from './jetstream.ts'
@@ -320,7 +321,7 @@ async function closeWhenSilent(connection: NatsConnection): Promise<void> {
 
 /** Node verifies a certificate for `host` where there is no server name, and an IP address cannot be one. */
 function tlsFor(host: string, tls: SecureContextOptions): NatsTls {
-  return { ...tls, host, servername: isIP(host) === 0 ? host : '' } as NatsTls
+  return { ...withTrust(tls), host, servername: isIP(host) === 0 ? host : '' } as NatsTls
 }
 
 function answerOf({ headers, data }: Msg): NatsAnswer {
