@@ -157,8 +157,7 @@ export class Broker implements TopicHost {
       (name, last) => (copies?.isCopied(name) === true ? copies.nextEpoch(last) : last + 1),
     )
     this.#uncleanStops = this.#folders.begin((label) => copies?.keepsRunLabel?.(label) === true)
-    if (this.#uncleanStops > 0)
-      this.note('warn', 'the last nsqd on this data path did not stop in order')
+    if (this.#uncleanStops > 0) this.note('warn', 'unclean shutdown detected on this data path')
     this.#watchDisk(options.dataPath)
     const damaged = (text: string): void => this.note('error', text)
     for (const folder of this.#folders.open(damaged)) {
@@ -227,7 +226,7 @@ export class Broker implements TopicHost {
       if (!topic.isEphemeral) for (const channel of this.#newTopicChannels) topic.channel(channel)
       return topic
     } catch (error) {
-      this.note('error', `TOPIC(${name}): cannot be created - ${(error as Error).message}`)
+      this.note('error', `TOPIC(${name}): failed to create topic - ${(error as Error).message}`)
       throw new PublishFailure((error as Error).message, { cause: error })
     }
   }
@@ -269,7 +268,10 @@ export class Broker implements TopicHost {
       folder &&
       this.logContext.leftovers.attempt(removalOf(name), () => this.#folders.remove(folder))
     if (error !== undefined) {
-      this.note('error', `TOPIC(${name}): removing it failed, will try again - ${error.message}`)
+      this.note(
+        'error',
+        `TOPIC(${name}): failed to remove its files, will retry - ${error.message}`,
+      )
     }
     this.note('info', `TOPIC(${name}): deleted`)
     for (const adopted of this.adopted) adopted.delete(name)
@@ -375,7 +377,7 @@ export class Broker implements TopicHost {
     if (now < this.#nextDefectMs) return
     this.#nextDefectMs = now + DEFECT_INTERVAL_MS
     const { message, stack } = error as Error
-    this.note('error', `internal error, all else goes on - ${stack ?? message}`)
+    this.note('error', `internal error, continuing - ${stack ?? message}`)
   }
 
   // ---- Health ---------------------------------------------------------------------------------------------------
@@ -401,16 +403,13 @@ export class Broker implements TopicHost {
     disk.onFull = (): boolean => pressure.makeRoom()
     disk.onWell = (): void => {
       this.#folders.mark()
-      this.note('info', 'DISK: takes what is written again')
+      this.note('info', 'DISK: writable again')
     }
     try {
       this.#folders.mark()
     } catch (error) {
       disk.failed(error as Error)
-      this.note(
-        'error',
-        `DISK: publishes are refused until it takes them - ${(error as Error).message}`,
-      )
+      this.note('error', `DISK: not writable, refusing publishes - ${(error as Error).message}`)
     }
   }
 
@@ -434,7 +433,7 @@ export class Broker implements TopicHost {
     try {
       this.#folders.end()
     } catch (error) {
-      this.note('error', `the next start will take this for a kill - ${(error as Error).message}`)
+      this.note('error', `failed to record the clean shutdown - ${(error as Error).message}`)
     }
   }
 

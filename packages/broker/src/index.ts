@@ -80,7 +80,8 @@ export { draftContext, openDraftLog } from './log/draft-log.ts'
 export { Holes } from './log/holes.ts'
 export { BatchScanner } from './log/scan.ts'
 export type { Damage } from './log/scan.ts'
-export { parseSegmentName, Segment } from './log/segment.ts'
+export { DRAFT_SUFFIX, parseSegmentName, Segment } from './log/segment.ts'
+export { isCompacted, isSuperseded } from './log/superseded.ts'
 export type { TopicLog } from './log/topic-log.ts'
 export {
   decodeName,

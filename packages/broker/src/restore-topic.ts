@@ -42,7 +42,7 @@ export function restoreTopic(
       const harm = content === undefined ? 'missing' : 'damaged'
       topic.note(
         'error',
-        `checkpoint of channel(${name}) is ${harm}: it starts at the oldest message`,
+        `checkpoint of channel(${name}) is ${harm}: the channel restarts unpaused at the oldest message, so expect duplicates`,
       )
     } else {
       channel.restore(checkpoint)

@@ -5,7 +5,7 @@
 //   <topic>/topic.json        its name, epoch, paused state, channels
 //   <topic>/settings.json     what was said of it and of its channels; missing if that is nothing
 //   <topic>/<channel>.channel a checkpoint
-//   <topic>/<sequence>.log    a segment, and its .index
+//   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
 //
 // In file names upper-case letters are percent-encoded, since some file systems ignore case, and so is a leading dot.
 
@@ -264,14 +264,18 @@ export class TopicFolders {
     const found = this.#read()
     for (const { state } of found) this.#epoch = Math.max(this.#epoch, state?.epoch ?? 0)
     if (this.#isEpochLost) {
-      onDamage(`${this.#epochFile} is damaged: new topics get ids from further on`)
+      onDamage(
+        `${this.#epochFile} is damaged: skipping ${LOST_EPOCHS} epochs to keep message ids unique`,
+      )
       this.#epoch += LOST_EPOCHS
     }
     return found.map(({ folder, name, state }) => {
       if (state !== undefined) {
         return new TopicFolder(this.#files, folder, name, state.epoch, state, this.#sync)
       }
-      onDamage(`${folder}/${STATE_FILE} is damaged: topic ${name} starts unpaused`)
+      onDamage(
+        `${folder}/${STATE_FILE} is damaged, edited or missing, and will be rebuilt: topic ${name} keeps its messages and starts unpaused`,
+      )
       const epoch = this.#epochForLost()
       const lost = { ...FRESH_STATE, version: HEADERS_FORMAT }
       const opened = new TopicFolder(this.#files, folder, name, epoch, lost, this.#sync)
@@ -410,7 +414,10 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
   const { version, name, epoch, isPaused, releasedSequence, holes, idPrefixes, channels } =
     known ?? {}
   refuseNewer(`topic ${name}`, version, HEADERS_FORMAT)
-  if (typeof epoch !== 'number' || typeof releasedSequence !== 'number') return undefined
+  // The first release wrote no checksum, so an edit may show only in the values.
+  if (!isCount(epoch) || !isCount(releasedSequence)) return undefined
+  if (!isListOf(holes, isRange) || !isListOf(idPrefixes, isCount)) return undefined
+  if (!isListOf(channels, (channel) => typeof channel === 'string')) return undefined
   return {
     version: version ?? PLAIN_FORMAT,
     name: name ?? '',
@@ -421,6 +428,19 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     idPrefixes: idPrefixes ?? [],
     channels: channels ?? [],
   }
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+function isRange(value: unknown): boolean {
+  return Array.isArray(value) && value.length === 2 && value.every(isCount)
+}
+
+/** A missing list counts as empty. */
+function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
+  return list === undefined || (Array.isArray(list) && list.every((item) => isItem(item)))
 }
 
 export function encodeName(name: string): string {

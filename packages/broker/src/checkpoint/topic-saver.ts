@@ -164,7 +164,7 @@ export class TopicSaver {
     }
     const error = this.#context.leftovers.attempt(this.#removalOf(name), remove)
     if (error === undefined) return
-    const text = `removing channel(${name}) failed, will try again - ${error.message}`
+    const text = `failed to remove the checkpoint of channel(${name}), will retry - ${error.message}`
     this.#topic.note('error', text)
   }
 
@@ -188,7 +188,7 @@ export class TopicSaver {
   saveState(saved?: () => void): void {
     if (saved !== undefined) this.#stateWaiters.add(saved)
     const error = this.#context.leftovers.attempt(this.#savingOfState, () => this.#writeState())
-    if (error !== undefined) this.#failed("saving the topic's state", error)
+    if (error !== undefined) this.#failed('writing topic.json', error)
   }
 
   /**
@@ -202,7 +202,7 @@ export class TopicSaver {
     try {
       this.#folder.writeState({ ...this.#state(), version })
     } catch (error) {
-      this.#failed("saving the topic's state", error as Error)
+      this.#failed('writing topic.json', error as Error)
       throw new PublishFailure((error as Error).message, { cause: error })
     }
   }
@@ -212,7 +212,7 @@ export class TopicSaver {
     if (this.#topic.settings.preservesFile) return
     const write = (): void => this.#folder?.writeSettings(this.#topic.settings.encode())
     const error = this.#context.leftovers.attempt(this.#savingOfSettings, write)
-    if (error !== undefined) this.#failed('saving the settings', error)
+    if (error !== undefined) this.#failed('writing settings.json', error)
   }
 
   /** The topic is deleted. Its folder may soon belong to another of the same name. */

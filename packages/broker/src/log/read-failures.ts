@@ -48,7 +48,7 @@ export class ReadFailures {
     const tries = this.#tries.get(segment) ?? 0
     if (tries === 0) {
       const { message } = error
-      this.#events.onNote('error', `cannot read ${segment.file}, will try again - ${message}`)
+      this.#events.onNote('error', `cannot read ${segment.file}, will retry - ${message}`)
     }
     // So that it is known before the last try whether the rest of the disk works.
     this.#disk.suspect()

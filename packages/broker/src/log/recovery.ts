@@ -209,6 +209,6 @@ export function behindLost(end: number, uncleanStops: number): number {
 export function describeNote(note: RecoveryNote): string {
   const range = `bytes ${note.fromByte}-${note.toByte} of ${note.file}`
   return note.what === 'cut'
-    ? `cut off a torn tail: ${range}`
-    : `skipped damage: ${range} hold no readable batch`
+    ? `truncated an incomplete write: ${range}`
+    : `skipped damaged data: ${range} contain no valid batch`
 }

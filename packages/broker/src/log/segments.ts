@@ -141,7 +141,10 @@ export class Segments {
     const { descriptor } = file
     if (file === this.#activeFile) return descriptor
     const bytes = this.#open.files.size(descriptor)
-    if (bytes < segment.bytes) throw new Error(`${segment.file} has lost what was written to it`)
+    if (bytes < segment.bytes)
+      throw new Error(
+        `${segment.file} is shorter than expected; another process may have truncated it`,
+      )
     // These bytes were left by a failed write.
     if (bytes > segment.bytes) this.#open.files.truncate(descriptor, segment.bytes)
     this.#activeFile = file
@@ -182,7 +185,9 @@ export class Segments {
     } catch {
       isSound = false
       const { message } = cause
-      throw new TornWriteError(`${message}, and ${segment.file} ends in a torn batch`, { cause })
+      throw new TornWriteError(`${message}, and ${segment.file} ends in an incomplete batch`, {
+        cause,
+      })
     } finally {
       if (!isSound) this.seal()
     }

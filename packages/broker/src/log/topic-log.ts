@@ -513,5 +513,5 @@ function describeDamage(
   from: number,
   to: number,
 ): string {
-  return `skipped damage: bytes ${fromByte}-${toByte} of ${segment.file} cannot be read, messages ${from}-${to - 1} are lost`
+  return `skipped damaged data: bytes ${fromByte}-${toByte} of ${segment.file} cannot be read, messages ${from}-${to - 1} are lost`
 }

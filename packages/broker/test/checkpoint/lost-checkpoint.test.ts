@@ -54,7 +54,7 @@ test('a channel whose checkpoint was deleted starts at the oldest message, and t
   write(files)
   files.remove(CHECKPOINT_FILE)
   const broker = new ManualBroker(files)
-  const text = `TOPIC(${TOPIC}): checkpoint of channel(${CHANNEL}) is missing: it starts at the oldest message`
+  const text = `TOPIC(${TOPIC}): checkpoint of channel(${CHANNEL}) is missing: the channel restarts unpaused at the oldest message, so expect duplicates`
   assert.ok(broker.notes.includes(text), broker.notes.join('\n'))
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['m1', 'm2', 'm3'])
 })

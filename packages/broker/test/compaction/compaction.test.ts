@@ -1,14 +1,19 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 
+import { Random, SEED } from '@tsq/testing'
+
 import { Pile } from '../../src/dead/pile.ts'
 import { findStart } from '../../src/history/places.ts'
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import { AdoptedTopics } from '../../src/joined/adopted-topics.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/steps.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
+import { RecordingFiles } from '../support/recording-files.ts'
 import { SmallVolume, usedBytes } from './small-volume.ts'
 
 const OPTIONS = { maxBytesPerFile: 40_000 }
@@ -210,7 +215,8 @@ describe('compaction leaves alone', () => {
 
   test('a corrupt segment, and warns once', () => {
     const { broker } = pinned()
-    const next = (broker.advance(1_000), broker.afterKill())
+    broker.advance(1_000)
+    const next = broker.afterKill()
     const content = next.files.readWhole(FIRST_FILE)!.fill(0, 100, 101)
     next.files.put(FIRST_FILE, content)
     wait(next, 200)
@@ -286,6 +292,31 @@ describe('during a rewrite', () => {
       assertCompact(broker)
       assertPins(drain(broker))
     })
+  }
+})
+
+test('a kill or power cut after any step of a merge loses and repeats nothing', async () => {
+  const random = new Random(SEED)
+  const open = (files: RecordingFiles) => new MemoryBroker(OPTIONS, files as unknown as MemoryFiles)
+  const written = new RecordingFiles(new ManualClock(), {
+    writesBeforeReplacing: false,
+    blockBytes: 4096,
+  })
+  await pinned(open(written)).broker.close()
+  const files = written.afterKill()
+  const broker = open(files)
+  const states: RecordingFiles[] = []
+  files.onChange = () => {
+    states.push(files.afterKill(), files.afterPowerCut(random, random.chance(0.5)))
+  }
+  wait(broker)
+  assert.ok(states.length > 60)
+  for (const state of states) {
+    const next = open(state)
+    wait(next)
+    assert.ok(state.list('/data/topics/t').length <= 8, 'leftovers are removed')
+    assertPins(drain(next))
+    assert.deepEqual(next.notes, ['unclean shutdown detected on this data path'])
   }
 })
 

@@ -1,10 +1,14 @@
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { Segments } from '../../src/log/segments.ts'
 import { tryStory } from './crash-states.ts'
 
 const STATES = 10_000
 
-test('after a kill or a power cut at any moment a broker has what it promised', async () => {
+test('after a kill or a power cut at any moment a broker has what it promised', async (t) => {
+  const rewrites = t.mock.method(Segments.prototype, 'replace')
   let states = 0
   for (let seed = 1; states < STATES; seed++) states += await tryStory(seed)
+  assert.ok(rewrites.mock.callCount() > 0, 'some crashes interrupt a compaction')
 })

@@ -28,7 +28,6 @@ interface OpenPublish extends Publish {
 export class Story {
   /** How many states were tried. */
   states = 0
-  compactions = 0
   readonly #random: Random
   /** Decides how crashes go, so that trying more of them does not change the story. */
   readonly #fate: Random
@@ -83,7 +82,6 @@ export class Story {
     }
     if (this.#random.chance(0.3)) await this.#broker.close()
     this.#throwFailure()
-    this.compactions += this.#broker.logContext.figures.compactions
     this.#crash()
   }
 

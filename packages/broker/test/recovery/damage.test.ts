@@ -33,7 +33,7 @@ function checkBatch(log: WrittenLog, index: number, files = log.files, options =
       const broker = new ManualBroker(flip(files, file, at, mask), options)
       const where = `byte ${at - fromByte} of batch ${index} ^ ${mask}`
       assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), expected, where)
-      assert.match(broker.notes.join('\n'), /skipped damage: bytes \d+-\d+ of/, where)
+      assert.match(broker.notes.join('\n'), /skipped damaged data: bytes \d+-\d+ of/, where)
     }
   }
 }
@@ -92,7 +92,7 @@ test('an older segment damaged from end to end is reported, left there and stepp
   assert.ok(files.allFiles().includes(file))
   const received = bodiesOf(drain(broker, TOPIC, CHANNEL))
   assert.deepEqual(received, rest.flatMap(({ bodies }) => bodies).toSorted())
-  assert.match(broker.notes.join('\n'), /skipped damage/)
+  assert.match(broker.notes.join('\n'), /skipped damaged data/)
 })
 
 test('an older segment cut short loses what was behind the cut, and that is told', () => {
@@ -108,7 +108,10 @@ test('an older segment cut short loses what was behind the cut, and that is told
     const received = bodiesOf(drain(broker, TOPIC, CHANNEL))
     assert.deepEqual(received, kept.flatMap(({ bodies }) => bodies).toSorted(), `cut at ${bytes}`)
     const { length } = log.files.readWhole(file)!
-    assert.match(broker.notes.join('\n'), new RegExp(`skipped damage: bytes ${bytes}-${length} of`))
+    assert.match(
+      broker.notes.join('\n'),
+      new RegExp(`skipped damaged data: bytes ${bytes}-${length} of`),
+    )
   }
 })
 

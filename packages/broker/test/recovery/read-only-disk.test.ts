@@ -85,7 +85,7 @@ test('nsqd stops in order on a file system that turned read-only', async () => {
   const empty = new ManualBroker(faulty)
   faulty.turnReadOnly()
   await empty.close()
-  assert.match(empty.notes.join(), /take this for a kill - EROFS/)
+  assert.match(empty.notes.join(), /record the clean shutdown - EROFS/)
 })
 
 test('what a deleted topic could not remove takes nothing from a new one of its name', () => {

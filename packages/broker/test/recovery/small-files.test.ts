@@ -208,3 +208,41 @@ test('a deleted topic stays deleted, and one made anew under its name has other 
   assert.equal(after.length, 10)
   assert.ok(!after.some((id) => before.includes(id)))
 })
+
+test('an edited or unreadable topic.json or checkpoint causes no deletion', async () => {
+  const files = freshFiles()
+  const first = new ManualBroker(files, SMALL)
+  first.channel(TOPIC, CHANNEL)
+  for (let i = 0; i < 20; i++) {
+    first.publish(TOPIC, `${i}`.padEnd(500))
+    first.run()
+  }
+  await first.close()
+  const state = JSON.parse(files.readWhole(STATE)!.toString()) as object
+  const edits = [
+    { holes: [[1, 99]] },
+    { releasedSequence: 99, channels: [] },
+    ...[[[1, '99']], [[1]], [1, 99], 'none'].map((holes) => ({ holes, crc: undefined })),
+    { channels: 5, crc: undefined },
+  ]
+  const harms: ((copy: MemoryFiles, faulty: FaultyFiles) => void)[] = [
+    ...edits.map(
+      (edit) => (copy: MemoryFiles) =>
+        copy.put(STATE, Buffer.from(JSON.stringify({ ...state, ...edit }))),
+    ),
+    (copy) => copy.remove(CHECKPOINT),
+    (copy) => copy.put(CHECKPOINT, Buffer.from('edited')),
+    (_, faulty) => faulty.fail('readWhole', inputOutput, /^topic\.json$|\.channel$/),
+  ]
+  for (const [i, harm] of harms.entries()) {
+    const copy = files.clone()
+    const faulty = new FaultyFiles(copy)
+    harm(copy, faulty)
+    const broker = new ManualBroker(faulty, SMALL)
+    assert.match(broker.notes.join(), /is (damaged|missing)/, `case ${i}`)
+    broker.channel(TOPIC, 'new')
+    broker.advance(60_000)
+    broker.compactor.reclaim(Infinity)
+    assert.equal(drain(new ManualBroker(copy.clone()), TOPIC, CHANNEL).length, 20, `case ${i}`)
+  }
+})

@@ -24,7 +24,7 @@ function checkCut(log: WrittenLog, file: string, bytes: number): void {
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), expected, `cut at ${bytes}`)
 
   const end = Math.max(0, ...batches.filter((b) => b.toByte <= bytes).map((b) => b.toByte))
-  const cut = broker.notes.filter((note) => note.includes('cut off a torn tail'))
+  const cut = broker.notes.filter((note) => note.includes('truncated an incomplete write'))
   if (end === bytes) assert.deepEqual(cut, [], `cut at ${bytes}`)
   else assert.match(cut.join(), new RegExp(`bytes ${end}-${bytes} of`), `cut at ${bytes}`)
 
@@ -74,7 +74,7 @@ test('a tail of zeros, as a power cut may leave, is cut off', () => {
     const received = bodiesOf(drain(broker, TOPIC, CHANNEL))
     const expected = log.batches.flatMap((batch) => batch.bodies).filter((b) => b !== bodies[0])
     assert.deepEqual(received, expected.toSorted())
-    assert.match(broker.notes.join('\n'), /cut off a torn tail/)
+    assert.match(broker.notes.join('\n'), /truncated an incomplete write/)
   }
 })
 
@@ -94,6 +94,6 @@ test('a torn message that holds a copy of the log is not taken for the log', () 
   const received = drain(next, TOPIC, CHANNEL)
   assert.equal(received.length, new Set(received.map(({ id }) => id)).size)
   assert.equal(received.length, 15)
-  assert.match(next.notes.join('\n'), /cut off a torn tail/)
+  assert.match(next.notes.join('\n'), /truncated an incomplete write/)
   assert.ok(!next.notes.some((note) => note.includes('skipped')))
 })

@@ -208,7 +208,7 @@ describe('nsqd starts', () => {
         pass(broker, GIVEN_UP_MS)
         const rest = bodies.filter((_, i) => i !== at).flat()
         assert.deepEqual(namesOf(reader.received), rest.toSorted())
-        assert.match(broker.notes.join('\n'), /skipped damage/)
+        assert.match(broker.notes.join('\n'), /skipped damaged data/)
         const ticket = broker.publish(TOPIC, 'new')
         broker.run()
         assert.equal(broker.outcome(TOPIC, ticket), 'acknowledged')

@@ -463,7 +463,7 @@ export class Story {
       const left = [depth, inFlightCount, deferredCount, heldCount]
       assert.deepEqual(left, [0, 0, 0, 0], `left in ${name}`)
     }
-    const notes = this.#broker.notes.filter((note) => !note.includes('did not stop in order'))
+    const notes = this.#broker.notes.filter((note) => !note.includes('unclean shutdown'))
     assert.deepEqual(notes, [])
     await this.#broker.close()
   }

@@ -44,16 +44,16 @@ async function look(
   const files = new NodeFiles()
   const root = path.join(dataPath, 'topics')
   if (!fs.existsSync(root) && !hasOldFiles(dataPath)) {
-    throw new StartupError(`${dataPath} is no data path of nsqd: there is no folder topics in it`)
+    throw new StartupError(`${dataPath} is not an nsqd data path: it has no topics directory`)
   }
   const findings: Finding[] = []
   const isMarkedRunning = files.readWhole(path.join(root, '.running')) !== undefined
   if (isDeep && isMarkedRunning) {
-    const text = 'the last nsqd did not stop in order: a start skips ahead in sequence numbers'
+    const text = 'shows an unclean shutdown: on startup, nsqd skips ahead in sequence numbers'
     findings.push({ severity: 'note', where: 'topics/.running', text })
   }
   if (isDeep && importState(dataPath) === 'wanted') {
-    const text = 'and queue files are of nsqd 1.x: a start imports them'
+    const text = 'and the queue files are from NSQ: on startup, nsqd imports them'
     findings.push({ severity: 'note', where: METADATA_FILE, text })
   }
   const folders = files.list(root).toSorted()
@@ -67,13 +67,13 @@ async function look(
       findings.push({
         severity: 'note',
         where,
-        text: 'is half made or deleted: a start removes it',
+        text: 'is left over from an interrupted create or delete: on startup, nsqd removes it',
       })
       continue
     }
     const name = parseTopicName(decodeName(entry))
     if (name === undefined) {
-      findings.push({ severity: 'note', where, text: 'is no topic: a start leaves it alone' })
+      findings.push({ severity: 'note', where, text: 'is not a topic: nsqd ignores it' })
       continue
     }
     const check = new TopicCheck(files, path.join(root, entry), name, { isDeep, isMarkedRunning })

@@ -21,11 +21,15 @@ export class Ranges {
     return at >= 0 && sequence < this.#to[at]!
   }
 
-  /** Counts the sequence numbers at or after `from`. */
-  countFrom(from: number): number {
+  /** Counts the sequence numbers from `from` up to `to`, exclusive. */
+  countFrom(from: number, to = Infinity): number {
     let count = 0
-    for (let i = Math.max(0, this.#before(from)); i < this.#from.length; i++) {
-      count += Math.max(0, this.#to[i]! - Math.max(from, this.#from[i]!))
+    for (
+      let i = Math.max(0, this.#before(from));
+      i < this.#from.length && this.#from[i]! < to;
+      i++
+    ) {
+      count += Math.max(0, Math.min(to, this.#to[i]!) - Math.max(from, this.#from[i]!))
     }
     return count
   }

@@ -48,13 +48,11 @@ export function checkSegment(
     while (scanner.next()) {
       const { firstSequence, count, dueMs } = scanner.header
       if (firstSequence < end) {
-        oddities.push(
-          `the batch at byte ${scanner.offset} begins at message ${firstSequence} again`,
-        )
+        oddities.push(`the batch at byte ${scanner.offset} repeats message ${firstSequence}`)
         continue
       }
       const wrong = findWrongId(scanner.frames(), firstSequence, count, idPrefixes)
-      if (wrong !== -1) oddities.push(`message ${wrong} bears the id of another`)
+      if (wrong !== -1) oddities.push(`message ${wrong} has an id that does not match its position`)
       if (scanner.header.hasHeaders) {
         hasHeaders = true
         const broken = findBrokenHeaders(scanner.frames(), firstSequence)

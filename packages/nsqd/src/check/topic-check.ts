@@ -4,8 +4,12 @@ import {
   type ChannelCheckpoint,
   decodeCheckpoint,
   decodeState,
+  DRAFT_SUFFIX,
   FRESH_STATE,
   Holes,
+  isCompacted,
+  isMissing,
+  isSuperseded,
   type LogFiles,
   NewerFormat,
   parseSegmentName,
@@ -23,6 +27,9 @@ import { Ranges } from './ranges.ts'
 import type { ChannelReport, Finding, TopicReport } from './report.ts'
 import { checkSegment, readSegment, type SegmentReport } from './segment-check.ts'
 
+const LEFT_BY_COMPACTION =
+  'is left over from an interrupted compaction: on startup, nsqd removes it'
+
 /** Checks the folder of one topic, file by file, without changing anything. */
 export class TopicCheck {
   readonly name: TopicName
@@ -33,6 +40,8 @@ export class TopicCheck {
   readonly #wasKilled: boolean
   readonly #present = new Ranges()
   readonly #holes = new Holes()
+  /** After a kill, a checkpoint may still list messages in these ranges that were finished and compacted away. */
+  readonly #compacted = new Holes()
   readonly #reports: SegmentReport[] = []
 
   /**
@@ -61,15 +70,14 @@ export class TopicCheck {
     const firsts = this.#listSegments()
     for (const [i, first] of firsts.entries()) {
       const segment = new Segment(this.#folder, first)
-      const report = this.#isDeep
-        ? checkSegment(this.#files, segment, this.#present, idPrefixes)
-        : readSegment(this.#files, segment, this.#present)
+      const report = this.#read(segment, idPrefixes, firsts[i + 1])
+      if (report === undefined) continue
       this.#tell(report, i === firsts.length - 1)
       this.#reports.push(report)
       yield report.bytes
     }
     if (state?.version === FRESH_STATE.version && this.#reports.some((one) => one.hasHeaders)) {
-      this.#problem(STATE_FILE, 'does not warn older versions of messages with headers')
+      this.#problem(STATE_FILE, 'declares format 1, but the log has messages with headers')
     }
     const channels = this.#checkChannels(state ?? FRESH_STATE)
     const last = this.#reports.at(-1)
@@ -83,6 +91,33 @@ export class TopicCheck {
       firstSequence: this.#reports[0]?.firstSequence ?? 0,
       endSequence: last?.endSequence ?? 0,
       channels,
+    }
+  }
+
+  /** Undefined for a segment that is no longer part of the log. @param next where the next segment begins. */
+  #read(
+    segment: Segment,
+    idPrefixes: readonly number[],
+    next: number | undefined,
+  ): SegmentReport | undefined {
+    const files = this.#files
+    const previous = this.#reports.at(-1)
+    try {
+      if (previous !== undefined && isSuperseded(files, segment.firstSequence, previous)) {
+        this.#note(path.basename(segment.file), LEFT_BY_COMPACTION)
+        return undefined
+      }
+      const report = this.#isDeep
+        ? checkSegment(files, segment, this.#present, idPrefixes)
+        : readSegment(files, segment, this.#present)
+      if (this.#wasKilled && report.damages.length === 0 && isCompacted(files, segment.file)) {
+        this.#compacted.add(segment.firstSequence, Math.max(report.endSequence, next ?? 0))
+      }
+      return report
+    } catch (error) {
+      // A running nsqd has deleted it since the folder was listed.
+      if (!this.#isDeep && isMissing(error)) return undefined
+      throw error
     }
   }
 
@@ -101,8 +136,13 @@ export class TopicCheck {
     this.#unlessNewer(SETTINGS_FILE, () => {
       const rules = new TopicRules([], { maxReqTimeoutMs: Infinity })
       const { isDamaged, ignored } = new TopicSettings(this.name, rules, content)
-      if (isDamaged) this.#problem(SETTINGS_FILE, 'is damaged', 'goes by the configuration alone')
-      for (const text of ignored) this.#note(SETTINGS_FILE, `has no effect where it says ${text}`)
+      if (isDamaged)
+        this.#problem(
+          SETTINGS_FILE,
+          'is damaged',
+          'discards nothing from this topic until retain_for is set again',
+        )
+      for (const text of ignored) this.#note(SETTINGS_FILE, `has an ignored setting: ${text}`)
     })
   }
 
@@ -111,7 +151,7 @@ export class TopicCheck {
       return read()
     } catch (error) {
       if (!(error instanceof NewerFormat)) throw error
-      this.#problem(file, error.text, 'of this version is refused')
+      this.#problem(file, error.text, 'exits with an error')
       return undefined
     }
   }
@@ -122,8 +162,9 @@ export class TopicCheck {
     for (const name of names) {
       const first = parseSegmentName(name)
       if (first !== undefined) firsts.push(first)
+      else if (name.endsWith(DRAFT_SUFFIX)) this.#note(name, LEFT_BY_COMPACTION)
       else if (name.endsWith('.index') && !names.includes(name.replace(/index$/, 'log'))) {
-        this.#note(name, 'belongs to no segment')
+        this.#note(name, 'has no matching segment')
       }
     }
     return firsts.toSorted((a, b) => a - b)
@@ -132,20 +173,23 @@ export class TopicCheck {
   #tell(report: SegmentReport, isLast: boolean): void {
     const name = path.basename(report.file)
     const previous = this.#reports.at(-1)
-    if (report.bytes === 0) this.#note(name, 'is empty: a start removes it')
+    if (report.bytes === 0) this.#note(name, 'is empty: on startup, nsqd removes it')
     if (previous !== undefined && report.firstSequence < previous.endSequence) {
-      this.#problem(name, `begins at message ${report.firstSequence}, before the last one ends`)
+      this.#problem(
+        name,
+        `begins at message ${report.firstSequence}, overlapping the previous segment`,
+      )
     }
     for (const { fromByte, toByte, isTail } of report.damages) {
-      const range = `bytes ${fromByte}-${toByte} hold no readable batch`
+      const range = `bytes ${fromByte}-${toByte} contain no valid batch`
       const isCut = isTail && isLast
-      if (isCut && this.#wasKilled) this.#note(name, `${range}: a start cuts them off`)
-      else if (isCut) this.#problem(name, range, 'cuts them off')
+      if (isCut && this.#wasKilled) this.#note(name, `${range}: on startup, nsqd truncates them`)
+      else if (isCut) this.#problem(name, range, 'truncates them')
       else this.#problem(name, range, 'skips them and leaves them in the file')
     }
     for (const oddity of report.oddities) this.#problem(name, oddity)
     if (report.isIndexRight === false) {
-      this.#problem(name.replace(/log$/, 'index'), 'does not say what the segment holds')
+      this.#problem(name.replace(/log$/, 'index'), 'does not match its segment')
     }
   }
 
@@ -155,8 +199,8 @@ export class TopicCheck {
     for (const [name, content] of folder.readChannels()) {
       const checkpoint = content && decodeCheckpoint(content)
       if (checkpoint === undefined) {
-        const text = content === undefined ? 'has lost its checkpoint' : 'has a damaged checkpoint'
-        this.#problem(`channel ${name}`, text, 'begins at the oldest message')
+        const text = content === undefined ? 'has no checkpoint' : 'has a damaged checkpoint'
+        this.#problem(`channel ${name}`, text, 'restarts it at the oldest message')
         const owed = this.#present.count
         channels.push({ name, isPaused: false, owed, deferred: 0, cursor: 0 })
       } else {
@@ -173,13 +217,17 @@ export class TopicCheck {
     for (let i = 0; i < unsettled.length; i++) {
       const sequence = unsettled.sequence[i]!
       const isThere = this.#present.has(sequence)
-      if (!isThere && this.#holes.skip(sequence) === sequence) missing += 1
+      const isGone = Math.max(this.#holes.skip(sequence), this.#compacted.skip(sequence)) > sequence
+      if (!isThere && !isGone) missing += 1
       // Deferred messages after the cursor are already included in the count of messages there.
       if (isThere && sequence < cursor) behind += 1
       if (unsettled.dueMs[i]! > 0) deferred += 1
     }
     if (missing > 0) {
-      this.#problem(`channel ${name}`, `owes ${missing} messages that are in no segment`)
+      this.#problem(
+        `channel ${name}`,
+        `has ${missing} pending messages that are missing from the log`,
+      )
     }
     const ahead = this.#present.countFrom(cursor) - this.#holesFrom(cursor)
     return { name, isPaused, owed: ahead + behind, deferred, cursor }
@@ -189,14 +237,13 @@ export class TopicCheck {
   #holesFrom(cursor: number): number {
     let count = 0
     for (const [from, to] of this.#holes.ranges()) {
-      count += this.#present.countFrom(Math.max(from, cursor))
-      count -= this.#present.countFrom(Math.max(to, cursor))
+      count += this.#present.countFrom(Math.max(from, cursor), to)
     }
     return count
   }
 
   #problem(where: string, text: string, startDoes?: string): void {
-    const does = startDoes === undefined ? '' : `: a start ${startDoes}`
+    const does = startDoes === undefined ? '' : `: on startup, nsqd ${startDoes}`
     this.findings.push({ severity: 'problem', where: this.#place(where), text: text + does })
   }
 

@@ -13,10 +13,10 @@ export async function importAtStart(
 ): Promise<void> {
   const state = importState(lock.path)
   if (state === 'changed') {
-    logger.warn(`IMPORT: nsqd.dat has changed since it was imported; what is new there is not read`)
+    logger.warn(`IMPORT: nsqd.dat has changed since it was imported; the changes are ignored`)
   }
   if (state !== 'wanted') return
-  logger.info('IMPORT: reading the topics and queues of nsqd 1.x; its files stay as they are')
+  logger.info('IMPORT: importing topics and queues from NSQ; its files are not modified')
   let toldMs = performance.now()
   const report = await importLocked(lock, { nodeId, maxBytesPerFile }, (progress) => {
     if (performance.now() - toldMs < TELL_EVERY_MS) return
@@ -32,5 +32,5 @@ export async function importAtStart(
     }
   }
   for (const sentence of report?.leftOut ?? []) logger.warn(`IMPORT: ${sentence}`)
-  logger.info(`IMPORT: done; ${MARKER_FILE} says so`)
+  logger.info(`IMPORT: done; recorded in ${MARKER_FILE}`)
 }

@@ -125,7 +125,7 @@ async function importTopics(
       // The topic is complete. It comes from an interrupted import, or was created here.
       const content = files.readWhole(path.join(existing, IMPORTED_FILE))
       if (content === undefined)
-        leftOut.push(`topic ${name} is there already: its old files are left alone`)
+        leftOut.push(`topic ${name} already exists: its NSQ files were not imported`)
       else imported.push(JSON.parse(content.toString()) as ImportedTopic)
       continue
     }
@@ -167,11 +167,11 @@ function plan(dataPath: string): {
   leftOut: string[]
 } {
   const { queues: found, strangers } = findQueues(dataPath)
-  const leftOut = strangers.map((name) => `${name} belongs to no topic or channel`)
+  const leftOut = strangers.map((name) => `${name} was skipped: invalid topic or channel name`)
   const topics = new Map<TopicName, OldTopic>()
   for (const old of readMetadata(dataPath)) {
     const name = parseTopicName(old.name)
-    if (name === undefined) leftOut.push(`"${old.name}" is no name of a topic`)
+    if (name === undefined) leftOut.push(`"${old.name}" is not a valid topic name`)
     else if (!isEphemeralName(name)) topics.set(name, withoutOddChannels(old, leftOut))
   }
   const queues: DiskQueue[] = []
@@ -179,7 +179,7 @@ function plan(dataPath: string): {
     const name = queue.topic as TopicName
     if (isEphemeralName(name) || (queue.channel !== undefined && isEphemeralName(queue.channel))) {
       if (queue.files.length > 0)
-        leftOut.push(`the queue of ${titleOf(queue)} is of an ephemeral one`)
+        leftOut.push(`the queue of ${titleOf(queue)} was skipped: it is ephemeral`)
       continue
     }
     queues.push(queue)
@@ -197,7 +197,7 @@ function plan(dataPath: string): {
 function withoutOddChannels(old: OldTopic, leftOut: string[]): OldTopic {
   const channels = old.channels.filter(({ name }) => {
     const isOdd = parseTopicName(name) === undefined
-    if (isOdd) leftOut.push(`"${name}" is no name of a channel`)
+    if (isOdd) leftOut.push(`"${name}" is not a valid channel name`)
     return !isOdd && !isEphemeralName(name)
   })
   return { ...old, channels }

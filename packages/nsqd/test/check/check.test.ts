@@ -6,13 +6,17 @@ import { describe, it, type TestContext } from 'node:test'
 
 import {
   BATCH_HEADER_BYTES,
+  Broker,
+  BROKER_DEFAULTS,
   emptyBatchHeader,
+  ManualClock,
   readBatchHeader,
   writeBatchHeader,
 } from '@tsq/broker'
 import { Client, until } from '@tsq/testing'
 
 import { checkDataPath, type DataPathReport, describeDataPath, Nsqd } from '../../src/index.ts'
+import { NodeFiles } from '../../src/system/node-files.ts'
 import { post } from '../support/http.ts'
 import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
 
@@ -80,6 +84,39 @@ async function problemsOf(dataPath: string): Promise<string[]> {
 }
 
 describe('a check of a data path', () => {
+  it('accepts a compacted log, and the files of an interrupted merge', async (t) => {
+    const dataPath = await writeDataPath(t)
+    const second = segmentsOf(dataPath)[1]!
+    const content = fs.readFileSync(second)
+    const clock = new ManualClock(Date.now())
+    const broker = new Broker(
+      { ...BROKER_DEFAULTS, dataPath, nodeId: 1, maxBytesPerFile: 8_192 },
+      { files: new NodeFiles(), clock, random: () => 0, note: () => undefined },
+    )
+    const topic = broker.find('Orders')!
+    topic.deleteChannel('billing' as never)
+    const dropped = Array.from({ length: MESSAGES }, (_, i) => i + 1).filter((one) => one % 8 !== 1)
+    topic.channel('audit' as never).take(dropped, false)
+    await until('the merge', () => {
+      clock.advance(1_000)
+      clock.run()
+      return !fs.existsSync(second)
+    })
+    await broker.close()
+    const clean = await checkDataPath(dataPath)
+    assert.deepEqual(clean.findings, [])
+    assert.deepEqual([clean.messages, clean.topics[0]!.channels[0]!.owed], [6, 6])
+
+    fs.writeFileSync(second, content)
+    fs.writeFileSync(`${second}.compacting`, 'draft')
+    const { findings, topics } = await checkDataPath(dataPath)
+    assert.deepEqual(topics, clean.topics)
+    assert.deepEqual(
+      findings.map(({ severity }) => severity),
+      ['note', 'note'],
+    )
+  })
+
   it('tells of files that a newer version wrote, which also stop a start', async (t) => {
     const dataPath = await writeDataPath(t)
     const file = path.join(folderOf(dataPath), 'topic.json')
@@ -88,8 +125,11 @@ describe('a check of a data path', () => {
     fs.writeFileSync(path.join(folderOf(dataPath), 'settings.json'), '{')
     const newer = 'was written by a newer tsq (format 3, this one knows 2)'
     const [first, second] = await problemsOf(dataPath)
-    assert.equal(first, `topic.json ${newer}: a start of this version is refused`)
-    assert.equal(second, 'settings.json is damaged: a start goes by the configuration alone')
+    assert.equal(first, `topic.json ${newer}: on startup, nsqd exits with an error`)
+    assert.equal(
+      second,
+      'settings.json is damaged: on startup, nsqd discards nothing from this topic until retain_for is set again',
+    )
     await assert.rejects(Nsqd.start({ dataPath }), {
       message: `failed to open data-path: topic Orders ${newer}`,
     })
@@ -133,9 +173,15 @@ describe('a check of a data path', () => {
     flipByte(first!, fs.statSync(first!).size - 1)
     const problems = await problemsOf(dataPath)
     assert.equal(problems.length, 3)
-    assert.match(problems[0]!, /\.log bytes \d+-\d+ hold no readable batch: a start skips them/)
-    assert.match(problems[1]!, /\.index does not say what the segment holds/)
-    assert.match(problems[2]!, /\.log bytes 0-\d+ hold no readable batch: a start skips them/)
+    assert.match(
+      problems[0]!,
+      /\.log bytes \d+-\d+ contain no valid batch: on startup, nsqd skips them/,
+    )
+    assert.match(problems[1]!, /\.index does not match its segment/)
+    assert.match(
+      problems[2]!,
+      /\.log bytes 0-\d+ contain no valid batch: on startup, nsqd skips them/,
+    )
   })
 
   it('tells a torn tail, and that a start cuts it off', async (t) => {
@@ -143,7 +189,7 @@ describe('a check of a data path', () => {
     const last = segmentsOf(dataPath).at(-1)!
     fs.truncateSync(last, fs.statSync(last).size - 1)
     const problems = await problemsOf(dataPath)
-    assert.match(problems[0]!, /hold no readable batch: a start cuts them off/)
+    assert.match(problems[0]!, /contain no valid batch: on startup, nsqd truncates them/)
   })
 
   it('takes a torn tail as it may be after a kill', async (t) => {
@@ -153,13 +199,13 @@ describe('a check of a data path', () => {
     fs.rmSync(last.replace(/log$/, 'index'), { force: true })
     fs.writeFileSync(path.join(dataPath, 'topics', '.running'), '')
     const { findings } = await checkDataPath(dataPath)
-    const torn = findings.find(({ text }) => text.endsWith('a start cuts them off'))
+    const torn = findings.find(({ text }) => text.endsWith('nsqd truncates them'))
     assert.equal(torn?.severity, 'note')
   })
 
   it('tells a folder that is no data path', async (t) => {
     const folder = await temporaryFolder(t)
-    const message = /is no data path of nsqd: there is no folder topics in it$/
+    const message = /is not an nsqd data path: it has no topics directory$/
     await assert.rejects(checkDataPath(folder), { message })
     await assert.rejects(describeDataPath(folder), { message })
     await (await runNsqd(t, { dataPath: folder })).close()
@@ -176,7 +222,7 @@ describe('a check of a data path', () => {
     const { crc: _, ...fields } = JSON.parse(fs.readFileSync(state, 'utf8')) as { crc: number }
     fs.writeFileSync(state, JSON.stringify({ ...fields, version: 1 }))
     assert.deepEqual(await problemsOf(dataPath), [
-      'topic.json does not warn older versions of messages with headers',
+      'topic.json declares format 1, but the log has messages with headers',
     ])
     fs.writeFileSync(state, JSON.stringify(fields))
     const [segment] = segmentsOf(dataPath)
@@ -194,10 +240,12 @@ describe('a check of a data path', () => {
     fs.writeFileSync(path.join(folderOf(dataPath), 'topic.json'), '{')
     flipByte(path.join(folderOf(dataPath), 'billing.channel'), 20)
     const problems = await problemsOf(dataPath)
-    assert.ok(problems.includes('topic.json is damaged: a start leaves the topic unpaused'))
+    assert.ok(
+      problems.includes('topic.json is damaged: on startup, nsqd leaves the topic unpaused'),
+    )
     assert.ok(
       problems.includes(
-        'channel billing has a damaged checkpoint: a start begins at the oldest message',
+        'channel billing has a damaged checkpoint: on startup, nsqd restarts it at the oldest message',
       ),
     )
   })
@@ -206,7 +254,7 @@ describe('a check of a data path', () => {
     const dataPath = await writeDataPath(t)
     fs.rmSync(path.join(folderOf(dataPath), 'billing.channel'))
     assert.deepEqual(await problemsOf(dataPath), [
-      'channel billing has lost its checkpoint: a start begins at the oldest message',
+      'channel billing has no checkpoint: on startup, nsqd restarts it at the oldest message',
     ])
   })
 
@@ -215,7 +263,9 @@ describe('a check of a data path', () => {
     fs.rmSync(segmentsOf(dataPath)[0]!)
     const problems = await problemsOf(dataPath)
     assert.ok(
-      problems.some((problem) => /^channel billing owes \d+ messages that are in/.test(problem)),
+      problems.some((problem) =>
+        /^channel billing has \d+ pending messages that are missing/.test(problem),
+      ),
     )
   })
 

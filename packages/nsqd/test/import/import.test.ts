@@ -249,7 +249,7 @@ describe('an import from nsqd 1.x', () => {
         ['b', 3],
       ],
     )
-    assert.deepEqual(report!.leftOut, ['topic c is there already: its old files are left alone'])
+    assert.deepEqual(report!.leftOut, ['topic c already exists: its NSQ files were not imported'])
     assert.equal(await importDataPath(dataPath, OPTIONS), undefined)
     const nsqd = await runNsqd(t, { dataPath })
     assert.deepEqual(bodies(await drain(nsqd, 'b', 'ch')), bodies(range(10, 13)))
@@ -274,9 +274,9 @@ describe('an import from nsqd 1.x', () => {
     const report = await importDataPath(dataPath, OPTIONS)
     assert.deepEqual(report!.topics, [])
     assert.deepEqual(report!.leftOut, [
-      'odd name.diskqueue.000000.dat belongs to no topic or channel',
-      '"bad name" is no name of a topic',
-      'the queue of channel y#ephemeral/c is of an ephemeral one',
+      'odd name.diskqueue.000000.dat was skipped: invalid topic or channel name',
+      '"bad name" is not a valid topic name',
+      'the queue of channel y#ephemeral/c was skipped: it is ephemeral',
     ])
   })
 })

@@ -87,6 +87,16 @@ function logMetrics(metrics: Metrics, nsqd: Nsqd): void {
     help: 'messages skipped because the disk could not give them back',
     read: () => figures.lostMessages,
   })
+  metrics.counter({
+    name: 'nsqd_log_compactions_total',
+    help: 'segment rewrites by log compaction',
+    read: () => figures.compactions,
+  })
+  metrics.counter({
+    name: 'nsqd_log_reclaimed_bytes_total',
+    help: 'disk space freed by log compaction',
+    read: () => figures.reclaimedBytes,
+  })
   metrics.histogram({
     name: 'nsqd_log_write_seconds',
     help: 'how long handing a commit to the operating system took',

@@ -31,7 +31,11 @@ export const FAULTS: Operations = {
     run: async (world, random) => {
       const ms = random.pick([1, 300, 1_100, 3_500, 20_000])
       await world.pass(ms)
-      return `${ms} ms pass`
+      if (ms !== 300) return `${ms} ms pass`
+      for (const { process } of world.machines) {
+        if (process?.isRunning === true) process.broker.compactor.reclaim(Infinity)
+      }
+      return `${ms} ms pass, and all nodes compact as if their disks were nearly full`
     },
   },
 
