@@ -1,4 +1,5 @@
 import { connect } from 'node:net'
+import type { SecureContextOptions } from 'node:tls'
 import { addAbortSignal } from 'node:stream'
 
 import { hostPort, HttpClient, type Logger, StartupError } from '@tsq/daemon'
@@ -106,8 +107,9 @@ export function isTooOld(version: string): boolean {
 export async function checkSyncing(
   monitors: readonly string[],
   logger: Logger,
+  tls?: SecureContextOptions,
 ): Promise<true | undefined> {
-  const client = new HttpClient({ connectTimeoutMs: MONITOR_MS, requestTimeoutMs: MONITOR_MS })
+  const client = new HttpClient({ connectTimeoutMs: MONITOR_MS, requestTimeoutMs: MONITOR_MS, tls })
   const answers = await Promise.all(
     monitors.map(async (monitor) => {
       const url = new URL('/varz', monitor.includes('://') ? monitor : `http://${monitor}`)

@@ -108,7 +108,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     signal?.addEventListener('abort', giveUp)
     try {
       if (monitor.length === 0) logger.warn(`REPLICATION: ${UNKNOWN_SYNCING}`)
-      nats.#isSynced = await checkSyncing(monitor, logger)
+      nats.#isSynced = await checkSyncing(monitor, logger, options.tls)
       nats.#staying = nats.#stayConnected(await nats.#connect())
       return nats
     } finally {
@@ -239,7 +239,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
   async #checkSyncingAgain(): Promise<void> {
     const { monitor, logger } = this.#options
     try {
-      this.#isSynced = await checkSyncing(monitor, logger)
+      this.#isSynced = await checkSyncing(monitor, logger, this.#options.tls)
     } catch (error) {
       this.#isSynced = false
       logger.error(`REPLICATION: ${(error as Error).message}`)
