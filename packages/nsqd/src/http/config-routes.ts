@@ -53,6 +53,8 @@ const rows = new Map<string, { readonly name: string; readonly option: Option<un
     .map(([name, option]) => [option.key, { name, option }]),
 )
 
+export const CONFIG_KEYS: readonly string[] = [...rows.keys()]
+
 /** `/config/:opt`, with the keys of the configuration file. Changes last until nsqd stops. */
 export function configRoutes(nsqd: Nsqd): Route[] {
   const answer = (key: string): string | HttpReply => {

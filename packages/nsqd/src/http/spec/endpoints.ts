@@ -4,6 +4,7 @@
 import { PEEK_STATES, PLACES, WHERE } from '@tsq/broker'
 
 import type { Permission } from '../../auth/grant.ts'
+import { CONFIG_KEYS } from '../config-routes.ts'
 import { boolean, integer, type Schema, type SchemaName, text } from './schemas.ts'
 
 type Parameters = Readonly<Record<string, Schema>>
@@ -20,6 +21,7 @@ export interface Endpoint {
   /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */
   readonly refuses?: 'all' | 'selectors' | 'dry_run'
   readonly body?: Content
+  readonly isBodyOptional?: boolean
   /** The possible bodies of a 200 response; it is empty without any. */
   readonly returns?: readonly Content[]
   /** A body that the response has only with a parameter that NSQ lacks. */
@@ -69,7 +71,7 @@ const deadFilter = {
     enum: ['requeued', 'timed out', 'connection lost'],
   },
 }
-const option = { opt: { ...text('A key of the configuration file.'), examples: ['log_level'] } }
+const option = { opt: { ...text('A key of the configuration file.'), enum: CONFIG_KEYS } }
 
 const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
 const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
@@ -137,6 +139,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /mpub': {
       summary: 'Publish a batch',
       notes: 'The body has one message per line. Empty lines are skipped.',
+      isBodyOptional: true,
       permission: 'publish',
       required: { topic },
       optional: {
@@ -184,7 +187,9 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'POST /topic/delete': {
       summary: 'Delete a topic with its channels',
+      notes: 'With gossip, deleting an unknown topic or channel succeeds.',
       ...onTopic,
+      required: anyTopic,
       ...discarding,
     },
     'POST /topic/empty': {
@@ -295,6 +300,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'GET /config/:opt': {
       summary: 'Show an option',
+      notes: 'A string is returned as plain text, which may be empty, and any other value as JSON.',
       required: option,
       returns: ['*/*'],
       errors: { 400: 'INVALID_OPTION' },

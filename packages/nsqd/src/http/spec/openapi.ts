@@ -81,7 +81,7 @@ function operation(path: string, endpoint: Endpoint): object {
     description: notes,
     security: permission === 'none' ? [] : undefined,
     parameters,
-    requestBody: body && { required: true, content: contentOf([body]) },
+    requestBody: body && { required: endpoint.isBodyOptional !== true, content: contentOf([body]) },
     responses: responses(endpoint),
   }
 }
@@ -92,7 +92,10 @@ function responses({ returns, returnsWith, errors = {}, plain = false }: Endpoin
     ? {
         description: `Empty; with \`${returnsWith[0]}\`, JSON of the schema \`${returnsWith[1]}\`.`,
       }
-    : { description: 'Success.', content: returns && contentOf(returns) }
+    : {
+        description: 'Success.',
+        content: returns === undefined || returns.includes('*/*') ? undefined : contentOf(returns),
+      }
   const all: Record<number, object> = { 200: success }
   for (const status of Object.keys({ ...COMMON_ERRORS, ...errors }).map(Number)) {
     const codes = [errors[status] ?? [], COMMON_ERRORS[status]?.[0] ?? []].flat().join(' ')

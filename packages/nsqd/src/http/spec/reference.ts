@@ -6,6 +6,8 @@ import { type Schema, SCHEMAS } from './schemas.ts'
 
 export { openApiDocument } from './openapi.ts'
 
+const MAX_CHOICES_SHOWN = 5
+
 const INTRODUCTION = `# nsqd HTTP API
 
 nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address\`. Each request acts on that node only; to act
@@ -86,7 +88,8 @@ function fieldTable(
 
 function typeOf({ $ref, type = [], items, enum: choices, minimum, maximum }: Schema): string {
   if ($ref !== undefined) return link($ref.split('/').at(-1) as Content)
-  if (choices !== undefined) return choices.map((choice) => `\`${choice}\``).join(', ')
+  if (choices !== undefined && choices.length <= MAX_CHOICES_SHOWN)
+    return choices.map((choice) => `\`${choice}\``).join(', ')
   if (maximum !== undefined) return `${minimum} to ${maximum}`
   return [type]
     .flat()
