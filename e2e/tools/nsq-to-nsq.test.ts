@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, test, type TestContext } from 'node:test'
 
-import { Consumer } from '@tsq/client'
+import { Consumer, Producer } from '@tsq/client'
+import { RawJson } from '@tsq/protocol'
 import { findFreePort, TempFolder, until } from '@tsq/testing'
 
 import { TestNsqd } from './nsqd-topics.ts'
@@ -88,6 +89,19 @@ void suite('nsq_to_nsq', () => {
       message.finish()
       break
     }
+  })
+
+  void test('a 64-bit id in a header keeps its digits', async (t) => {
+    const topic = await newTopic()
+    await using producer = new Producer({ nsqd: source.address, optionalHeaders: true })
+    await producer.publish(topic, 'm', { headers: { order: new RawJson('9007199254740993') } })
+    start(t, topic, to(first))
+    await using consumer = new Consumer({ topic, channel: 'c', nsqd: first.address, headers: true })
+    const received = await new Promise((resolve) =>
+      consumer.run((message) => resolve(message.headersText)),
+    )
+    const isOurs = process.env['TSQ_E2E_NSQD'] === undefined
+    assert.equal(received, isOurs ? '{"order":9007199254740993}' : '{}')
   })
 
   void test('two topics into one', async (t) => {

@@ -115,9 +115,14 @@ export class Message {
    * message without any.
    */
   get headers(): MessageHeaders {
+    return JSON.parse(this.headersText)
+  }
+
+  /** The {@link headers} as JSON text, in which numbers above 2^53 keep their digits. */
+  get headersText(): string {
     const at = this.start + MESSAGE_HEADER_BYTES
-    if (!this.owner.hasHeaders || this.buffer[at] !== JSON_HEADERS) return {}
-    return JSON.parse(this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart))
+    if (!this.owner.hasHeaders || this.buffer[at] !== JSON_HEADERS) return '{}'
+    return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
 
   /** The `key` it was published with. As {@link headers}. */

@@ -2,6 +2,8 @@
 // when the filter drops it.
 
 import type { Consumer, Message, MessageHeaders, Producer } from '@tsq/client'
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { RawJson } from '@tsq/protocol'
 
 import { makeConsumer, makeProducer, startConsumer } from '../common/clients.ts'
 import { libraryLogger, logLine } from '../common/go-log.ts'
@@ -141,9 +143,10 @@ function outletOf(producer: Producer): Outlet<Parcel> {
   }
 }
 
-function passedOn({ headers }: Message): MessageHeaders {
+function passedOn({ headersText }: Message): MessageHeaders {
+  const headers = parseJson(headersText) as MessageHeaders
   const kept = Object.entries(headers).filter(([name]) => !NOT_PASSED_ON.has(name))
-  return Object.fromEntries(kept)
+  return Object.fromEntries(kept.map(([name, value]) => [name, new RawJson(stringifyJson(value))]))
 }
 
 function shown(body: Buffer): string {
