@@ -52,7 +52,16 @@ test('times are read with and without a zone, and written without', () => {
   assert.equal(written('2026-07-01T12:00:00.5Z'), '2026-07-01T12:00:00.500000')
   assert.equal(written('2026-07-01T14:00+02:00'), '2026-07-01T12:00:00.000000')
   assert.equal(written('2026-07-01'), '2026-07-01T00:00:00.000000')
-  const wrong = ['', 'yesterday', '2026-13-01', '2026-07-01T25:00', '1969-12-31', '9999-01-01', '1']
+  const wrong = [
+    '',
+    'yesterday',
+    '2026-13-01',
+    '2026-02-30',
+    '2026-07-01T25:00',
+    '1969-12-31',
+    '9999-01-01',
+    '1',
+  ]
   assert.deepEqual(
     wrong.map(parseTime),
     wrong.map(() => undefined),
