@@ -85,6 +85,7 @@ suite(
         await using producer = new Producer({ nsqd: nsqd.tcpAddress })
         if (hasReserve) {
           assert.match((await replication()).error, /storage is full/)
+          assert.match((await nsqd.post('/pub?topic=orders', 'x')).text, /storage is full/)
           await assert.rejects(producer.publish('orders', 'x'), /storage is full/)
         }
 

@@ -121,7 +121,13 @@ function orRefuse<T>(nsqd: Nsqd, topic: TopicName, publish: () => T): T {
 function refusal({ broker, replication }: Nsqd, topic: TopicName): HttpError {
   const isWell = broker.refusal === undefined && broker.failure() === undefined
   const isCopyMissing = isWell && replication?.isReplicated(topic) === true
-  return new HttpError(503, isCopyMissing ? 'NOT_REPLICATED' : 'EXITING')
+  if (!isCopyMissing) return new HttpError(503, 'EXITING')
+  return new HttpError(
+    503,
+    'NOT_REPLICATED',
+    {},
+    replication.state === 'full' ? replication.error : undefined,
+  )
 }
 
 /** Publishes the messages in the body, and returns the answer. */
