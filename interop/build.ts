@@ -53,6 +53,11 @@ export function buildGoExchange(): Promise<string> {
   return buildGo('exchange', './exchange')
 }
 
+/** Builds the go-nsq worker and returns its path. */
+export function buildGoWorker(): Promise<string> {
+  return buildGo('worker', './worker')
+}
+
 /** Builds nats-server 2.15.3 and gives its path. */
 export function buildNatsServer(): Promise<string> {
   return buildGo('nats-server', 'github.com/nats-io/nats-server/v2', 'nats-server')
@@ -222,6 +227,7 @@ async function main(names: string[]): Promise<void> {
   for (const name of Object.keys(referencePackages)) console.log(await buildProgram(name))
   console.log(await buildGoScenario())
   console.log(await buildGoExchange())
+  console.log(await buildGoWorker())
   console.log(await buildNatsServer())
   console.log(await buildGoMember('0.6.0'))
   console.log(await buildGoMember('0.1.5'))

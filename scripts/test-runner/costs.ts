@@ -17,6 +17,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'e2e/tools/nsq-to-file': 20,
   'e2e/tools/nsq-to-http': 15,
   'interop/clients/client-suites': 160,
+  'interop/clients/crash-loop': 70,
   'interop/clients/dead-letters': 20,
   'interop/clients/order': 20,
   'interop/clients/our-client': 10,
