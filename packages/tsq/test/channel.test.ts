@@ -63,3 +63,9 @@ test('tsq channel copy replaces a channel only with --force, and creates none if
   assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force'))[0], 0)
   assert.equal(depthOf(nsqd, 'test'), 3)
 })
+
+test("tsq channel create reports the backlog that a topic's first channel skips", async (t) => {
+  const nsqd = await startNsqd(t)
+  await fetch(`http://${nsqd.httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb' })
+  assert.match((await channel(nsqd, 'create', 'orders', 'first', 'end'))[1], /; 2 unread skipped/)
+})

@@ -10,12 +10,9 @@ import { counted } from '../output.ts'
 import {
   channelArgs,
   type ClusterCall,
-  clusterOptions,
   destroyOnCluster,
   destructiveOptions,
   hint,
-  onCluster,
-  perNode,
 } from './nodes.ts'
 
 /** A time is resolved once, here, so that all nodes and the dry run agree on it. */
@@ -25,19 +22,21 @@ const positionArgument = argument<Position>(PLACES, (word) => {
 })
 
 export const create = defineVerb({
-  options: { dryRun: destructiveOptions.dryRun, ...clusterOptions },
+  options: destructiveOptions,
+  isDestructive: true,
   args: { ...channelArgs, position: optional(positionArgument) },
   examples: ['orders billing', 'orders reports 2h'],
-  notes: ['With a position, the topic must exist and the channel must not.'],
+  notes: [
+    "With a position, the topic must exist and the channel must not. A topic's first channel skips the part of the topic's backlog that is older than the position.",
+  ],
   run(call) {
     const { topic, channel, position: from } = call.args
-    const { dryRun } = call.options
     reportTime(call, from)
-    return onCluster(
-      call,
-      (admin) => admin.createChannel(topic, channel, { from, dryRun }),
-      (result) => perNode(result, from === undefined ? () => 'OK' : backlogOf, dryRun),
-    )
+    return destroyOnCluster(call, {
+      operation: (admin, dryRun) => admin.createChannel(topic, channel, { from, dryRun }),
+      question: ({ skipped }) => skipped !== 0 && `Skip ${unread(skipped)} of topic ${topic}`,
+      describe: (start) => (from === undefined ? 'OK' : describe(start, 'skipped')),
+    })
   },
 })
 
