@@ -18,7 +18,7 @@ export class LiveMessages {
   readonly #topic: Topic
   readonly #epochs = new Map<Channel, number>()
   /** In flight, requeued, deferred, held or being dead-lettered in some channel. Ascending. */
-  #unsettled: Float64Array
+  #unsettled: Float64Array = new Float64Array(0)
   /** Ahead of some cursor and not dropped there. */
   readonly #unread = new Holes()
   /** Deferred and single-channel messages below are live only while they are unsettled, wherever the cursors are. */
@@ -26,13 +26,17 @@ export class LiveMessages {
 
   private constructor(topic: Topic) {
     this.#topic = topic
-    // The last message on disk tells the next start where the sequence numbers continue.
-    this.#unsettled = Float64Array.of(topic.log.segments!.endSequence - 1)
   }
 
-  /** Covers the messages below `end`, which all channels must have received. */
-  static *of(topic: Topic, end: number): Steps<LiveMessages> {
+  /**
+   * Covers the messages below `end`, which all channels must have received.
+   *
+   * @param keepsLast whether the last message on disk counts as live. It tells the next start where the log ended, which
+   * otherwise has to be inferred from the checkpoints.
+   */
+  static *of(topic: Topic, end: number, keepsLast = true): Steps<LiveMessages> {
     const live = new LiveMessages(topic)
+    if (keepsLast) live.#unsettled = Float64Array.of(topic.log.segments!.endSequence - 1)
     for (const channel of Array.from(topic.channels.values())) {
       const { window } = channel.view()
       const { cursor } = window

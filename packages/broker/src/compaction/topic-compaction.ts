@@ -101,7 +101,8 @@ export class TopicCompaction {
     const end = this.#topic.past.compactableEnd
     const candidates = this.#candidates(end, this.#tinyBytes)
     if (candidates.length === 0) return
-    const live = yield* LiveMessages.of(this.#topic, end)
+    // On a full disk the last message would prevent truncation.
+    const live = yield* LiveMessages.of(this.#topic, end, !this.#context.disk.isRoomWanted)
     for (const segment of candidates) {
       if (isEnough()) return
       const liveBytes = yield* this.#sizeIfSparse(segment, live, end, true)

@@ -348,6 +348,21 @@ describe('on a small disk', () => {
     })
   }
 
+  test('a start on a volume that one pinned segment fills recovers, and reuses no id', async () => {
+    const volume = new SmallVolume(Infinity)
+    const { broker, consumer } = pinned(new MemoryBroker({}, volume))
+    for (let i = 0; i < 10; i++) broker.mpub(FILLER)
+    answer(consumer)
+    await broker.close()
+    volume.totalBytes = usedBytes(volume)
+    const next = new MemoryBroker({}, volume, broker.clock)
+    wait(next)
+    assert.equal(next.failure(), undefined)
+    assertCompact(next)
+    assertPins(drain(next.afterKill()))
+    assert.equal((await next.reopen()).t.endSequence, 831)
+  })
+
   test('without a free byte, another topic gets room and keeps its history', () => {
     const volume = new SmallVolume(Infinity)
     const broker = new MemoryBroker({ maxBytesPerFile: 400_000 }, volume)
