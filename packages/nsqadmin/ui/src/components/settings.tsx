@@ -76,8 +76,9 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
       <Warnings message={settings.message} />
       {damaged.length === 0 ? undefined : (
         <Notice tone="bad">
-          What was set before on {damaged.join(', ')} can't be read and does not count. Set it
-          again.
+          The settings file is damaged on {damaged.join(', ')}. All history is kept, and ttl,
+          max_depth and dedupe_by are suspended. To repair it, review the topic's settings and save
+          a value for retain_for.
         </Notice>
       )}
       <form onSubmit={submit} className={styles['form']}>
