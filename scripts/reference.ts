@@ -31,7 +31,7 @@ function settingsText(): string {
       'They are changed while nsqd runs, with `tsq topic set`, `tsq channel set` or `PUT /topic/settings`, and count at once, for what ' +
         'waits already too. With nothing set nsqd does what NSQ does.',
       ['| name | of a | values | default | meaning |', '|---|---|---|---|---|', ...rows].join('\n'),
-      'What is said of a topic counts for all its channels, unless something else is said of a channel. `-` in a name is read as `_`. ' +
+      'A setting on a topic applies to all its channels, unless a channel overrides it. `-` in a name is read as `_`. ' +
         'Durations are written `90s`, `1h30m` or `7d`, sizes `500KB`, `20GB` in powers of 1024.',
       '## In the configuration file',
       'Each nsqd keeps what it was told beside the topic. What must hold for topics that are still to come, on every node, belongs into ' +

@@ -10,7 +10,7 @@ export class BrokenInvariant extends Error {
  * @param rule what must hold, in words. Pass a constant, so that a check costs nothing.
  */
 export function assert(condition: boolean, rule: string): asserts condition {
-  if (!condition) throw new BrokenInvariant(`this must always hold: ${rule}`)
+  if (!condition) throw new BrokenInvariant(`invariant violated: ${rule}`)
 }
 
 /** Whether an error tells of a mistake in the program, and not of a disk or a peer. */

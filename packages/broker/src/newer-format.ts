@@ -18,6 +18,6 @@ export class NewerFormat extends Error {
  */
 export function refuseNewer(what: string, format: unknown, known: number): void {
   if (typeof format !== 'number' || format <= known) return
-  const text = `was written by a newer tsq (format ${format}, this one knows ${known})`
+  const text = `was written by a newer tsq (format ${format}, this version supports up to ${known})`
   throw new NewerFormat(what, text)
 }

@@ -202,7 +202,7 @@ test('what was finished shortly before a kill is not told as lost, though nothin
   const next = killed.consume()
   killed.run()
   assert.deepEqual(next.takeBodies(), bodies(1, 3))
-  assert.doesNotMatch(killed.notes.join(), /can no longer be read/)
+  assert.doesNotMatch(killed.notes.join(), /will not be redelivered/)
   for (const delivery of next.deliveries) next.finish(delivery)
   killed.advance(3_000)
   assert.equal(killed.t.log.diskBytes, 0)

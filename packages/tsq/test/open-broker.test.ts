@@ -50,7 +50,7 @@ describe('a broker in the program', () => {
     await producer.publish('orders', 'one')
     await assert.rejects(
       producer.publish('orders', 'two'),
-      /orders is full: 1 wait, max_depth is 1/,
+      /orders is full: 1 waiting, max_depth is 1/,
     )
     const wrong = [{ match: 'orders', max_depth: 'deep' }]
     await assert.rejects(openBroker({ inMemory: true, topics: wrong }), /max_depth="deep": must be/)

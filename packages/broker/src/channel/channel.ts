@@ -97,6 +97,7 @@ export class Channel implements TimeEvents {
   readonly #retries: Retries<Channel>
   readonly #random: () => number
   readonly #missingKeys = new WarningThreshold()
+  readonly #overflows = new WarningThreshold()
   /** Undefined unless messages of a key go out one after another. */
   #order: KeyOrder | undefined
   /** Messages that only this channel gets have it for their due time. */
@@ -249,9 +250,19 @@ export class Channel implements TimeEvents {
     // What an ephemeral channel gets of the past is read from disk, so it costs no memory.
     const isReplaying = this.isEphemeral && this.#window.cursor < this.#replayEnd
     if (!isReplaying && this.#backlog.dropOldest()) {
+      if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnOfOverflow()
       this.#changed()
       this.#host.channelChanged(this)
     }
+  }
+
+  /** NSQ spills such a channel to disk, so its users do not expect it to drop messages. */
+  #warnOfOverflow(): void {
+    const { dropped } = this.#counts
+    if (!this.#overflows.advance(dropped)) return
+    const advice =
+      'An ephemeral topic keeps at most --mem-queue-size messages; use a durable topic to keep all'
+    this.#host.note('warn', `channel(${this.name}): dropped ${dropped} messages so far. ${advice}`)
   }
 
   // ---- Answers --------------------------------------------------------------------------------------------------

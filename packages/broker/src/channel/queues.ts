@@ -4,7 +4,7 @@ import { assert } from '../assert.ts'
 
 const NOTHING = new Float64Array(0)
 const SMALLEST = 16
-const NOT_EMPTY = 'nothing is taken from an empty queue'
+const NOT_EMPTY = 'the queue is not empty'
 
 /** A queue of numbers, first in, first out. */
 export class NumberQueue {

@@ -33,7 +33,7 @@ export function settleBuried(topics: readonly Topic[], ackAfter: AckAfter): void
     } catch (error) {
       dead.note(
         'error',
-        `letters cannot be read, some messages may die twice - ${(error as Error).message}`,
+        `failed to read dead letters, some messages may be dead-lettered twice - ${(error as Error).message}`,
       )
     }
   }

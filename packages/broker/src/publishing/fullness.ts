@@ -86,6 +86,6 @@ export function refuseWhenFull(topic: Topic): void {
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
     const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
     const most = channelTable.maxDepth.write(maxDepth)
-    throw new TopicFull(`${where} is full: ${waiting} wait, max_depth is ${most}`)
+    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${most}`)
   }
 }

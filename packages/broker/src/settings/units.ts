@@ -1,7 +1,5 @@
 // How durations and sizes are written in settings.json and API responses. Earlier releases must be able to read them.
 
-export { parseDuration as parseSpan } from '@tsq/protocol'
-
 type Units = Readonly<Record<string, number>>
 
 const SECOND = 1_000

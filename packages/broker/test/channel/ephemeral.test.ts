@@ -137,6 +137,8 @@ test('a channel of an ephemeral topic keeps no more than --mem-queue-size', () =
   for (let i = 1; i <= 100; i++) publish(broker, `m${i}`)
   assert.equal(lasting.stats().depth, 10)
   assert.equal(lasting.stats().droppedCount, 90)
+  assert.equal(broker.notes.length, 2)
+  assert.match(broker.notes[1]!, /dropped 10 messages so far.*use a durable topic/)
   const consumer = consume(broker, 'lasting')
   broker.run()
   assert.deepEqual(consumer.takeBodies(), bodies(91, 100))

@@ -26,7 +26,7 @@ test('a topic takes no publishes while a channel is full', () => {
   // Looked at once a turn, and a batch is taken as a whole.
   broker.mpub(bodies(1, 2))
   broker.mpub(bodies(3, 5))
-  assert.equal(why(broker), 't/c is full: 5 wait, max_depth is 3')
+  assert.equal(why(broker), 't/c is full: 5 waiting, max_depth is 3')
   assert.equal(broker.t.stats().refusedCount, 1)
   assert.equal(other.take().length, 5)
   // What is in flight does not wait.
@@ -53,7 +53,7 @@ test('deferred and requeued messages count, and so does what a paused topic hold
 test('a topic without channels counts as one', () => {
   const refusing = new MemoryBroker({ topics: [{ match: 't', max_depth: 3 }] })
   refusing.mpub(bodies(1, 3))
-  assert.equal(why(refusing), 't is full: 3 wait, max_depth is 3')
+  assert.equal(why(refusing), 't is full: 3 waiting, max_depth is 3')
 
   const topics = [{ match: 't', max_depth: 3, when_full: 'drop_oldest' }]
   const dropping = new MemoryBroker({ topics })
@@ -163,7 +163,7 @@ test('bytes are those of the log from the cursor on', () => {
     taken += 1
   }
   assert.equal(taken, 11)
-  assert.match(why(broker), /^t\/c is full: 11\d{4} bytes wait, max_depth is 100KB$/)
+  assert.match(why(broker), /^t\/c is full: 11\d{4} bytes waiting, max_depth is 100KB$/)
   broker.t.changeSettings({ when_full: 'drop_oldest' })
   for (let i = 0; i < 20; i++) broker.pub(body)
   const { depth, droppedCount } = broker.c.stats()

@@ -15,7 +15,7 @@ test('a topic that a newer version wrote stops the start', () => {
   broker.files.replace(`${FOLDER}/topic.json`, encodeChecked(state), true)
   assert.throws(() => broker.afterKill(), {
     name: NewerFormat.name,
-    message: 'topic t was written by a newer tsq (format 3, this one knows 2)',
+    message: 'topic t was written by a newer tsq (format 3, this version supports up to 2)',
   })
 })
 

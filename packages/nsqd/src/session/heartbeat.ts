@@ -54,7 +54,7 @@ export class Heartbeat {
       stuckSinceMs !== undefined && now - Math.max(stuckSinceMs, this.#judgesFromMs) >= interval
     const deadlineMs = Math.max(heardMs, this.#judgesFromMs) + 2 * interval
     if (isStuck || now >= deadlineMs) {
-      this.#peer.drop(isStuck ? 'takes nothing more' : 'is silent')
+      this.#peer.drop(isStuck ? 'stopped reading' : 'missed two heartbeats')
       return
     }
     if (now >= this.#nextBeatMs) {

@@ -40,7 +40,7 @@ import type { Transport, Upgrades } from './transport.ts'
 
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
 const BAD_PROTOCOL = encodeError('E_BAD_PROTOCOL')
-const INTERNAL_ERROR = encodeError('E_INVALID internal error, told in the log of nsqd')
+const INTERNAL_ERROR = encodeError('E_INVALID internal error, see the nsqd log')
 const MAGIC_TIMEOUT_MS = 10_000
 /** A peer with more unread bytes than this is not read from until it has read some. */
 const MAX_UNREAD_BYTES = 1024 * 1024
@@ -129,12 +129,12 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     })
     this.#reader = this.#makeReader()
     this.#heartbeat = new Heartbeat(host.clock, this)
-    const giveUp = (): void => this.drop('sent no magic')
+    const giveUp = (): void => this.drop('did not send the protocol magic in time')
     this.#cancelTimer = host.clock.after(MAGIC_TIMEOUT_MS, giveUp)
     transport.start({
       onBytes: (bytes) => this.#read(bytes),
       onEnd: () => this.#reader.end(),
-      onBroken: (why) => this.drop(`sent what cannot be read: ${why}`),
+      onBroken: (why) => this.drop(`sent invalid data: ${why}`),
       onError: (error) => this.#log('debug', `connection failed - ${error.message}`),
       onClosed: () => this.#closed(),
     })
@@ -154,7 +154,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
       },
       refuse: (error: unknown) => this.#refuse(error),
       refuseLine: () => {
-        this.#log('info', 'closing, the client sent a line without an end')
+        this.#log('info', 'closing, the client sent an overlong or truncated command line')
         this.#fail(undefined)
       },
       ended: () => this.#ended(),
@@ -261,7 +261,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#reader.lookSoon()
     const start = doAll(findStart(topic, place))
     if (start !== undefined) return start
-    throw new ProtocolError('E_INVALID', `SUB from a ${place.kind} that is not there`)
+    throw new ProtocolError('E_INVALID', `SUB from: ${place.kind} not found`)
   }
 
   /** Creates the topic if necessary, which may take long. */
@@ -379,7 +379,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   }
 
   closeForMemory(): void {
-    this.drop('and others hold more than --connection-bytes together, it the most')
+    this.drop('has the largest buffers and --connection-bytes is exceeded')
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------

@@ -86,7 +86,7 @@ void test('a full topic refuses publishes over TCP and HTTP, and counts them', a
   const client = await Client.open(nsqd.tcpAddress)
   assert.equal(
     await client.publish('t', 'f'),
-    'E_PUB_FAILED PUB failed t is full: 3 wait, max_depth is 2',
+    'E_PUB_FAILED PUB failed t is full: 3 waiting, max_depth is 2',
   )
   const [topic] = ((await getJson(nsqd, '/stats?format=json')) as { topics: object[] }).topics
   assert.equal((topic as { refused_count: number }).refused_count, 3)

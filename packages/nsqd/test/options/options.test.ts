@@ -70,7 +70,7 @@ describe('the options of nsqd', () => {
     for (const name of ['a b', '', 'a#ephemeral']) {
       const given = resolve(['--new-topic-channel=archive', `--new-topic-channel=${name}`])
       if (given.kind !== 'error') assert.fail(given.kind)
-      assert.match(given.message, /no lasting channel can be named/)
+      assert.match(given.message, /must be a valid durable channel name/)
     }
   })
 })

@@ -211,7 +211,7 @@ test('a backlog that was taken over fills nobody’s max_depth', async () => {
   broker.run()
   broker.publish('t', 'five')
   broker.run()
-  assert.throws(() => broker.publish('t', 'six'), { message: /2 wait, max_depth is 2$/ })
+  assert.throws(() => broker.publish('t', 'six'), { message: /2 waiting, max_depth is 2$/ })
   broker.topic('t').changeSettings({ when_full: 'drop_oldest' })
   broker.publish('t', 'six')
   broker.run()

@@ -46,7 +46,7 @@ test('a silent peer is dropped after two intervals, not later', () => {
   clock.advance(2_299)
   assert.deepEqual([peer.beats, peer.dropped], [2, undefined])
   clock.advance(1)
-  assert.equal(peer.dropped, 'is silent')
+  assert.equal(peer.dropped, 'missed two heartbeats')
 })
 
 test('a peer that takes nothing for an interval is dropped', () => {
@@ -56,7 +56,7 @@ test('a peer that takes nothing for an interval is dropped', () => {
   assert.equal(peer.dropped, undefined)
   peer.heardMs = clock.now()
   clock.advance(1_000)
-  assert.equal(peer.dropped, 'takes nothing more')
+  assert.equal(peer.dropped, 'stopped reading')
 })
 
 test('while the process stood still nobody was silent or stuck', () => {
@@ -70,5 +70,5 @@ test('while the process stood still nobody was silent or stuck', () => {
   clock.advance(1_999)
   assert.equal(peer.dropped, undefined)
   clock.advance(1)
-  assert.equal(peer.dropped, 'is silent')
+  assert.equal(peer.dropped, 'missed two heartbeats')
 })

@@ -251,7 +251,7 @@ export class Delivery {
     const { count, from, to } = this.#lost
     this.#lost = undefined
     const which = count === 1 ? `message ${from}` : `${count} messages from ${from} to ${to}`
-    this.#host.note('error', `${which} can no longer be read and will not come again`)
+    this.#host.note('error', `${which} cannot be read from disk and will not be redelivered`)
   }
 
   /** Marks a message as delivered again. One that meets a defect goes behind the others, should it do so every time. */

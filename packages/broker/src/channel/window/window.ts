@@ -416,7 +416,7 @@ export class Window {
   #slotOf(sequence: number): number {
     if (this.#isKeptInRing(sequence)) return sequence & this.#mask
     const slot = this.stragglers.find(sequence)
-    assert(slot !== -1, 'only what is unsettled is looked up or changed')
+    assert(slot !== -1, 'only unsettled messages are accessed')
     return slot
   }
 

@@ -17,7 +17,7 @@ export function processMetrics(metrics: Metrics): void {
   })
   metrics.histogram({
     name: 'nsqd_event_loop_delay_seconds',
-    help: 'how late the event loop was, looked at every 20 ms from the first scrape on',
+    help: 'event loop delay, sampled every 20 ms after the first scrape',
     read: () => eventLoopDelays(),
   })
   metrics.counter({

@@ -20,15 +20,15 @@ const MS_PER_SECOND = 1_000
 const GREATEST = /_oldest_message_age_seconds$|_drain_seconds$/
 
 const topicGauges: readonly Figure<Topic, TopicStats>[] = [
-  ['nsqd_topic_depth', 'messages that no channel has been given', (stats) => stats.depth],
+  ['nsqd_topic_depth', 'messages not yet passed to any channel', (stats) => stats.depth],
   [
     'nsqd_topic_backend_depth',
-    'those of them that are on disk only',
+    'waiting messages that are not cached in memory',
     (stats) => stats.backendDepth,
   ],
   ['nsqd_topic_paused', '1 while paused', (_, topic) => Number(topic.isPaused)],
   ['nsqd_topic_channels', 'channels', (_, topic) => topic.channels.size],
-  ['nsqd_topic_segments', 'files of the log', (_, topic) => topic.log.segmentCount],
+  ['nsqd_topic_segments', 'log segment files', (_, topic) => topic.log.segmentCount],
   ['nsqd_topic_disk_bytes', 'bytes of the log on disk', (_, topic) => topic.log.diskBytes],
   [
     'nsqd_topic_tail_bytes',
@@ -37,12 +37,12 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   ],
   [
     'nsqd_topic_oldest_message_age_seconds',
-    'since the oldest message was published that no channel has been given',
+    'age of the oldest message not yet passed to any channel',
     (_, __, lag) => secondsOf(lag.oldestMs),
   ],
   [
     'nsqd_topic_retained_bytes',
-    'bytes of history on disk, which every channel is past',
+    'bytes of history retained on disk for replay',
     (_, topic) => topic.past.bytes,
     (topic) => topic.retention.keepsHistory,
   ],
@@ -56,7 +56,7 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
 
 const topicCounters: readonly Figure<Topic, TopicStats>[] = [
   ['nsqd_topic_messages_total', 'messages published', (stats) => stats.messageCount],
-  ['nsqd_topic_message_bytes_total', 'bytes of their bodies', (stats) => stats.messageBytes],
+  ['nsqd_topic_message_bytes_total', 'message body bytes published', (stats) => stats.messageBytes],
   [
     'nsqd_topic_refused_total',
     'messages refused because max_depth was reached',
@@ -65,7 +65,7 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
   ],
   [
     'nsqd_topic_duplicates_total',
-    'publishes answered OK but not stored again',
+    'duplicate messages acknowledged but not stored',
     (stats) => stats.duplicateCount,
     (topic) => topic.intake.knowsDuplicates,
   ],
@@ -78,32 +78,32 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
 ]
 
 const channelGauges: readonly Figure<Channel, ChannelStats>[] = [
-  ['nsqd_channel_depth', 'messages that wait for delivery', (stats) => stats.depth],
+  ['nsqd_channel_depth', 'messages waiting for delivery', (stats) => stats.depth],
   [
     'nsqd_channel_backend_depth',
-    'those of them that are on disk only',
+    'waiting messages that are not cached in memory',
     (stats) => stats.backendDepth,
   ],
-  ['nsqd_channel_in_flight', 'messages delivered, unanswered', (stats) => stats.inFlightCount],
   [
-    'nsqd_channel_deferred',
-    'messages that wait for their due time',
-    (stats) => stats.deferredCount,
+    'nsqd_channel_in_flight',
+    'messages delivered and not yet finished or requeued',
+    (stats) => stats.inFlightCount,
   ],
+  ['nsqd_channel_deferred', 'messages waiting for a delay to end', (stats) => stats.deferredCount],
   [
     'nsqd_channel_held',
-    'messages that wait for another one with the same key',
+    'messages waiting for an earlier message with the same key',
     (stats) => stats.heldCount,
     (channel) => channel.settings.orderBy !== 'off',
   ],
   [
     'nsqd_channel_oldest_message_age_seconds',
-    'since the oldest message that waits was published',
+    'age of the oldest waiting message',
     (_, __, lag) => secondsOf(lag.oldestMs),
   ],
   [
     'nsqd_channel_drain_seconds',
-    'until nothing waits, at the pace of the last looks; +Inf while the depth does not shrink',
+    'estimated time until the backlog is empty, at the recent rate; +Inf while the depth does not shrink',
     (_, __, lag) => secondsOf(lag.drainMs),
   ],
   ['nsqd_channel_clients', 'consumers', (_, channel) => channel.subscribers.length],
@@ -117,7 +117,7 @@ const channelCounters: readonly Figure<Channel, ChannelStats>[] = [
   ['nsqd_channel_timeouts_total', 'deliveries that timed out', (stats) => stats.timeoutCount],
   [
     'nsqd_channel_dropped_total',
-    'messages dropped: channel emptied, sampled away, or more than it may keep',
+    'messages dropped by emptying, sampling or a depth limit',
     (stats) => stats.droppedCount,
   ],
   [

@@ -141,7 +141,7 @@ const ignore = (): void => undefined
 /** Passes on what only a mistake in nsqd can log. */
 function defectLogger(onDefect: (text: string) => void): Logger {
   const error = (text: string): void => {
-    if (/internal error|must always hold|^client .*\n +at /.test(text)) onDefect(text)
+    if (/internal error|invariant violated|^client .*\n +at /.test(text)) onDefect(text)
   }
   const logger: Logger = {
     level: 'error',
