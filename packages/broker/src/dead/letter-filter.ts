@@ -10,10 +10,13 @@ import {
 
 import { type Failure, FAILURES } from '../channel/failures.ts'
 import { JsonPointer } from '../json-pointer.ts'
+import { JsonValue } from '../json-value.ts'
 import type { FoundFrame } from '../peek/log-reader.ts'
 import { isPointer } from '../settings/kinds.ts'
 
 const POINTER = 'json:'
+const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
+const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
 
 /** What `where=` may say. */
 export const WHERE = 'json:/path=value'
@@ -58,7 +61,9 @@ export class LetterFilter {
     if (where !== undefined) this.#pointer = new JsonPointer(where.pointer)
     // A user need not know whether a number or a string is in the body.
     const value = where?.value ?? ''
-    this.#values = new Set([value, JSON.stringify(value)])
+    const spellings = [JSON.stringify(value)]
+    if (JSON_NUMBER.test(value) || JSON_STRING.test(value)) spellings.push(value)
+    this.#values = new Set(spellings.map((json) => canonical(Buffer.from(json))))
   }
 
   /** Whether all letters are meant. */
@@ -76,7 +81,7 @@ export class LetterFilter {
     const at = start + MESSAGE_BODY_OFFSET
     const body = hasHeaders ? at + extensionBytesAt(frames, at) : at
     if (!pointer.find(frames, body, start + frameBytesAt(frames, start))) return false
-    return this.#values.has(frames.toString('utf8', pointer.start, pointer.end))
+    return this.#values.has(canonical(frames.subarray(pointer.start, pointer.end)))
   }
 
   #hasId(ids: ReadonlySet<string>, frames: Buffer, start: number, hasHeaders: boolean): boolean {
@@ -85,6 +90,12 @@ export class LetterFilter {
     const deadId = headerOf(this.#deadId, frames, start, hasHeaders)
     return deadId !== undefined && ids.has(deadId.slice(0, MESSAGE_ID_BYTES))
   }
+}
+
+function canonical(json: Buffer): string {
+  const value = new JsonValue()
+  value.read(json, 0, json.length)
+  return Buffer.from(value.bytes.subarray(value.start, value.end)).toString('latin1')
 }
 
 function headerOf(

@@ -136,6 +136,13 @@ test('letters are chosen by a value in the body, whether it is a number or a str
   assert.equal(broker.channel(DEAD, 'kept').stats().depth, 2)
 })
 
+test('a value in the body matches however its encoder wrote it', async () => {
+  const customers = ['"A&B"', '"A\\u0026B"', '7.0', '"7.0"']
+  const broker = withLetters(customers.map((id) => `{"customer":{"id":${id}}}`))
+  assert.deepEqual(await giveBack(broker, where('A&B')), { count: 2, left: 0 })
+  assert.deepEqual(await giveBack(broker, where('7')), { count: 1, left: 0 })
+})
+
 test('letters are chosen by why the message died, by its id and by their own', async () => {
   const broker = withLetters(bodies(1, 4))
   const listed = await pileOf(broker).list(ALL, { limit: 3, maxBytes: 1 })
