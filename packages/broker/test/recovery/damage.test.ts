@@ -130,8 +130,8 @@ test('messages that waited for another delivery and are lost are told in one lin
   files.put(file!, first)
   const broker = new ManualBroker(files)
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['one'])
-  const lost = broker.notes.filter((note) => note.includes('can no longer be read'))
+  const lost = broker.notes.filter((note) => note.includes('will not be redelivered'))
   assert.deepEqual(lost, [
-    `TOPIC(${TOPIC}): 3 messages from 2 to 4 can no longer be read and will not come again`,
+    `TOPIC(${TOPIC}): 3 messages from 2 to 4 cannot be read from disk and will not be redelivered`,
   ])
 })

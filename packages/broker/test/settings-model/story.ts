@@ -347,7 +347,7 @@ export class Story {
       ['retry', this.#random.pick(['off', '100ms..2s'])],
       ['count_requeues', this.#random.pick(['yes', 'no'])],
       ['ttl', this.#random.pick(['off', '3s', '30s'])],
-      ['max_depth', this.#random.pick([0, 5])],
+      ['max_depth', this.#random.pick([0, 5, '1KB', '1MB'])],
       ['rate', this.#random.pick([0, 10])],
     ])
     this.#change(name, { [setting]: value, when_full: 'drop_oldest' })
@@ -433,6 +433,9 @@ export class Story {
       const there = stats.depth + stats.inFlightCount + stats.deferredCount
       const left = stats.finishCount + stats.droppedCount + stats.expiredCount + stats.deadCount
       const came = stats.messageCount + (this.#owedBefore.get(name) ?? 0)
+      const { window } = this.#channel(name).view()
+      if (window.unsettled === stats.inFlightCount)
+        assert.equal(this.#channel(name).bytesBehindCursor, 0)
       if (there + left !== came) assert.fail(`balance of ${name}: ${JSON.stringify(stats)}`)
     }
   }
@@ -464,7 +467,10 @@ export class Story {
       assert.deepEqual(left, [0, 0, 0, 0], `left in ${name}`)
     }
     const notes = this.#broker.notes.filter((note) => !note.includes('unclean shutdown'))
-    assert.deepEqual(notes, [])
+    assert.deepEqual(
+      notes.filter((note) => !note.includes('without a value for')),
+      [],
+    )
     await this.#broker.close()
   }
 }

@@ -123,7 +123,7 @@ describe('a check of a data path', () => {
     const { crc: _, ...state } = JSON.parse(fs.readFileSync(file, 'utf8')) as { crc: number }
     fs.writeFileSync(file, JSON.stringify({ ...state, version: 3 }))
     fs.writeFileSync(path.join(folderOf(dataPath), 'settings.json'), '{')
-    const newer = 'was written by a newer tsq (format 3, this one knows 2)'
+    const newer = 'was written by a newer tsq (format 3, this version supports up to 2)'
     const [first, second] = await problemsOf(dataPath)
     assert.equal(first, `topic.json ${newer}: on startup, nsqd exits with an error`)
     assert.equal(

@@ -13,17 +13,17 @@ export function brokerMetrics(metrics: Metrics, nsqd: Nsqd): void {
   })
   metrics.gauge({
     name: 'nsqd_healthy',
-    help: '1 while the disk takes what is written',
+    help: '1 while the disk is writable',
     read: () => Number(nsqd.health === 'OK'),
   })
   metrics.gauge({
     name: 'nsqd_disk_free_bytes',
-    help: 'room left on the file system of the data path',
+    help: 'free space on the file system of the data path',
     read: () => nsqd.disk.free ?? [],
   })
   metrics.gauge({
     name: 'nsqd_disk_size_bytes',
-    help: 'size of that file system',
+    help: 'size of the file system of the data path',
     read: () => nsqd.disk.size ?? [],
   })
   metrics.gauge({ name: 'nsqd_topics', help: 'topics', read: () => nsqd.broker.size })
@@ -38,7 +38,7 @@ export function brokerMetrics(metrics: Metrics, nsqd: Nsqd): void {
   })
   metrics.gauge({
     name: 'nsqd_clients',
-    help: 'connections, by what they have done: subscribed, else published, else nothing',
+    help: 'open connections, by whether they have subscribed, only published, or done neither',
     labelNames: ['role'],
     read: () => clientsByRole(nsqd),
   })
@@ -84,7 +84,7 @@ function logMetrics(metrics: Metrics, nsqd: Nsqd): void {
   })
   metrics.counter({
     name: 'nsqd_log_lost_messages_total',
-    help: 'messages skipped because the disk could not give them back',
+    help: 'messages skipped because they could not be read from disk',
     read: () => figures.lostMessages,
   })
   metrics.counter({
@@ -99,12 +99,12 @@ function logMetrics(metrics: Metrics, nsqd: Nsqd): void {
   })
   metrics.histogram({
     name: 'nsqd_log_write_seconds',
-    help: 'how long handing a commit to the operating system took',
+    help: 'duration of log writes',
     read: () => figures.writeTimes,
   })
   metrics.histogram({
     name: 'nsqd_log_sync_seconds',
-    help: 'how long a sync took',
+    help: 'duration of log syncs',
     read: () => figures.syncTimes,
   })
 }
