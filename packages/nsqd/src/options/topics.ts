@@ -12,7 +12,7 @@ export const topicsOption = {
   topics: tables({
     flag: 'topics',
     group: 'Topics',
-    doc: 'settings of the topics whose names match a pattern, one [[topics]] for each pattern; later ones win. What is said of a single topic or channel while nsqd runs goes before them',
+    doc: 'settings for topics that match a pattern, one [[topics]] table per pattern. Later tables override earlier ones, and settings changed at runtime override all',
   }),
 }
 
