@@ -34,7 +34,11 @@ test('all packages, and what they depend on of ours, have one version', () => {
 test('the root, which a git URL installs, has the commands and dependency versions of the packages', () => {
   const { bin = {}, dependencies = {} } = manifestOf('.')
   assert.deepEqual(Object.keys(bin), Object.keys(manifestOf('packages/tsq').bin!))
+  const used = {
+    ...manifestOf('packages/nsqd').dependencies,
+    ...manifestOf('packages/daemon').dependencies,
+  }
   for (const [name, version] of Object.entries(dependencies)) {
-    assert.equal(version, manifestOf('packages/nsqd').dependencies![name], name)
+    assert.equal(version, used[name], name)
   }
 })

@@ -91,6 +91,9 @@ export class Machine {
     assert.equal(await this.run(`node main.mjs ${host}:${tcp}`), 'order 1\n')
     const { http } = daemons.find(({ name }) => name === 'nsqadmin')!
     assert.match(await (await fetch(`http://${host}:${http}/`)).text(), /id="root"/)
+    // A pattern loads the regular expression library, which is not in the bundle.
+    this.write('lines', '{"t":"1000","cmd":"PUB","topic":"orders","messages":[{"body":"x"}]}')
+    await this.run(`tsq replay --to=${host}:${tcp} '--topics=or[a-z]+' lines`)
     await this.#useFeeds(`${host}:${tcp}`)
     assert.equal((await cluster.stop()).code, 0, cluster.output)
     this.output += cluster.output

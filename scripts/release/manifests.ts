@@ -23,7 +23,7 @@ export function manifestOf(folder: string): Manifest {
 }
 
 /**
- * What npm installs beside the bundle: native addons, which it selects by platform, and the NATS client. The root's
- * package.json lists them, because an installation from a git URL reads that file.
+ * What npm installs beside the bundle: native addons, which it selects by platform, and libraries that load on demand.
+ * The root's package.json lists them, because an installation from a git URL reads that file.
  */
 export const INSTALLED: string[] = Object.keys(manifestOf('.').dependencies ?? {})
