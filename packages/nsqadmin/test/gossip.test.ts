@@ -33,6 +33,6 @@ test('a node that answers but is dead to others has its way to them cut', () => 
   assert.equal(texts.length, 2)
   assert.match(
     texts[1]!,
-    /^nsqd c:1 responds over HTTP, but is reported down by a:1: is the way .* open/,
+    /^nsqd c:1 responds over HTTP, but is reported down by a:1: check that UDP and TCP are open/,
   )
 })

@@ -52,7 +52,7 @@ void suite('settings', () => {
     const wrong: [object, RegExp][] = [
       [
         { rate: 'fast', when_full: 'panic' },
-        /rate="fast": must be 0\.1 to .*when_full="panic": must/,
+        /rate="fast": must be a number from 0\.1 to .*when_full="panic": must/,
       ],
       [{ retain: '7d' }, /retain: unknown/],
       [{}, /nothing is set/],
@@ -64,7 +64,10 @@ void suite('settings', () => {
       assert.match(String(message), problem)
     }
     const ofTopic = await admin.outcome(`PUT ${SETTINGS}&channel=channel-0`, { retain_for: '7d' })
-    assert.deepEqual(ofTopic, [400, 'INVALID_SETTING retain_for: can only be set on a topic, not on a channel'])
+    assert.deepEqual(ofTopic, [
+      400,
+      'INVALID_SETTING retain_for: can only be set on a topic, not on a channel',
+    ])
     assert.deepEqual(writes(), [])
   })
 

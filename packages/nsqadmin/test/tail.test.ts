@@ -48,7 +48,7 @@ void suite('a tail', () => {
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
     let text = ''
     while (!text.includes('event: problem')) text += (await reader.read()).value ?? ''
-    assert.ok(text.includes(`${bad} did not say`), text)
+    assert.ok(text.includes(`${bad} is excluded from the tail`), text)
     await reader.cancel()
     const { entries } = (await admin.ask('GET /api/audit')).json as {
       entries: { action: string; topic: string }[]

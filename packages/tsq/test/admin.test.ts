@@ -45,12 +45,12 @@ async function deadLetter(admin: Admin, targets: readonly Target[], count: numbe
   const consumers = targets.map(
     (nsqd) => new Consumer({ nsqd, topic: 'orders', channel: 'billing' }),
   )
-  const runs = consumers.map((one) => one.run((message) => message.requeue(0, { backoff: false })))
+  consumers.forEach((one) => one.run((message) => message.requeue(0, { backoff: false })))
   await until(
     'all are dead letters',
     async () => (await admin.listDeadLetters('orders', 'billing')).count === count,
   )
-  await Promise.all([...consumers.map((one) => one.close()), ...runs])
+  await Promise.all(consumers.map((one) => one.close()))
 }
 
 async function depths(admin: Admin): Promise<Record<string, number>> {

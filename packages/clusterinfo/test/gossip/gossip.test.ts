@@ -229,7 +229,10 @@ void suite('nodes that gossip', () => {
       encodeMessage({ kind: 'list', node, version: 9, at: 1, known: 1, topics })
     a.hear(list('b'))
     a.hear(list('c'))
-    assert.throws(() => a.hear(list('d')), /^RangeError: over 200 topics and channels of all nodes/)
+    assert.throws(
+      () => a.hear(list('d')),
+      /^RangeError: over 200 topics and channels in the cluster/,
+    )
     a.nodeLeft('b')
     a.hear(list('d'))
     const hearOf = (i: number): void => {

@@ -76,7 +76,7 @@ void test('says whether it is encrypted, and which node of several it has not re
   await second.start(aboutNode({ tcpPort: 1 }), () => new Map())
   await second.joined
   const text = lines.join('')
-  assert.match(text, /listening on \S+, not encrypted (no --gossip-key-file)/)
+  assert.match(text, /listening on \S+, not encrypted \(no --gossip-key-file\)/)
   assert.match(
     text,
     /joined, but 1 of the --gossip-join addresses unreachable: 127\S+ .*ECONNREFUSED/,
@@ -110,7 +110,7 @@ void test('who sends nonsense does not fill the log', async (t) => {
   const name = fool.members().find((one) => one.name !== fool.self.name)!
   for (let i = 0; i < 100; i++) await fool.sendReliable(name, Buffer.from('nonsense'))
   await fool.sendReliable(name, Buffer.from([1, 1, 0, 0]))
-  const warnings = (): string[] => lines.filter((line) => line.includes('told what no node'))
+  const warnings = (): string[] => lines.filter((line) => line.includes('sent an invalid message'))
   await until('it is warned', () => warnings().length > 0)
   assert.equal(warnings().length, 1)
 })
