@@ -56,6 +56,24 @@ test('homes on a NATS cluster', async (t) => {
     assert.deepEqual(await homes.list(), [])
   })
 
+  await t.test('clusters with different names do not see each other', async () => {
+    await using eu = await connect(nats, { clusterName: 'eu' })
+    await using euTest = await connect(nats, { clusterName: 'eu_1' })
+    const clusters = [homes, eu.homes, euTest.homes]
+    for (const [i, cluster] of clusters.entries()) {
+      await cluster.create('1_same', 1, `key${i}`)
+      assert.equal(await cluster.stream('1_same').append(record(OWNER, 100 + i), 0), 1)
+    }
+    for (const [i, cluster] of clusters.entries()) {
+      assert.deepEqual(
+        (await cluster.list()).map(({ home, key }) => [home, key]),
+        [['1_same', `key${i}`]],
+      )
+      assert.equal((await cluster.lastOwner('1_same'))?.record.length, 100 + i)
+      await cluster.delete('1_same')
+    }
+  })
+
   await t.test('a record is taken only right behind the last one', async () => {
     await homes.create('1_place', 1, 'key')
     const stream = homes.stream('1_place')

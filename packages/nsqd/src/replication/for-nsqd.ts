@@ -44,6 +44,7 @@ export async function replicationFor(
         servers: listOf(options.replicateTo),
         credentials: options.replicateCredentials,
         tls,
+        clusterName: options.clusterName,
         monitor: listOf(options.replicateMonitor),
         name: `nsqd ${addresses().tcp}`,
         logger,

@@ -31,6 +31,14 @@ export const replicationOptions = {
     group: GROUP,
     doc: 'monitoring addresses of these NATS servers, with commas, to make sure that they sync what they acknowledge: http://a:8222,http://b:8222',
   }),
+  clusterName: text({
+    flag: 'cluster-name',
+    default: '',
+    group: GROUP,
+    check: (name) =>
+      /^[\w-]{0,64}$/.test(name) ? undefined : 'must be at most 64 letters, digits, "-" or "_"',
+    doc: 'separates clusters that share a NATS account: a node adopts only the backlog of nodes with the same name',
+  }),
   replicatedTopics: text({
     flag: 'replicated-topics',
     default: '*',

@@ -10,10 +10,9 @@ import {
 } from '../home/homes.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse } from './api.ts'
+import { Names } from './names.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
 
-const PREFIX = 'TSQ_'
-const HOMES = 'tsq.home.*'
 const ANY_SUBJECT = '>'
 /** A server that took a record this lately is not cut off. Each node writes one every 3 s. */
 const WELL_MS = 4_000
@@ -32,17 +31,19 @@ interface StreamList {
   readonly missing?: readonly string[] | null
 }
 
-/** Homes as streams of a JetStream cluster. A home is `TSQ_<home>`, and its records have the numbers of their messages. */
+/** Homes as streams of a JetStream cluster. Records have the numbers of their messages. */
 export class JetStreamHomes implements Homes {
   readonly #nats: NatsRequests
   readonly #now: () => number
+  readonly #names: Names
   /** Why the last record was not taken; empty if it was, or had lost its place. */
   error = ''
   reserve: Reserve | undefined
   /** When a record was last taken, of any home. */
   #takenMs = -Infinity
 
-  constructor(nats: NatsRequests, now = () => performance.now()) {
+  constructor(nats: NatsRequests, now = () => performance.now(), clusterName = '') {
+    this.#names = new Names(clusterName)
     this.#nats = nats
     this.#now = now
   }
@@ -64,7 +65,7 @@ export class JetStreamHomes implements Homes {
     let total: number | undefined
     for (let offset = 0; offset < (total ?? 1);) {
       // The library's list omits streams without a leader, which would then count as deleted.
-      const query = JSON.stringify({ subject: HOMES, offset })
+      const query = JSON.stringify({ subject: this.#names.recordSubject('*'), offset })
       const page = parseResponse(
         await this.#nats.request('$JS.API.STREAM.LIST', query),
       ) as StreamList
@@ -74,20 +75,24 @@ export class JetStreamHomes implements Homes {
       offset += page.limit
       const leaderless = new Set(page.missing ?? [])
       for (const { config, state } of page.streams ?? []) {
-        if (leaderless.has(config.name) || !config.name.startsWith(PREFIX)) continue
-        views.push(viewOf(config, state))
+        const home = this.#names.homeOf(config.name)
+        if (home !== undefined && !leaderless.has(config.name))
+          views.push(viewOf(home, config, state))
       }
-      for (const name of leaderless) if (name.startsWith(PREFIX)) views.push(leaderlessView(name))
+      for (const name of leaderless) {
+        const home = this.#names.homeOf(name)
+        if (home !== undefined) views.push(leaderlessView(home))
+      }
     }
     return views
   }
 
   async create(home: string, nodeId: number, key: string): Promise<void> {
-    const name = PREFIX + home
+    const name = this.#names.stream(home)
     try {
       await this.#nats.streams.add({
         name,
-        subjects: [recordSubject(home), ownerSubject(home)],
+        subjects: [this.#names.recordSubject(home), this.#names.ownerSubject(home)],
         retention: 'limits',
         discard: 'new',
         storage: 'file',
@@ -111,7 +116,7 @@ export class JetStreamHomes implements Homes {
   async delete(home: string): Promise<void> {
     this.reserve?.discard(home)
     try {
-      await this.#nats.streams.delete(PREFIX + home)
+      await this.#nats.streams.delete(this.#names.stream(home))
     } catch (error) {
       if (codeOf(error) !== ERROR.noStream) throw error
     }
@@ -119,7 +124,7 @@ export class JetStreamHomes implements Homes {
 
   async purge(home: string, number: number): Promise<void> {
     // NATS takes 0 for "all of them".
-    if (number > 0) await this.#nats.streams.purge(PREFIX + home, { seq: number })
+    if (number > 0) await this.#nats.streams.purge(this.#names.stream(home), { seq: number })
   }
 
   stream(home: string): HomeStream {
@@ -134,12 +139,12 @@ export class JetStreamHomes implements Homes {
   }
 
   lastOwner(home: string): Promise<StoredRecord | undefined> {
-    return this.#find(home, { last_by_subj: ownerSubject(home) })
+    return this.#find(home, { last_by_subj: this.#names.ownerSubject(home) })
   }
 
   async read(home: string, from: number): Promise<StoredRecord[]> {
     const wanted = { seq: Math.max(from, 1), batch: READ_RECORDS, max_bytes: READ_BYTES }
-    const subject = `$JS.API.DIRECT.GET.${PREFIX}${home}`
+    const subject = `$JS.API.DIRECT.GET.${this.#names.stream(home)}`
     const answers = await this.#nats.requestMany(subject, JSON.stringify(wanted))
     const records: StoredRecord[] = []
     for (const { status, description, number, bytes } of answers) {
@@ -152,9 +157,11 @@ export class JetStreamHomes implements Homes {
   }
 
   async #append(home: string, record: Uint8Array, last: number): Promise<number | undefined> {
-    const subject = isOfOwner(record) ? ownerSubject(home) : recordSubject(home)
+    const subject = isOfOwner(record)
+      ? this.#names.ownerSubject(home)
+      : this.#names.recordSubject(home)
     const headers = {
-      'Nats-Expected-Stream': PREFIX + home,
+      'Nats-Expected-Stream': this.#names.stream(home),
       'Nats-Expected-Last-Sequence': String(last),
     }
     let number: number | undefined
@@ -180,7 +187,7 @@ export class JetStreamHomes implements Homes {
     which: MsgRequest | { seq: number; next_by_subj: string },
   ): Promise<StoredRecord | undefined> {
     try {
-      const found = await this.#nats.streams.getMessage(PREFIX + home, which)
+      const found = await this.#nats.streams.getMessage(this.#names.stream(home), which)
       return found === null ? undefined : { number: found.seq, record: Buffer.from(found.data) }
     } catch (error) {
       if (codeOf(error) === ERROR.noStream)
@@ -190,14 +197,6 @@ export class JetStreamHomes implements Homes {
   }
 }
 
-function recordSubject(home: string): string {
-  return `tsq.home.${home}`
-}
-
-function ownerSubject(home: string): string {
-  return `tsq.owner.${home}`
-}
-
 /** Whether a term begins or ends with this record. Those have a subject of their own, under which the last one is found. */
 function isOfOwner(record: Uint8Array): boolean {
   const kind = record[RECORD_HEADER_BYTES]
@@ -205,12 +204,13 @@ function isOfOwner(record: Uint8Array): boolean {
 }
 
 function viewOf(
-  { name, metadata = {} }: StreamInfo['config'],
+  home: string,
+  { metadata = {} }: StreamInfo['config'],
   state: StreamInfo['state'],
 ): HomeView {
   const { messages, bytes, first_seq: first, last_seq: last } = state
   return {
-    home: name.slice(PREFIX.length),
+    home,
     nodeId: Number(metadata['node_id']),
     key: metadata['key'] ?? '',
     // A stream that never had a message says that its first is 0.
@@ -223,8 +223,7 @@ function viewOf(
 }
 
 /** Little is known of a home without a leader: its name, which begins with the node's id. */
-function leaderlessView(name: string): HomeView {
-  const home = name.slice(PREFIX.length)
+function leaderlessView(home: string): HomeView {
   const nodeId = Number.parseInt(home, 10)
   return { home, nodeId, key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
 }

@@ -57,6 +57,8 @@ export interface NatsOptions {
   readonly tls: SecureContextOptions
   /** Monitoring addresses of the same servers, to make sure that they sync. */
   readonly monitor: readonly string[]
+  /** `--cluster-name`; empty by default. */
+  readonly clusterName?: string
   /** Under which NATS lists the connection. */
   readonly name: string
   readonly logger: Logger
@@ -76,7 +78,7 @@ export async function connectHomes(options: NatsOptions): Promise<NatsHomes> {
 /** The homes on a NATS cluster, and the connection to one of its servers. */
 export class NatsHomes implements NatsRequests, AsyncDisposable {
   readonly presence = new NatsPresence()
-  readonly homes = new JetStreamHomes(this)
+  readonly homes: JetStreamHomes
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
@@ -92,6 +94,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   private constructor(options: NatsOptions) {
     this.#options = options
+    this.homes = new JetStreamHomes(this, undefined, options.clusterName)
     this.#servers = options.servers.map((text) => {
       const address = parseNatsAddress(text)
       if (address !== undefined) return address
