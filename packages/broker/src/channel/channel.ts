@@ -269,10 +269,12 @@ export class Channel implements TimeEvents {
 
   /** Like the other answers, takes the 16 bytes of the id at `offset` of `source`, which is borrowed for the call. */
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+    const adopted = this.joined?.finish(subscriber, source, offset)
+    if (adopted === 'done') return adopted
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = this.latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
     const outcome = this.#window.finish(sequence, subscriber.id)
-    if (outcome !== 'done') return this.joined?.finish(subscriber, source, offset) ?? outcome
+    if (outcome !== 'done') return adopted ?? outcome
     this.#counts.finished += 1
     this.latency?.record(publishedAt)
     this.#answered(subscriber)
@@ -290,11 +292,11 @@ export class Channel implements TimeEvents {
     delayMs: number,
     counts = true,
   ): AnswerOutcome {
+    const adopted = this.joined?.requeue(subscriber, source, offset, delayMs, counts)
+    if (adopted === 'done') return adopted
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
-    if (outcome !== 'done') {
-      return this.joined?.requeue(subscriber, source, offset, delayMs, counts) ?? outcome
-    }
+    if (outcome !== 'done') return adopted ?? outcome
     this.#counts.requeued += 1
     this.#retries.failed(
       sequence,
@@ -317,9 +319,11 @@ export class Channel implements TimeEvents {
   }
 
   touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+    const adopted = this.joined?.touch(subscriber, source, offset)
+    if (adopted === 'done') return adopted
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
-    if (outcome !== 'done') return this.joined?.touch(subscriber, source, offset) ?? outcome
+    if (outcome !== 'done') return adopted ?? outcome
     // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
     const longestMs = Math.max(this.#limits.maxMsgTimeoutMs, subscriber.msgTimeoutMs)
     const cap = this.#window.deliveredAtOf(sequence) + longestMs
@@ -550,6 +554,16 @@ export class Channel implements TimeEvents {
   /** Messages below are settled, but for the stragglers. */
   get floor(): number {
     return this.#window.floor
+  }
+
+  /** Undefined without `order_by`. */
+  get order(): KeyOrder | undefined {
+    return this.#order
+  }
+
+  /** Whether the cursor has yet to reach some of the channel's messages. */
+  get hasUnread(): boolean {
+    return this.#host.log.holes.skip(this.#window.cursor) < this.#host.releasedSequence
   }
 
   get cursor(): number {

@@ -4,6 +4,7 @@ import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
 import { CHANNEL_DEFAULTS } from '../settings/said.ts'
 import type { Subscriber } from '../subscriber.ts'
 import type { Pumper } from '../turn.ts'
+import { AdoptedFirst } from './adopted-first.ts'
 import { StandIn } from './stand-in.ts'
 
 /**
@@ -17,10 +18,12 @@ export class JoinedChannel implements Pumper {
   readonly #adopted = new Map<Channel, Map<Subscriber, StandIn>>()
   /** All channels. Who has delivered goes to the end, so that a long backlog does not keep the others waiting. */
   readonly #order: Channel[]
+  readonly #adoptedFirst: AdoptedFirst
 
   constructor(own: Channel) {
     this.#own = own
     this.#order = [own]
+    this.#adoptedFirst = new AdoptedFirst(own)
     own.pumper = this
   }
 
@@ -36,12 +39,14 @@ export class JoinedChannel implements Pumper {
     channel.latency = this.#own.latency
     channel.isolation = this.#own.isolation
     this.#applyTo(channel)
+    this.#adoptedFirst.link([...this.adopted])
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
 
   /** One name has one set of rules, and its channels share the rate. Nothing adopted is dropped for `max_depth`. */
   applySettings(): void {
     for (const channel of this.adopted) this.#applyTo(channel)
+    this.#adoptedFirst.link([...this.adopted])
   }
 
   #applyTo(channel: Channel): void {
@@ -58,6 +63,7 @@ export class JoinedChannel implements Pumper {
     channel.pumper = channel
     for (const standIn of standIns.values()) channel.unsubscribe(standIn)
     this.#own.keepCountsOf(channel)
+    this.#adoptedFirst.link([...this.adopted])
     if (this.#adopted.size > 0) return
     this.#own.joined = undefined
     this.#own.pumper = this.#own
@@ -92,9 +98,13 @@ export class JoinedChannel implements Pumper {
         if (hasDelivered) this.#order.push(...this.#order.splice(this.#order.indexOf(channel), 1))
       }
     }
+    this.#adoptedFirst.update()
   }
 
-  // ---- Answers to what the own channel does not have in flight: undefined if no adopted one has it either --------
+  // ---- Answers: undefined if no adopted channel has the message in flight ---------------------------------------
+  //
+  // They are asked before the own channel. If it was restored from a backup of an adopted log, it still accepts that log's id
+  // prefix, but has other messages under the same sequence numbers.
 
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
     return this.#answer(subscriber, (channel, standIn) => channel.finish(standIn, source, offset))

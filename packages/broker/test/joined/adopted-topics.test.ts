@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
+import { Random, SEED } from '@tsq/testing'
 
 import { adopt, adoptAgain, otherNode } from '../support/adopting.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'
@@ -472,5 +473,89 @@ void suite('settings and replays of a topic that has adopted another', () => {
     own.advance(60_000)
     assert.equal(own.c.stats().expiredCount, 1_000)
     assert.equal(adopted.unsettled, 0)
+  })
+})
+
+/** The first letter of a name is its key. */
+const keyed = (name: string) => JSON.stringify([name[0], name])
+const nameIn = (body: string) => (JSON.parse(body) as string[])[1]!
+
+function orderedNodes(adoptedNames: string[], readyCount = 10) {
+  const { own, dead } = twoNodes(0, 0)
+  own.topic('t').changeSettings({ order_by: 'json:/0' })
+  dead.mpub(adoptedNames.map(keyed))
+  const adopted = adopt(own, dead)
+  const consumer = own.consume('c', { readyCount })
+  const held = new Map<string, string>()
+  const next = () => {
+    own.run()
+    return consumer
+      .take()
+      .map(({ id, body }) => {
+        held.set(nameIn(body), id)
+        return nameIn(body)
+      })
+      .toSorted()
+  }
+  const finish = (name: string) => {
+    assert.equal(own.channel('t', 'c').finish(consumer, Buffer.from(held.get(name)!), 0), 'done')
+    held.delete(name)
+  }
+  return { own, adopted, held, next, finish }
+}
+
+void suite('order_by across an adoption', () => {
+  void test('a key waits for its adopted messages, and other keys do not', () => {
+    const { own, next, finish } = orderedNodes(['a1', 'a2'])
+    own.mpub(['a3', 'b1'].map(keyed))
+    assert.deepEqual(next(), ['a1', 'b1'])
+    finish('a1')
+    assert.deepEqual(next(), ['a2'])
+    finish('a2')
+    assert.deepEqual(next(), ['a3'])
+  })
+
+  void test('a key stops waiting when the backlog goes to another node, or order_by is turned off', () => {
+    for (const isLost of [true, false]) {
+      const { own, adopted, next } = orderedNodes(['a1'])
+      own.pub(keyed('a2'))
+      assert.deepEqual(next(), ['a1'])
+      if (isLost) void adopted.close()
+      else own.topic('t').changeSettings({ order_by: 'off' })
+      assert.deepEqual(next(), ['a2'])
+    }
+  })
+
+  void test('every key stays in order under random publishes, finishes and drops', () => {
+    const random = new Random(SEED)
+    for (let round = 0; round < 100; round++) {
+      let count = 0
+      const make = () => `${random.pick(['a', 'b', 'c', 'd'])}${count++}`
+      const pending = new Set(Array.from({ length: random.between(1, 20) }, make))
+      const { own, held, next, finish } = orderedNodes([...pending], random.pick([1, 2, 10]))
+      const published: string[] = []
+      for (let step = 0; step < 40 || pending.size > 0; step++) {
+        if (step < 40 && random.chance(0.7)) {
+          published.push(make())
+          pending.add(published.at(-1)!)
+          own.pub(keyed(published.at(-1)!))
+        }
+        for (const name of next())
+          assert.equal(
+            name,
+            [...pending].find((one) => one[0] === name[0]),
+          )
+        assert.equal(held.size > 0, pending.size > 0, 'the channel is stalled')
+        if (published.length > 0 && random.chance(0.2)) {
+          const at = random.below(published.length)
+          if (own.channel('t', 'c').take([at + 1], false).length > 0) pending.delete(published[at]!)
+        }
+        if (held.size === 0 || random.chance(0.4)) continue
+        const done = random.pick([...held.keys()])
+        pending.delete(done)
+        finish(done)
+      }
+      assert.equal(own.channel('t', 'c').stats().depth, 0)
+    }
   })
 })

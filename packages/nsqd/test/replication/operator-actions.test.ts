@@ -275,3 +275,22 @@ for (const [what, nodeId, isOlder] of [
     assert.equal(homes.homes.size, 2)
   })
 }
+
+test('after a restore, a FIN for an adopted message does not finish a new one of the same number', async () => {
+  const { homes, first } = await twoNodes()
+  const backup = await end(first, 'shutdown')
+  const next = new TestNode(1, homes, backup.afterKill())
+  await pass([next], 1_000)
+  next.broker.publish('t', 'later')
+  await pass([next], 500)
+  await end(next)
+  const restored = new TestNode(1, homes, backup)
+  await pass([restored], 2_000)
+  const reader = restored.broker.subscribe('t', 'c')
+  restored.broker.publish('t', 'new')
+  await pass([restored], 500)
+  for (const { id, body } of reader.received)
+    if (body !== 'new') restored.broker.finish('t', 'c', reader, id)
+  restored.broker.channel('t', 'c').unsubscribe(reader)
+  assert.deepEqual(await delivered([restored]), ['new'])
+})

@@ -40,11 +40,17 @@ export class KeyOrder {
   heldCount = 0
   /** Whether it waits for the log to read back a message. */
   isAwaited = false
+  /** Whether a key must wait for messages in another log. Call {@link unblock} when that may have changed. */
+  isBlocked: ((key: number) => boolean) | undefined
+  /** Called when the last message of a key is settled, and with 0 when all keys are forgotten. */
+  onKeyDone: ((key: number) => void) | undefined
+  /** The first message of each blocked key. It is held like those after it. */
+  readonly #blocked = new KeyTable()
   readonly #limits: { readonly mostHeld: number }
   readonly #channel: ChannelParts
   readonly #window: Window
   readonly #comebacks: Comebacks
-  readonly #seed: number
+  #seed: number
   readonly #lines = new KeyTable()
   readonly #hash = new Uint32Array(4)
   #key: ValueFinder
@@ -136,7 +142,7 @@ export class KeyOrder {
   *#gatherInSteps(): Steps<void> {
     const window = this.#window
     const { again } = this.#channel
-    this.#lines.clear()
+    this.#clearLines()
     this.#earlier.clear()
     window.forgetKeys()
     for (let i = 1; again.next(window) !== 0; i++) {
@@ -215,6 +221,11 @@ export class KeyOrder {
   }
 
   #free(sequence: number): void {
+    const key = this.#window.keyOf(sequence)
+    if (key !== 0 && this.isBlocked?.(key) === true) {
+      this.#blocked.set(key, sequence)
+      return
+    }
     this.heldCount -= 1
     this.#comebacks.deliverAt(sequence, this.#window.deadlineOf(sequence))
   }
@@ -233,6 +244,7 @@ export class KeyOrder {
     const key = this.#keyAt(chunk, sequence, offset)
     this.#found = key
     if (key === 0) return true
+    if (this.isBlocked?.(key) === true) return false
     const last = this.#lines.get(key)
     // Everybody in line is behind the cursor, unless a defect kept a message from being handed out.
     return last === 0 || last >= sequence
@@ -259,7 +271,9 @@ export class KeyOrder {
     const sequence = this.#window.cursor
     this.#window.hold()
     this.#countHeld(sequence)
-    this.#lineUp(sequence, this.#found, this.#lines.get(this.#found))
+    const last = this.#lines.get(this.#found)
+    this.#lineUp(sequence, this.#found, last)
+    if (last === 0) this.#blocked.set(this.#found, sequence)
   }
 
   /** Forgets a run that was not handed out. */
@@ -311,8 +325,12 @@ export class KeyOrder {
       next = following
     }
     window.setKey(sequence, 0)
-    if (next === 0) this.#lines.delete(key)
-    else this.#free(next)
+    if (next === 0) {
+      this.#lines.delete(key)
+      this.onKeyDone?.(key)
+    } else {
+      this.#free(next)
+    }
   }
 
   /** Takes a held message out. It keeps its place, so that the line holds together. */
@@ -320,6 +338,12 @@ export class KeyOrder {
     this.#window.setState(sequence, DROPPED)
     this.heldCount -= 1
     this.droppedCount += 1
+    const key = this.#window.keyOf(sequence)
+    if (key !== 0 && this.#blocked.get(key) === sequence) {
+      this.#blocked.delete(key)
+      this.leave(sequence)
+      this.#forget(sequence)
+    }
     if (this.isPlaced && this.droppedCount > Math.max(MOST_DROPPED, this.heldCount)) {
       this.#closeGaps()
     }
@@ -356,7 +380,7 @@ export class KeyOrder {
   /** Takes dropped messages out of all lines. Else a line that stands still could grow for ever. */
   #closeGaps(): void {
     const window = this.#window
-    const first: number[] = []
+    const first = Array.from(this.#blocked.keys(), (key) => this.#blocked.get(key))
     window.forEachUnsettled((sequence, state) => {
       if (state !== HELD && state !== DROPPED && window.keyOf(sequence) !== 0) first.push(sequence)
     })
@@ -378,11 +402,43 @@ export class KeyOrder {
     }
   }
 
+  // ---- Order across logs ----------------------------------------------------------------------------------------
+
+  /** Hashes keys like another order, so that the two can be compared. */
+  hashLike(other: KeyOrder): void {
+    if (this.#seed === other.#seed) return
+    this.#seed = other.#seed
+    this.begin()
+  }
+
+  /** Whether a message with this key is unsettled. Knows only those before the cursor. */
+  has(key: number): boolean {
+    return this.#lines.get(key) !== 0
+  }
+
+  /** Delivers the first message of a key, unless it is still blocked. */
+  unblock(key: number): void {
+    const first = this.#blocked.get(key)
+    if (first === 0) return
+    this.#blocked.delete(key)
+    this.#free(first)
+  }
+
+  unblockAll(): void {
+    for (const key of this.#blocked.keys()) this.unblock(key)
+  }
+
+  #clearLines(): void {
+    this.#lines.clear()
+    this.#blocked.clear()
+    this.onKeyDone?.(0)
+  }
+
   // ---- Ending ---------------------------------------------------------------------------------------------------
 
   /** The channel has forgotten all its messages. */
   clear(): void {
-    this.#lines.clear()
+    this.#clearLines()
     this.#earlier.clear()
     this.#due.clear()
     this.#gathering = undefined

@@ -44,6 +44,11 @@ export class KeyTable {
     if (this.count === 0 && keys.length > 1024) this.clear()
   }
 
+  /** A copy, in no particular order. */
+  keys(): Uint32Array {
+    return this.#keys.filter((key) => key !== 0)
+  }
+
   clear(): void {
     this.count = 0
     this.#keys = NO_KEYS
