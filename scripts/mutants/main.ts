@@ -35,6 +35,7 @@ const PACKAGES = [
 /** They are tried in this order until one notices. */
 const TESTS = {
   simulation: 'nsqd/dist/test/simulation/simulation.test.js',
+  'operator actions': 'nsqd/dist/test/replication/operator-actions.test.js',
   'damaged files': 'broker/dist/test/damaged-files/damaged-files.test.js',
   'two writers of a home': 'nsqd/dist/test/replication/home/chain.test.js',
   'crash states': 'broker/dist/test/crash-states/crash-states.test.js',

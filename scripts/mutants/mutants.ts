@@ -117,6 +117,42 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'if (false)',
   },
   {
+    name: 'drops unreplicated messages on takeover',
+    file: 'nsqd/dist/src/replication/restart/coverage.js',
+    text: 'isContinuous ? topic.end() : covered.end',
+    replacement: 'topic.end()',
+  },
+  {
+    name: 'drops imported topics on takeover',
+    file: 'nsqd/dist/src/replication/restart/coverage.js',
+    text: 'coverage.topics.get(epoch);',
+    replacement: 'coverage.topics.get(epoch) ?? { end: topic.end(), channels: new Map() };',
+  },
+  {
+    name: 'drops a local replay on takeover',
+    file: 'nsqd/dist/src/replication/restart/coverage.js',
+    text: 'ledger.missing(topic, places.end).length === 0',
+    replacement: 'true',
+  },
+  {
+    name: 'resumes its stream from an old backup',
+    file: 'nsqd/dist/src/replication/restart/divergence.js',
+    text: 'hasData && term > this.#term',
+    replacement: 'false',
+  },
+  {
+    name: 'gives its stream to a copied data path',
+    file: 'nsqd/dist/src/replication/restart/liveness.js',
+    text: 'now?.key === owner.key',
+    replacement: 'false',
+  },
+  {
+    name: 'trusts a stream that has lost records',
+    file: 'nsqd/dist/src/replication/owners/own-topics.js',
+    text: 'hasLostSince(statement, home, coverage.lastRecord)',
+    replacement: 'false',
+  },
+  {
     name: 'ranks by fields as they once were',
     file: 'feeds/dist/src/rank/timelines.js',
     text: 'this.cells.update(id, JSON.parse(text));',
