@@ -34,7 +34,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'does not deliver again after a disconnect',
     file: 'broker/dist/src/channel/channel.js',
-    text: 'this.#takeBackFrom(subscriber);',
+    text: 'this.#takeBackFrom(subscriber, inFlight === 1);',
     replacement: '',
   },
   {
