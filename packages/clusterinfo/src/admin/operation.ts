@@ -144,7 +144,8 @@ export class Operation {
     for (const error of errors) {
       const failure = failureOf(error, kind)
       if (!this.absentCodes.has(failure.code)) this.failed.push(failure)
-      else if (kind === 'nsqd') this.absent.push(failure)
+      else if (kind === 'nsqd' || this.transport.reportsAbsentLookupds === true)
+        this.absent.push(failure)
     }
     return answers.map(({ source, value }) => ({ node: source, ...value }))
   }

@@ -26,6 +26,8 @@ export interface Discovered {
 /** How Admin finds and reaches servers. */
 export interface Transport {
   readonly lookupds: readonly string[]
+  /** Whether an nsqlookupd that lacks a deleted name is listed in `absent`. NSQ's nsqadmin warns about it. */
+  readonly reportsAbsentLookupds?: boolean
   /** The nsqds that have the topic, or all of them. */
   discover(topic?: string): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */

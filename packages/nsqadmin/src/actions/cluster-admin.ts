@@ -18,6 +18,7 @@ export function clusterAdmin(cluster: ClusterInfo): Admin {
     get lookupds() {
       return cluster.lookupds
     },
+    reportsAbsentLookupds: true,
     async discover(topic) {
       const { value, warnings } = await (topic === undefined
         ? cluster.nodes()
