@@ -13,7 +13,7 @@ import type { Holes } from './holes.ts'
 import type { LogFiles } from './files.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
 import type { ReadFailures } from './read-failures.ts'
-import type { Segment } from './segment.ts'
+import { INDEX_EVERY_BYTES, type Segment } from './segment.ts'
 import type { SegmentReader } from './segment-reader.ts'
 import type { Segments } from './segments.ts'
 
@@ -22,6 +22,11 @@ const MAX_BLOCKS = 8
 /** The same for a log whose messages are held back, and then delivered in another order than they lie. */
 const MAX_BLOCKS_OUT_OF_ORDER = 32
 const MAX_LOADS = 2
+/**
+ * How many gaps a block spans when reads jump around, as with jittered retries. A compacted segment has a batch for each
+ * message, and checking a thousand of them to deliver one would cost far more than the read.
+ */
+const MAX_GAPS_RANDOM_READ = 32
 
 export interface BlockEvents {
   /** A message that was asked for can now be read, or turned out to be lost. */
@@ -196,6 +201,7 @@ export class Blocks implements ChunkOwner {
     const header = this.#header
     let at = 0
     let needed = 0
+    let gapsLeft = this.#isNearLastRead(segment, offset) ? Infinity : MAX_GAPS_RANDOM_READ
     let isDamaged = false
     while (at + BATCH_HEADER_BYTES <= bytesRead) {
       if (!readBatchHeader(bytes, at, header)) {
@@ -220,6 +226,7 @@ export class Blocks implements ChunkOwner {
           break
         }
         if (chunk.count === 0) chunk.reset(header.firstSequence)
+        else if (header.skipped > 0 && gapsLeft-- === 0) break
         else if (header.skipped > 0) chunk.skip(header.skipped)
         takeFrames(chunk, at + BATCH_HEADER_BYTES, end, header)
       }
@@ -234,6 +241,12 @@ export class Blocks implements ChunkOwner {
     if (read.error !== null) this.#fail(segment, sequence, read.error)
     else if (isDamaged || isOver || read.isCut) this.#skipDamage(segment, sequence)
     else this.#read(segment, sequence, offset + at, Math.max(needed, CHUNK_BYTES))
+  }
+
+  #isNearLastRead(segment: Segment, offset: number): boolean {
+    return (
+      segment === this.#nextSegment && Math.abs(offset - this.#nextOffset) <= 2 * INDEX_EVERY_BYTES
+    )
   }
 
   #finish(segment: Segment, sequence: number, chunk: Chunk, nextOffset: number): void {
