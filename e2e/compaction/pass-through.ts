@@ -72,10 +72,11 @@ async function run(
     failure ??= text
     wake?.()
   }
+  const woken = (): Promise<void> => new Promise((resolve) => (wake = resolve))
+
   const waitFor = async (isDone: () => boolean, limitMs = STALL_MS): Promise<void> => {
     const timer = setTimeout(() => error(`stalled at ${JSON.stringify(counts)}`), limitMs)
     const isOver = (): boolean => failure !== undefined || isDone()
-    const woken = (): Promise<void> => new Promise((resolve) => (wake = resolve))
     while (!isOver()) await woken()
     clearTimeout(timer)
     assert.equal(failure, undefined)

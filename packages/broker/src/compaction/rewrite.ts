@@ -120,7 +120,7 @@ export class Rewrite {
     this.#flush()
     const file = openFiles.use(this.#draft, 'append')
     if (this.#files.size(file.descriptor) !== this.#result.bytes) {
-      throw new Error(`${this.#draft} was changed by another process`)
+      throw new Error(`${this.#draft} was changed by another program`)
     }
     yield {
       now: () => this.#files.sync(file.descriptor),

@@ -143,7 +143,7 @@ export class Segments {
     const bytes = this.#open.files.size(descriptor)
     if (bytes < segment.bytes)
       throw new Error(
-        `${segment.file} is shorter than expected; another process may have truncated it`,
+        `${segment.file} is shorter than expected; another program may have truncated it`,
       )
     // These bytes were left by a failed write.
     if (bytes > segment.bytes) this.#open.files.truncate(descriptor, segment.bytes)

@@ -295,9 +295,10 @@ describe('during a rewrite', () => {
   }
 })
 
+const open = (files: RecordingFiles) => new MemoryBroker(OPTIONS, files as unknown as MemoryFiles)
+
 test('a kill or power cut after any step of a merge loses and repeats nothing', async () => {
   const random = new Random(SEED)
-  const open = (files: RecordingFiles) => new MemoryBroker(OPTIONS, files as unknown as MemoryFiles)
   const written = new RecordingFiles(new ManualClock(), {
     writesBeforeReplacing: false,
     blockBytes: 4096,

@@ -281,13 +281,13 @@ describe('an import from nsqd 1.x', () => {
   })
 })
 
-describe('an import that does not fit', () => {
-  const MIB = 1024 * 1024
+const MIB = 1024 * 1024
+const large = (id: number) => oldRecords([{ ...oldMessage(id, 0), body: 'x'.repeat(MIB) }])
 
+describe('an import that does not fit', () => {
   /** Topic b has two channels with 1 MiB each, of different messages. */
   async function setUp(t: TestContext, freeBytes: number) {
     const dataPath = await temporaryFolder(t)
-    const large = (id: number) => oldRecords([{ ...oldMessage(id, 0), body: 'x'.repeat(MIB) }])
     writeQueue(dataPath, 'a', { '000000.dat': oldRecords(range(0, 5)) })
     writeQueue(dataPath, 'b:one', { '000000.dat': large(10) })
     writeQueue(dataPath, 'b:two', { '000000.dat': large(11) })
