@@ -208,7 +208,7 @@ void suite('client certificates', () => {
     }
     for (const version of ['TLSv1.2', 'TLSv1.3'] as const) {
       void test(`with policy ${policy} over ${version}`, async (t) => {
-        const nsqd = await runNsqd(t, options as Partial<NsqdOptions>)
+        const nsqd = await runNsqd(t, options)
         const { tcpAddress, httpsAddress } = nsqd
         const attempt = (name: keyof typeof own): Promise<{ client: UpgradingClient }> =>
           UpgradingClient.identified(
