@@ -1,13 +1,27 @@
-import { duration, text } from '@tsq/daemon'
+import { duration, type Option, text } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
 const SERVER = /^(?:nats|tls):\/\/[^\s,/]+$/
 
+/** A comma-separated list, kept as text. A repeated flag adds to it, and an empty one clears it. */
+function commaList(spec: Parameters<typeof text>[0]): Option<string> {
+  const base = text(spec)
+  return {
+    ...base,
+    append: (earlier, later) => (earlier === '' || later === '' ? later : `${earlier},${later}`),
+    fromConfig: (value) =>
+      [value]
+        .flat()
+        .map((item) => base.fromConfig(item))
+        .join(','),
+  }
+}
+
 /** The options for copying topics to a NATS JetStream cluster. */
 export const replicationOptions = {
-  replicateTo: text({
+  replicateTo: commaList({
     flag: 'replicate-to',
     default: '',
     group: GROUP,
@@ -25,7 +39,7 @@ export const replicationOptions = {
     group: GROUP,
     doc: 'file with the credentials for NATS (.creds)',
   }),
-  replicateMonitor: text({
+  replicateMonitor: commaList({
     flag: 'replicate-monitor',
     default: '',
     group: GROUP,
@@ -39,7 +53,7 @@ export const replicationOptions = {
       /^[\w-]{0,64}$/.test(name) ? undefined : 'must be at most 64 letters, digits, "-" or "_"',
     doc: 'separates clusters that share a NATS account: a node adopts only the backlog of nodes with the same name',
   }),
-  replicatedTopics: text({
+  replicatedTopics: commaList({
     flag: 'replicated-topics',
     default: '*',
     group: GROUP,

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { resolveOptions } from '@tsq/daemon'
+
+import { nsqdOptions } from '../../src/index.ts'
 import { topicFilter } from '../../src/replication/options.ts'
 
 test('--replicated-topics names whole topics, and dead letters are copied whatever it says', () => {
@@ -8,4 +11,15 @@ test('--replicated-topics names whole topics, and dead letters are copied whatev
   const names = ['orders', 'orders2', 'my.orders', 'billing-eu', 'mails', 'mails.c.dead', 'deadly']
   assert.deepEqual(names.filter(isCopied), ['orders', 'billing-eu', 'mails.c.dead'])
   assert.ok(!topicFilter('*')('mails#ephemeral'))
+})
+
+test('a repeated --replicate-to or --replicated-topics adds to the list', () => {
+  const argv = ['a', 'b'].flatMap((name) => [
+    `--replicate-to=nats://${name}:4222`,
+    `--replicated-topics=${name}`,
+  ])
+  const given = resolveOptions(nsqdOptions, { program: 'nsqd', argv })
+  assert.ok(given.kind === 'options')
+  assert.equal(given.values.replicateTo, 'nats://a:4222,nats://b:4222')
+  assert.equal(given.values.replicatedTopics, 'a,b')
 })
