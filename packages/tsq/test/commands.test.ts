@@ -134,6 +134,25 @@ test('the environment never forces or silently redirects a destructive verb', as
   assert.equal((await line('dead list a b', { TSQ_DEAD_LIST_LIMIT: '3' })).options['limit'], 3)
 })
 
+test('a destructive verb refuses a restricting variable that it would ignore', async () => {
+  for (const [variable, value] of Object.entries({
+    TSQ_DEAD_DROP_WHERE: '',
+    TSQ_DEAD_DROP_LIMIT: '',
+    TSQ_CLI_NSQD_HTTP_ADDRESS: '',
+    TSQ_CLI_DRY_RUN: '1',
+    TSQ_CLI_LIMIT: '1',
+  })) {
+    const { code, name, err } = await line('dead drop a b', { [variable]: value })
+    assert.deepEqual([code, name, err.includes(variable)], [2, '', true], variable)
+  }
+  const env = {
+    TSQ_DEAD_DROP_LIMIT: '',
+    TSQ_CLI_NSQD_HTTP_ADDRESS: '',
+    TSQ_CLI_LOOKUPD_HTTP_ADDRESS: 'all:4161',
+  }
+  assert.equal((await line('dead drop a b --limit=2', env)).options['limit'], 2)
+})
+
 test('a mistyped command gets a suggestion', async () => {
   const { code, err } = await line('channel sek a b')
   assert.equal(code, 2)

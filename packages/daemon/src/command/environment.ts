@@ -4,6 +4,7 @@ import type { Verb } from './command.ts'
 
 /** Options in this group can be set for all commands at once, as `TSQ_CLI_<FLAG>`. */
 export const CONNECTION = 'Connection'
+const SELECTION = 'Selection'
 const CONSENT_FLAGS = new Set(['force', 'yes'])
 
 /**
@@ -36,5 +37,29 @@ export function environmentOf(
       throw new UsageError(`${source} is set, but --${flag} must be given as a flag`)
     warn(`using --${flag}=${env[own]} from ${source}`)
   }
+  if (verb.isDestructive) refuseIgnoredVariables(name, verb, given, addresses, env)
   return env
+}
+
+/** Ignoring a variable that was meant to restrict or direct a destructive verb would destroy more than was asked. */
+function refuseIgnoredVariables(
+  name: string,
+  verb: Verb,
+  given: readonly string[],
+  addresses: readonly string[],
+  env: Environment,
+): void {
+  const isSet = (flag: string): boolean =>
+    given.includes(flag) || Boolean(env[environmentName(name, flag)])
+  for (const { flag, group } of Object.values(verb.options)) {
+    const isAddress = addresses.includes(flag)
+    const matters = isAddress || group === SELECTION || flag === 'dry-run' || flag === 'keep-unread'
+    if (!matters || (isAddress ? addresses : [flag]).some(isSet)) continue
+    const own = environmentName(name, flag)
+    const shared = environmentName('cli', flag)
+    const empty = [own, shared].find((variable) => process.env[variable] === '')
+    if (empty !== undefined) throw new UsageError(`${empty} is empty; give it a value or unset it`)
+    if (process.env[shared])
+      throw new UsageError(`${shared} is not supported; use --${flag} or ${own}`)
+  }
 }
