@@ -135,7 +135,7 @@ void suite('messages with headers', () => {
         ]),
         [
           [undefined, 'plain ', 7, true],
-          [{ n: 1 }, 'headed', 8, true],
+          ['{"n":1}', 'headed', 8, true],
         ],
       )
     }
