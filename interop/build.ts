@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -142,10 +142,21 @@ export async function fetchPythonSource(name: string, version: string): Promise<
 /** Installs nsqjs beside the tests, from the lockfile, unless that version is there already. */
 export async function installNsqjs(): Promise<void> {
   const wanted = (await readPackage(join(interopFolder, 'package.json'))).dependencies?.['nsqjs']
-  const installed = join(interopFolder, 'node_modules', 'nsqjs', 'package.json')
-  if (existsSync(installed) && (await readPackage(installed)).version === wanted) return
+  const modules = join(interopFolder, 'node_modules')
+  const installed = join(modules, 'nsqjs', 'package.json')
+  if (existsSync(modules)) {
+    if (existsSync(installed) && (await readPackage(installed)).version === wanted) return
+    await rm(modules, { recursive: true, force: true })
+  }
   await probe('npm', ['--version'], 'npm')
-  await run('npm', ['ci', '--ignore-scripts'], { cwd: interopFolder, timeout: BUILD_TIMEOUT_MS })
+  // Run in place, `npm ci` would delete what a parallel test file has just installed.
+  await makeOnce(modules, async (output) => {
+    const cwd = dirname(output)
+    for (const name of ['.npmrc', 'package.json', 'package-lock.json']) {
+      await copyFile(join(interopFolder, name), join(cwd, name))
+    }
+    await run('npm', ['ci', '--ignore-scripts'], { cwd, timeout: BUILD_TIMEOUT_MS })
+  })
 }
 
 /** Installs nsqjs, and makes sure that its optional snappy came along and loads. */

@@ -34,5 +34,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: '3.12'
+      # The README's commands are tested in a user namespace, which Ubuntu restricts by default.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       # It installs the remaining tools with sudo.
       - run: .ci/run

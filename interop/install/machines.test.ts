@@ -8,6 +8,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { missingTool } from '@tsq/testing'
 import { installHadolint } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
@@ -34,7 +35,7 @@ void test('hadolint finds nothing in the Dockerfile', async (t) => {
 
 void test('systemd finds nothing in the units', async (t) => {
   if (spawnSync('systemd-analyze', ['--version']).status !== 0) {
-    t.skip('systemd-analyze is not installed.')
+    t.skip(missingTool('systemd-analyze', 'apt-get install systemd'))
     return
   }
   const folder = join(contrib, 'systemd')
