@@ -69,7 +69,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'forgets a seek when it is killed',
-    file: 'broker/dist/src/topic.js',
+    file: 'broker/dist/src/topic/part.js',
     text: `this.saver.saveChannel(channel, true);
         this.deleteUnneeded();`,
     replacement: 'this.deleteUnneeded();',

@@ -7,7 +7,6 @@ import { Checkpointer } from './checkpoint/checkpointer.ts'
 import { type Clock, GuardedClock } from './clock.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { DiskPressure } from './compaction/disk-pressure.ts'
-import type { AdoptedTopics } from './joined/adopted-topics.ts'
 import { ClosedTopic } from './joined/closed-topic.ts'
 import type { Copies } from './copies.ts'
 import type { Channel } from './channel/channel.ts'
@@ -15,8 +14,8 @@ import type { ChannelLimits } from './channel/host.ts'
 import { MOST_HELD } from './channel/order/key-order.ts'
 import { settleBuried } from './dead/after-kill.ts'
 import { hasLetters } from './dead/letter.ts'
-import { Topic } from './topic.ts'
-import type { TopicHost } from './topic-host.ts'
+import { Topic, type TopicHost } from './topic/topic.ts'
+import type { TopicPart } from './topic/part.ts'
 import { ChunkPool } from './log/chunk-pool.ts'
 import { DiskHealth, probeWith } from './log/disk-health.ts'
 import { LogFigures } from './log/figures.ts'
@@ -24,6 +23,7 @@ import type { LogFiles } from './log/files.ts'
 import { Leftovers } from './log/leftovers.ts'
 import { OpenFiles } from './log/open-files.ts'
 import type { LogContext } from './log/context.ts'
+import type { Note } from './note.ts'
 import type { BrokerOptions } from './options.ts'
 import { PublishFailure } from './publishing/outcomes.ts'
 import { TopicRules } from './settings/rules.ts'
@@ -35,8 +35,11 @@ const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
 
-/** Takes what an operator should know. */
-export type Note = (level: 'info' | 'warn' | 'error', text: string) => void
+/** The topic parts adopted from one failed node. */
+interface Adoption {
+  delete(name: string): void
+  close(): Promise<void>
+}
 
 /** Told of topics and channels that are created and deleted after the start. */
 export interface TopicWatcher {
@@ -56,6 +59,7 @@ export class Broker implements TopicHost {
   readonly random: () => number
   readonly turn: Turn
   readonly alarms: Alarms
+  readonly checkpointer: Checkpointer
   readonly compactor: Compactor
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
@@ -64,14 +68,13 @@ export class Broker implements TopicHost {
   readonly note: Note
   readonly copies: Copies | undefined
   /** What is served beside the own topics, for each dead node. */
-  readonly adopted = new Set<AdoptedTopics>()
+  readonly adopted = new Set<Adoption>()
   watcher: TopicWatcher | undefined
   readonly #folders: TopicFolders
   readonly #topics = new Map<TopicName, Topic>()
   /** The same topics by name: sorting thousands of them at every request would take too long. */
   readonly #sorted: Topic[] = []
   readonly #byTopic = new Map<Topic, TopicFolder>()
-  readonly #checkpointer: Checkpointer
   readonly #newTopicChannels: readonly ChannelName[]
   /** The folders of copied topics while these are closed. */
   readonly #closed = new Map<TopicName, TopicFolder>()
@@ -115,7 +118,7 @@ export class Broker implements TopicHost {
     this.alarms = new Alarms(clock, onDefect)
     this.compactor = new Compactor(clock, onDefect)
     this.nodeId = options.nodeId
-    this.#checkpointer = new Checkpointer(clock, onDefect)
+    this.checkpointer = new Checkpointer(clock, onDefect)
     // Checked when the options were read.
     this.#newTopicChannels = options.newTopicChannels as readonly ChannelName[]
     this.channelLimits = {
@@ -195,7 +198,7 @@ export class Broker implements TopicHost {
   /** Whether what is published over HTTP to a topic, which need not be there, keeps the trace context of its request. */
   keepsTraces(name: TopicName): boolean {
     const topic = this.find(name)
-    if (topic !== undefined) return topic.keepsTraces
+    if (topic !== undefined) return topic.own.keepsTraces
     return new TopicSettings(name, this.topicRules, undefined).forTopic().traceHeaders
   }
 
@@ -210,8 +213,8 @@ export class Broker implements TopicHost {
     return this.#create(name, this.refusal)
   }
 
-  deadTopic(name: TopicName): Topic {
-    return this.#topics.get(name) ?? this.#create(name, this.ownRefusal)
+  deadTopic(name: TopicName): TopicPart {
+    return (this.#topics.get(name) ?? this.#create(name, this.ownRefusal)).own
   }
 
   #create(name: TopicName, hostRefusal: string | undefined): Topic {
@@ -263,7 +266,7 @@ export class Broker implements TopicHost {
     if (topic === undefined) return false
     const folder = this.#byTopic.get(topic)
     this.#forget(topic)
-    topic.exit()
+    topic.own.exit()
     const error =
       folder &&
       this.logContext.leftovers.attempt(removalOf(name), () => this.#folders.remove(folder))
@@ -332,11 +335,11 @@ export class Broker implements TopicHost {
     for (const [topic, folder] of copied) {
       this.#closed.set(topic.name, folder)
       this.#forget(topic)
-      topic.disconnect()
+      topic.own.disconnect()
     }
     await Promise.all(copied.map(([topic]) => this.#close(topic)))
     for (const [topic] of copied) {
-      topic.exit()
+      topic.own.exit()
       this.watcher?.topicDeleted(topic)
     }
   }
@@ -344,7 +347,7 @@ export class Broker implements TopicHost {
   #forget(topic: Topic): void {
     this.#topics.delete(topic.name)
     this.#sorted.splice(this.#placeOf(topic.name), 1)
-    for (const channel of topic.channels.values()) this.#checkpointer.drop(channel)
+    for (const channel of topic.channels.values()) this.checkpointer.drop(channel)
     this.#byTopic.delete(topic)
   }
 
@@ -355,20 +358,7 @@ export class Broker implements TopicHost {
   }
 
   channelDeleted(topic: Topic, channel: Channel): void {
-    this.#checkpointer.drop(channel)
     this.watcher?.channelDeleted(topic, channel)
-  }
-
-  channelUnsaved(topic: Topic, channel: Channel): void {
-    this.#checkpointer.add(topic, channel)
-  }
-
-  channelAwaitsSave(topic: Topic, channel: Channel): void {
-    this.#checkpointer.hurry(topic, channel)
-  }
-
-  topicAbandoned(topic: Topic): void {
-    this.delete(topic.name)
   }
 
   /** Logs a defect, at most one a second: what is broken may break again every turn. */
@@ -415,7 +405,7 @@ export class Broker implements TopicHost {
 
   /** Persists everything. Subscribers and publishers must be gone. */
   async close(): Promise<void> {
-    this.#checkpointer.close()
+    this.checkpointer.close()
     this.alarms.close()
     this.logContext.disk.close()
     this.logContext.leftovers.close()
@@ -426,7 +416,7 @@ export class Broker implements TopicHost {
     await this.#closeAll(topics.filter(isDead))
     await this.#closeAll(topics.filter((topic) => !isDead(topic)))
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
-    const isPersisted = [...this.#topics.values()].every((topic) => topic.saver.isPersisted)
+    const isPersisted = [...this.#topics.values()].every((topic) => topic.own.saver.isPersisted)
     if (!isPersisted) return
     // Topics that never opened have not recovered from the last crash yet.
     if (this.#closed.size > 0 && this.#uncleanStops > 0) return
@@ -448,9 +438,9 @@ export class Broker implements TopicHost {
   /** A defect must not keep the other topics from being written. */
   async #close(topic: Topic): Promise<void> {
     try {
-      await topic.close()
+      await topic.own.close()
     } catch (error) {
-      topic.saver.isPersisted = false
+      topic.own.saver.isPersisted = false
       this.onDefect(error)
     }
   }

@@ -1,5 +1,6 @@
 export { Broker } from './broker.ts'
-export type { Note, TopicWatcher } from './broker.ts'
+export type { Note } from './note.ts'
+export type { TopicWatcher } from './broker.ts'
 export { BROKER_DEFAULTS } from './options.ts'
 export type { BrokerOptions } from './options.ts'
 export type { Channel } from './channel/channel.ts'
@@ -22,7 +23,8 @@ export { AdoptedTopics } from './joined/adopted-topics.ts'
 export { checkRoomFrom, TopicFull } from './publishing/fullness.ts'
 export { PublishFailure } from './publishing/outcomes.ts'
 export type { AckWaiter, TopicStats } from './publishing/outcomes.ts'
-export type { Topic } from './topic.ts'
+export type { TopicPart } from './topic/part.ts'
+export type { Topic } from './topic/topic.ts'
 
 // What can be set for topics and channels.
 export type { Setting, SettingLimits } from './settings/kinds.ts'

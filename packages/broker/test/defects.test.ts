@@ -127,7 +127,7 @@ test('a defect in a timer is logged, and what the timer was for is still done', 
   files.fail('writev', noSpace)
   broker.publish('t', 'm')
   broker.run()
-  topic.deleteUnneeded = () => {
+  topic.own.deleteUnneeded = () => {
     throw new Error('broken')
   }
   broker.advance(1_000)

@@ -3,7 +3,7 @@ import { suite, test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { Topic } from '../src/topic.ts'
+import type { Topic } from '../src/topic/topic.ts'
 import { freshFiles, ManualBroker } from './support/broker.ts'
 
 function publish(topic: Topic, text: string, delayMs = 0): void {

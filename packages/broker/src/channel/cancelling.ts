@@ -2,7 +2,8 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { sequenceOf } from '../history/places.ts'
 import { isForAnother, dueAloneIn } from '../log/one-channel.ts'
-import type { Topic } from '../topic.ts'
+import type { TopicPart } from '../topic/part.ts'
+import type { Topic } from '../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
 
 /** What has become of a message that was cancelled. */
@@ -22,7 +23,7 @@ export async function cancelMessage(
   id: string,
   isDryRun = false,
 ): Promise<Cancelled | undefined> {
-  for (const owner of [topic, ...topic.adopted]) {
+  for (const owner of topic.parts) {
     const sequence = sequenceOf(owner, id)
     if (sequence === undefined) continue
     const { log } = owner
@@ -33,14 +34,14 @@ export async function cancelMessage(
   return undefined
 }
 
-async function cancel(owner: Topic, sequence: number, isDryRun: boolean): Promise<Cancelled> {
+async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Promise<Cancelled> {
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
   const channels = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, dueAloneIn(name)),
   )
   if (sequence >= owner.releasedSequence) {
-    if (!isDryRun) await new Promise<void>((resolve) => owner.dropHeld(sequence, resolve))
+    if (!isDryRun) await new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))
     return { cancelled: channels.map(({ name }) => name), late: [] }
   }
   const cancelled = channels.filter((channel) =>

@@ -79,7 +79,7 @@ export class Channel implements TimeEvents {
   rate: Rate | undefined
   /** Adopted channels share that of the own one. */
   isolation = new Isolation()
-  readonly #host: ChannelHost
+  readonly #host: ChannelHost<Channel>
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #limits: ChannelLimits
@@ -107,7 +107,7 @@ export class Channel implements TimeEvents {
 
   constructor(
     name: ChannelName,
-    host: ChannelHost,
+    host: ChannelHost<Channel>,
     shared: { clock: Clock; random: () => number; alarms: Alarms; limits: ChannelLimits },
     from: number,
   ) {

@@ -1,11 +1,10 @@
 import type { TopicName } from '@tsq/protocol'
 
+import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Topic } from '../topic.ts'
-import type { Channel } from './channel.ts'
 
-/** What a channel needs of its topic. */
-export interface ChannelHost {
+/** What a channel of type `C` needs of its topic part. */
+export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   /** The possible prefixes of its messages' ids, that of new ones first. */
@@ -15,15 +14,15 @@ export interface ChannelHost {
   /** Whether its subscribers are disconnected because the broker stops. */
   readonly isStopping: boolean
   /** The channel has messages to deliver, or a subscriber that can take some. */
-  channelChanged(channel: Channel): void
+  channelChanged(channel: C): void
   /** The channel has changed since its last checkpoint. */
-  channelUnsaved(channel: Channel): void
+  channelUnsaved(channel: C): void
   /** The channel waits for its next checkpoint. */
-  channelAwaitsSave(channel: Channel): void
+  channelAwaitsSave(channel: C): void
   /** The last subscriber of an ephemeral channel left. */
-  channelAbandoned(channel: Channel): void
+  channelAbandoned(channel: C): void
   /** Where the dead letters of a channel go. @throws {PublishFailure} */
-  deadTopic(channel: Channel): Topic
+  deadTopic(channel: C): DeadLetterTopic
   note(level: 'warn' | 'error', text: string): void
 }
 

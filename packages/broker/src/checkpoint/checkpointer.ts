@@ -1,8 +1,14 @@
 import { type OnDefect, rethrow } from '../assert.ts'
 import type { Clock } from '../clock.ts'
 import type { Channel } from '../channel/channel.ts'
-import type { Topic } from '../topic.ts'
+import type { TopicSaver } from './topic-saver.ts'
 import type { Steps } from '../steps.ts'
+
+interface CheckpointedPart {
+  readonly isExiting: boolean
+  readonly saver: TopicSaver
+  deleteUnneeded(): void
+}
 
 const INTERVAL_MS = 1_000
 /** Checkpoints are written for about this long, then the event loop gets a pause. */
@@ -23,9 +29,9 @@ const REST_MS_A_STEP = 4
 export class Checkpointer {
   readonly #clock: Clock
   readonly #onDefect: OnDefect
-  readonly #unsaved = new Map<Channel, Topic>()
+  readonly #unsaved = new Map<Channel, CheckpointedPart>()
   /** The channels still to be saved in this round. */
-  readonly #round = new Map<Channel, Topic>()
+  readonly #round = new Map<Channel, CheckpointedPart>()
   #steps: Steps<void> | undefined
   #cancel: (() => void) | undefined
   #isClosed = false
@@ -35,13 +41,13 @@ export class Checkpointer {
     this.#onDefect = onDefect
   }
 
-  add(topic: Topic, channel: Channel): void {
+  add(topic: CheckpointedPart, channel: Channel): void {
     this.#unsaved.set(channel, topic)
     if (this.#steps === undefined) this.#later(INTERVAL_MS)
   }
 
   /** The same for a channel that waits for its checkpoint. The next round begins at once. */
-  hurry(topic: Topic, channel: Channel): void {
+  hurry(topic: CheckpointedPart, channel: Channel): void {
     channel.nextSaveMs = 0
     if (this.#steps !== undefined) {
       this.#round.set(channel, topic)
@@ -113,7 +119,7 @@ export class Checkpointer {
     }
   }
 
-  *#save(channel: Channel, topic: Topic): Steps<void> {
+  *#save(channel: Channel, topic: CheckpointedPart): Steps<void> {
     let steps = 0
     for (const _ of topic.saver.saveChannelInSteps(channel)) {
       steps += 1

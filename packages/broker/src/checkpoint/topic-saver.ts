@@ -5,8 +5,15 @@ import type { LogContext } from '../log/context.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
 import { SaveWaiters } from './save-waiters.ts'
-import type { Topic } from '../topic.ts'
+import type { PartState } from '../topic/part-state.ts'
 import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder.ts'
+
+interface SavedPart extends PartState {
+  readonly isCopied: boolean
+  hasDurableChannel(): boolean
+  channelUnsaved(channel: Channel): void
+  channelAwaitsSave(channel: Channel): void
+}
 
 /** A checkpoint that takes more steps, each a fraction of a millisecond of work, is written with pauses. */
 const STEPS_AT_ONCE = 8
@@ -18,7 +25,7 @@ const STEPS_AT_ONCE = 8
 export class TopicSaver {
   /** Whether everything could be written. */
   isPersisted = true
-  readonly #topic: Topic
+  readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'leftovers'>
   /** Whether channels were created since the state was written, which therefore lacks their names. */
@@ -31,7 +38,7 @@ export class TopicSaver {
   readonly #stateWaiters = new SaveWaiters()
 
   constructor(
-    topic: Topic,
+    topic: SavedPart,
     folder: TopicFolder | undefined,
     context: Pick<LogContext, 'disk' | 'leftovers'>,
   ) {
@@ -121,7 +128,7 @@ export class TopicSaver {
     if (channel.isEphemeral) {
       // It has no checkpoint. But after a kill, a channel created later must not get what this one was given.
       const isMoved = this.#folder.state.releasedSequence !== this.#topic.releasedSequence
-      if (isMoved && !this.#topic.hasLastingChannel()) this.saveState()
+      if (isMoved && !this.#topic.hasDurableChannel()) this.saveState()
       return
     }
     channel.saveWaiters.began()

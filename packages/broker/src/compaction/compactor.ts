@@ -2,7 +2,7 @@ import type { OnDefect } from '../assert.ts'
 import type { Clock } from '../clock.ts'
 import type { LogContext } from '../log/context.ts'
 import { TimeSlicer } from '../time-slicer.ts'
-import type { Topic } from '../topic.ts'
+import type { CompactedPart } from './compacted-part.ts'
 import { runInBackground, runNow, type Task } from './task.ts'
 import { TopicCompaction } from './topic-compaction.ts'
 
@@ -11,7 +11,7 @@ const INTERVAL_MS = 1_000
 const MAX_RECLAIM_MS = 1_000
 
 interface Running {
-  readonly topic: Topic
+  readonly topic: CompactedPart
   /** Undefined once it is cancelled. */
   task: Task<void> | undefined
 }
@@ -21,8 +21,8 @@ export class Compactor {
   readonly #clock: Clock
   readonly #onDefect: OnDefect
   readonly #slicer: TimeSlicer
-  readonly #topics = new Map<Topic, TopicCompaction>()
-  readonly #due = new Set<Topic>()
+  readonly #topics = new Map<CompactedPart, TopicCompaction>()
+  readonly #due = new Set<CompactedPart>()
   #running: Running | undefined
   /** Defined from the moment a round is scheduled until it ends. */
   #cancelTimer: (() => void) | undefined
@@ -34,24 +34,24 @@ export class Compactor {
   }
 
   /** All open topics that have files. */
-  get topics(): Topic[] {
+  get topics(): CompactedPart[] {
     return [...this.#topics.keys()]
   }
 
-  add(topic: Topic, context: LogContext): void {
+  add(topic: CompactedPart, context: LogContext): void {
     this.#topics.set(topic, new TopicCompaction(topic, context))
     this.changed(topic)
   }
 
   /** The topic may need fewer messages than before. */
-  changed(topic: Topic): void {
+  changed(topic: CompactedPart): void {
     if (this.#topics.get(topic)?.isWorthAPass !== true) return
     this.#due.add(topic)
     this.#schedule()
   }
 
   /** Must be called before the topic's log is closed. */
-  remove(topic: Topic): void {
+  remove(topic: CompactedPart): void {
     this.#topics.delete(topic)
     this.#due.delete(topic)
     if (this.#running?.topic === topic) this.#cancel()
@@ -94,7 +94,7 @@ export class Compactor {
     )
   }
 
-  #runNext(round: Topic[]): void {
+  #runNext(round: CompactedPart[]): void {
     let topic = round.pop()
     while (topic !== undefined && !this.#due.delete(topic)) topic = round.pop()
     if (topic === undefined) {

@@ -1,6 +1,6 @@
-import type { Note } from '../broker.ts'
+import type { Note } from '../note.ts'
 import type { LogContext } from '../log/context.ts'
-import type { Topic } from '../topic.ts'
+import type { CompactedPart } from './compacted-part.ts'
 import type { Compactor } from './compactor.ts'
 
 /** Free space is checked after a quarter of it has been written, within these limits. */
@@ -65,7 +65,7 @@ export class DiskPressure {
 
   /** Deletes one segment of history, the oldest of all topics. Returns whether there was one. */
   #deleteOldestHistory(): boolean {
-    let oldest: Topic | undefined
+    let oldest: CompactedPart | undefined
     let oldestMs = Infinity
     for (const topic of this.#compactor.topics) {
       // Nobody knows how much of it is wanted.

@@ -3,7 +3,7 @@ import { sortInSteps } from '../checkpoint/sort-in-steps.ts'
 import { Holes } from '../log/holes.ts'
 import { countUpTo } from '../sorted.ts'
 import type { Steps } from '../steps.ts'
-import type { Topic } from '../topic.ts'
+import type { CompactedPart } from './compacted-part.ts'
 
 /** How many numbers are merged between two pauses. */
 const STEP = 32_768
@@ -15,7 +15,7 @@ const STEP = 32_768
 export class LiveMessages {
   /** The lowest cursor. */
   cursor = Infinity
-  readonly #topic: Topic
+  readonly #topic: CompactedPart
   readonly #epochs = new Map<Channel, number>()
   /** In flight, requeued, deferred, held or being dead-lettered in some channel. Ascending. */
   #unsettled: Float64Array = new Float64Array(0)
@@ -24,7 +24,7 @@ export class LiveMessages {
   /** Deferred and single-channel messages below are live only while they are unsettled, wherever the cursors are. */
   #absorbed = Infinity
 
-  private constructor(topic: Topic) {
+  private constructor(topic: CompactedPart) {
     this.#topic = topic
   }
 
@@ -34,7 +34,7 @@ export class LiveMessages {
    * @param keepsLast whether the last message on disk counts as live. It tells the next start where the log ended, which
    * otherwise has to be inferred from the checkpoints.
    */
-  static *of(topic: Topic, end: number, keepsLast = true): Steps<LiveMessages> {
+  static *of(topic: CompactedPart, end: number, keepsLast = true): Steps<LiveMessages> {
     const live = new LiveMessages(topic)
     if (keepsLast) live.#unsettled = Float64Array.of(topic.log.segments!.endSequence - 1)
     for (const channel of Array.from(topic.channels.values())) {

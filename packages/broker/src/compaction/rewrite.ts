@@ -14,7 +14,7 @@ import { publishedMsAt } from '../log/frame-time.ts'
 import { Holes } from '../log/holes.ts'
 import { DRAFT_SUFFIX, Segment } from '../log/segment.ts'
 import { type Segments, writeFully } from '../log/segments.ts'
-import type { Topic } from '../topic.ts'
+import type { CompactedPart } from './compacted-part.ts'
 import type { LiveMessages } from './live-messages.ts'
 import { visitLiveRuns } from './live-runs.ts'
 import type { Task } from './task.ts'
@@ -23,7 +23,7 @@ import type { Task } from './task.ts'
 const WRITE_BYTES = 256 * 1024
 
 export class Rewrite {
-  readonly #topic: Topic
+  readonly #topic: CompactedPart
   readonly #context: LogContext
   readonly #files: LogFiles
   readonly #segments: Segments
@@ -40,7 +40,7 @@ export class Rewrite {
 
   /** @param isUrgent whether the space must be free when the task ends. */
   constructor(
-    topic: Topic,
+    topic: CompactedPart,
     context: LogContext,
     sources: readonly Segment[],
     live: LiveMessages,

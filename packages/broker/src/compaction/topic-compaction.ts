@@ -7,7 +7,7 @@ import { isFull } from '../log/disk-health.ts'
 import type { Segment } from '../log/segment.ts'
 import type { Segments } from '../log/segments.ts'
 import type { Steps } from '../steps.ts'
-import type { Topic } from '../topic.ts'
+import type { CompactedPart } from './compacted-part.ts'
 import { LiveMessages } from './live-messages.ts'
 import { type LiveSize, measureLive } from './live-runs.ts'
 import { Rewrite } from './rewrite.ts'
@@ -49,14 +49,14 @@ interface Group {
 export class TopicCompaction {
   /** Whether another pass may find work even if the topic does not change. */
   isWaiting = false
-  readonly #topic: Topic
+  readonly #topic: CompactedPart
   readonly #context: LogContext
   readonly #segments: Segments
   readonly #smallBytes: number
   readonly #tinyBytes: number
   readonly #states = new WeakMap<Segment, SegmentState>()
 
-  constructor(topic: Topic, context: LogContext) {
+  constructor(topic: CompactedPart, context: LogContext) {
     this.#topic = topic
     this.#context = context
     this.#segments = topic.log.segments!

@@ -7,9 +7,8 @@ import type { Window } from '../channel/window/window.ts'
 import type { Clock } from '../clock.ts'
 import type { Chunk } from '../log/chunk.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import { type AckWaiter, PublishFailure } from '../publishing/outcomes.ts'
+import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
 import type { Subscriber } from '../subscriber.ts'
-import type { Topic } from '../topic.ts'
 import { writeLetter } from './letter.ts'
 
 /** How many letters are written in one turn. */
@@ -25,6 +24,17 @@ const FIELDS = 4
 /** Letters from here on stay in the log of their topic. */
 export interface Hold {
   from: number
+}
+
+/** The topic part that stores a channel's dead letters. */
+export interface DeadLetterTopic {
+  readonly endSequence: number
+  readonly letterHolds: Set<Hold>
+  readonly intake: {
+    publishLetter(letter: Buffer): void
+    awaitAck(waiter: AckWaiter): void
+    outcomeOf(from: number, to: number): PublishOutcome
+  }
 }
 
 /** What dead letters need of their channel. */
@@ -44,7 +54,7 @@ export interface DyingHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   /** Where the letters of a channel go. @throws {PublishFailure} */
-  deadTopic(channel: C): Topic
+  deadTopic(channel: C): DeadLetterTopic
   /** Has the channel call {@link DeadLetters.send} soon. */
   channelChanged(channel: C): void
   /** No more letters are written before the channel has another checkpoint. */
@@ -71,7 +81,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
   readonly #sent = new NumberQueue()
   /** What the consumers in these queues are called, by id. */
   readonly #consumers = new Map<number, string>()
-  #topic: Topic | undefined
+  #topic: DeadLetterTopic | undefined
   #hold: Hold = { from: Infinity }
   /** How many letters have been written for messages that the last checkpoint may still name. */
   #unsaved = 0
@@ -121,7 +131,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
   }
 
   /** The topic may have been deleted and made again. */
-  #moveTo(topic: Topic): void {
+  #moveTo(topic: DeadLetterTopic): void {
     if (topic === this.#topic) return
     this.acked()
     this.#topic?.letterHolds.delete(this.#hold)
@@ -130,7 +140,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     topic.letterHolds.add(this.#hold)
   }
 
-  #sendSome(topic: Topic): void {
+  #sendSome(topic: DeadLetterTopic): void {
     const waiting = this.#waiting
     let left = Math.min(MOST_AT_ONCE, MOST_UNSAVED - this.#unsaved)
     for (; left > 0 && waiting.length > 0; left--) {

@@ -8,7 +8,8 @@ import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
-import type { Topic } from '../topic.ts'
+import type { TopicPart } from '../topic/part.ts'
+import type { Topic } from '../topic/topic.ts'
 import { KEPT, readMessage } from './letter.ts'
 import { type LetterChoice, LetterFilter } from './letter-filter.ts'
 
@@ -29,7 +30,7 @@ export interface Taken {
 /** A letter that is taken out of the pile. */
 interface Claimed {
   readonly kept: Channel
-  readonly dead: Topic
+  readonly dead: TopicPart
   readonly sequence: number
 }
 
@@ -42,12 +43,12 @@ type Take = (letter: Claimed, frame: FoundFrame) => boolean
  */
 export class Pile {
   /** Adopted ones first, since their letters are older. */
-  readonly #topics: readonly Topic[]
+  readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
 
   /** @param dead the topic that has the letters. */
   constructor(dead: Topic, run: RunSteps) {
-    this.#topics = [...dead.adopted, dead]
+    this.#parts = dead.partsOldestFirst
     this.#run = run
   }
 
@@ -143,7 +144,7 @@ export class Pile {
     let meant = 0
     let taken = 0
     let isFull = false
-    for (const dead of this.#topics) {
+    for (const dead of this.#parts) {
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
       // These need not be read to be counted.
@@ -162,7 +163,7 @@ export class Pile {
 
 /** Looks at each letter that waits, those that were delivered before first, until `look` returns false. */
 function* eachWaiting(
-  dead: Topic,
+  dead: TopicPart,
   kept: Channel,
   look: (sequence: number, frame: FoundFrame) => boolean,
 ): Steps<void> {

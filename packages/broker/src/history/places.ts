@@ -14,7 +14,7 @@ import {
 import type { Channel } from '../channel/channel.ts'
 import { LogReader } from '../peek/log-reader.ts'
 import type { Steps } from '../steps.ts'
-import type { Topic } from '../topic.ts'
+import type { PartSet, PartState } from '../topic/part-state.ts'
 import { countUnreadBelow, countUnreadMissingFrom, seekKeepingUnread } from './unread.ts'
 
 const NS_PER_MS = 1_000_000n
@@ -44,16 +44,16 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
   return ms === undefined ? undefined : { kind: 'time', ms }
 }
 
-/** A place that was found: in a topic, and in the adopted ones of its name. */
+/** A position, resolved in each part of a topic. */
 export class Start {
   /** The channel to begin like. */
   readonly likeChannel: ChannelName | undefined
   /** The channel that keeps its unfinished messages from before this position. */
   readonly keepsUnreadOf: ChannelName | undefined
-  readonly #sequences: ReadonlyMap<Topic, number>
+  readonly #sequences: ReadonlyMap<PartState, number>
 
   constructor(
-    sequences: ReadonlyMap<Topic, number>,
+    sequences: ReadonlyMap<PartState, number>,
     likeChannel?: ChannelName,
     keepsUnreadOf?: ChannelName,
   ) {
@@ -68,35 +68,34 @@ export class Start {
   }
 
   /** The first message to deliver. The end of a topic that has been adopted since. */
-  sequenceIn(topic: Topic): number {
+  sequenceIn(topic: PartState): number {
     return this.#sequences.get(topic) ?? Infinity
   }
 }
 
 /** Finds a place. Undefined if there is no such message or channel. */
-export function* findStart(topic: Topic, place: Place): Steps<Start | undefined> {
+export function* findStart({ own, parts }: PartSet, place: Place): Steps<Start | undefined> {
   if (place.kind === 'channel') {
-    return topic.channels.has(place.name) ? new Start(new Map(), place.name) : undefined
+    return own.channels.has(place.name) ? new Start(new Map(), place.name) : undefined
   }
-  const topics = [topic, ...topic.adopted]
   if (place.kind !== 'message') {
-    const found = new Map<Topic, number>()
-    for (const one of topics) found.set(one, yield* sequenceAt(one, place))
+    const found = new Map<PartState, number>()
+    for (const one of parts) found.set(one, yield* sequenceAt(one, place))
     return new Start(found)
   }
-  const owner = topics.find((one) => sequenceOf(one, place.id) !== undefined)
+  const owner = parts.find((one) => sequenceOf(one, place.id) !== undefined)
   if (owner === undefined) return undefined
   const sequence = sequenceOf(owner, place.id)!
   const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
   const found = new Map([[owner, sequence]])
-  for (const one of topics) {
+  for (const one of parts) {
     if (one !== owner) found.set(one, yield* sequenceAt(one, { kind: 'time', ms }))
   }
   return new Start(found)
 }
 
 function* sequenceAt(
-  topic: Topic,
+  topic: PartState,
   place: Exclude<Place, { kind: 'message' | 'channel' }>,
 ): Steps<number> {
   if (place.kind === 'beginning') return 0
@@ -105,7 +104,7 @@ function* sequenceAt(
 }
 
 /** Undefined for the id of another topic, or of a message to come. */
-export function sequenceOf({ log, idPrefixes }: Topic, id: string): number | undefined {
+export function sequenceOf({ log, idPrefixes }: PartState, id: string): number | undefined {
   if (id.length !== MESSAGE_ID_BYTES) return undefined
   const end = log.committedSequence
   const sequence = readSequence(Buffer.from(id, 'latin1'), 0, idPrefixes, end)
@@ -113,7 +112,7 @@ export function sequenceOf({ log, idPrefixes }: Topic, id: string): number | und
 }
 
 /** Makes a channel begin anew at a place, which its next checkpoint has to say. */
-export function moveTo(start: Start, topic: Topic, channel: Channel): void {
+export function moveTo(start: Start, topic: PartState, channel: Channel): void {
   const { channels, log, releasedSequence } = topic
   const source = start.likeChannel && channels.get(start.likeChannel)
   if (source === undefined) {
@@ -140,12 +139,11 @@ export interface StartView {
 }
 
 /** Describes a move without making it. @param name the channel to move, if it exists. */
-export function viewStart(topic: Topic, start: Start, name = start.keepsUnreadOf): StartView {
-  const topics = [topic, ...topic.adopted]
+export function viewStart({ parts }: PartSet, start: Start, name = start.keepsUnreadOf): StartView {
   let messages = 0
   let unread = 0
   let first: First | undefined
-  for (const one of topics) {
+  for (const one of parts) {
     const { log } = one
     log.noteGaps()
     const source = start.likeChannel && one.channels.get(start.likeChannel)
@@ -177,7 +175,7 @@ interface First {
 }
 
 /** The first message that is there. */
-function firstFrom({ log }: Topic, from: number): First | undefined {
+function firstFrom({ log }: PartState, from: number): First | undefined {
   const reader = new LogReader(log)
   let sequence = Math.max(from, log.firstSequence)
   while (sequence < log.committedSequence) {

@@ -2,7 +2,6 @@ import type { TopicName } from '@tsq/protocol'
 
 import type { Alarms } from '../alarms.ts'
 import type { Broker } from '../broker.ts'
-import type { Channel } from '../channel/channel.ts'
 import type { ChannelLimits } from '../channel/host.ts'
 import { Checkpointer } from '../checkpoint/checkpointer.ts'
 import type { Clock } from '../clock.ts'
@@ -11,11 +10,10 @@ import type { Copies } from '../copies.ts'
 import type { LogContext } from '../log/context.ts'
 import { Leftovers } from '../log/leftovers.ts'
 import type { TopicRules } from '../settings/rules.ts'
-import { Topic } from '../topic.ts'
-import type { TopicHost } from '../topic-host.ts'
+import { TopicPart } from '../topic/part.ts'
+import type { PartHost } from '../topic/part-host.ts'
 import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
 import type { Turn } from '../turn.ts'
-import { joinTopic, partTopic } from './join.ts'
 
 /** Topics are opened for about this long, then the event loop gets a pause: there may be thousands. */
 const STRETCH_MS = 4
@@ -37,11 +35,12 @@ export interface AdoptedPlace {
  * Topics that a dead node left behind, served beside the own ones of a broker until nothing of them is owed. They take
  * no publishes, and share the broker's memory, open files, timers and turn.
  */
-export class AdoptedTopics implements TopicHost {
+export class AdoptedTopics implements PartHost {
   readonly clock: Clock
   readonly random: () => number
   readonly turn: Turn
   readonly alarms: Alarms
+  readonly checkpointer: Checkpointer
   readonly compactor: Compactor
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
@@ -60,8 +59,7 @@ export class AdoptedTopics implements TopicHost {
   /** Of all topics, by name. */
   readonly #folders = new Map<string, TopicFolder>()
   /** Those that are open. */
-  readonly #topics = new Map<string, Topic>()
-  readonly #checkpointer: Checkpointer
+  readonly #topics = new Map<string, TopicPart>()
   #cancelTimer: (() => void) | undefined
   #resolveOpened = (): void => undefined
   #isStopping = false
@@ -86,7 +84,7 @@ export class AdoptedTopics implements TopicHost {
     this.logContext = { ...own.logContext, leftovers: new Leftovers(own.clock) }
     this.nodeId = nodeId
     this.copies = copies
-    this.#checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))
+    this.checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))
     const { openFiles, options } = own.logContext
     const sync = options.ackAfter === 'fsync' || copies !== undefined
     this.#place = new TopicFolders(openFiles.files, dataPath, sync)
@@ -102,12 +100,12 @@ export class AdoptedTopics implements TopicHost {
     return this.#isStopping || this.#own.isStopping
   }
 
-  deadTopic(name: TopicName): Topic {
+  deadTopic(name: TopicName): TopicPart {
     return this.#own.deadTopic(name)
   }
 
   /** Those that are open. */
-  get topics(): readonly Topic[] {
+  get topics(): readonly TopicPart[] {
     return [...this.#topics.values()]
   }
 
@@ -133,11 +131,11 @@ export class AdoptedTopics implements TopicHost {
     const { name, epoch } = folder
     // It may have been deleted in the meantime.
     if (this.#folders.get(name) !== folder) return
-    const topic = this.#topics.get(name) ?? new Topic(name, this, folder, epoch, 0)
+    const topic = this.#topics.get(name) ?? new TopicPart(name, this, folder, epoch, 0)
     this.#topics.set(name, topic)
     this.#noteOpened()
     const isNew = this.#own.find(name) === undefined
-    joinTopic(this.#own.topic(name), topic, isNew)
+    this.#own.topic(name).addPart(topic, isNew)
   }
 
   #noteOpened(): void {
@@ -169,7 +167,7 @@ export class AdoptedTopics implements TopicHost {
   #joinAgain(): void {
     for (const topic of this.#topics.values()) {
       const own = this.#own.find(topic.name)
-      if (own?.adopted.includes(topic) === false) joinTopic(own, topic, false)
+      if (own?.parts.includes(topic) === false) own.addPart(topic, false)
     }
   }
 
@@ -181,7 +179,7 @@ export class AdoptedTopics implements TopicHost {
     this.#folders.delete(name)
     this.#topics.delete(name)
     this.#noteOpened()
-    for (const channel of topic?.channels.values() ?? []) this.#checkpointer.drop(channel)
+    for (const channel of topic?.channels.values() ?? []) this.checkpointer.drop(channel)
     topic?.exit()
     const remove = (): void => this.#place.remove(folder)
     const error = this.logContext.leftovers.attempt(`remove topic ${name}`, remove)
@@ -190,24 +188,6 @@ export class AdoptedTopics implements TopicHost {
   }
 
   // ---- What topics report ---------------------------------------------------------------------------------------
-
-  channelCreated(): void {}
-
-  channelDeleted(_: Topic, channel: Channel): void {
-    this.#checkpointer.drop(channel)
-  }
-
-  channelUnsaved(topic: Topic, channel: Channel): void {
-    this.#checkpointer.add(topic, channel)
-  }
-
-  channelAwaitsSave(topic: Topic, channel: Channel): void {
-    this.#checkpointer.hurry(topic, channel)
-  }
-
-  topicAbandoned(topic: Topic): void {
-    this.delete(topic.name)
-  }
 
   onDefect(error: unknown): void {
     this.#own.onDefect(error)
@@ -231,12 +211,12 @@ export class AdoptedTopics implements TopicHost {
     this.#isStopping = true
     this.#cancelTimer?.()
     this.#resolveOpened()
-    this.#checkpointer.close()
+    this.checkpointer.close()
     this.logContext.leftovers.close()
     this.#own.adopted.delete(this)
     for (const topic of this.#topics.values()) {
       const own = this.#own.find(topic.name)
-      if (own?.adopted.includes(topic) === true) partTopic(own, topic)
+      if (own?.parts.includes(topic) === true) own.removePart(topic)
     }
     for (const topic of this.#topics.values()) {
       try {
@@ -249,7 +229,7 @@ export class AdoptedTopics implements TopicHost {
   }
 }
 
-function unsettledIn(topic: Topic): number {
+function unsettledIn(topic: TopicPart): number {
   let count = topic.stats().depth
   for (const channel of topic.channels.values()) {
     const { depth, inFlightCount, deferredCount } = channel.stats()

@@ -8,16 +8,16 @@ import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/recovery.ts'
 import { doAll } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
-import type { TopicHost } from '../topic-host.ts'
+import type { PartHost } from '../topic/part-host.ts'
 
 /** The files of a replicated topic that is not open, for comparison with its replica. Methods throw file system errors. */
 export class ClosedTopic {
   readonly folder: TopicFolder
-  readonly #host: TopicHost
+  readonly #host: PartHost
   #checkpoints: Map<string, ChannelCheckpoint | undefined> | undefined
   #end: number | undefined
 
-  constructor(folder: TopicFolder, host: TopicHost) {
+  constructor(folder: TopicFolder, host: PartHost) {
     this.folder = folder
     this.#host = host
   }

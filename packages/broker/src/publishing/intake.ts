@@ -14,10 +14,21 @@ import { restoreIds } from '../dedupe/restore-ids.ts'
 import { dueAloneIn } from '../log/one-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { HEADERS_FORMAT } from '../topic-folder.ts'
-import type { Topic } from '../topic.ts'
-import type { TopicHost } from '../topic-host.ts'
+import type { TopicSaver } from '../checkpoint/topic-saver.ts'
+import type { TopicCopy } from '../copies.ts'
+import type { PartState } from '../topic/part-state.ts'
+import type { PartHost } from '../topic/part-host.ts'
 import { refuseWhenFull } from './fullness.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.ts'
+
+interface IntakePart extends PartState {
+  readonly saver: TopicSaver
+  readonly copy: TopicCopy | undefined
+  readonly isExiting: boolean
+  readonly hasMaxDepth: boolean
+  ensureChannel(name: ChannelName): void
+  commit(): void
+}
 
 /** Takes what is published to a topic, and tells publishers what becomes of it. */
 export class Intake {
@@ -28,8 +39,8 @@ export class Intake {
   messageBytes = 0
   /** Messages refused because a channel was full. */
   refusedCount = 0
-  readonly #topic: Topic
-  readonly #host: TopicHost
+  readonly #topic: IntakePart
+  readonly #host: PartHost
   readonly #idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #waiters = new Set<AckWaiter>()
@@ -41,7 +52,7 @@ export class Intake {
   #brokenSequence = 0
 
   /** @param idPrefix of the ids of new messages. */
-  constructor(topic: Topic, host: TopicHost, idPrefix: number) {
+  constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
     this.#topic = topic
     this.#host = host
     this.#idPrefix = idPrefix
@@ -151,7 +162,7 @@ export class Intake {
    * @throws {PublishFailure}
    */
   publishLetter(letter: Buffer): void {
-    this.#topic.channel(KEPT)
+    this.#topic.ensureChannel(KEPT)
     this.#open(0, this.#host.ownRefusal)
     this.#topic.log.hurry()
     this.#appendHeaded(letter, 0, letter.length, 0)

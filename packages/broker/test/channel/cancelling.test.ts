@@ -89,7 +89,7 @@ test('a cancelled message stays so when the cursor passes it while a checkpoint 
   broker.mpub(bodies(1, 3))
   const id = broker.t.intake.idOf(2)
   assert.deepEqual(await cancel(broker, id), { cancelled: ['c'], late: [] })
-  const saving = broker.t.saver.saveChannelInSteps(broker.c, true)
+  const saving = broker.t.own.saver.saveChannelInSteps(broker.c, true)
   saving.next()
   const consumer = broker.consume()
   broker.run()

@@ -169,7 +169,7 @@ test('bytes are those of the log from the cursor on', () => {
   const { depth, droppedCount } = broker.c.stats()
   assert.equal(depth, 10)
   assert.equal(depth + droppedCount, 42)
-  broker.t.deleteUnneeded()
+  broker.t.own.deleteUnneeded()
   assert.ok(broker.t.log.diskBytes < 130_000, 'the disk is freed')
   assert.deepEqual(consumer.take(), [])
 })

@@ -6,7 +6,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
 import { Checkpointer } from '../../src/checkpoint/checkpointer.ts'
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Topic } from '../../src/topic.ts'
+import type { TopicPart } from '../../src/topic/part.ts'
 import type { Steps } from '../../src/steps.ts'
 import {
   bodiesOf,
@@ -181,11 +181,11 @@ function busyTopic(checkpointer: Checkpointer, steps: number): { saved: number }
       *saveChannelInSteps(): Steps<void> {
         for (let i = 0; i < steps; i++) yield
         topic.saved += 1
-        checkpointer.add(topic as unknown as Topic, channel)
+        checkpointer.add(topic as unknown as TopicPart, channel)
       },
     },
   }
-  checkpointer.add(topic as unknown as Topic, channel)
+  checkpointer.add(topic as unknown as TopicPart, channel)
   return topic
 }
 
@@ -214,7 +214,7 @@ function waitForCheckpoint(broker: ManualBroker): number {
   const saved: number[] = []
   waiting.onceSaved(() => saved.push(broker.clock.now()))
   waiting.nextSaveMs = Infinity
-  broker.topic('other').channelAwaitsSave(waiting)
+  broker.topic('other').own.channelAwaitsSave(waiting)
   const start = broker.clock.now()
   while (saved.length === 0) {
     assert.ok(broker.clock.now() - start < 60_000, 'it is never saved')

@@ -64,7 +64,7 @@ export class Aftermath {
     }
     if (isUsed) this.#checkNewMessage()
     // Gives its memory back.
-    for (const topic of this.#broker.list()) topic.exit()
+    for (const topic of this.#broker.list()) topic.own.exit()
   }
 
   /** A kill damages nothing. A power cut leaves gaps where nothing was synced yet. */

@@ -97,8 +97,8 @@ export class Scene {
     assert.deepEqual(bodiesOf(readers[0]!.received), bodies.toSorted())
     assert.deepEqual(bodiesOf(readers[1]!.received), owed.toSorted())
     this.#checkTold(damage, hit, notes)
-    assert.ok(broker.topic('new').epoch > this.#lastEpoch, 'an epoch is given again')
-    for (const topic of broker.list()) topic.exit()
+    assert.ok(broker.topic('new').own.epoch > this.#lastEpoch, 'an epoch is given again')
+    for (const topic of broker.list()) topic.own.exit()
   }
 
   #checkTold({ file, at, isCut }: Damage, hit: readonly WrittenBatch[], notes: string): void {

@@ -118,7 +118,7 @@ test('more letters than a start looks at: burying waits for a checkpoint, so tha
   broker.run()
   const all = bodies(1, count)
   for (let i = 0; i < count; i += 10_000) broker.mpub(all.slice(i, i + 10_000))
-  broker.t.saver.saveChannel(broker.c)
+  broker.t.own.saver.saveChannel(broker.c)
   requeueAll(consumer)
   broker.run()
   const buried = letterCount(broker)

@@ -126,7 +126,7 @@ test('a clock that was far ahead for a while keeps nothing for ever', () => {
 test('what somebody needs for longer is kept whatever the settings say', () => {
   const broker = new MemoryBroker({ maxBytesPerFile: 2_000 })
   const consumer = broker.consume()
-  broker.t.retention.keepFor(5 * MINUTE_MS)
+  broker.t.own.retention.keepFor(5 * MINUTE_MS)
   for (let i = 0; i < 100; i++) broker.pub(BODY)
   finishAll(broker, consumer)
   broker.advance(4 * MINUTE_MS)

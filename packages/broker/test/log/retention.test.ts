@@ -128,8 +128,8 @@ test('after a kill a channel whose checkpoint is older than the log counts what 
   for (const consumer of consumers) consumer.finishAll()
   broker.run()
   // Only one of the two channels is saved. The other is past the segments in memory, so they can be deleted.
-  broker.t.saver.saveChannel(broker.channel('t', 'a'))
-  broker.t.deleteUnneeded()
+  broker.t.own.saver.saveChannel(broker.channel('t', 'a'))
+  broker.t.own.deleteUnneeded()
   broker.run()
   const killed = broker.afterKill()
   const { depth } = killed.channel('t', 'b').stats()

@@ -135,7 +135,7 @@ test('what is emptied stays empty over a kill, and its ids are not used again', 
   first.topic(TOPIC).emptyChannel(first.channel(TOPIC, CHANNEL))
   const second = new ManualBroker(files)
   assert.deepEqual(drain(second, TOPIC, CHANNEL), [])
-  second.topic(TOPIC).deleteUnneeded()
+  second.topic(TOPIC).own.deleteUnneeded()
   const third = new ManualBroker(files)
   assert.notEqual(idOf(third, 'kept'), before)
 })
@@ -159,11 +159,11 @@ test('topics whose states are damaged one after the other never have the same id
   first.topic('a')
   first.topic('b')
   files.put('/data/topics/b/topic.json', Buffer.alloc(100))
-  const epoch = new ManualBroker(files).topic('b').epoch
+  const epoch = new ManualBroker(files).topic('b').own.epoch
   files.put('/data/topics/a/topic.json', Buffer.alloc(100))
   const third = new ManualBroker(files)
-  assert.notEqual(third.topic('a').epoch, third.topic('b').epoch)
+  assert.notEqual(third.topic('a').own.epoch, third.topic('b').own.epoch)
   third.delete('a')
   third.delete('b')
-  assert.ok(new ManualBroker(files).topic('c').epoch > epoch + 1)
+  assert.ok(new ManualBroker(files).topic('c').own.epoch > epoch + 1)
 })

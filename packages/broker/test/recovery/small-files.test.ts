@@ -122,7 +122,7 @@ test('a wrong bit in the state of a topic, or in the last epoch, is told or chan
       const read = decodeState(wounded.readWhole(STATE))
       if (read !== undefined) assert.deepEqual(read, state, `byte ${at}`)
       const broker = new ManualBroker(wounded)
-      assert.ok(broker.topic('new').epoch > life.lastEpoch, `byte ${at} of ${file}`)
+      assert.ok(broker.topic('new').own.epoch > life.lastEpoch, `byte ${at} of ${file}`)
     }
   }
 })

@@ -15,7 +15,7 @@ import { seededRandom } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Copies } from '../../src/copies.ts'
-import type { Topic } from '../../src/topic.ts'
+import type { Topic } from '../../src/topic/topic.ts'
 import type { Lender } from '../../src/log/chunk.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from '../../src/options.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'

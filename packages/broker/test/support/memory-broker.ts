@@ -1,6 +1,6 @@
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Copies } from '../../src/copies.ts'
-import type { Topic } from '../../src/topic.ts'
+import type { Topic } from '../../src/topic/topic.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { ManualBroker } from './broker.ts'
 import { Consumer, type ConsumerSettings } from './consumer.ts'

@@ -57,8 +57,8 @@ async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
   const limits = listingParams(request)
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
-    const topics = [...topic.adopted, topic]
-    return nsqd.slicer.run(peekAll(topics, limits, ({ log }, rest) => peekTopic(log, rest)))
+    const parts = topic.partsOldestFirst
+    return nsqd.slicer.run(peekAll(parts, limits, ({ log }, rest) => peekTopic(log, rest)))
   }
   const clientOf = (owner: number): string | undefined => holderName(nsqd, owner)
   const channels = [...(channel.joined?.adopted ?? []), channel]

@@ -1,7 +1,15 @@
 // How far behind channels and topics are, in time. Measured when somebody asks, so publishing and delivering cost
 // nothing more.
 
-import type { Channel, ChannelStats, ChannelView, Clock, Topic, TopicLog } from '@tsq/broker'
+import type {
+  Channel,
+  ChannelStats,
+  ChannelView,
+  Clock,
+  Topic,
+  TopicLog,
+  TopicPart,
+} from '@tsq/broker'
 import { DepthTrend, drainMs } from '@tsq/daemon'
 
 /** How many requeued messages, or deferred ones before the first fresh one, are searched for the oldest. */
@@ -19,7 +27,7 @@ export interface Lag {
 /** The lag of every channel and topic of a process. */
 export class Lags {
   readonly #clock: Clock
-  readonly #meters = new WeakMap<Channel | Topic, Meter>()
+  readonly #meters = new WeakMap<Channel | TopicPart, Meter>()
   readonly #times = new PublishTimes()
 
   constructor(clock: Clock) {
@@ -37,16 +45,20 @@ export class Lags {
   }
 
   /** The lag of messages that no channel has been given yet. */
-  ofTopic(topic: Topic, depth: number): Lag {
-    const { log, releasedSequence, adopted } = topic
-    const first = log.holes.skip(releasedSequence)
-    const oldest = first < log.committedSequence ? first : undefined
-    const lag = this.#lag(topic, log, { depth, unfinished: depth, oldest })
-    const others = adopted.map((one) => this.ofTopic(one, one.stats().depth))
+  ofTopic({ own, parts }: Topic, depth: number): Lag {
+    const lag = this.#ofPart(own, depth)
+    const others = parts.slice(1).map((part) => this.#ofPart(part, part.stats().depth))
     return others.length === 0 ? lag : withOldestOf(lag, others)
   }
 
-  #lag(of: Channel | Topic, log: TopicLog, { depth, unfinished, oldest }: Waiting): Lag {
+  #ofPart(part: TopicPart, depth: number): Lag {
+    const { log, releasedSequence } = part
+    const first = log.holes.skip(releasedSequence)
+    const oldest = first < log.committedSequence ? first : undefined
+    return this.#lag(part, log, { depth, unfinished: depth, oldest })
+  }
+
+  #lag(of: Channel | TopicPart, log: TopicLog, { depth, unfinished, oldest }: Waiting): Lag {
     let meter = this.#meters.get(of)
     if (meter === undefined) {
       meter = { trend: new DepthTrend(), sequence: -1, publishedMs: undefined }

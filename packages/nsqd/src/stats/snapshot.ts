@@ -155,7 +155,7 @@ function nodeSnapshot({ topics, disk }: StatsSource): NodeSnapshot {
   return {
     memory_bytes: processFigures().residentBytes,
     disk_bytes: topics
-      .flatMap((topic) => [topic, ...topic.adopted])
+      .flatMap((topic) => topic.parts)
       .reduce((sum, { log }) => sum + log.diskBytes, 0),
     disk_free_bytes: disk.free ?? null,
     disk_size_bytes: disk.size ?? null,

@@ -137,9 +137,9 @@ export class CopiedBroker implements Copies {
       const { firstSequence, committedSequence } = topic.log
       for (let at = firstSequence; at < committedSequence;) {
         const end = Math.min(at + this.#random.between(1, 30), committedSequence)
-        if (topic.owes(at, end) && this.#random.chance(share)) {
+        if (topic.own.owes(at, end) && this.#random.chance(share)) {
           for (const batch of batchesBetween(topic.log, at, end)) {
-            this.#add(ENTRY.batch, topic.epoch, [batch])
+            this.#add(ENTRY.batch, topic.own.epoch, [batch])
           }
         }
         at = end
@@ -151,9 +151,9 @@ export class CopiedBroker implements Copies {
   stateAll(): number {
     const needed = this.write() + 1
     for (const topic of this.broker.list()) {
-      topic.saver.saveState()
-      if (topic.settings.isSaid) topic.saver.saveSettings()
-      for (const channel of topic.channels.values()) topic.saver.saveChannel(channel)
+      topic.own.saver.saveState()
+      if (topic.settings.isSaid) topic.own.saver.saveSettings()
+      for (const channel of topic.channels.values()) topic.own.saver.saveChannel(channel)
     }
     this.copyForward(1)
     this.write()

@@ -112,7 +112,7 @@ test('messages that were emptied stay away after their segments are gone', async
   node.broker.publish('t', 'later')
   node.broker.run()
   // As when another channel has its checkpoint written.
-  topic.deleteUnneeded()
+  topic.own.deleteUnneeded()
   assert.ok(topic.log.firstSequence > 1)
   topic.setPaused(true)
   await pass([node, other], 250)
@@ -126,14 +126,14 @@ test('no epoch is given twice after a home is delivered elsewhere, and then the 
   const node = await startNode(homes)
   const other = new TestNode(2, homes)
   await pass([node, other], 1_000)
-  const { epoch } = node.broker.topic('t')
+  const { epoch } = node.broker.topic('t').own
   await pass([node, other], 1_000)
   node.way.isCut = true
   await pass([other], ADOPTED_MS + 5_000)
   assert.equal(homes.homes.size, 1)
   const fresh = new TestNode(1, homes)
   await pass([fresh, other], 10_000)
-  assert.ok(fresh.broker.topic('t').epoch > epoch)
+  assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })
 
 test('topics that had no copy are still there when the others were taken over, though they have one now', async () => {
@@ -196,5 +196,5 @@ test('no epoch is given twice after an early reservation arrives late, and then 
   await homes.repeat!()
   const fresh = new TestNode(1, homes)
   await pass([fresh], 10_000)
-  assert.ok(fresh.broker.topic('t').epoch > epoch)
+  assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })

@@ -18,12 +18,12 @@ export function everythingOwed(
 ): unknown {
   return broker.list().map((topic) => ({
     name: topic.name,
-    epoch: topic.epoch,
-    version: decodeState(topic.saver.encodedState())!.version,
+    epoch: topic.own.epoch,
+    version: decodeState(topic.own.saver.encodedState())!.version,
     isPaused: topic.isPaused,
     settings: topic.settings.encode().toString(),
     channels: channelsOf(topic).map(({ name, isPaused }) => ({ name, isPaused })),
-    owed: owedBy(broker, topic, (sequence) => isCounted(topic.epoch, sequence)),
+    owed: owedBy(broker, topic, (sequence) => isCounted(topic.own.epoch, sequence)),
   }))
 }
 
@@ -44,7 +44,7 @@ function owedBy(
     const consumer = new Consumer(channel, { takesHeaders: true })
     broker.run()
     const counts = ({ id }: Consumer['newest']): boolean =>
-      isCounted(readSequenceBits(Buffer.from(id), 0, topic.idPrefixes[0]!))
+      isCounted(readSequenceBits(Buffer.from(id), 0, topic.own.idPrefixes[0]!))
     const now = consumer.take().filter(counts)
     broker.advance(LONGEST_DELAY_MS)
     return { name, now: linesOf(now), later: linesOf(consumer.take().filter(counts)) }

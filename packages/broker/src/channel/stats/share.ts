@@ -3,15 +3,17 @@ import type { ChannelHost } from '../host.ts'
 import type { ChannelParts } from '../parts.ts'
 import type { ChannelStats } from './stats.ts'
 
+type ShareHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
+
 /** How many messages of its topic's log a channel has, and what has become of the others. */
 export class Share {
-  readonly #host: ChannelHost
+  readonly #host: ShareHost
   readonly #parts: ChannelParts
   readonly #backlog: Backlog
   readonly #retries: { readonly dyingCount: number }
 
   constructor(
-    host: ChannelHost,
+    host: ShareHost,
     parts: ChannelParts,
     backlog: Backlog,
     retries: { readonly dyingCount: number },

@@ -1,15 +1,15 @@
-import { batchesBetween, type Steps, type Topic } from '@tsq/broker'
+import { batchesBetween, type Steps, type TopicPart } from '@tsq/broker'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Kept, KeptTopic } from './kept.ts'
 
 /** The copied ones among some topics. */
 export class KeptTopics implements Kept {
-  readonly #list: () => readonly Topic[]
-  #byEpoch = new Map<number, Topic>()
+  readonly #list: () => readonly TopicPart[]
+  #byEpoch = new Map<number, TopicPart>()
 
   /** @param list the topics there are now. */
-  constructor(list: () => readonly Topic[]) {
+  constructor(list: () => readonly TopicPart[]) {
     this.#list = list
   }
 
@@ -28,7 +28,7 @@ export class KeptTopics implements Kept {
   }
 }
 
-function keptTopic(topic: Topic): KeptTopic {
+function keptTopic(topic: TopicPart): KeptTopic {
   return {
     epoch: topic.epoch,
     name: topic.name,
@@ -51,7 +51,10 @@ function keptTopic(topic: Topic): KeptTopic {
   }
 }
 
-function* checkpointOf(topic: Topic, name: ChannelName): Steps<readonly Uint8Array[] | undefined> {
+function* checkpointOf(
+  topic: TopicPart,
+  name: ChannelName,
+): Steps<readonly Uint8Array[] | undefined> {
   const channel = topic.channels.get(name)
   if (channel === undefined) return undefined
   const { savedCount } = channel

@@ -352,7 +352,7 @@ export class OwnTopics implements Copies {
       this.closedBecause = undefined
       if (isOpen && before !== undefined) owned.inherit(before)
       else this.#broker.openCopied(renews)
-      const kept = new KeptTopics(() => this.#broker.list())
+      const kept = new KeptTopics(() => this.#broker.list().map(({ own }) => own))
       owned.begin(ledger, kept, {
         key: this.#key,
         patterns: this.#patterns,

@@ -43,8 +43,8 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   [
     'nsqd_topic_retained_bytes',
     'bytes of history retained on disk for replay',
-    (_, topic) => topic.past.bytes,
-    (topic) => topic.retention.keepsHistory,
+    (_, topic) => topic.own.past.bytes,
+    (topic) => topic.own.retention.keepsHistory,
   ],
   [
     'nsqd_topic_settings_damaged',
@@ -61,7 +61,7 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
     'nsqd_topic_refused_total',
     'messages refused because max_depth was reached',
     (stats) => stats.refusedCount,
-    (topic) => topic.hasMaxDepth,
+    (topic) => topic.own.hasMaxDepth,
   ],
   [
     'nsqd_topic_duplicates_total',

@@ -32,7 +32,7 @@ test('large checkpoints keep apart, and the last one is made up for', async () =
   await pass([node], 2_000)
   const before = checkpointsIn(homes).length
   const written = (): number[] => checkpointsIn(homes).slice(before)
-  const { epoch } = node.broker.topic('t')
+  const { epoch } = node.broker.topic('t').own
   const copy = node.replication.copies.copyOf('t' as TopicName, epoch, NO_EVENTS)
   copy.takeChannel('c', LARGE, true)
   await pass([node], 1_000)

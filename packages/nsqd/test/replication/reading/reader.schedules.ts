@@ -62,7 +62,7 @@ class KilledNode {
     const reopened = new MemoryBroker(options, files, clock)
     const { notes } = reopened
     // What all channels were past may have been deleted before their last checkpoints said so, also between older segments.
-    const logs = new Map(restarted.list().map(({ epoch, log }) => [epoch, log]))
+    const logs = new Map(restarted.list().map(({ own }) => [own.epoch, own.log]))
     const segments = new Map([...logs].map(([epoch, log]) => [epoch, log.segmentRanges()]))
     const isThere = (epoch: number, sequence: number): boolean => {
       const ranges = segments.get(epoch) ?? []

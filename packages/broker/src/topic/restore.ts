@@ -1,23 +1,32 @@
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import type { Channel } from './channel/channel.ts'
-import { decodeCheckpoint } from './checkpoint/checkpoint.ts'
-import type { Topic } from './topic.ts'
-import type { TopicFolder } from './topic-folder.ts'
+import type { Channel } from '../channel/channel.ts'
+import { decodeCheckpoint } from '../checkpoint/checkpoint.ts'
+import type { TopicSaver } from '../checkpoint/topic-saver.ts'
+import type { TopicFolder } from '../topic-folder.ts'
+import type { Fanout } from './fanout.ts'
+import type { PartState } from './part-state.ts'
+
+interface RestoredPart extends PartState {
+  readonly idPrefixes: number[]
+  readonly fanout: Fanout
+  readonly saver: TopicSaver
+  channelChanged(channel: Channel): void
+}
 
 /**
- * Gives a topic, whose log is open, what its folder knows besides: where its messages and ids begin, and its channels.
+ * Restores the holes, id prefixes and channels of a part whose log is open.
  *
- * @param uncleanStops how many times in a row, up to now, nsqd did not stop in order.
+ * @param uncleanStops the number of consecutive unclean shutdowns.
  * @param make makes a channel that has yet to be restored.
  */
-export function restoreTopic(
-  topic: Topic,
+export function restorePart(
+  part: RestoredPart,
   folder: TopicFolder,
   uncleanStops: number,
   make: (name: ChannelName) => Channel,
 ): void {
-  const { log, idPrefixes } = topic
+  const { log, idPrefixes } = part
   const { state } = folder
   // These are deleted, but after a kill an old checkpoint may still name some.
   log.holes.add(1, log.firstSequence)
@@ -40,7 +49,7 @@ export function restoreTopic(
     const channel = make(name)
     if (checkpoint === undefined) {
       const harm = content === undefined ? 'missing' : 'damaged'
-      topic.note(
+      part.note(
         'error',
         `checkpoint of channel(${name}) is ${harm}: the channel restarts unpaused at the oldest message, so expect duplicates`,
       )
@@ -52,14 +61,14 @@ export function restoreTopic(
     restored.push(channel)
   }
   log.resumeBehind(Math.max(end, released), uncleanStops)
-  const isHeld = topic.isPaused || restored.length === 0
-  topic.releasedSequence = isHeld
+  const isHeld = part.isPaused || restored.length === 0
+  part.fanout.releasedSequence = isHeld
     ? Math.min(released, log.committedSequence)
     : log.committedSequence
   for (const channel of restored) {
     channel.absorbFromLog()
-    topic.channelChanged(channel)
+    part.channelChanged(channel)
   }
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
-  if (isNewPrefix || restored.length !== state.channels.length) topic.saver.saveState()
+  if (isNewPrefix || restored.length !== state.channels.length) part.saver.saveState()
 }

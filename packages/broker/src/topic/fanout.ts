@@ -1,0 +1,123 @@
+// Hot: `committed` runs in every turn in which something was published.
+
+import type { Channel } from '../channel/channel.ts'
+import { endOfExpired } from '../channel/delivery/expiry.ts'
+import type { PartState } from './part-state.ts'
+
+interface FanoutPart extends PartState {
+  readonly hasMaxDepth: boolean
+  channelChanged(channel: Channel): void
+  deleteUnneeded(): void
+}
+
+/** Releases a log's committed messages to its channels, and limits what accumulates while it cannot. */
+export class Fanout {
+  /** Messages below have been released. */
+  releasedSequence: number
+  isPaused = false
+  /** Like a pause, but internal and not persisted. */
+  isHeld = false
+  readonly #part: FanoutPart
+  readonly #limits: { readonly memQueueSize: number }
+
+  constructor(part: FanoutPart, limits: { readonly memQueueSize: number }) {
+    this.#part = part
+    this.#limits = limits
+    this.releasedSequence = part.log.committedSequence
+  }
+
+  get #isBlocked(): boolean {
+    return this.isPaused || this.isHeld || this.#part.channels.size === 0
+  }
+
+  /** Handles `count` newly committed messages, of which some may be deferred. */
+  committed(count: number, deferred: readonly [sequence: number, dueMs: number][]): void {
+    const { log, channels, isEphemeral } = this.#part
+    if (this.#isBlocked) {
+      if (isEphemeral) this.#dropUnread()
+      else if (channels.size === 0) log.dropDrained(Infinity)
+      this.dropOldest()
+      return
+    }
+    this.releasedSequence = log.committedSequence
+    // A channel that has fallen behind the tail reads from disk, so it needs nothing in memory.
+    let cursor = Infinity
+    for (const channel of channels.values()) {
+      channel.received(count)
+      for (const [sequence, dueMs] of deferred) {
+        if (log.isThere(sequence)) channel.absorb(sequence, dueMs)
+      }
+      this.#part.channelChanged(channel)
+      if (channel.cursor >= log.tailSequence) cursor = Math.min(cursor, channel.cursor)
+    }
+    if (isEphemeral) this.#part.deleteUnneeded()
+    else log.dropDrained(cursor)
+  }
+
+  /**
+   * Without channels, or while paused or held, an ephemeral topic keeps its newest `--mem-queue-size` messages. If it
+   * is held and has channels, they get the older ones; otherwise those are dropped.
+   */
+  #dropUnread(): void {
+    const oldest = this.#part.log.committedSequence - this.#limits.memQueueSize
+    if (this.releasedSequence < oldest) {
+      if (this.#part.channels.size > 0 && !this.isPaused) this.releaseTo(oldest)
+      else this.#dropBelow(oldest)
+    }
+    this.#part.deleteUnneeded()
+  }
+
+  /** Drops unreleased messages, and all older ones in each channel. Deferred ones stay. */
+  #dropBelow(sequence: number): void {
+    if (sequence <= this.releasedSequence) return
+    this.releaseTo(sequence)
+    for (const channel of this.#part.channels.values()) channel.dropBelow(sequence)
+    this.#part.deleteUnneeded()
+  }
+
+  /** Releases all committed messages, unless paused, held or without channels. */
+  releaseAll(): void {
+    if (this.#isBlocked) return
+    this.releaseTo(this.#part.log.committedSequence)
+  }
+
+  /** Releases the messages below `sequence`, even while paused. */
+  releaseTo(sequence: number): void {
+    const from = this.releasedSequence
+    if (sequence <= from) return
+    this.releasedSequence = sequence
+    if (this.#part.log.countBetween(from, sequence) === 0) return
+    for (const channel of this.#part.channels.values()) {
+      channel.receivedBetween(from, sequence)
+      channel.absorbFromLog()
+      this.#part.channelChanged(channel)
+    }
+  }
+
+  /** Applies `max_depth` to unreleased messages if every channel has `when_full=drop_oldest`. */
+  dropOldest(): void {
+    const { channels, log, settings } = this.#part
+    if (!this.#part.hasMaxDepth || this.isHeld || this.#part.isEphemeral) return
+    const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
+    const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
+    if (all.length === 0 || all.some(({ whenFull }) => whenFull !== 'drop_oldest')) return
+    const oldest = all.map(({ maxDepth }) => log.oldestOf(log.committedSequence, maxDepth))
+    this.#dropBelow(Math.min(...oldest))
+  }
+
+  /** Releases messages that are older than every channel's `ttl`. The channels skip and count them. */
+  releaseExpired(nowMs: number): void {
+    const { channels, log, settings } = this.#part
+    if (channels.size > 0 && !this.isPaused) return
+    const all = [...channels.values()].map((channel) => channel.settings)
+    if (all.length === 0) all.push(settings.forChannel())
+    const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
+    const oldestMs = nowMs - longest
+    let end = endOfExpired(log, log.committedSequence, nowMs, longest)
+    // The time of a deferred message begins when it is due.
+    const keep = (sequence: number, dueMs: number): void => {
+      if (dueMs >= oldestMs && log.isThere(sequence)) end = Math.min(end, sequence)
+    }
+    if (log.forEachDeferred(this.releasedSequence, keep, end)) this.releaseTo(end)
+  }
+}

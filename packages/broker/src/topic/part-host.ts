@@ -1,0 +1,45 @@
+import type { TopicName } from '@tsq/protocol'
+
+import type { Alarms } from '../alarms.ts'
+import type { ChannelLimits } from '../channel/host.ts'
+import type { Checkpointer } from '../checkpoint/checkpointer.ts'
+import type { Clock } from '../clock.ts'
+import type { Compactor } from '../compaction/compactor.ts'
+import type { Copies } from '../copies.ts'
+import type { DeadLetterTopic } from '../dead/dead-letters.ts'
+import type { LogContext } from '../log/context.ts'
+import type { TopicRules } from '../settings/rules.ts'
+import type { Turn } from '../turn.ts'
+
+/** What the topic parts in one data path share: the broker's own, or those adopted from one node. */
+export interface PartHost {
+  readonly clock: Clock
+  /** Returns numbers from 0 up to 1, exclusive. */
+  readonly random: () => number
+  readonly alarms: Alarms
+  readonly turn: Turn
+  readonly checkpointer: Checkpointer
+  readonly compactor: Compactor
+  readonly logContext: LogContext
+  readonly channelLimits: ChannelLimits
+  /** Topic settings from the configuration file. */
+  readonly topicRules: TopicRules
+  readonly nodeId: number
+  /** Undefined if no topic is replicated. */
+  readonly copies: Copies | undefined
+  /** Why all publishes are refused; undefined while they are not. */
+  readonly refusal: string | undefined
+  /** The same for what nsqd publishes itself, which is taken while it drains. */
+  readonly ownRefusal: string | undefined
+  /** Whether its topics take no publishes, keep no history, and go by the settings of others. */
+  readonly isAdopting: boolean
+  /** Whether all is about to close. Subscribers that leave now have not failed. */
+  readonly isStopping: boolean
+  /** Returns the topic for dead letters, and creates it if there is none. @throws {PublishFailure} */
+  deadTopic(name: TopicName): DeadLetterTopic
+  /** Reports an error from one publisher's callback, so that the others still run. */
+  onDefect(error: unknown): void
+  /** Deletes a topic. Called when an ephemeral one loses its last channel. */
+  delete(name: TopicName): void
+  note(level: 'info' | 'warn' | 'error', text: string): void
+}

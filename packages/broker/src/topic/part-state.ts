@@ -1,0 +1,30 @@
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import type { Channel } from '../channel/channel.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+import type { Note } from '../note.ts'
+import type { TopicSettings } from '../settings/topic-settings.ts'
+
+/** What the components of a topic part read of it. They import this, not the class that constructs them. */
+export interface PartState {
+  readonly name: TopicName
+  readonly isEphemeral: boolean
+  readonly log: TopicLog
+  readonly channels: ReadonlyMap<ChannelName, Channel>
+  readonly settings: TopicSettings
+  /** The possible prefixes of its message ids, that of new messages first. */
+  readonly idPrefixes: readonly number[]
+  readonly isPaused: boolean
+  /** Messages below have been released to the channels. */
+  readonly releasedSequence: number
+  /** Messages below would be released to a channel created now. */
+  readonly reachableSequence: number
+  readonly note: Note
+}
+
+/** The same for a whole topic. */
+export interface PartSet {
+  readonly own: PartState
+  /** All parts, starting with {@link own}. */
+  readonly parts: readonly PartState[]
+}

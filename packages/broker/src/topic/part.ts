@@ -1,0 +1,408 @@
+// Hot: commit runs in every turn in which something was published.
+
+import {
+  type ChannelName,
+  EPOCH_LIMIT,
+  idPrefix,
+  isEphemeralName,
+  type TopicName,
+} from '@tsq/protocol'
+
+import { TopicSaver } from '../checkpoint/topic-saver.ts'
+import type { TopicCopy } from '../copies.ts'
+import { Channel } from '../channel/channel.ts'
+import type { ChannelHost } from '../channel/host.ts'
+import { Intake } from '../publishing/intake.ts'
+import type { DeadLetterTopic, Hold } from '../dead/dead-letters.ts'
+import { deadTopicName } from '../dead/letter.ts'
+import { moveTo, type Start } from '../history/places.ts'
+import { Past } from '../history/past.ts'
+import { Retention } from '../history/retention.ts'
+import { TopicLog } from '../log/topic-log.ts'
+import type { TopicStats } from '../publishing/outcomes.ts'
+import type { TopicValues } from '../settings/table.ts'
+import { TopicSettings } from '../settings/topic-settings.ts'
+import type { TopicFolder } from '../topic-folder.ts'
+import { Fanout } from './fanout.ts'
+import type { PartHost } from './part-host.ts'
+import type { PartState } from './part-state.ts'
+import { restorePart } from './restore.ts'
+
+/** The topic of a node's own part. Channel changes that start in the part go through it, so that they reach all parts. */
+export interface PartOwner {
+  channel(name: ChannelName): Channel
+  deleteChannel(name: ChannelName): boolean
+  channelCreated(channel: Channel): void
+  channelDeleted(channel: Channel): void
+}
+
+/**
+ * One log of a topic, with each channel's position in it. The log of an ephemeral topic is in memory only.
+ * `Topic` documents the operations and applies them to all parts.
+ */
+export class TopicPart implements PartState, ChannelHost<Channel> {
+  readonly name: TopicName
+  readonly isEphemeral: boolean
+  /** Distinguishes it from every other topic of its data path, deleted ones of the same name too. */
+  readonly epoch: number
+  readonly log: TopicLog
+  readonly intake: Intake
+  readonly fanout: Fanout
+  readonly saver: TopicSaver
+  readonly settings: TopicSettings
+  readonly retention: Retention
+  readonly past = new Past(this)
+  readonly idPrefixes: number[]
+  /** Dead letters in this log that are being returned. */
+  readonly returning = new Set<number>()
+  /** Dead letters in this log that must not be deleted yet. */
+  readonly letterHolds = new Set<Hold>()
+  readonly channels = new Map<ChannelName, Channel>()
+  isExiting = false
+  /** Whether `max_depth` is set for the topic or a channel. */
+  hasMaxDepth = false
+  /** Whether HTTP publishes keep the trace context of their request. */
+  keepsTraces = false
+  /** Undefined if the topic is not replicated. */
+  readonly copy: TopicCopy | undefined
+  readonly #host: PartHost
+  readonly #idPrefix: number
+  readonly #owner: PartOwner | undefined
+  #isDisconnecting = false
+
+  /**
+   * @param folder where the topic is kept; undefined for an ephemeral one.
+   * @param uncleanStops the number of consecutive unclean shutdowns.
+   */
+  constructor(
+    name: TopicName,
+    host: PartHost,
+    folder: TopicFolder | undefined,
+    epoch: number,
+    uncleanStops: number,
+    owner?: PartOwner,
+  ) {
+    this.name = name
+    this.isEphemeral = isEphemeralName(name)
+    this.epoch = epoch
+    this.#host = host
+    this.#owner = owner
+    this.#idPrefix = idPrefix(host.nodeId, epoch % EPOCH_LIMIT)
+    this.idPrefixes = [this.#idPrefix]
+    this.intake = new Intake(this, host, this.#idPrefix)
+    /** Publish results from the log and its replica. */
+    const outcomes = {
+      onAcked: (): void => this.intake.wakeWaiters(),
+      onFailed: (from: number, to: number): void => this.intake.failed(from, to),
+    }
+    if (folder !== undefined && host.copies?.isCopied(name) === true) {
+      this.copy = host.copies.copyOf(name, epoch, outcomes)
+      folder.copy = this.copy
+    }
+    this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
+    this.settings.tellOfFile((level, text) => this.note(level, text))
+    this.saver = new TopicSaver(this, folder, host.logContext)
+    const events = {
+      ...outcomes,
+      onReadBack: (): void => this.#readBack(),
+      onNote: (level: 'warn' | 'error', text: string): void => this.note(level, text),
+    }
+    this.log = new TopicLog(folder?.path, host.logContext, events, this.copy)
+    this.fanout = new Fanout(this, host.channelLimits)
+    this.retention = new Retention(this.log, host, () => this.#expire())
+    if (folder !== undefined) {
+      this.fanout.isPaused = folder.state.isPaused
+      const make = (channel: ChannelName): Channel => this.#makeChannel(channel, 0)
+      restorePart(this, folder, uncleanStops, make)
+    }
+    this.#apply(this.settings.forTopic())
+    this.applyTtl()
+    if (folder !== undefined) this.intake.restoreIds(this.settings.forTopic())
+    if (folder !== undefined) host.compactor.add(this, host.logContext)
+  }
+
+  get releasedSequence(): number {
+    return this.fanout.releasedSequence
+  }
+
+  get isPaused(): boolean {
+    return this.fanout.isPaused
+  }
+
+  /** Whether it is replicated. */
+  get isCopied(): boolean {
+    return this.copy !== undefined
+  }
+
+  /** The next message's sequence number. */
+  get endSequence(): number {
+    return this.log.endSequence
+  }
+
+  // ---- Publishing -----------------------------------------------------------------------------------------------
+
+  /** Runs at the end of each turn in which something was published. */
+  commit(): void {
+    this.intake.isDirty = false
+    if (this.isExiting) return
+    const { log } = this
+    const before = log.committedSequence
+    const deferred: [number, number][] = []
+    log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
+    this.intake.commit()
+    this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
+  }
+
+  #readBack(): void {
+    for (const channel of this.channels.values()) channel.readBack()
+  }
+
+  // ---- Channels -------------------------------------------------------------------------------------------------
+
+  channel(name: ChannelName, start?: Start): Channel {
+    const known = this.channels.get(name)
+    if (known !== undefined) return known
+    if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
+    const channel = this.#makeChannel(name, this.releasedSequence)
+    channel.isUnsaved = true
+    this.#owner?.channelCreated(channel)
+    this.note('info', `new channel(${name})`)
+    this.fanout.releaseAll()
+    // Before it is saved: nothing would repeat the seek after a crash.
+    if (start !== undefined) moveTo(start, this, channel)
+    this.saver.addChannel(channel)
+    return channel
+  }
+
+  /** Creates a channel in the whole topic unless it exists. */
+  ensureChannel(name: ChannelName): void {
+    const owner = this.#owner ?? this
+    owner.channel(name)
+  }
+
+  #makeChannel(name: ChannelName, from: number): Channel {
+    const { clock, random, alarms, channelLimits } = this.#host
+    const channel = new Channel(
+      name,
+      this,
+      { clock, random, alarms, limits: channelLimits },
+      Math.max(from, this.log.firstSequence),
+    )
+    channel.apply(this.settings.forChannel(name))
+    this.channels.set(name, channel)
+    this.applyTtl()
+    return channel
+  }
+
+  deleteChannel(name: ChannelName): boolean {
+    const channel = this.channels.get(name)
+    if (channel === undefined) return false
+    this.channels.delete(name)
+    // Without another durable channel the saved state says where a channel created later begins: with new messages.
+    if (!channel.isEphemeral || !this.hasDurableChannel()) this.saver.saveState()
+    channel.exit()
+    if (this.settings.forget(name)) this.saver.saveSettings()
+    this.#host.checkpointer.drop(channel)
+    this.#owner?.channelDeleted(channel)
+    if (!channel.isEphemeral) this.saver.removeChannel(channel)
+    this.applyTtl()
+    this.note('info', `deleting channel(${name})`)
+    this.deleteUnneeded()
+    if (this.channels.size === 0 && this.isEphemeral) this.#host.delete(this.name)
+    return true
+  }
+
+  /** Whether one of its channels survives a restart. */
+  hasDurableChannel(): boolean {
+    for (const channel of this.channels.values()) if (!channel.isEphemeral) return true
+    return false
+  }
+
+  channelChanged(channel: Channel): void {
+    if (!channel.pumper.isDirty) this.#host.turn.addChannel(channel.pumper)
+  }
+
+  channelUnsaved(channel: Channel): void {
+    this.#host.checkpointer.add(this, channel)
+  }
+
+  channelAwaitsSave(channel: Channel): void {
+    this.#host.checkpointer.hurry(this, channel)
+  }
+
+  channelAbandoned(channel: Channel): void {
+    const owner = this.#owner ?? this
+    owner.deleteChannel(channel.name)
+  }
+
+  /** Where the dead letters of a channel go. @throws {PublishFailure} */
+  deadTopic(channel: Channel): DeadLetterTopic {
+    return this.#host.deadTopic(deadTopicName(this.name, channel.name)!)
+  }
+
+  get isStopping(): boolean {
+    return this.#isDisconnecting || this.#host.isStopping
+  }
+
+  // ---- Operating ------------------------------------------------------------------------------------------------
+
+  hold(): void {
+    this.fanout.isHeld = true
+  }
+
+  release(): void {
+    this.fanout.isHeld = false
+    if (!this.isExiting) this.fanout.releaseAll()
+  }
+
+  get reachableSequence(): number {
+    return this.fanout.isPaused || this.fanout.isHeld
+      ? this.releasedSequence
+      : this.log.committedSequence
+  }
+
+  setPaused(isPaused: boolean): void {
+    if (this.fanout.isPaused === isPaused) return
+    this.fanout.isPaused = isPaused
+    this.fanout.releaseAll()
+    this.saver.saveState()
+  }
+
+  setChannelPaused(channel: Channel, isPaused: boolean, saved = (): void => {}): void {
+    channel.setPaused(isPaused)
+    this.saver.saveChannelSoon(channel, saved)
+  }
+
+  /** Saves the settings and applies them to this part and its channels. */
+  settingsChanged(): void {
+    this.saver.saveSettings()
+    this.#apply(this.settings.forTopic())
+    for (const one of this.channels.values()) one.apply(this.settings.forChannel(one.name))
+    this.applyTtl()
+    this.fanout.dropOldest()
+  }
+
+  /** Copies the settings of the node's own part. Channels get theirs from the channels they are joined to. */
+  followSettings(own: TopicPart): void {
+    if (this.settings.takeFrom(own.settings)) this.saver.saveSettings()
+    this.applyTtl()
+  }
+
+  /** Applies the effective settings. Nothing reads settings while messages flow. */
+  #apply(values: TopicValues): void {
+    if (this.#host.isAdopting) return
+    this.hasMaxDepth = this.settings.mentions('max_depth')
+    this.keepsTraces = values.traceHeaders
+    this.retention.apply(values)
+    this.intake.apply(values)
+  }
+
+  empty(): void {
+    const { committedSequence, holes } = this.log
+    holes.add(this.releasedSequence, committedSequence)
+    this.fanout.releasedSequence = committedSequence
+    this.saver.saveState()
+    this.deleteUnneeded()
+  }
+
+  /** Drops one unreleased message. @param saved called once that is persisted. */
+  dropUnreleased(sequence: number, saved: () => void): void {
+    this.log.holes.add(sequence, sequence + 1)
+    this.saver.saveState(saved)
+  }
+
+  emptyChannel(channel: Channel): void {
+    channel.empty()
+    this.saver.saveChannel(channel)
+    this.deleteUnneeded()
+  }
+
+  seekChannel(channel: Channel, start: Start): void {
+    moveTo(start, this, channel)
+    this.saver.saveChannel(channel, true)
+    this.deleteUnneeded()
+  }
+
+  /** Schedules expiry by the shortest `ttl` of the channels, or by the topic's if there are none. */
+  applyTtl(): void {
+    const { ttl } = this.settings.forChannel()
+    let ttlMs = this.channels.size === 0 && typeof ttl === 'number' ? ttl : Infinity
+    for (const channel of this.channels.values()) ttlMs = Math.min(ttlMs, channel.ttlMs)
+    this.retention.expireAfter(ttlMs)
+  }
+
+  /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
+  #expire(): void {
+    this.fanout.releaseExpired(this.#host.clock.wallMs())
+    for (const channel of this.channels.values()) channel.passExpired()
+    this.deleteUnneeded()
+  }
+
+  /** Deletes the messages that all channels are past and that are not kept as history. */
+  deleteUnneeded(): void {
+    this.past.deleteUnneeded()
+    if (!this.isEphemeral) this.#host.compactor.changed(this)
+  }
+
+  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. */
+  owes(from: number, to: number): boolean {
+    return this.past.owes(from, to)
+  }
+
+  stats(): TopicStats {
+    const { log } = this
+    const depth = log.countBetween(this.releasedSequence, log.committedSequence)
+    const onDisk = log.isEphemeral
+      ? 0
+      : log.countBetween(this.releasedSequence, Math.min(log.tailSequence, log.committedSequence))
+    return {
+      depth,
+      backendDepth: onDisk,
+      messageCount: this.intake.messageCount,
+      messageBytes: this.intake.messageBytes,
+      refusedCount: this.intake.refusedCount,
+      duplicateCount: this.intake.duplicateCount,
+    }
+  }
+
+  // ---- Lifecycle ------------------------------------------------------------------------------------------------
+
+  note(level: 'info' | 'warn' | 'error', text: string): void {
+    this.#host.note(level, `TOPIC(${this.name}): ${text}`)
+  }
+
+  /** The topic is deleted: closes the subscribers of its channels and fails open publishes. */
+  exit(): void {
+    this.isExiting = true
+    this.#host.compactor.remove(this)
+    this.retention.stop()
+    this.saver.stop()
+    for (const channel of this.channels.values()) {
+      channel.exit()
+      channel.saveWaiters.end()
+    }
+    this.intake.wakeWaiters()
+    this.log.discard()
+  }
+
+  /** Disconnects the subscribers of all channels and requeues their messages in flight. */
+  disconnect(): void {
+    this.#isDisconnecting = true
+    // An ephemeral channel is deleted when its last subscriber leaves.
+    for (const { subscribers } of Array.from(this.channels.values())) {
+      for (const subscriber of subscribers.slice()) subscriber.close()
+    }
+  }
+
+  /** Persists everything and closes. */
+  async close(): Promise<void> {
+    if (this.intake.isDirty) this.commit()
+    this.isExiting = true
+    this.#host.compactor.remove(this)
+    this.retention.stop()
+    await this.log.close()
+    this.saver.isPersisted = this.log.failure === undefined
+    this.saver.saveAll()
+    this.intake.wakeWaiters()
+  }
+}

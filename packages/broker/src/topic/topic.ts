@@ -1,0 +1,245 @@
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import type { Channel } from '../channel/channel.ts'
+import type { Start } from '../history/places.ts'
+import { joinChannel, separateChannel } from '../joined/join.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+import type { Intake } from '../publishing/intake.ts'
+import type { TopicStats } from '../publishing/outcomes.ts'
+import type { TopicSettings } from '../settings/topic-settings.ts'
+import type { TopicFolder } from '../topic-folder.ts'
+import { type PartOwner, TopicPart } from './part.ts'
+import type { PartHost } from './part-host.ts'
+import type { PartSet } from './part-state.ts'
+
+export interface TopicHost extends PartHost {
+  channelCreated(topic: Topic, channel: Channel): void
+  channelDeleted(topic: Topic, channel: Channel): void
+}
+
+/**
+ * A topic on one node: a set of logs, each a {@link TopicPart}. One is the node's own, and the others are adopted from
+ * failed nodes. Only this class applies an operation to all of them. Each part is closed by its host.
+ */
+export class Topic implements PartSet, PartOwner {
+  readonly name: TopicName
+  readonly isEphemeral: boolean
+  /** The part that takes publishes. Its settings, channels and pauses apply to all. */
+  readonly own: TopicPart
+  /** The log of {@link own}. */
+  readonly log: TopicLog
+  readonly intake: Intake
+  readonly settings: TopicSettings
+  /** The channels of {@link own}. Their subscribers get the messages of all parts. */
+  readonly channels: ReadonlyMap<ChannelName, Channel>
+  readonly #host: TopicHost
+  #parts: readonly TopicPart[]
+
+  /** Opens the node's own part with these arguments. */
+  constructor(
+    name: TopicName,
+    host: TopicHost,
+    folder: TopicFolder | undefined,
+    epoch: number,
+    uncleanStops: number,
+  ) {
+    const own = new TopicPart(name, host, folder, epoch, uncleanStops, this)
+    this.name = name
+    this.isEphemeral = own.isEphemeral
+    this.own = own
+    this.log = own.log
+    this.intake = own.intake
+    this.settings = own.settings
+    this.channels = own.channels
+    this.#host = host
+    this.#parts = [own]
+  }
+
+  get isPaused(): boolean {
+    return this.own.isPaused
+  }
+
+  get isExiting(): boolean {
+    return this.own.isExiting
+  }
+
+  /** Whether it is replicated. */
+  get isCopied(): boolean {
+    return this.own.isCopied
+  }
+
+  /** The next message's sequence number. Its values before and after a publish delimit the messages published. */
+  get endSequence(): number {
+    return this.log.endSequence
+  }
+
+  note(level: 'info' | 'warn' | 'error', text: string): void {
+    this.own.note(level, text)
+  }
+
+  // ---- Parts -----------------------------------------------------------------------------------------------------
+
+  get parts(): readonly TopicPart[] {
+    return this.#parts
+  }
+
+  /** For listings: adopted messages are usually the older ones. */
+  get partsOldestFirst(): readonly TopicPart[] {
+    return [...this.#parts.slice(1), this.own]
+  }
+
+  /**
+   * Serves another log to this topic's subscribers. Each side gets the channels that only the other has. Where both have
+   * one, this topic's pause and settings win.
+   *
+   * @param isNew whether the topic was created for this part, and so inherits its pause and settings.
+   */
+  addPart(part: TopicPart, isNew: boolean): void {
+    const wasHeld = this.own.fanout.isHeld
+    // So that all channels made here begin with the same message.
+    this.hold()
+    part.hold()
+    if (isNew) this.setPaused(part.isPaused)
+    let isSettingNew = isNew && this.settings.takeFrom(part.settings)
+    for (const { name, isPaused } of part.channels.values()) {
+      if (this.channels.has(name)) continue
+      if (this.settings.takeFrom(part.settings, name)) isSettingNew = true
+      const channel = this.channel(name)
+      if (isPaused) this.setChannelPaused(channel, true)
+    }
+    if (isSettingNew) this.#settingsChanged()
+    this.#parts = [...this.#parts, part]
+    for (const channel of this.channels.values()) joinChannel(this.own, channel, part)
+    part.followSettings(this.own)
+    part.setPaused(this.isPaused)
+    if (!wasHeld) this.release()
+  }
+
+  removePart(part: TopicPart): void {
+    this.#parts = this.#parts.filter((other) => other !== part)
+    for (const channel of this.channels.values()) separateChannel(channel, part)
+  }
+
+  /** Applies an operation to every part, the node's own first. */
+  #forEachPart(apply: (part: TopicPart) => void): void {
+    for (const part of this.#parts) apply(part)
+  }
+
+  /** The same with each part's counterpart of a channel. */
+  #forEachPartOf(channel: Channel, apply: (part: TopicPart, channel: Channel) => void): void {
+    this.#forEachPart((part) =>
+      apply(part, part === this.own ? channel : part.channel(channel.name)),
+    )
+  }
+
+  // ---- Topic operations ------------------------------------------------------------------------------------------
+
+  /**
+   * Holds back new messages until {@link release}, so that all channels created meanwhile begin with the same one.
+   * Publishes are acknowledged as usual.
+   */
+  hold(): void {
+    this.#forEachPart((part) => part.hold())
+  }
+
+  release(): void {
+    this.#forEachPart((part) => part.release())
+  }
+
+  /** While a topic is paused its channels get no new messages. This survives a restart. */
+  setPaused(isPaused: boolean): void {
+    this.#forEachPart((part) => part.setPaused(isPaused))
+  }
+
+  /** Drops the messages that have not been released to channels. */
+  empty(): void {
+    this.#forEachPart((part) => part.empty())
+  }
+
+  /**
+   * Changes the overrides of the topic, or of one of its channels. This survives a restart.
+   *
+   * @param given values by setting name, as a user wrote them; `null` removes an override.
+   * @throws {SettingsError} without changing anything.
+   */
+  changeSettings(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
+    this.settings.change(given, channel)
+    this.#settingsChanged()
+  }
+
+  #settingsChanged(): void {
+    this.#forEachPart((part) => {
+      if (part === this.own) part.settingsChanged()
+      else part.followSettings(this.own)
+    })
+  }
+
+  /** The depths cover all parts. */
+  stats(): TopicStats {
+    return this.#parts
+      .map((part) => part.stats())
+      .reduce((sum, { depth, backendDepth }) => ({
+        ...sum,
+        depth: sum.depth + depth,
+        backendDepth: sum.backendDepth + backendDepth,
+      }))
+  }
+
+  // ---- Channel operations ----------------------------------------------------------------------------------------
+
+  /**
+   * Returns the channel, and creates it if there is none.
+   *
+   * @param start where a new channel starts. By default it gets new messages, and the first channel also the topic's backlog.
+   */
+  channel(name: ChannelName, start?: Start): Channel {
+    return this.channels.get(name) ?? this.#createChannel(name, start)
+  }
+
+  #createChannel(name: ChannelName, start: Start | undefined): Channel {
+    const channel = this.own.channel(name, start)
+    this.#forEachPart((part) => {
+      if (part !== this.own) joinChannel(this.own, channel, part, start)
+    })
+    return channel
+  }
+
+  /** Returns false if there was no such channel. */
+  deleteChannel(name: ChannelName): boolean {
+    if (!this.channels.has(name)) return false
+    this.#forEachPart((part) => part.deleteChannel(name))
+    return true
+  }
+
+  /** @param saved called once every part has saved this, or has failed to. */
+  setChannelPaused(channel: Channel, isPaused: boolean, saved = (): void => {}): void {
+    let left = this.#parts.length
+    const savedOne = (): void => {
+      left -= 1
+      if (left === 0) saved()
+    }
+    this.#forEachPartOf(channel, (part, one) => part.setChannelPaused(one, isPaused, savedOne))
+  }
+
+  emptyChannel(channel: Channel): void {
+    this.#forEachPartOf(channel, (part, one) => part.emptyChannel(one))
+  }
+
+  /**
+   * Restarts a channel at a position, as if it had been created there. Responses to messages in flight are refused.
+   * A checkpoint is written before the next delivery.
+   */
+  seekChannel(channel: Channel, start: Start): void {
+    this.#forEachPartOf(channel, (part, one) => part.seekChannel(one, start))
+  }
+
+  // ---- Events of the node's own part -----------------------------------------------------------------------------
+
+  channelCreated(channel: Channel): void {
+    this.#host.channelCreated(this, channel)
+  }
+
+  channelDeleted(channel: Channel): void {
+    this.#host.channelDeleted(this, channel)
+  }
+}
