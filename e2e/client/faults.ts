@@ -157,6 +157,8 @@ export class FaultRuns {
       nsqd: proxy.address,
       maxInFlight: 10,
       maxAttempts: 0,
+      // After its first attempt, a message of a closed connection waits for its timeout.
+      msgTimeoutMs: 1_000,
       maxBackoffMs: 0,
       requeueDelayMs: 0,
       closeTimeoutMs: 2_000,

@@ -77,6 +77,17 @@ export const differences: readonly Difference[] = [
     endsScript: true,
   },
   {
+    name: 'emptying and deleting refuse a selector that they would ignore',
+    reason: 'the reference ignores channel= on a topic route and discards the whole topic',
+    reconcile: ({ theirs, ours }) => {
+      const refusal =
+        /"UNSUPPORTED_ARG".*channel.* is not supported here; this route takes topic, dry_run"/
+      const isRefused = ours.http?.status === 400 && refusal.test(ours.http.body)
+      return isRefused ? { theirs: ours, ours } : { theirs, ours }
+    },
+    endsScript: true,
+  },
+  {
     name: 'topology is reported',
     reason:
       'IDENTIFY, /info and /stats have the keys of topology-aware consumption, which came after the release',

@@ -20,7 +20,7 @@ async function startNode(
   lookupd: RunningLookupd,
   nats: NatsCluster,
 ): Promise<RunningNsqd> {
-  // The UI names nodes by host, so the one that dies has its own.
+  // The node that dies has its own host name, to tell it apart in the UI.
   const host = nodeId === 2 ? 'localhost' : '127.0.0.1'
   const node = await startReplicated(nodeId, lookupd, nats, [`--broadcast-address=${host}`])
   await node.post('/topic/create?topic=orders')
@@ -84,15 +84,15 @@ test('the page tells what becomes of a dead node and its messages, until it is o
     await reads('lost', /ECONNREFUSED/)
     await reads(
       'silent',
-      /^localhost has fallen silent\. If it stays silent, another node takes over its messages/,
+      /^localhost:\d+ has fallen silent\. If it stays silent, another node takes over its messages/,
     )
     const taken =
-      /^localhost is gone\. 127\.0\.0\.1 has taken over its messages and delivers them: /
+      /^localhost:\d+ is gone\. 127\.0\.0\.1:\d+ has taken over its messages and delivers them: /
     await reads('taken-over', new RegExp(`${taken.source}600 of 600 are left`))
     allowed = 200
     await reads('delivering', new RegExp(`${taken.source}400 of 600 are left`))
     allowed = MESSAGES
-    await reads('over', /127\.0\.0\.1 has delivered all 600 messages .* Nothing is left to do/)
+    await reads('over', /127\.0\.0\.1:\d+ has delivered all 600 messages .* Nothing is left to do/)
     assert.equal(received.size, 3 * MESSAGES)
 
     await page.getByRole('link', { name: 'Nodes', exact: true }).click()

@@ -18,7 +18,8 @@ async function start(t: TestContext, onRequest: RequestListener): Promise<URL> {
   return new URL(`http://127.0.0.1:${await portOf(t, server)}/x?y=1`)
 }
 
-const client = new HttpClient({ connectTimeoutMs: 500, requestTimeoutMs: 300 })
+const client = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 20_000 })
+const impatient = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 300 })
 
 void suite('what nsqd asks of others by HTTP', () => {
   void test('is asked again by HTTPS where the server says so', async (t) => {
@@ -47,9 +48,9 @@ void suite('what nsqd asks of others by HTTP', () => {
 
   void test('ends when its time is over, also in the middle of the answer', async (t) => {
     const silent = await start(t, () => undefined)
-    await assert.rejects(client.ask(silent, { method: 'GET' }), { name: 'TimeoutError' })
+    await assert.rejects(impatient.ask(silent, { method: 'GET' }), { name: 'TimeoutError' })
     const half = await start(t, (_, response) => response.write('half'))
-    await assert.rejects(client.ask(half, { method: 'GET' }), { name: 'TimeoutError' })
+    await assert.rejects(impatient.ask(half, { method: 'GET' }), { name: 'TimeoutError' })
   })
 
   void test('ends when nobody wants to know any more', async (t) => {

@@ -56,7 +56,7 @@ test('however many connections are held, whoever comes is answered', async (t) =
     for (let i = 0; i < LIMIT; i++) await hold(server, request)
     assert.equal((await ask(server, 'GET /ping')).status, 200, request)
   }
-  assert.equal(lines.filter((line) => line.includes('to make room')).length, 1)
+  assert.equal(lines.filter((line) => line.includes('closing connections at the limit')).length, 1)
 })
 
 test('the oldest goes first, and none whose request is being answered', async (t) => {

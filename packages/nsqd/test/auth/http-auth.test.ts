@@ -127,7 +127,7 @@ void suite('HTTP with --http-auth', () => {
 
 void test('an answer counts for its ttl, and a good secret is renewed whatever others try', async (t) => {
   const server = await startAuthServer(t)
-  const client = new HttpClient({ connectTimeoutMs: 500, requestTimeoutMs: 500 })
+  const client = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 20_000 })
   t.after(() => client.close())
   const clock = new ManualClock()
   const auth = new HttpAuth(
