@@ -139,6 +139,7 @@ test('a destructive verb refuses a restricting variable that it would ignore', a
     TSQ_DEAD_DROP_WHERE: '',
     TSQ_DEAD_DROP_LIMIT: '',
     TSQ_CLI_NSQD_HTTP_ADDRESS: '',
+    TSQ_DEAD_DROP_LIMT: '1',
     TSQ_CLI_DRY_RUN: '1',
     TSQ_CLI_LIMIT: '1',
   })) {

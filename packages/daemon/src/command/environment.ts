@@ -49,6 +49,11 @@ function refuseIgnoredVariables(
   addresses: readonly string[],
   env: Environment,
 ): void {
+  const known = new Set(Object.values(verb.options).map(({ flag }) => environmentName(name, flag)))
+  const unknown = Object.keys(env).find(
+    (variable) => variable.startsWith(environmentName(name, '')) && !known.has(variable),
+  )
+  if (unknown !== undefined) throw new UsageError(`unknown environment variable ${unknown}`)
   const isSet = (flag: string): boolean =>
     given.includes(flag) || Boolean(env[environmentName(name, flag)])
   for (const { flag, group } of Object.values(verb.options)) {
