@@ -1,6 +1,6 @@
 import type { SecureContextOptions } from 'node:tls'
 
-import type { Logger } from '@tsq/daemon'
+import { type Logger, StartupError } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
 import { DiskSpace } from '../stats/disk-space.ts'
@@ -8,6 +8,8 @@ import { NodeFiles } from '../system/node-files.ts'
 import { VERSION_TEXT } from '../version.ts'
 import { listOf } from './options.ts'
 import type { Replication } from './replication.ts'
+
+const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
 
 /** Where a node is reached, `host:port`. */
 export interface NodeAddresses {
@@ -29,7 +31,7 @@ export async function replicationFor(
   if (options.replicateTo === '') return undefined
   const [{ Replication: Started }, { connectHomes }] = await Promise.all([
     import('./replication.ts'),
-    import('./nats/nats.ts'),
+    import('./nats/nats.ts').catch(explainMissingLibrary),
   ])
   const { dataPath, nodeId } = options
   const disk = new DiskSpace(dataPath)
@@ -51,6 +53,14 @@ export async function replicationFor(
         signal,
       }),
   })
+}
+
+function explainMissingLibrary(cause: NodeJS.ErrnoException): never {
+  if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
+  throw new StartupError(
+    `--replicate-to needs packages that are not installed: npm install ${LIBRARIES}`,
+    { cause },
+  )
 }
 
 function identityOf({ tcp, http }: NodeAddresses): {
