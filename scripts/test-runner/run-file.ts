@@ -36,6 +36,8 @@ export async function runFile(
   ]
   // Set under `node --test`, it would override the reporters.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  // Only interop tests download anything, and extra certificates slow the start of every Node process.
+  if (!source.startsWith('interop/')) delete env['NODE_EXTRA_CA_CERTS']
   // A pipe would stay open for as long as any daemon that the test leaks.
   const log = openSync(folder.at('output'), 'a')
   const startMs = performance.now()

@@ -7,7 +7,8 @@ import { problemOf } from './report.ts'
 import { simulate } from './simulate.ts'
 import { type Story, storyOf } from './story.ts'
 
-const SEEDS = 1_000
+/** simulation.full.test.ts continues with the next seeds. */
+const SEEDS = 200
 
 test('whatever clients, operators, disks, networks and clocks do, what nsqd promises holds', async () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
