@@ -18,7 +18,7 @@ test('every test that the compatibility page names is there', () => {
 })
 
 function pathOf(name: string): string {
-  if (/^(?:packages|interop|e2e)\//.test(name)) return name
+  if (/^(?:packages|interop|e2e|scripts)\//.test(name)) return name
   if (name.startsWith('broker/')) return name.replace('broker/', 'packages/broker/test/')
   return `packages/nsqd/test/${name}`
 }

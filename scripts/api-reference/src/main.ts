@@ -30,6 +30,8 @@ const OPTIONS: TypeDocOptions & PluginOptions = {
   hidePageHeader: true,
   hideBreadcrumbs: true,
   useCodeBlocks: true,
+  // A heading's own anchor is numbered differently when a table row has the same name.
+  useHTMLAnchors: true,
   parametersFormat: 'table',
   propertiesFormat: 'table',
   tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },

@@ -29,6 +29,8 @@ export async function addOptionFacts(project: ProjectReflection, client: string)
   ) as DeclarationReflection[]) {
     const facts = tables[option.parent!.name]?.[option.name]
     if (facts === undefined) continue
+    // TypeDoc would show the table's initializer as `...`.
+    delete option.defaultValue
     const comment = (option.comment ??= new Comment())
     if (/\d/.test(facts.accepts))
       comment.summary.push({ kind: 'text', text: ` Accepts ${facts.accepts}.` })
