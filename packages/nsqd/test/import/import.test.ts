@@ -284,21 +284,21 @@ describe('an import from nsqd 1.x', () => {
 const MIB = 1024 * 1024
 const large = (id: number) => oldRecords([{ ...oldMessage(id, 0), body: 'x'.repeat(MIB) }])
 
-describe('an import that does not fit', () => {
-  /** Topic b has two channels with 1 MiB each, of different messages. */
-  async function setUp(t: TestContext, freeBytes: number) {
-    const dataPath = await temporaryFolder(t)
-    writeQueue(dataPath, 'a', { '000000.dat': oldRecords(range(0, 5)) })
-    writeQueue(dataPath, 'b:one', { '000000.dat': large(10) })
-    writeQueue(dataPath, 'b:two', { '000000.dat': large(11) })
-    t.mock.method(NodeFiles.prototype, 'space', () => ({ freeBytes, totalBytes: 8 * MIB }))
-    const topics = () =>
-      fs.readdirSync(path.join(dataPath, 'topics')).filter((name) => name !== '.epoch')
-    return { dataPath, topics }
-  }
+/** Topic b has two channels with 1 MiB each, of different messages. */
+async function oldPathWithFreeSpace(t: TestContext, freeBytes: number) {
+  const dataPath = await temporaryFolder(t)
+  writeQueue(dataPath, 'a', { '000000.dat': oldRecords(range(0, 5)) })
+  writeQueue(dataPath, 'b:one', { '000000.dat': large(10) })
+  writeQueue(dataPath, 'b:two', { '000000.dat': large(11) })
+  t.mock.method(NodeFiles.prototype, 'space', () => ({ freeBytes, totalBytes: 8 * MIB }))
+  const topics = () =>
+    fs.readdirSync(path.join(dataPath, 'topics')).filter((name) => name !== '.epoch')
+  return { dataPath, topics }
+}
 
+describe('an import that does not fit', () => {
   it('is refused before anything is read, with both sizes', async (t) => {
-    const { dataPath, topics } = await setUp(t, 1.5 * MIB)
+    const { dataPath, topics } = await oldPathWithFreeSpace(t, 1.5 * MIB)
     const importing = importDataPath(dataPath, OPTIONS, () => assert.fail('it has started'))
     await assert.rejects(
       importing,
@@ -308,13 +308,13 @@ describe('an import that does not fit', () => {
   })
 
   it('is undone when a topic turns out larger than its largest channel', async (t) => {
-    const { dataPath, topics } = await setUp(t, 2.5 * MIB)
+    const { dataPath, topics } = await oldPathWithFreeSpace(t, 2.5 * MIB)
     await assert.rejects(importDataPath(dataPath, OPTIONS), /topic b needs at least 3/)
     assert.deepEqual(topics(), [])
   })
 
   it('is undone when the disk fills up meanwhile, keeps other topics, and can be repeated', async (t) => {
-    const { dataPath, topics } = await setUp(t, 8 * MIB)
+    const { dataPath, topics } = await oldPathWithFreeSpace(t, 8 * MIB)
     fs.mkdirSync(path.join(dataPath, 'topics', 'own'), { recursive: true })
     const before = filesIn(dataPath)
     t.mock.method(NodeFiles.prototype, 'writev').mock.mockImplementationOnce(() => {
