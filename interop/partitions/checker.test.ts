@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { check, countViolations, describeViolations, type Verdict } from './checker.ts'
+import { type ClientEvent, sentSince } from './history.ts'
+
+const NONE = { lost: 0, storedTwice: 0, outOfOrder: 0, unexpected: 0 }
+const node = 'nsqd'
+
+// The key of a message is the letter in its id.
+const send = (id: string): ClientEvent => ({ type: 'sent', id, key: id[0]!, node })
+const ack = (id: string): ClientEvent => ({ type: 'acknowledged', id, node })
+const fail = (id: string): ClientEvent => ({ type: 'failed', id, node, reason: 'timeout' })
+const finish = (id: string, channel = 'x'): ClientEvent => ({ type: 'finished', id, channel })
+
+function deliver(id: string, channel = 'x', messageId = `id-${id}`): ClientEvent {
+  return { type: 'delivered', id, channel, messageId, node }
+}
+
+function publish(...ids: string[]): ClientEvent[] {
+  return ids.flatMap((id) => [send(id), ack(id)])
+}
+
+function consume(ids: string[], channel = 'x'): ClientEvent[] {
+  return ids.flatMap((id) => [deliver(id, channel), finish(id, channel)])
+}
+
+function assertFinds(verdict: Verdict, counts: Partial<typeof NONE>, text: string[] = []): void {
+  assert.deepEqual(countViolations(verdict), { ...NONE, ...counts })
+  assert.deepEqual(describeViolations(verdict), text)
+}
+
+test('keys and channels are ordered independently', () => {
+  const history = [
+    ...publish('a1', 'b1', 'a2'),
+    ...consume(['b1', 'a1', 'a2'], 'x'),
+    ...consume(['a1', 'a2', 'b1'], 'y'),
+  ]
+  const verdict = check(history, ['x', 'y'])
+  assertFinds(verdict, {})
+  assert.equal(verdict.acknowledged, 3)
+})
+
+test('an acknowledged message that one channel misses is lost, and nothing else', () => {
+  const history = [
+    ...publish('a1', 'a2', 'a3'),
+    ...consume(['a1', 'a2', 'a3'], 'x'),
+    ...consume(['a1', 'a3'], 'y'),
+  ]
+  assertFinds(check(history, ['x', 'y']), { lost: 1 }, ['a2 was never delivered on y'])
+})
+
+test('a channel that received nothing has lost everything', () => {
+  assertFinds(check(publish('a1'), ['x']), { lost: 1 }, ['a1 was never delivered on x'])
+})
+
+test('a failed publish may be delivered late or not at all', () => {
+  const history = [send('a1'), fail('a1'), ...publish('a2'), ...consume(['a2'])]
+  assertFinds(check(history, ['x']), {})
+  assertFinds(check([...history, ...consume(['a1'])], ['x']), {})
+})
+
+test('a message may be delivered before its acknowledgement arrives', () => {
+  const history = [send('a1'), ...consume(['a1']), ack('a1'), ...publish('a2'), ...consume(['a2'])]
+  assertFinds(check(history, ['x']), {})
+})
+
+test('a retry that is stored once is no violation', () => {
+  const verdict = check([send('a1'), fail('a1'), ...publish('a1', 'a1'), deliver('a1')], ['x'])
+  assertFinds(verdict, {})
+  assert.deepEqual([verdict.acknowledged, verdict.resent, verdict.failedPublishes], [1, 2, 1])
+})
+
+test('one id under two message ids is stored twice, on one channel or across channels', () => {
+  const text = ['a1 was stored as 01 and 02']
+  const first = [...publish('a1'), deliver('a1', 'x', '01')]
+  assertFinds(check([...first, deliver('a1', 'x', '02')], ['x']), { storedTwice: 1 }, text)
+  assertFinds(check([...first, deliver('a1', 'y', '02')], ['x', 'y']), { storedTwice: 1 }, text)
+})
+
+test('redeliveries are counted, and may arrive in any order', () => {
+  const history = [...publish('a1', 'a2', 'a3'), ...consume(['a1', 'a2', 'a1', 'a3', 'a2'])]
+  const verdict = check(history, ['x'])
+  assertFinds(verdict, {})
+  assert.equal(verdict.redelivered, 2)
+})
+
+test('every message that overtakes an earlier one of its key is out of order', () => {
+  const history = [...publish('a1', 'a2', 'a3', 'a4'), ...consume(['a2', 'a3', 'a1', 'a4'])]
+  assertFinds(check(history, ['x']), { outOfOrder: 2 }, [
+    'a2 was delivered on x before a1 was delivered',
+    'a3 was delivered on x before a1 was delivered',
+  ])
+})
+
+test('a message is out of order while its predecessor is in flight on that channel', () => {
+  const history = [
+    ...publish('a1', 'a2'),
+    ...consume(['a1', 'a2'], 'y'),
+    deliver('a1'),
+    deliver('a2'),
+    finish('a1'),
+  ]
+  assertFinds(check(history, ['x', 'y']), { outOfOrder: 1 }, [
+    'a2 was delivered on x before a1 was finished',
+  ])
+})
+
+test('concurrent publishes have no order, even if one is retried later', () => {
+  const history = [send('a1'), send('a2'), ack('a1'), ...publish('a2'), ...consume(['a2', 'a1'])]
+  assertFinds(check(history, ['x']), {})
+})
+
+test('a message that nobody sent is unexpected', () => {
+  assertFinds(check(consume(['a1']), ['x']), { unexpected: 1 }, ['a1 was delivered but never sent'])
+})
+
+test('the end of a history can be checked without the messages sent before it', () => {
+  const before = publish('a1', 'a2')
+  const history = [...before, ...publish('a3', 'a4'), ...consume(['a2', 'a4', 'a3', 'a1'])]
+  assertFinds(check(sentSince(history, before.length), ['x']), { outOfOrder: 1 }, [
+    'a4 was delivered on x before a3 was delivered',
+  ])
+})
