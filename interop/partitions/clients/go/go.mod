@@ -1,0 +1,7 @@
+module tsq/partitions
+
+go 1.21
+
+require github.com/nsqio/go-nsq v1.1.0
+
+require github.com/golang/snappy v0.0.4 // indirect

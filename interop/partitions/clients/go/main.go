@@ -1,0 +1,80 @@
+// Publishes and consumes with go-nsq as told on standard input. client-process.ts documents the protocol.
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nsqio/go-nsq"
+)
+
+func newConfig() *nsq.Config {
+	config := nsq.NewConfig()
+	config.HeartbeatInterval = 10 * time.Second
+	config.ReadTimeout = 20 * time.Second
+	config.LookupdPollInterval = time.Second
+	config.MaxInFlight = 200
+	config.MaxAttempts = 0
+	return config
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// consume returns the unfinished messages by token.
+func consume(topic, channel, lookupd string) *sync.Map {
+	var inFlight sync.Map
+	var count atomic.Int64
+	consumer, err := nsq.NewConsumer(topic, channel, newConfig())
+	must(err)
+	consumer.SetLoggerLevel(nsq.LogLevelWarning)
+	consumer.AddHandler(nsq.HandlerFunc(func(message *nsq.Message) error {
+		message.DisableAutoResponse()
+		token := fmt.Sprint(count.Add(1))
+		inFlight.Store(token, message)
+		fmt.Printf("message %s %s %s %s\n", token, message.NSQDAddress, message.ID[:], message.Body)
+		return nil
+	}))
+	must(consumer.ConnectToNSQLookupd(lookupd))
+	return &inFlight
+}
+
+func publish(producer *nsq.Producer, topic, token, body string) {
+	if err := producer.Publish(topic, []byte(body)); err != nil {
+		fmt.Printf("failed %s %q\n", token, err)
+	} else {
+		fmt.Printf("ok %s\n", token)
+	}
+}
+
+func main() {
+	topic, channel, lookupd := os.Args[1], os.Args[2], os.Args[3]
+	inFlight := consume(topic, channel, lookupd)
+	producers := map[string]*nsq.Producer{}
+	fmt.Println("ready")
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		words := strings.Split(lines.Text(), " ")
+		if words[0] == "finish" {
+			message, _ := inFlight.LoadAndDelete(words[1])
+			go message.(*nsq.Message).Finish()
+			continue
+		}
+		token, address, body := words[1], words[2], words[3]
+		if producers[address] == nil {
+			producer, err := nsq.NewProducer(address, newConfig())
+			must(err)
+			producer.SetLoggerLevel(nsq.LogLevelWarning)
+			producers[address] = producer
+		}
+		go publish(producers[address], topic, token, body)
+	}
+}

@@ -1,0 +1,212 @@
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Random } from '@tsq/testing'
+import { ClientProcess, type Delivery } from './clients/client-process.ts'
+import type { Programs } from './clients/programs.ts'
+import type { Cluster } from './cluster/cluster.ts'
+import type { ClientEvent } from './history.ts'
+import { TOPIC } from './topic.ts'
+
+const KEYS_PER_CLIENT = 8
+/** Well below `--quorum-timeout`, so that a retry races with the publish that it replaces. */
+const PUBLISH_TIMEOUT_MS = 3_000
+const RETRY_DELAY_MS = 200
+/** How often an acknowledged message is sent again, as if its `OK` had been lost. */
+const RESEND_PROBABILITY = 0.1
+/** Only messages this recent are sent again. `dedupe_for` is five minutes. */
+const RESEND_WITHIN_MS = 60_000
+const MAX_HANDLING_MS = 40
+/** Unfinished messages per key on a held channel: one in flight and one waiting. */
+const BACKLOG_PER_KEY = 2
+/** A message counts as lost after this long without any delivery. It exceeds nsqd's message timeout. */
+const QUIET_MS = 90_000
+
+export interface LoadOptions {
+  readonly cluster: Cluster
+  readonly clients: Programs['clients']
+  readonly folder: string
+  /** By all clients together, while nothing fails. */
+  readonly perSecond: number
+  readonly random: Random
+}
+
+interface Key {
+  readonly name: string
+  readonly client: ClientProcess
+  /** When each acknowledged message was first sent. Message n has the id `<key>/<n>`, from 0. */
+  readonly sentMs: number[]
+  attempts: number
+}
+
+/**
+ * Each client publishes its own keys, one message of a key at a time, with every attempt going to the next nsqd. Each
+ * also consumes all keys on a channel named after it.
+ */
+export class Load implements Disposable {
+  readonly history: (ClientEvent & { readonly timeMs: number })[] = []
+  readonly #options: LoadOptions
+  readonly #clients: readonly ClientProcess[]
+  readonly #keys: readonly Key[]
+  readonly #publishing: Promise<unknown>
+  /** By channel: the ids that it has finished. */
+  readonly #finished = new Map<string, Set<string>>()
+  /** By channel: the work that waits while it is held. */
+  readonly #held = new Map<string, (() => void)[]>()
+  #lastDeliveryMs = 0
+  #isStopping = false
+  #isDisposed = false
+
+  constructor(options: LoadOptions) {
+    const { cluster, clients, folder } = options
+    this.#options = options
+    this.#clients = Object.entries(clients).map(([name, program]) => {
+      const words = [...program, TOPIC, name, cluster.lookupdHttpAddress]
+      const command = cluster.clientNode.commandFor(words)
+      const onDelivery = (delivery: Delivery): void => this.#consume(name, delivery)
+      const client = new ClientProcess(name, command, join(folder, `${name}.log`), onDelivery)
+      cluster.supervise(client.process)
+      this.#finished.set(name, new Set())
+      return client
+    })
+    this.#keys = this.#clients.flatMap((client) =>
+      Array.from({ length: KEYS_PER_CLIENT }, (_, i) => {
+        return { name: `${client.name}-${i}`, client, sentMs: [], attempts: i }
+      }),
+    )
+    this.#publishing = Promise.all(this.#keys.map((key) => this.#publishKey(key)))
+  }
+
+  /** Waits until a message of every key that is first sent from now on has been finished on every channel. */
+  async untilFlowing(): Promise<void> {
+    const ids = this.#keys.map((key) => idOf(key, key.sentMs.length + 1))
+    await this.#untilNone('new messages are finished', () => this.#unfinished(ids))
+  }
+
+  /** Waits until every client has had a new `OK` from every member, and messages flow. */
+  async untilRecovered(): Promise<void> {
+    const start = this.history.length
+    await this.#untilNone('every nsqd acknowledges', () => {
+      const acks = this.history.slice(start).filter((event) => event.type === 'acknowledged')
+      return this.#clients.flatMap(({ name }) =>
+        this.#addresses
+          .filter(
+            (address) => !acks.some(({ id, node }) => node === address && id.startsWith(name)),
+          )
+          .map((address) => `${name} at ${address}`),
+      )
+    })
+    await this.untilFlowing()
+  }
+
+  /** Injects a fault while every key has messages in flight and waiting on all channels but one. */
+  async withBacklog<T>(inject: () => T | Promise<T>): Promise<T> {
+    const live = this.#options.random.pick(this.#clients)
+    for (const client of this.#clients) if (client !== live) this.#held.set(client.name, [])
+    try {
+      const goals = this.#keys.map((key) => ({ key, count: key.sentMs.length + BACKLOG_PER_KEY }))
+      await this.#untilNone('a backlog builds up', () =>
+        goals.filter(({ key, count }) => key.sentMs.length < count).map(({ key }) => key.name),
+      )
+      return await inject()
+    } finally {
+      const waiting = [...this.#held.values()].flat()
+      this.#held.clear()
+      for (const finish of waiting) finish()
+    }
+  }
+
+  /** Stops publishing, and waits until everything is finished or deliveries have ceased. */
+  async drain(): Promise<void> {
+    const { cluster } = this.#options
+    let isPublishing = true
+    this.#isStopping = true
+    void this.#publishing.then(() => (isPublishing = false))
+    await cluster.until('the last publishes are acknowledged', () => !isPublishing)
+    const ids = this.#keys.flatMap((key) => key.sentMs.map((_, number) => idOf(key, number)))
+    const isQuiet = (): boolean => performance.now() - this.#lastDeliveryMs > QUIET_MS
+    await cluster.until('deliveries end', () => this.#unfinished(ids).length === 0 || isQuiet())
+  }
+
+  /** The client processes end with the cluster. */
+  [Symbol.dispose](): void {
+    this.#isStopping = true
+    this.#isDisposed = true
+  }
+
+  get #addresses(): string[] {
+    return [...this.#options.cluster.members].map(({ tcpAddress }) => tcpAddress)
+  }
+
+  #record(event: ClientEvent): void {
+    this.history.push({ timeMs: Date.now(), ...event })
+  }
+
+  /** A key ends with a new message, so that its delivery shows that any second copy has been delivered too. */
+  async #publishKey(key: Key): Promise<void> {
+    const { random, perSecond } = this.#options
+    const meanIntervalMs = (1_000 * KEYS_PER_CLIENT * this.#clients.length) / perSecond
+    while (!this.#isStopping) {
+      await sleep(meanIntervalMs * (0.5 + random.next()))
+      if (!key.client.isReady) continue
+      const recent = key.sentMs.findIndex((ms) => performance.now() - ms < RESEND_WITHIN_MS)
+      if (recent >= 0 && random.chance(RESEND_PROBABILITY)) {
+        await this.#publish(key, random.between(recent, key.sentMs.length - 1))
+      }
+      const sentMs = performance.now()
+      await this.#publish(key, key.sentMs.length)
+      key.sentMs.push(sentMs)
+    }
+  }
+
+  async #publish(key: Key, number: number): Promise<void> {
+    const id = idOf(key, number)
+    const body = JSON.stringify({ id, customer: key.name })
+    while (!this.#isDisposed) {
+      const addresses = this.#addresses
+      const node = addresses[key.attempts++ % addresses.length]!
+      this.#record({ type: 'sent', id, key: key.name, node })
+      const timeout = sleep(PUBLISH_TIMEOUT_MS, 'timeout')
+      const reason = await Promise.race([key.client.publish(node, body), timeout])
+      if (reason === undefined) {
+        this.#record({ type: 'acknowledged', id, node })
+        return
+      }
+      this.#record({ type: 'failed', id, node, reason })
+      await sleep(RETRY_DELAY_MS)
+    }
+  }
+
+  #consume(channel: string, { node, messageId, body, finish }: Delivery): void {
+    const { id } = JSON.parse(body) as { readonly id: string }
+    this.#record({ type: 'delivered', id, channel, messageId, node })
+    this.#lastDeliveryMs = performance.now()
+    const complete = (): void => {
+      this.#record({ type: 'finished', id, channel })
+      this.#finished.get(channel)!.add(id)
+      finish()
+    }
+    const waiting = this.#held.get(channel)
+    if (waiting === undefined) setTimeout(complete, this.#options.random.below(MAX_HANDLING_MS))
+    else waiting.push(complete)
+  }
+
+  #unfinished(ids: readonly string[]): string[] {
+    return [...this.#finished].flatMap(([channel, finished]) =>
+      ids.filter((id) => !finished.has(id)).map((id) => `${id} on ${channel}`),
+    )
+  }
+
+  /** Like `Cluster.until`, but its error says what was outstanding. */
+  async #untilNone(what: string, outstanding: () => readonly string[]): Promise<void> {
+    try {
+      await this.#options.cluster.until(what, () => outstanding().length === 0)
+    } catch (cause) {
+      const { message } = cause as Error
+      throw new Error(`${message}; waiting for ${outstanding().join(', ')}`, { cause })
+    }
+  }
+}
+
+function idOf(key: Key, number: number): string {
+  return `${key.name}/${number}`
+}

@@ -1,0 +1,61 @@
+// The long form of faults.test.ts. Each scenario has its own cluster, and they run side by side.
+
+import { parseArgs } from 'node:util'
+import { SEED } from '@tsq/testing'
+import { preparePrograms } from './clients/programs.ts'
+import { createNetwork } from './cluster/network.ts'
+import { type FaultName, FAULTS } from './faults.ts'
+import { runFaults } from './run-faults.ts'
+
+const CONTROL = 'unpartitioned'
+const SCENARIOS = [...Object.keys(FAULTS), CONTROL]
+const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=30] [scenario]...
+
+Scenarios (default: all): ${SCENARIOS.join(', ')}
+"${CONTROL}" is one round of "network" on a topic without partitions, where the checker must find violations.
+Needs root. TSQ_SEED sets the seed.
+`
+const FULL_SIZE = { partitionMs: 45_000, pauseMs: 30_000, awaitsBalancing: true }
+
+function fail(text: string): never {
+  process.stderr.write(`${text}\n`)
+  process.exit(2)
+}
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: 'string', default: '5' },
+    'per-second': { type: 'string', default: '30' },
+    help: { type: 'boolean', default: false },
+  },
+})
+const names = positionals.length > 0 ? [...new Set(positionals)] : SCENARIOS
+const rounds = Number(values.rounds)
+const perSecond = Number(values['per-second'])
+const isValid = names.every((name) => SCENARIOS.includes(name)) && rounds >= 1 && perSecond > 0
+if (values.help || !isValid) fail(USAGE)
+
+// Exiting kills the child processes; the next run removes the namespaces.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+
+const programs = await preparePrograms()
+const created = await createNetwork()
+using network = typeof created === 'string' ? fail(created) : created
+const common = { ...FULL_SIZE, network, programs, perSecond, seed: SEED, log: console.error }
+
+async function run(name: string): Promise<string> {
+  const plan =
+    name === CONTROL
+      ? ({ fault: 'network', rounds: 1, isPartitioned: false } as const)
+      : { fault: name as FaultName, rounds, isPartitioned: true }
+  try {
+    return `${name}: ${await runFaults({ ...common, ...plan, name })}`
+  } catch (error) {
+    process.exitCode = 1
+    console.error(name, error)
+    return `${name}: FAILED: ${(error as Error).message}`
+  }
+}
+
+console.log([`seed ${SEED}, ${rounds} rounds`, ...(await Promise.all(names.map(run)))].join('\n'))

@@ -1,0 +1,108 @@
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Random } from '@tsq/testing'
+import { check, describeViolations, type Verdict } from './checker.ts'
+import type { Programs } from './clients/programs.ts'
+import { Cluster } from './cluster/cluster.ts'
+import type { Network } from './cluster/network.ts'
+import { Load } from './load.ts'
+
+export interface ScenarioOptions {
+  /** Unique in the network. */
+  readonly name: string
+  readonly network: Network
+  readonly programs: Programs
+  readonly perSecond: number
+  readonly seed: number
+  readonly log: (text: string) => void
+}
+
+/** A cluster and its clients. Unless `pass` is called, its logs and history are kept for debugging. */
+export class Scenario implements AsyncDisposable {
+  readonly cluster: Cluster
+  readonly random: Random
+  /** One per client library. */
+  readonly channels: readonly string[]
+  readonly #options: ScenarioOptions
+  readonly #folder: string
+  readonly #startMs = performance.now()
+  #load: Load | undefined
+  #hasPassed = false
+
+  static async create(options: ScenarioOptions): Promise<Scenario> {
+    const { name, network, programs } = options
+    const folder = mkdtempSync(join(tmpdir(), `tsq-partitions-${name}-`))
+    const cluster = await Cluster.create({ network, name, folder, natsServer: programs.natsServer })
+    return new Scenario(options, folder, cluster)
+  }
+
+  private constructor(options: ScenarioOptions, folder: string, cluster: Cluster) {
+    this.#options = options
+    this.#folder = folder
+    this.cluster = cluster
+    this.random = new Random(options.seed)
+    this.channels = Object.keys(options.programs.clients)
+  }
+
+  get load(): Load {
+    if (this.#load === undefined) throw new Error('the load has not been started')
+    return this.#load
+  }
+
+  /** Resolves when every client publishes to every node and consumes. */
+  async startLoad(): Promise<void> {
+    const { programs, perSecond, seed } = this.#options
+    const { cluster } = this
+    // A generator of its own, or timing would decide which machines fail.
+    const random = new Random(seed + 1)
+    const { clients } = programs
+    this.#load = new Load({ cluster, clients, folder: this.#folder, perSecond, random })
+    await this.#load.untilRecovered()
+    this.log('the clients are running')
+  }
+
+  log(text: string): void {
+    appendFileSync(join(this.#folder, 'timeline.log'), `${new Date().toISOString()} ${text}\n`)
+    const seconds = ((performance.now() - this.#startMs) / 1_000).toFixed(1)
+    this.#options.log(`${this.#options.name} ${seconds} s: ${text}`)
+  }
+
+  /** Drains the channels and checks the whole history. */
+  async verdict(): Promise<Verdict> {
+    await this.load.drain()
+    return check(this.load.history, this.channels)
+  }
+
+  pass(): void {
+    this.#hasPassed = true
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#load?.[Symbol.dispose]()
+    await this.cluster[Symbol.asyncDispose]()
+    if (this.#hasPassed) {
+      rmSync(this.#folder, { recursive: true })
+      return
+    }
+    const lines = (this.#load?.history ?? []).map((event) => `${JSON.stringify(event)}\n`)
+    writeFileSync(join(this.#folder, 'history.jsonl'), lines.join(''))
+    this.log(`logs, disks and the history are kept in ${this.#folder}`)
+  }
+}
+
+/** @throws with examples if the verdict has any violation. */
+export function assertNoViolations(verdict: Verdict): void {
+  const examples = describeViolations(verdict)
+  if (examples.length > 0) throw new Error(`${summarize(verdict)}\n${examples.join('\n')}`)
+}
+
+export function summarize(verdict: Verdict): string {
+  const { acknowledged, resent, failedPublishes, redelivered, violations } = verdict
+  const { lost, storedTwice, outOfOrder, unexpected } = violations
+  return (
+    `${lost.length} lost, ${storedTwice.length} stored twice, ${outOfOrder.length} out of order, ` +
+    `${unexpected.length} unexpected (${acknowledged} acknowledged, ${failedPublishes} failed publishes, ` +
+    `${resent} sent again, ${redelivered} redelivered)`
+  )
+}
