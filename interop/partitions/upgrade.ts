@@ -1,0 +1,96 @@
+// Upgrades a replicated cluster node by node under load, and then partitions its topic.
+
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { SEED } from '@tsq/testing'
+import { check } from './checker.ts'
+import { preparePrograms } from './clients/programs.ts'
+import type { Machine } from './cluster/machine.ts'
+import { createNetwork } from './cluster/network.ts'
+import { FAULTS } from './faults.ts'
+import { sentSince } from './history.ts'
+import { assertNoViolations, Scenario, summarize } from './scenario.ts'
+import { assertOk, createUnpartitioned, setPartitions } from './topic.ts'
+
+const USAGE = `Usage: node interop/dist/partitions/upgrade.js <older-checkout>
+
+The older checkout must be built, and predate partitioned topics. Needs root.`
+const PER_SECOND = 30
+
+function fail(text: string): never {
+  process.stderr.write(`${text}\n`)
+  process.exit(2)
+}
+
+async function upgrade(scenario: Scenario, machine: Machine): Promise<void> {
+  const { cluster, load } = scenario
+  await load.withBacklog(() => machine.nsqd!.signal('SIGTERM'))
+  await cluster.untilExited(machine.nsqd!)
+  await cluster.startNsqd(machine)
+  await load.untilRecovered()
+  scenario.log(`${machine.name} is upgraded`)
+}
+
+async function assertRefused(scenario: Scenario, machine: Machine): Promise<void> {
+  const { status, text } = await setPartitions(scenario.cluster, machine)
+  scenario.log(`partitions, while an older node is live: HTTP ${status} ${text}`)
+  assert.ok(status >= 400 && status < 500, `expected a refusal, got HTTP ${status}`)
+  assert.match(text, /version|upgrade/i)
+}
+
+async function run(scenario: Scenario, older: string): Promise<void> {
+  const { cluster, channels } = scenario
+  await cluster.start(older)
+  await createUnpartitioned(cluster, channels)
+  await scenario.startLoad()
+  const { load } = scenario
+  const machines = [...cluster.members]
+  for (const machine of machines) {
+    await upgrade(scenario, machine)
+    if (machine !== machines.at(-1)) await assertRefused(scenario, machine)
+  }
+
+  // The switch happens with a backlog of unpartitioned messages, which must still be delivered.
+  const start = await load.withBacklog(async () => {
+    assertOk(await setPartitions(cluster, machines[0]!))
+    return load.history.length
+  })
+  scenario.log('the topic is partitioned')
+  await load.untilRecovered()
+  const fault = {
+    isPartitioned: true,
+    round: 1,
+    partitionMs: 0,
+    pauseMs: 0,
+    awaitsBalancing: false,
+  }
+  await FAULTS.machine(scenario, fault)
+  await load.untilRecovered()
+
+  const whole = await scenario.verdict()
+  const partitioned = check(sentSince(load.history, start), channels)
+  console.log(`whole run: ${summarize(whole)}\nsince partitioning: ${summarize(partitioned)}`)
+  assert.deepEqual([...whole.violations.lost, ...whole.violations.unexpected], [])
+  assertNoViolations(partitioned)
+  scenario.pass()
+}
+
+const [older] = process.argv.slice(2)
+if (older === undefined || !existsSync(join(older, 'packages', 'tsq', 'dist'))) fail(USAGE)
+
+// Exiting kills the child processes; the next run removes the namespaces.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+
+const programs = await preparePrograms()
+const created = await createNetwork()
+using network = typeof created === 'string' ? fail(created) : created
+await using scenario = await Scenario.create({
+  name: 'upgrade',
+  network,
+  programs,
+  perSecond: PER_SECOND,
+  seed: SEED,
+  log: console.error,
+})
+await run(scenario, resolve(older))
