@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { TempFolder } from '@tsq/testing'
 import type * as UpClusters from '../../e2e/cluster/up-cluster.ts'
@@ -14,12 +14,29 @@ const run = promisify(execFile)
 const TSQ = join(repositoryFolder, 'packages', 'tsq', 'bin', 'tsq.js')
 const UP_CLUSTER = join(repositoryFolder, 'e2e', 'dist', 'cluster', 'up-cluster.js')
 
-test('no message is missing after a drill', async (t) => {
+/** Returns undefined if the test is skipped. */
+async function startCluster(t: TestContext): Promise<UpClusters.UpCluster | undefined> {
   const program = await prepareOrSkip(t, buildNatsServer)
-  if (program === undefined) return
+  if (program === undefined) return undefined
   process.env['PATH'] = `${dirname(program)}:${process.env['PATH']}`
   const { UpCluster } = (await import(UP_CLUSTER)) as typeof UpClusters
-  await using cluster = await UpCluster.start(() => ['--nsqd=3', '--replicated'])
+  return UpCluster.start(() => ['--nsqd=3', '--replicated'])
+}
+
+// They wait most of the time.
+test('tsq drill', { concurrency: true }, async (t) => {
+  await Promise.all([
+    t.test(
+      'finds no message missing, and shows that an unpartitioned topic has no order',
+      unpartitioned,
+    ),
+    t.test('finds nothing missing, stored twice or out of order with --partitions', partitioned),
+  ])
+})
+
+async function unpartitioned(t: TestContext): Promise<void> {
+  await using cluster = await startCluster(t)
+  if (cluster === undefined) return
   const data = `--data=${cluster.folder}`
   const { stdout: status } = await run(process.execPath, [TSQ, 'status', data])
   assert.equal(status.match(/ OK /g)?.length, 8, status)
@@ -32,8 +49,22 @@ test('no message is missing after a drill', async (t) => {
   assert.match(stdout, /^ +all +30,000 +30,000 +[\d,]+ +0$/m)
   assert.match(stdout, /nsqd-\d delivers the backlog of nsqd-3, \d+ s after the kill/)
   assert.match(stdout, /^missing 0: /m)
+  assert.match(stdout, /^stored twice [\d,]+: /m)
+  assert.match(stdout, /^out of order [1-9][\d,]*: /m)
   assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
-})
+}
+
+async function partitioned(t: TestContext): Promise<void> {
+  await using cluster = await startCluster(t)
+  if (cluster === undefined) return
+  const flags = [`--data=${cluster.folder}`, '--yes', '--messages=10000', '--partitions=6']
+  const { stdout } = await run(process.execPath, [TSQ, 'drill', ...flags])
+  t.diagnostic(stdout)
+  assert.match(stdout, /nsqd-3 leads [1-6] of 6 partitions/)
+  assert.match(stdout, /^ +all +10,000 +10,000 +[\d,]+ +0$/m)
+  assert.match(stdout, /^missing 0: .*\n(.*\n)?stored twice 0: .*\nout of order 0: /m)
+  assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
+}
 
 test('tsq up says where nats-server comes from', () => {
   using folder = new TempFolder('up')

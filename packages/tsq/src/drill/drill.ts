@@ -1,4 +1,5 @@
-// `tsq drill`: loses a node with its disk while messages are published, and counts whether one is missing.
+// `tsq drill`: loses a node with its disk while messages are published, and counts those that are missing, stored twice
+// or out of order.
 
 import path from 'node:path'
 
@@ -22,14 +23,21 @@ export const drill = defineVerb({
       max: 10_000_000,
       doc: 'number of messages to publish',
     }),
+    partitions: integer({
+      flag: 'partitions',
+      default: 0,
+      min: 0,
+      doc: 'number of partitions of the topic, which is then ordered and deduplicated; 0 for an unpartitioned topic',
+    }),
     ...safetyOptions,
     data: upOptions.data,
   },
   isDestructive: true,
-  examples: ['--dry-run', '--messages=10000 --yes'],
+  examples: ['--dry-run', '--messages=10000 --yes', '--partitions=6'],
   notes: [
     `It publishes numbered messages to a cluster started with \`${START_CLUSTER}\`. Halfway through, it kills the last nsqd and deletes its data; that nsqd restarts empty and another takes over its backlog.`,
-    'Without a terminal it requires `--yes`. The exit code is 1 if an acknowledged message is not delivered.',
+    'It counts the messages that are missing, stored twice (one message under two message ids) and out of order (first delivered before an earlier message of the same key). With `--partitions` it first waits until that nsqd leads a partition, which can take a minute on a new cluster.',
+    'Without a terminal it requires `--yes`. The exit code is 1 if an acknowledged message is not delivered or, with `--partitions`, if one is stored twice or out of order.',
   ],
   async run({ options }) {
     const dataFolder = path.resolve(options.data)
@@ -39,7 +47,7 @@ export const drill = defineVerb({
       .map((daemon) => new ClusterNode(daemon, dataFolder))
     await checkNodes(nodes)
     const victim = nodes.at(-1)!
-    process.stdout.write(plan(options.messages, nodes, victim))
+    process.stdout.write(plan(options, nodes, victim))
     if (options.dryRun) return true
     if (!options.yes) {
       if (!isInteractive())
@@ -52,6 +60,7 @@ export const drill = defineVerb({
       victim,
       lookupds: lookupds.map(({ host, http = 0 }) => hostPort(host, http)),
       messages: options.messages,
+      partitions: options.partitions,
     })
     return story.run()
   },
@@ -73,14 +82,20 @@ async function checkNodes(nodes: readonly ClusterNode[]): Promise<void> {
   }
 }
 
-function plan(messages: number, nodes: readonly ClusterNode[], victim: ClusterNode): string {
+function plan(
+  { messages, partitions }: { readonly messages: number; readonly partitions: number },
+  nodes: readonly ClusterNode[],
+  victim: ClusterNode,
+): string {
+  const lost = partitions > 0 ? 'partitions' : 'backlog'
+  const how = partitions > 0 ? ', stored once and in order' : ''
   return `
 This drill tests whether messages survive the loss of a machine.
 
   1. ${inWords(messages)} numbered messages are published to ${nodes.length} nsqds.
   2. Halfway through, ${victim.name} is killed and its data is deleted: ${victim.folder}
-  3. Another nsqd restores the backlog of ${victim.name} from the replica in NATS.
-  4. A consumer checks that every acknowledged message arrives.
+  3. Another nsqd restores the ${lost} of ${victim.name} from the replica in NATS.
+  4. A consumer checks that every acknowledged message arrives${how}.
 
 It takes about a minute. The other topics on ${victim.name} fail over too.
 

@@ -49,6 +49,18 @@ export class ClusterNode {
     rmSync(gone, { recursive: true, force: true })
   }
 
+  /** The HTTP address of each partition's leader, as this node sees it; null where there is none. */
+  async leadersOf(topic: string): Promise<(string | null)[]> {
+    const query = `format=json&include_clients=false&topic=${topic}`
+    const answer = await fetch(`http://${this.http}/stats?${query}`)
+    const { topics } = (await answer.json()) as {
+      readonly topics: readonly {
+        readonly partitions?: readonly { readonly leader: string | null }[]
+      }[]
+    }
+    return (topics[0]?.partitions ?? []).map(({ leader }) => leader)
+  }
+
   /** Why it cannot take part; undefined where its topics are copied. */
   async whyNotReplicated(): Promise<string | undefined> {
     if (this.#state !== 'up') return `${this.name} is ${this.#state}; try again in a moment`

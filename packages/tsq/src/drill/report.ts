@@ -1,6 +1,7 @@
 import { StatusLine } from '@tsq/daemon'
 import { alignColumns } from '@tsq/daemon/command'
 
+import type { Anomalies } from './anomalies.ts'
 import type { Sum, Tally } from './tally.ts'
 
 const MAX_NAMED = 10
@@ -65,6 +66,25 @@ function conclusion(tally: Tally, { missing, repeated }: Sum, victim: string): s
     `missing 0: every acknowledged message was delivered, although ${victim} was lost with its disk.`,
     ...(repeated > 0 ? [twice] : []),
   ]
+}
+
+/** The lines that follow the verdict. */
+export function anomalyLines(
+  { storedTwice, outOfOrder }: Anomalies,
+  isPartitioned: boolean,
+): string {
+  const lines = [
+    `stored twice ${inWords(storedTwice)}: messages that arrived under two message ids, after a retried publish.`,
+    `out of order ${inWords(outOfOrder)}: messages that first arrived before an earlier one of their key.`,
+  ]
+  if (!isPartitioned) {
+    lines.push(
+      'Only a partitioned topic prevents both across nodes; to drill one, add --partitions=6.',
+    )
+  } else if (storedTwice + outOfOrder > 0) {
+    lines.push('THE PARTITIONED TOPIC BROKE ITS GUARANTEES: both counts must be 0.')
+  }
+  return `${lines.join('\n')}\n`
 }
 
 /** `100,000` */

@@ -4,9 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer, type Message } from '@tsq/client'
 import { Admin } from '@tsq/clusterinfo/admin'
 
+import { Anomalies } from './anomalies.ts'
 import type { ClusterNode } from './node.ts'
-import { numberIn, publishAll } from './publishing.ts'
-import { inWords, Report, verdict } from './report.ts'
+import { keyCount, KEYED_SETTINGS, numberIn, publishAll } from './publishing.ts'
+import { anomalyLines, inWords, Report, verdict } from './report.ts'
 import { Tally } from './tally.ts'
 
 const CHANNEL = 'drill'
@@ -22,6 +23,8 @@ const LAST_WORDS_MS = 5_000
 const QUIET_MS = 60_000
 /** Once nothing is missing, it is only to be seen what comes twice. */
 const QUIET_AT_END_MS = 5_000
+/** Partitions move to a node only after it has been up for a minute. */
+const BALANCING_MS = 120_000
 
 interface Cast {
   readonly nodes: readonly ClusterNode[]
@@ -30,12 +33,16 @@ interface Cast {
   /** HTTP addresses of the nsqlookupds; there may be none. */
   readonly lookupds: readonly string[]
   readonly messages: number
+  /** 0 for an unpartitioned topic. */
+  readonly partitions: number
 }
 
 /** A drill, from the first message to the count. */
 export class Story {
   readonly #cast: Cast
   readonly #tally: Tally
+  readonly #keys: number
+  readonly #anomalies: Anomalies
   readonly #report = new Report()
   readonly #stop = new AbortController()
   readonly #topic = `drill-${randomBytes(3).toString('hex')}`
@@ -50,16 +57,19 @@ export class Story {
     this.#cast = cast
     this.#victim = cast.nodes.indexOf(cast.victim)
     this.#tally = new Tally(cast.messages)
+    this.#keys = keyCount(cast.messages, cast.nodes.length)
+    this.#anomalies = new Anomalies(cast.messages, this.#keys)
   }
 
-  /** Returns whether everything that was acknowledged has been delivered. */
+  /** Returns whether the topic kept its guarantees. */
   async run(): Promise<boolean> {
     const { nodes, victim } = this.#cast
     const stop = (): void => this.#stop.abort(new Error('interrupted'))
     process.once('SIGINT', stop)
     const admin = new Admin({ nsqd: nodes.map(({ http }) => http) })
     try {
-      await admin.createTopic(this.#topic)
+      if (this.#isPartitioned) await this.#createPartitioned(admin)
+      else await admin.createTopic(this.#topic)
       await admin.createChannel(this.#topic, CHANNEL)
       await using consumer = this.#makeConsumer()
       consumer.run((message) => this.#consume(message))
@@ -81,7 +91,33 @@ export class Story {
     names[this.#victim] = `${victim.name}, lost`
     names.push(`${victim.name}, on a new disk`)
     process.stdout.write(verdict(this.#tally, names, victim.name))
+    process.stdout.write(anomalyLines(this.#anomalies, this.#isPartitioned))
+    const { storedTwice, outOfOrder } = this.#anomalies
+    if (this.#isPartitioned && storedTwice + outOfOrder > 0) return false
     return this.#tally.sum().missing === 0
+  }
+
+  get #isPartitioned(): boolean {
+    return this.#cast.partitions > 0
+  }
+
+  /** Waits until the victim leads a partition, because otherwise it would have nothing to lose. */
+  async #createPartitioned(admin: Admin): Promise<void> {
+    const { victim, partitions } = this.#cast
+    await admin.setTopicSettings(this.#topic, { partitions, ...KEYED_SETTINGS })
+    const deadlineMs = performance.now() + BALANCING_MS
+    while (performance.now() < deadlineMs) {
+      this.#stop.signal.throwIfAborted()
+      const leaders = await victim.leadersOf(this.#topic)
+      const count = leaders.filter((leader) => leader === victim.http).length
+      if (count > 0) {
+        this.#report.tell(`${victim.name} leads ${count} of ${partitions} partitions`)
+        return
+      }
+      this.#report.show(`waiting until ${victim.name} leads a partition`)
+      await sleep(LOOKUP_MS)
+    }
+    throw new Error(`${victim.name} leads none of the partitions; try a higher --partitions`)
   }
 
   #makeConsumer(): Consumer {
@@ -106,6 +142,7 @@ export class Story {
       topic: this.#topic,
       nodes: nodes.map(({ tcp }) => tcp),
       messages,
+      keys: this.#keys,
       signal: this.#stop.signal,
       onAcked: (number, node) => {
         const isBack = node === this.#victim && this.#sinceLossMs > LAST_WORDS_MS
@@ -121,9 +158,15 @@ export class Story {
     const { victim } = this.#cast
     victim.destroy()
     this.#lostMs = performance.now()
-    const { acked, delivered } = this.#tally.sum(this.#victim)
-    const unread = `${inWords(acked - delivered)} unread messages`
+    // A partition's messages are on its leader, whichever node acknowledged them.
+    const { missing } = this.#tally.sum(this.#isPartitioned ? undefined : this.#victim)
+    const unread = `${inWords(missing)} unread messages${this.#isPartitioned ? ' in the topic' : ''}`
     this.#report.tell(`${victim.name} is killed and its folder deleted, with ${unread}`)
+  }
+
+  /** Partitions are not adopted: publishing ends only after they have new leaders. */
+  get #awaitsAdoption(): boolean {
+    return !this.#isPartitioned && this.#adoptedMs === undefined
   }
 
   /** Negative before it. */
@@ -135,8 +178,9 @@ export class Story {
     const number = numberIn(message.text())
     const tally = this.#tally
     tally.deliver(number)
+    this.#anomalies.deliver(number, message.id)
     this.#deliveredMs = performance.now()
-    if (this.#adoptedMs === undefined && this.#sinceLossMs > LAST_WORDS_MS) {
+    if (this.#awaitsAdoption && this.#sinceLossMs > LAST_WORDS_MS) {
       if (tally.isAckedBy(number, this.#victim)) this.#noteAdoption(message.address)
     }
     // It lags behind, so that the lost node has messages that nobody has read.
@@ -159,7 +203,7 @@ export class Story {
     const ofVictim = (): number => tally.sum(this.#victim).missing
     this.#deliveredMs = performance.now()
     await this.#quietOr(() => tally.delivered + ofVictim() >= messages)
-    if (this.#adoptedMs === undefined) {
+    if (this.#awaitsAdoption) {
       const rest = `only the backlog of ${victim.name} is left`
       this.#report.tell(`${rest}; failover starts after 15 s without a heartbeat`)
     }
