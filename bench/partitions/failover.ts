@@ -1,0 +1,115 @@
+// How long publishing to a partition pauses when its leader fails or stops.
+
+import { Producer } from '@tsq/client'
+import type { NatsCluster, NatsServer } from '@tsq/testing'
+
+import { type Cluster, type Node, waitUntil } from './cluster.ts'
+import { Invoices } from './invoices.ts'
+import { Probe } from './probe.ts'
+
+const TOPIC = 'invoices'
+const BODY_BYTES = 1_000
+const FILL_BATCH = 500
+/** Acknowledgements that each probe needs before the fault, and after it. */
+const STEADY_ACKS = 20
+
+export const FAULTS = ['killed nsqd', 'lost machine', 'SIGTERM'] as const
+export type Fault = (typeof FAULTS)[number]
+
+export interface Outage {
+  /** The longest time without an acknowledgement on either of the other two nodes. */
+  readonly seconds: number
+  readonly failedPublishes: number
+}
+
+interface JetStreamStatus {
+  readonly account_details: readonly {
+    readonly stream_detail: readonly {
+      readonly name: string
+      readonly state: { readonly bytes: number }
+    }[]
+  }[]
+}
+
+/** A topic with one partition and an unread channel, so that its shard holds everything published. */
+export class Failover {
+  readonly #cluster: Cluster
+  readonly #invoices = new Invoices(BODY_BYTES)
+
+  static async create(cluster: Cluster): Promise<Failover> {
+    await cluster.createPartitioned(TOPIC, 1)
+    return new Failover(cluster)
+  }
+
+  private constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Publishes until the shard holds this much in message bodies. */
+  async fill(megabytes: number): Promise<void> {
+    const [leader] = await this.#cluster.leaders(TOPIC)
+    await using producer = new Producer({ nsqd: leader!.tcpAddress })
+    while (this.#invoices.count * BODY_BYTES < megabytes * 1e6) {
+      const bodies = Array.from({ length: FILL_BATCH }, () => this.#invoices.next().body)
+      await producer.publishMany(TOPIC, bodies)
+    }
+  }
+
+  /** Afterwards it repairs the cluster, and verifies that every message is stored once. */
+  async measure(fault: Fault): Promise<Outage> {
+    const cluster = this.#cluster
+    const leader = (await cluster.leaders(TOPIC))[0]!
+    const [one, other] = cluster.nodes.filter((node) => node !== leader)
+    await using first = new Probe(one!.tcpAddress, TOPIC, this.#invoices)
+    await using second = new Probe(other!.tcpAddress, TOPIC, this.#invoices)
+    await untilSteady([first, second])
+    const repair = await this.#inject(fault, leader)
+    await untilSteady([first, second])
+    await Promise.all([first.stop(), second.stop()])
+    await repair()
+    await cluster.verifyDepth(TOPIC, this.#invoices.count)
+    return {
+      seconds: Math.max(first.longestGapMs, second.longestGapMs) / 1_000,
+      failedPublishes: first.failed + second.failed,
+    }
+  }
+
+  /** Resolves when the leader is gone, with the function that brings it back. */
+  async #inject(fault: Fault, leader: Node): Promise<() => Promise<void>> {
+    if (fault !== 'lost machine') {
+      await leader.process.end(fault === 'SIGTERM' ? 'SIGTERM' : 'SIGKILL')
+      return () => leader.start()
+    }
+    // The worst case: the same machine also leads the shard's stream in NATS. Both processes are frozen rather than
+    // killed, because a machine that fails does not close its connections.
+    const { nats } = this.#cluster
+    const server = await leaderOfLargestStream(nats)
+    server.pause()
+    leader.process.signal('SIGSTOP')
+    return async () => {
+      await Promise.all([server.lose(), leader.kill()])
+      leader.eraseDisk()
+      await nats.start()
+      await leader.start()
+    }
+  }
+}
+
+async function untilSteady(probes: readonly Probe[]): Promise<void> {
+  const goals = probes.map(({ acknowledged }) => acknowledged + STEADY_ACKS)
+  await waitUntil('publishes are acknowledged', () =>
+    probes.every(({ acknowledged }, i) => acknowledged >= goals[i]!),
+  )
+}
+
+async function leaderOfLargestStream(nats: NatsCluster): Promise<NatsServer> {
+  const status = (await nats.servers[0]!.get('/jsz?streams=true')) as JetStreamStatus
+  const streams = status.account_details.flatMap(({ stream_detail }) => stream_detail)
+  // Each node's reserve of padding can be larger than a small shard.
+  const { name } = streams
+    .filter((stream) => !stream.name.includes('RESERVE'))
+    .reduce((a, b) => (b.state.bytes > a.state.bytes ? b : a))
+  const leader = await nats.leaderOf(name)
+  if (leader === undefined) throw new Error(`the stream ${name} has no leader`)
+  return leader
+}
