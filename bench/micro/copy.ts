@@ -1,4 +1,4 @@
-// How to bring 200 messages of 200 bytes from an MPUB body into the tail: packages/broker/src/log/tail.ts.
+// How to bring 200 messages of 200 bytes from an MPUB body into the tail: packages/broker/src/log/memory/tail.ts.
 
 import { Bench } from 'tinybench'
 

@@ -2,7 +2,7 @@
 
 import type { TopicName } from '@tsq/protocol'
 
-import type { Run } from './log/tail.ts'
+import type { Run } from './log/memory/tail.ts'
 import type { PublishFailure } from './publishing/outcomes.ts'
 
 /** Keeps copies of topics outside the data path. */

@@ -1,4 +1,4 @@
-import type { Lender } from './log/chunk.ts'
+import type { Lender } from './log/memory/chunk.ts'
 import type { Locality } from './channel/delivery/locality.ts'
 
 /** Receives the messages of a channel: a TCP session, or a fake in tests. */

@@ -1,10 +1,10 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import { BATCH_HEADER_BYTES, type Batched } from '../log/batch.ts'
-import type { OpenFiles } from '../log/open-files.ts'
-import { BatchScanner } from '../log/scan.ts'
-import type { Segment } from '../log/segment.ts'
-import { framesBytes } from '../log/tail.ts'
+import type { OpenFiles } from '../log/disk/open-files.ts'
+import { BatchScanner } from '../log/reading/scan.ts'
+import type { Segment } from '../log/disk/segment.ts'
+import { framesBytes } from '../log/memory/tail.ts'
 import type { Steps } from '../steps.ts'
 import type { LiveMessages } from './live-messages.ts'
 

@@ -8,7 +8,7 @@ import {
 } from '@tsq/protocol'
 
 import { BATCH_SPAN_MS } from '../log/batch.ts'
-import { publishedMsAt } from '../log/frame-time.ts'
+import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Duplicates } from './duplicates.ts'
 

@@ -1,6 +1,6 @@
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
-import type { Segment } from '../log/segment.ts'
+import type { Segment } from '../log/disk/segment.ts'
 import type { TimeSlicer } from '../time-slicer.ts'
 import { Series } from './series.ts'
 import { Walk } from './walk.ts'

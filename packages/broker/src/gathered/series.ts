@@ -1,7 +1,7 @@
 import { MAX_SKIPPED } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
-import type { Segment } from '../log/segment.ts'
-import { Segments, type WrittenRun } from '../log/segments.ts'
+import type { Segment } from '../log/disk/segment.ts'
+import { Segments, type WrittenRun } from '../log/disk/segments.ts'
 
 /** Batches with rising sequence numbers, in segments. */
 export class Series {

@@ -5,7 +5,7 @@ import {
 } from '../checkpoint/checkpoint.ts'
 import { UnsettledMessages } from '../checkpoint/unsettled.ts'
 import { Holes } from '../log/holes.ts'
-import { describeNote, recoverSegments } from '../log/recovery.ts'
+import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
 import { doAll } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import type { PartHost } from '../topic/part-host.ts'

@@ -1,4 +1,4 @@
-import type { Lender } from '../log/chunk.ts'
+import type { Lender } from '../log/memory/chunk.ts'
 import { ANYWHERE, type Locality } from '../channel/delivery/locality.ts'
 import { type Subscriber, totalInFlight } from '../subscriber.ts'
 

@@ -1,9 +1,9 @@
 import type { Clock } from '../clock.ts'
-import type { ChunkPool } from './chunk-pool.ts'
-import type { DiskHealth } from './disk-health.ts'
+import type { ChunkPool } from './memory/chunk-pool.ts'
+import type { DiskHealth } from './disk/disk-health.ts'
 import type { LogFigures } from './figures.ts'
-import type { Leftovers } from './leftovers.ts'
-import type { OpenFiles } from './open-files.ts'
+import type { Leftovers } from './disk/leftovers.ts'
+import type { OpenFiles } from './disk/open-files.ts'
 
 export type AckAfter = 'memory' | 'write' | 'fsync'
 

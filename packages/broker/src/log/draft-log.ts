@@ -1,11 +1,11 @@
 import type { Clock } from '../clock.ts'
-import { ChunkPool } from './chunk-pool.ts'
+import { ChunkPool } from './memory/chunk-pool.ts'
 import type { LogContext } from './context.ts'
-import { DiskHealth } from './disk-health.ts'
+import { DiskHealth } from './disk/disk-health.ts'
 import { LogFigures } from './figures.ts'
 import type { LogFiles } from './files.ts'
-import { Leftovers } from './leftovers.ts'
-import { OpenFiles } from './open-files.ts'
+import { Leftovers } from './disk/leftovers.ts'
+import { OpenFiles } from './disk/open-files.ts'
 import { TopicLog } from './topic-log.ts'
 
 const TAIL_BYTES = 4 * 1024 * 1024

@@ -2,7 +2,7 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { BatchScanner } from '../log/scan.ts'
+import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 
 /** Where a message's frame is. */

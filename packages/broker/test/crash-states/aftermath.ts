@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 
 import type { AckAfter } from '../../src/log/context.ts'
-import { ChunkPool } from '../../src/log/chunk-pool.ts'
+import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { decodeState, HEADERS_FORMAT, STATE_FILE } from '../../src/topic-folder.ts'

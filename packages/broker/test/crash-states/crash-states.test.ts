@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Segments } from '../../src/log/segments.ts'
+import { Segments } from '../../src/log/disk/segments.ts'
 import { tryStory } from './crash-states.ts'
 
 const STATES = 10_000

@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import { ChunkPool } from '../../src/log/chunk-pool.ts'
+import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
 import { bodiesOf, CHANNEL, ManualBroker, TOPIC } from '../support/broker.ts'
 import { type Publish, type WrittenBatch, writeLog } from '../support/written-log.ts'
 

@@ -15,8 +15,8 @@ import {
 } from '../../src/log/batch.ts'
 import { draftContext } from '../../src/log/draft-log.ts'
 import { Holes } from '../../src/log/holes.ts'
-import { recoverSegments } from '../../src/log/recovery.ts'
-import { BatchScanner } from '../../src/log/scan.ts'
+import { recoverSegments } from '../../src/log/disk/recovery.ts'
+import { BatchScanner } from '../../src/log/reading/scan.ts'
 import { WorkingClock } from '../support/working-clock.ts'
 
 const FOLDER = '/log'

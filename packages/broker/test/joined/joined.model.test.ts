@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import * as fc from '@tsq/testing/fast-check'
 
 import type { AdoptedTopics } from '../../src/joined/adopted-topics.ts'
-import type { Lender } from '../../src/log/chunk.ts'
+import type { Lender } from '../../src/log/memory/chunk.ts'
 import { adopt, adoptAgain, otherNode } from '../support/adopting.ts'
 import { Consumer } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'

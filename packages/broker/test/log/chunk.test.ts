@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { Random } from '@tsq/testing'
 
-import { Chunk } from '../../src/log/chunk.ts'
+import { Chunk } from '../../src/log/memory/chunk.ts'
 
 test('a chunk knows which of its messages have headers, also after some were taken back', () => {
   const random = new Random(7)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Leftovers } from '../../src/log/leftovers.ts'
+import { Leftovers } from '../../src/log/disk/leftovers.ts'
 import { WorkingClock } from '../support/working-clock.ts'
 
 test('what fails is tried again every ten seconds, however much it is', () => {

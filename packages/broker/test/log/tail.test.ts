@@ -5,9 +5,9 @@ import { frameBytesAt, idPrefix, writeUint32 } from '@tsq/protocol'
 import * as fc from '@tsq/testing/fast-check'
 
 import { BATCH_HEADER_BYTES } from '../../src/log/batch.ts'
-import { CHUNK_BYTES } from '../../src/log/chunk.ts'
-import { ChunkPool } from '../../src/log/chunk-pool.ts'
-import { Tail } from '../../src/log/tail.ts'
+import { CHUNK_BYTES } from '../../src/log/memory/chunk.ts'
+import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
+import { Tail } from '../../src/log/memory/tail.ts'
 
 const timestamp = { high: 0x18_86_54_32, low: 0x9a_bc_de_f0 }
 const prefix = idPrefix(3, 77)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Lender } from '../../src/log/chunk.ts'
+import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import type { Model, ModelChannel } from './model.ts'

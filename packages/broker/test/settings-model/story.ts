@@ -7,7 +7,7 @@ import { Random } from '@tsq/testing'
 
 import { IN_FLIGHT } from '../../src/channel/window/cells.ts'
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Lender } from '../../src/log/chunk.ts'
+import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Ticket } from '../support/broker.ts'
 import { Consumer, type Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'

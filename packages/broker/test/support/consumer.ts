@@ -11,7 +11,7 @@ import {
 } from '@tsq/protocol'
 
 import type { AnswerOutcome } from '../../src/channel/window/answers.ts'
-import type { Lender } from '../../src/log/chunk.ts'
+import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Subscriber } from '../../src/subscriber.ts'
 

@@ -9,8 +9,8 @@ import {
 } from '@tsq/protocol'
 
 import type { Clock } from '../../clock.ts'
-import type { Chunk } from '../../log/chunk.ts'
-import { millisecondsOf, publishedMsAt } from '../../log/frame-time.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
+import { millisecondsOf, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Subscriber } from '../../subscriber.ts'
 import { WAITING } from '../window/cells.ts'

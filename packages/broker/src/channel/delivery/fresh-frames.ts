@@ -2,7 +2,7 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Chunk } from '../../log/chunk.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Deferral } from '../deferral.ts'
 import type { Window } from '../window/window.ts'

@@ -4,7 +4,7 @@ import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from 
 
 import { sortInSteps } from '../../checkpoint/sort-in-steps.ts'
 import { murmurHash } from '../../dedupe/murmur-hash.ts'
-import type { Chunk } from '../../log/chunk.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
 import type { Steps } from '../../steps.ts'
 import { ValueFinder } from '../../value-finder.ts'
 import { DEFERRED, DROPPED, DUE, HELD, SETTLED, WAITING } from '../window/cells.ts'

@@ -1,6 +1,6 @@
-import { isDefect, type OnDefect, rethrow } from '../assert.ts'
-import type { Clock } from '../clock.ts'
-import type { LogFiles } from './files.ts'
+import { isDefect, type OnDefect, rethrow } from '../../assert.ts'
+import type { Clock } from '../../clock.ts'
+import type { LogFiles } from '../files.ts'
 
 const PROBE_INTERVAL_MS = 1_000
 const PROBE = Buffer.alloc(64 * 1024, 1)

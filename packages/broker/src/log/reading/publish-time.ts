@@ -2,10 +2,10 @@
 
 import { TIMESTAMP_OFFSET } from '@tsq/protocol'
 
-import { BATCH_HEADER_BYTES, emptyBatchHeader, readBatchHeader } from './batch.ts'
+import { BATCH_HEADER_BYTES, emptyBatchHeader, readBatchHeader } from '../batch.ts'
 import { publishedMsAt } from './frame-time.ts'
-import type { OpenFiles } from './open-files.ts'
-import { INDEX_EVERY_BYTES, type Segment } from './segment.ts'
+import type { OpenFiles } from '../disk/open-files.ts'
+import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
 
 /** A batch's header and the timestamp of its first message. */
 const HEAD_BYTES = BATCH_HEADER_BYTES + TIMESTAMP_OFFSET + 8

@@ -1,12 +1,12 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
-import { isDefect } from '../assert.ts'
-import type { TopicCopy } from '../copies.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
-import type { AckAfter, LogContext, LogEvents } from './context.ts'
-import { Holes } from './holes.ts'
+import { isDefect } from '../../assert.ts'
+import type { TopicCopy } from '../../copies.ts'
+import { PublishFailure } from '../../publishing/outcomes.ts'
+import type { AckAfter, LogContext, LogEvents } from '../context.ts'
+import { Holes } from '../holes.ts'
 import type { Segments } from './segments.ts'
-import type { Tail } from './tail.ts'
+import type { Tail } from '../memory/tail.ts'
 import { Unsynced } from './unsynced.ts'
 
 /** With `--ack-after=memory`, this much is gathered before it is written ahead of `--sync-timeout`. */

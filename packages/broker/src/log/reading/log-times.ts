@@ -2,13 +2,13 @@
 
 import { frameBytesAt, TIMESTAMP_OFFSET } from '@tsq/protocol'
 
-import type { Steps } from '../steps.ts'
-import { BATCH_HEADER_BYTES, BATCH_SPAN_MS } from './batch.ts'
+import type { Steps } from '../../steps.ts'
+import { BATCH_HEADER_BYTES, BATCH_SPAN_MS } from '../batch.ts'
 import { publishedMsAt } from './frame-time.ts'
-import type { OpenFiles } from './open-files.ts'
+import type { OpenFiles } from '../disk/open-files.ts'
 import { BatchScanner } from './scan.ts'
-import type { Segment } from './segment.ts'
-import type { Segments } from './segments.ts'
+import type { Segment } from '../disk/segment.ts'
+import type { Segments } from '../disk/segments.ts'
 
 /** A frame up to its timestamp. */
 const HEAD_BYTES = TIMESTAMP_OFFSET + 8

@@ -1,5 +1,5 @@
-import { guarded, type OnDefect, rethrow } from '../assert.ts'
-import type { LogFiles } from './files.ts'
+import { guarded, type OnDefect, rethrow } from '../../assert.ts'
+import type { LogFiles } from '../files.ts'
 
 /** An open file. `descriptor` is valid while `isOpen`. Pin the file to use it beyond the current call. */
 export interface OpenFile {

@@ -1,9 +1,9 @@
 // Compaction merges adjacent segments by replacing the first and then deleting the others. A crash in between leaves
 // segments that begin inside the merged one.
 
-import { BATCH_HEADER_BYTES, isBatchCompacted } from './batch.ts'
-import type { LogFiles } from './files.ts'
-import { BatchScanner } from './scan.ts'
+import { BATCH_HEADER_BYTES, isBatchCompacted } from '../batch.ts'
+import type { LogFiles } from '../files.ts'
+import { BatchScanner } from '../reading/scan.ts'
 
 /**
  * Whether the segment that begins at `firstSequence` has been merged into `previous`. Overlap alone is no proof, since

@@ -2,12 +2,12 @@ import path from 'node:path'
 
 import { crc32c } from '@node-rs/crc32'
 
-import { countUpTo } from '../sorted.ts'
-import { type BatchHeader, readUint64, writeUint64 } from './batch.ts'
-import { isMissing, type LogFiles } from './files.ts'
-import { Holes } from './holes.ts'
-import { publishedMsAt } from './frame-time.ts'
-import { BatchScanner, type Damage, type ScanRange } from './scan.ts'
+import { countUpTo } from '../../sorted.ts'
+import { type BatchHeader, readUint64, writeUint64 } from '../batch.ts'
+import { isMissing, type LogFiles } from '../files.ts'
+import { Holes } from '../holes.ts'
+import { publishedMsAt } from '../reading/frame-time.ts'
+import { BatchScanner, type Damage, type ScanRange } from '../reading/scan.ts'
 
 /** Two places in the index are at least this many bytes apart. */
 export const INDEX_EVERY_BYTES = 64 * 1024

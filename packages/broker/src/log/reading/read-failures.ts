@@ -1,8 +1,8 @@
-import type { Clock } from '../clock.ts'
-import { type DiskHealth, isReadable, isShortage } from './disk-health.ts'
-import type { Holes } from './holes.ts'
-import type { OpenFiles } from './open-files.ts'
-import type { Segment } from './segment.ts'
+import type { Clock } from '../../clock.ts'
+import { type DiskHealth, isReadable, isShortage } from '../disk/disk-health.ts'
+import type { Holes } from '../holes.ts'
+import type { OpenFiles } from '../disk/open-files.ts'
+import type { Segment } from '../disk/segment.ts'
 import { findUnreadableLater } from './unreadable.ts'
 
 /** How long to wait before each new try to read a segment. After the last one, the bytes that cannot be read are given up. */

@@ -1,8 +1,8 @@
 // Finds out which bytes of a file cannot be read, and reads around them.
 
-import type { Clock } from '../clock.ts'
-import type { LogFiles } from './files.ts'
-import { Holes } from './holes.ts'
+import type { Clock } from '../../clock.ts'
+import type { LogFiles } from '../files.ts'
+import { Holes } from '../holes.ts'
 
 const BLOCK_BYTES = 64 * 1024
 const PAGE_BYTES = 4096

@@ -6,16 +6,16 @@ import {
   emptyBatchHeader,
   isBatchSound,
   readBatchHeader,
-} from './batch.ts'
-import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
-import type { ChunkPool } from './chunk-pool.ts'
-import type { Holes } from './holes.ts'
-import type { LogFiles } from './files.ts'
-import type { OpenFile, OpenFiles } from './open-files.ts'
+} from '../batch.ts'
+import { type Chunk, CHUNK_BYTES, type ChunkOwner } from '../memory/chunk.ts'
+import type { ChunkPool } from '../memory/chunk-pool.ts'
+import type { Holes } from '../holes.ts'
+import type { LogFiles } from '../files.ts'
+import type { OpenFile, OpenFiles } from '../disk/open-files.ts'
 import type { ReadFailures } from './read-failures.ts'
-import { INDEX_EVERY_BYTES, type Segment } from './segment.ts'
+import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
 import type { SegmentReader } from './segment-reader.ts'
-import type { Segments } from './segments.ts'
+import type { Segments } from '../disk/segments.ts'
 
 /** How many blocks a log keeps, for channels that read at different places and for redelivery. */
 const MAX_BLOCKS = 8

@@ -5,9 +5,9 @@ import {
   emptyBatchHeader,
   isBatchSound,
   readBatchHeader,
-} from './batch.ts'
-import type { LogFiles } from './files.ts'
-import { Holes } from './holes.ts'
+} from '../batch.ts'
+import type { LogFiles } from '../files.ts'
+import { Holes } from '../holes.ts'
 import { readAround } from './unreadable.ts'
 
 const HEADER_WINDOW_BYTES = 64 * 1024

@@ -11,8 +11,8 @@ import {
   writeMessageHeader,
 } from '@tsq/protocol'
 
-import { assert } from '../assert.ts'
-import { BATCH_HEADER_BYTES, type Batched } from './batch.ts'
+import { assert } from '../../assert.ts'
+import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 import type { ChunkPool } from './chunk-pool.ts'
 import { type IsNeeded, LeftBehind } from './left-behind.ts'

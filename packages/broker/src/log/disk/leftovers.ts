@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../../clock.ts'
 
 const RETRY_MS = 10_000
 /** Tasks run for about this long, then the event loop gets a pause: freeing a large file's blocks takes milliseconds. */

@@ -1,10 +1,10 @@
 import { MESSAGE_ID_OFFSET, readIdPrefix } from '@tsq/protocol'
 
-import type { OpenFiles } from './open-files.ts'
+import type { OpenFiles } from '../disk/open-files.ts'
 import type { ReadFailures } from './read-failures.ts'
 import { BatchScanner, deferredBatches } from './scan.ts'
-import type { Segment } from './segment.ts'
-import type { Segments } from './segments.ts'
+import type { Segment } from '../disk/segment.ts'
+import type { Segments } from '../disk/segments.ts'
 
 /** Finds single things in the segments of a log, while the caller waits. Messages to be delivered are read by `Blocks`. */
 export class SegmentReader {

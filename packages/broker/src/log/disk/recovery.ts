@@ -1,13 +1,13 @@
 import path from 'node:path'
 
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../../clock.ts'
 import { isShortage } from './disk-health.ts'
-import type { LogFiles } from './files.ts'
-import type { Holes } from './holes.ts'
-import type { Damage } from './scan.ts'
+import type { LogFiles } from '../files.ts'
+import type { Holes } from '../holes.ts'
+import type { Damage } from '../reading/scan.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
 import { isSuperseded } from './superseded.ts'
-import { findUnreadable } from './unreadable.ts'
+import { findUnreadable } from '../reading/unreadable.ts'
 
 /** A process never hands out this many sequence numbers before it writes their messages, so an unclean stop loses fewer. */
 const LOST_AT_MOST = 2 ** 22

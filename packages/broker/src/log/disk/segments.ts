@@ -1,13 +1,13 @@
-import type { Clock } from '../clock.ts'
-import { BATCH_HEADER_BYTES, MAX_SKIPPED, writeBatchHeader } from './batch.ts'
-import type { LogContext } from './context.ts'
+import type { Clock } from '../../clock.ts'
+import { BATCH_HEADER_BYTES, MAX_SKIPPED, writeBatchHeader } from '../batch.ts'
+import type { LogContext } from '../context.ts'
 import { isFull, isShortage } from './disk-health.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
-import { isMissing, type LogFiles } from './files.ts'
-import { publishedMsAt } from './frame-time.ts'
+import { isMissing, type LogFiles } from '../files.ts'
+import { publishedMsAt } from '../reading/frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
-import type { Run } from './tail.ts'
+import type { Run } from '../memory/tail.ts'
 
 /** How many batches are written in one system call. Linux takes at most 1,024 buffers, and a batch needs two. */
 const MAX_BATCHES_A_WRITE = 256
