@@ -225,6 +225,23 @@ test('the broker knows no socket, process, timer or disk', () => {
   assert.deepEqual(reached, [])
 })
 
+test('the files of the broker import each other without cycles, types included', () => {
+  const imports = importsIn(path.join(packagesFolder, 'broker/src')).filter(({ from }) =>
+    from.startsWith('.'),
+  )
+  const done = new Set<string>()
+  const visit = (file: string, chain: readonly string[]): void => {
+    assert.ok(!chain.includes(file), [...chain.slice(chain.indexOf(file)), file].join('\n'))
+    if (done.has(file)) return
+    for (const { from } of imports.filter((one) => one.file === file)) {
+      visit(path.resolve(path.dirname(file), from), [...chain, file])
+    }
+    done.add(file)
+  }
+  for (const { file } of imports) visit(file, [])
+  assert.ok(done.size > 100)
+})
+
 test('the core of memberlist knows no socket, process or timer', () => {
   const folder = path.join(packagesFolder, 'memberlist/src')
   const files = ['core', 'wire'].flatMap((name) => sourcesIn(path.join(folder, name)))

@@ -1,10 +1,8 @@
 // Hot: finish runs for every answer.
 
-import { type ChannelName, isEphemeralName, MAX_ATTEMPTS, readSequence } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import type { Alarms } from '../alarms.ts'
-import { assert } from '../assert.ts'
-import { IN_FLIGHT } from './window/cells.ts'
 import { type AnswerOutcome, ChannelFull } from './window/answers.ts'
 import { Backlog } from './backlog.ts'
 import { KeyOrder } from './order/key-order.ts'
@@ -22,15 +20,16 @@ import { HandOut } from './delivery/hand-out.ts'
 import { Isolation } from './delivery/isolation.ts'
 import type { ChannelHost, ChannelLimits } from './host.ts'
 import type { Chunk } from '../log/memory/chunk.ts'
-import { Holes, type Range } from '../log/holes.ts'
+import type { Holes, Range } from '../log/holes.ts'
 import { dueAloneIn, isForAnother } from '../log/one-channel.ts'
-import type { JoinedChannel } from '../joined/joined-channel.ts'
+import type { Counterparts } from './counterparts.ts'
 import type { ChannelView } from '../peek/listing.ts'
 import { Rate } from './delivery/rate.ts'
 import { Redelivery } from './delivery/redelivery.ts'
+import { Responses } from './responses.ts'
 import { Retries } from './retries.ts'
 import { Share } from './stats/share.ts'
-import { checkpointOf, restoreParts } from './standing.ts'
+import { checkpointOf, forgetCompacted, restoreParts } from './standing.ts'
 import { LatencyWindow } from './stats/latency-window.ts'
 import { CHANNEL_DEFAULTS } from '../settings/said.ts'
 import type { ChannelValues } from '../settings/table.ts'
@@ -39,7 +38,7 @@ import { type Subscriber, totalInFlight } from '../subscriber.ts'
 import type { ChannelParts } from './parts.ts'
 import { ChannelCounts, type ChannelStats } from './stats/stats.ts'
 import type { Pumper } from '../turn.ts'
-import { WarningThreshold } from '../warning-threshold.ts'
+import { ChannelWarnings } from './stats/warnings.ts'
 import { Window } from './window/window.ts'
 
 /** Epochs of channels are below. A checkpoint has room for so many. */
@@ -67,8 +66,8 @@ export class Channel implements TimeEvents {
   saving: Steps<void> | undefined
   readonly saveWaiters = new SaveWaiters()
   readonly subscribers: Subscriber[] = []
-  /** Adopted channels that deliver to the same subscribers; undefined if there are none. */
-  joined: JoinedChannel | undefined
+  /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
+  joined: Counterparts<Channel> | undefined
   /** What the turn runs to hand out its messages: itself, or all channels that are joined. */
   pumper: Pumper = this
   /** Time from publish to FIN; undefined if it is not wanted. Adopted channels have that of the own one. */
@@ -96,8 +95,10 @@ export class Channel implements TimeEvents {
   readonly #handOut: HandOut
   readonly #retries: Retries<Channel>
   readonly #random: () => number
-  readonly #missingKeys = new WarningThreshold()
-  readonly #overflows = new WarningThreshold()
+  readonly #responses: Responses
+  readonly #warnings = new ChannelWarnings(this.#counts, (text) =>
+    this.#host.note('warn', `channel(${this.name}): ${text}`),
+  )
   /** Undefined unless messages of a key go out one after another. */
   #order: KeyOrder | undefined
   /** Messages that only this channel gets have it for their due time. */
@@ -130,7 +131,7 @@ export class Channel implements TimeEvents {
       clock: shared.clock,
       maxWaitMs: shared.limits.maxReqTimeoutMs,
       dueAlone: this.#dueAlone,
-      onAbsorbed: () => this.#changed(),
+      onAbsorbed: () => this.markChanged(),
       onDue: (sequence) => this.cameDue(sequence),
     })
     this.#fresh = new FreshFrames(host.log, this.#window, this.#deferral)
@@ -143,11 +144,12 @@ export class Channel implements TimeEvents {
       again: this.#again,
       counts: this.#counts,
     }
-    const onChanged = (): void => this.#changed()
+    const onChanged = (): void => this.markChanged()
     const isShort = this.isEphemeral || host.log.isEphemeral
     this.#parts = parts
     this.#backlog = new Backlog(host, isShort ? shared.limits.memQueueSize : undefined, parts)
     this.#retries = new Retries<Channel>(this, host, shared, parts)
+    this.#responses = new Responses(this, host, shared, parts, this.#retries)
     this.#share = new Share(host, parts, this.#backlog, this.#retries)
     this.#expiry = new Expiry(shared.clock, parts, onChanged)
     const delivery = new Delivery(host, shared, parts, this.#expiry)
@@ -192,7 +194,7 @@ export class Channel implements TimeEvents {
     }
     this.#counts.inFlight -= held.length
     subscriber.inFlight = 0
-    this.#changed()
+    this.markChanged()
   }
 
   /** Tells the channel that the subscriber may have room again. */
@@ -241,44 +243,25 @@ export class Channel implements TimeEvents {
       this.#fresh.isPassing = false
       this.#host.channelChanged(this)
     }
-    const { missingKey } = this.#counts
-    if (this.#missingKeys.advance(missingKey)) {
-      const text = `messages without a value for order_by=${this.settings.orderBy} are delivered unordered`
-      this.#host.note('warn', `channel(${this.name}): ${text} (${missingKey} so far)`)
-    }
+    this.#warnings.checkMissingKeys(this.settings.orderBy)
     this.#retries.sendLetters()
     // What an ephemeral channel gets of the past is read from disk, so it costs no memory.
     const isReplaying = this.isEphemeral && this.#window.cursor < this.#replayEnd
     if (!isReplaying && this.#backlog.dropOldest()) {
-      if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnOfOverflow()
-      this.#changed()
+      if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
+      this.markChanged()
       this.#host.channelChanged(this)
     }
-  }
-
-  /** NSQ spills such a channel to disk, so its users do not expect it to drop messages. */
-  #warnOfOverflow(): void {
-    const { dropped } = this.#counts
-    if (!this.#overflows.advance(dropped)) return
-    const advice =
-      'An ephemeral topic keeps at most --mem-queue-size messages; use a durable topic to keep all'
-    this.#host.note('warn', `channel(${this.name}): dropped ${dropped} messages so far. ${advice}`)
   }
 
   // ---- Answers --------------------------------------------------------------------------------------------------
 
   /** Like the other answers, takes the 16 bytes of the id at `offset` of `source`, which is borrowed for the call. */
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
-    const adopted = this.joined?.finish(subscriber, source, offset)
-    if (adopted === 'done') return adopted
-    const sequence = this.#sequenceAt(source, offset)
-    const publishedAt = this.latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
-    const outcome = this.#window.finish(sequence, subscriber.id)
-    if (outcome !== 'done') return adopted ?? outcome
-    this.#counts.finished += 1
-    this.latency?.record(publishedAt)
-    this.#answered(subscriber)
-    return 'done'
+    const other = this.joined?.finish(subscriber, source, offset)
+    if (other === 'done') return other
+    const outcome = this.#responses.finish(subscriber, source, offset)
+    return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
   /**
@@ -292,52 +275,17 @@ export class Channel implements TimeEvents {
     delayMs: number,
     counts = true,
   ): AnswerOutcome {
-    const adopted = this.joined?.requeue(subscriber, source, offset, delayMs, counts)
-    if (adopted === 'done') return adopted
-    const sequence = this.#sequenceAt(source, offset)
-    const outcome = this.#checkOwner(subscriber, sequence)
-    if (outcome !== 'done') return adopted ?? outcome
-    this.#counts.requeued += 1
-    this.#retries.failed(
-      sequence,
-      'requeued',
-      subscriber,
-      delayMs,
-      counts && this.settings.countRequeues,
-    )
-    this.#answered(subscriber)
-    return 'done'
-  }
-
-  /** The subscriber holds one message less. */
-  #answered(subscriber: Subscriber): void {
-    assert(subscriber.inFlight > 0, 'a subscriber answers only what it holds')
-    this.#counts.inFlight -= 1
-    subscriber.inFlight -= 1
-    this.#changed()
-    this.ready(subscriber)
+    const other = this.joined?.requeue(subscriber, source, offset, delayMs, counts)
+    if (other === 'done') return other
+    const outcome = this.#responses.requeue(subscriber, source, offset, delayMs, counts)
+    return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
   touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
-    const adopted = this.joined?.touch(subscriber, source, offset)
-    if (adopted === 'done') return adopted
-    const sequence = this.#sequenceAt(source, offset)
-    const outcome = this.#checkOwner(subscriber, sequence)
-    if (outcome !== 'done') return adopted ?? outcome
-    // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
-    const longestMs = Math.max(this.#limits.maxMsgTimeoutMs, subscriber.msgTimeoutMs)
-    const cap = this.#window.deliveredAtOf(sequence) + longestMs
-    this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))
-    return 'done'
-  }
-
-  #sequenceAt(source: Buffer, offset: number): number {
-    return readSequence(source, offset, this.#host.idPrefixes, this.#window.cursor)
-  }
-
-  #checkOwner(subscriber: Subscriber, sequence: number): AnswerOutcome {
-    if (this.#window.stateOf(sequence) !== IN_FLIGHT) return 'not in flight'
-    return this.#window.ownerOf(sequence) === subscriber.id ? 'done' : 'not owned'
+    const other = this.joined?.touch(subscriber, source, offset)
+    if (other === 'done') return other
+    const outcome = this.#responses.touch(subscriber, source, offset)
+    return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
   // ---- Dead letters ---------------------------------------------------------------------------------------------
@@ -346,7 +294,7 @@ export class Channel implements TimeEvents {
     this.#window.settle(sequence)
     if (isLost) this.#counts.dropped += 1
     else this.#counts.dead += 1
-    this.#changed()
+    this.markChanged()
     // It may have waited for this.
     if (this.#order !== undefined) this.#host.channelChanged(this)
   }
@@ -355,7 +303,7 @@ export class Channel implements TimeEvents {
     if (!this.#expiry.hasExpired(chunk, sequence, offset)) return false
     this.#window.settle(sequence)
     this.#counts.expired += 1
-    this.#changed()
+    this.markChanged()
     return true
   }
 
@@ -375,22 +323,14 @@ export class Channel implements TimeEvents {
     const taken = dropMessages(this.#parts, sequences)
     if (isDone) this.#counts.finished += taken.length
     else this.#counts.dropped += taken.length
-    this.#changed()
+    this.markChanged()
     return taken
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
 
   timedOut(sequence: number): void {
-    const owner = this.#window.ownerOf(sequence)
-    const subscriber = this.subscribers.find((candidate) => candidate.id === owner)
-    this.#retries.failed(sequence, 'timed out', subscriber)
-    this.#counts.inFlight -= 1
-    this.#counts.timedOut += 1
-    this.#changed()
-    if (subscriber === undefined) return
-    subscriber.inFlight -= 1
-    this.ready(subscriber)
+    this.#responses.timedOut(sequence)
   }
 
   cameDue(sequence: number): void {
@@ -400,7 +340,7 @@ export class Channel implements TimeEvents {
       this.#order.cameDue(sequence)
       this.#host.channelChanged(this)
     }
-    this.#changed()
+    this.markChanged()
   }
 
   /** Tells the channel of a deferred message that has just been committed, and counted by {@link received}. */
@@ -442,12 +382,12 @@ export class Channel implements TimeEvents {
       subscriber.inFlight = 0
       this.ready(subscriber)
     }
-    this.#changed()
+    this.markChanged()
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. */
   dropBelow(sequence: number): void {
-    if (this.#backlog.dropBelow(sequence)) this.#changed()
+    if (this.#backlog.dropBelow(sequence)) this.markChanged()
   }
 
   /** Begins anew at `sequence`, as if the channel had been made there. What was in flight is forgotten. */
@@ -532,12 +472,12 @@ export class Channel implements TimeEvents {
       return
     }
     this.saveWaiters.add(saved)
-    this.#changed()
+    this.markChanged()
   }
 
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
-    this.#changed()
+    this.markChanged()
     this.#host.channelChanged(this)
   }
 
@@ -589,17 +529,9 @@ export class Channel implements TimeEvents {
    * @returns those that this channel had dropped.
    */
   compacted(deferred: Holes): readonly Range[] {
-    const { cursor, droppedAhead } = this.#window
-    this.#deferral.aheadCount -= Math.min(
-      deferred.countIn(cursor, Infinity),
-      this.#deferral.aheadCount,
-    )
-    const gone = new Holes()
-    gone.addAll(droppedAhead)
-    droppedAhead.subtract(this.#host.log.holes)
-    gone.subtract(droppedAhead)
-    this.#changed()
-    return gone.ranges()
+    const gone = forgetCompacted(this.#parts, deferred)
+    this.markChanged()
+    return gone
   }
 
   /** For looking only: nothing in it may be changed. */
@@ -624,10 +556,11 @@ export class Channel implements TimeEvents {
     this.isSavedPaused = checkpoint.isPaused
     this.epoch = checkpoint.epoch
     // It was saved with a wrong clock. Unless it is saved again, the next start begins the wait anew.
-    if (restoreParts(this.#parts, checkpoint, this.#clock, this.#limits)) this.#changed()
+    if (restoreParts(this.#parts, checkpoint, this.#clock, this.#limits)) this.markChanged()
   }
 
-  #changed(): void {
+  /** Schedules a checkpoint. */
+  markChanged(): void {
     if (this.isUnsaved || this.#host.log.isEphemeral) return
     this.isUnsaved = true
     this.#host.channelUnsaved(this)

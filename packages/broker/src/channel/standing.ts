@@ -3,6 +3,7 @@
 import type { ChannelCheckpoint } from '../checkpoint/checkpoint.ts'
 import { encodeInSteps } from '../checkpoint/checkpoint-steps.ts'
 import type { Clock } from '../clock.ts'
+import { Holes, type Range } from '../log/holes.ts'
 import type { Steps } from '../steps.ts'
 import { WAITING } from './window/cells.ts'
 import type { ChannelParts } from './parts.ts'
@@ -51,4 +52,18 @@ export function restoreParts(
     if (waitMs === maxReqTimeoutMs) waitsLongest = true
   }
   return waitsLongest
+}
+
+/** Implements `Channel.compacted`. */
+export function forgetCompacted(
+  { log, window, deferral }: ChannelParts,
+  deferred: Holes,
+): readonly Range[] {
+  const { cursor, droppedAhead } = window
+  deferral.aheadCount -= Math.min(deferred.countIn(cursor, Infinity), deferral.aheadCount)
+  const gone = new Holes()
+  gone.addAll(droppedAhead)
+  droppedAhead.subtract(log.holes)
+  gone.subtract(droppedAhead)
+  return gone.ranges()
 }

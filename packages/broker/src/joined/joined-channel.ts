@@ -1,5 +1,6 @@
 import type { AnswerOutcome } from '../channel/window/answers.ts'
 import type { Channel } from '../channel/channel.ts'
+import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
 import { CHANNEL_DEFAULTS } from '../settings/said.ts'
 import type { Subscriber } from '../subscriber.ts'
@@ -11,7 +12,7 @@ import { StandIn } from './stand-in.ts'
  * An own channel and the adopted ones of its name, with the same subscribers. Each has its own log, window and
  * deadlines. Only who gets what, and when, is decided together.
  */
-export class JoinedChannel implements Pumper {
+export class JoinedChannel implements Pumper, Counterparts<Channel> {
   isDirty = false
   readonly #own: Channel
   /** For each adopted channel, who stands in it for which subscriber. */
@@ -27,7 +28,7 @@ export class JoinedChannel implements Pumper {
     own.pumper = this
   }
 
-  get adopted(): Iterable<Channel> {
+  get others(): Iterable<Channel> {
     return this.#adopted.keys()
   }
 
@@ -39,14 +40,14 @@ export class JoinedChannel implements Pumper {
     channel.latency = this.#own.latency
     channel.isolation = this.#own.isolation
     this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    this.#adoptedFirst.link([...this.others])
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
 
   /** One name has one set of rules, and its channels share the rate. Nothing adopted is dropped for `max_depth`. */
   applySettings(): void {
-    for (const channel of this.adopted) this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    for (const channel of this.others) this.#applyTo(channel)
+    this.#adoptedFirst.link([...this.others])
   }
 
   #applyTo(channel: Channel): void {
@@ -63,7 +64,7 @@ export class JoinedChannel implements Pumper {
     channel.pumper = channel
     for (const standIn of standIns.values()) channel.unsubscribe(standIn)
     this.#own.keepCountsOf(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    this.#adoptedFirst.link([...this.others])
     if (this.#adopted.size > 0) return
     this.#own.joined = undefined
     this.#own.pumper = this.#own
@@ -82,7 +83,7 @@ export class JoinedChannel implements Pumper {
   }
 
   addStatsTo(own: ChannelStats): ChannelStats {
-    return [...this.adopted].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
+    return [...this.others].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
   }
 
   pump(): void {

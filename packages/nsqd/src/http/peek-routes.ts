@@ -61,7 +61,7 @@ async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
     return nsqd.slicer.run(peekAll(parts, limits, ({ log }, rest) => peekTopic(log, rest)))
   }
   const clientOf = (owner: number): string | undefined => holderName(nsqd, owner)
-  const channels = [...(channel.joined?.adopted ?? []), channel]
+  const channels = [...(channel.joined?.others ?? []), channel]
   const peek = (one: Channel, rest: PeekLimits): Steps<Peeked> =>
     peekChannel(one.view(), state, rest, clientOf)
   return nsqd.slicer.run(peekAll(channels, limits, peek))

@@ -40,7 +40,7 @@ export class Lags {
     const oldest = depth === 0 ? undefined : oldestWaiting(view)
     const lag = this.#lag(channel, view.log, { depth, unfinished: depth + inFlightCount, oldest })
     if (channel.joined === undefined) return lag
-    const adopted = Array.from(channel.joined.adopted, (one) => this.ofChannel(one, one.stats()))
+    const adopted = Array.from(channel.joined.others, (one) => this.ofChannel(one, one.stats()))
     return withOldestOf(lag, adopted)
   }
 

@@ -11,6 +11,7 @@ import { DEFERRED, DROPPED, DUE, HELD, SETTLED, WAITING } from '../window/cells.
 import { KeyTable } from './key-table.ts'
 import { NumberQueue } from '../queues.ts'
 import type { ChannelParts } from '../parts.ts'
+import type { Order } from '../window/order.ts'
 import type { Window } from '../window/window.ts'
 
 /** How many messages may be held at a time. Then the cursor stops until there are fewer. */
@@ -35,7 +36,7 @@ interface Comebacks {
  * All messages of a key stand in line: the first one is in flight, or waits to be delivered again; the others are held.
  * Each has the number of the next one in its cells, and a table knows the last one. Settling the first moves the line on.
  */
-export class KeyOrder {
+export class KeyOrder implements Order {
   /** Messages that wait for another one, or for their own place. */
   heldCount = 0
   /** Whether it waits for the log to read back a message. */

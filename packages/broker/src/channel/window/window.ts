@@ -15,7 +15,7 @@ import {
   WAITING,
   withKeys,
 } from './cells.ts'
-import type { KeyOrder } from '../order/key-order.ts'
+import type { Order } from './order.ts'
 import { Stragglers } from './stragglers.ts'
 import type { WaitingBytes } from './waiting-bytes.ts'
 
@@ -46,7 +46,7 @@ export class Window {
   /** The highest number that a delivery may have. */
   maxAttempts = MAX_ATTEMPTS
   /** Is told before a message is settled. Undefined unless the channel is ordered. */
-  order: KeyOrder | undefined
+  order: Order | undefined
   /** Undefined unless `max_depth` is a size. */
   waitingBytes: WaitingBytes | undefined
   #ring: Cells = NO_CELLS
@@ -348,7 +348,7 @@ export class Window {
 
   // ---- Keys, of an ordered channel ------------------------------------------------------------------------------
 
-  setOrder(order: KeyOrder | undefined): void {
+  setOrder(order: Order | undefined): void {
     const keepsKeys = order !== undefined
     this.order = order
     if (this.#ring !== NO_CELLS) this.#ring = withKeys(this.#ring, keepsKeys)

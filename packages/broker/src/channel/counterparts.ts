@@ -1,0 +1,24 @@
+import type { Subscriber } from '../subscriber.ts'
+import type { ChannelStats } from './stats/stats.ts'
+import type { AnswerOutcome } from './window/answers.ts'
+
+/** The channels of the same name in a topic's other logs, which serve the same subscribers. `JoinedChannel` implements it. */
+export interface Counterparts<C> {
+  readonly others: Iterable<C>
+  add(channel: C): void
+  remove(channel: C): void
+  applySettings(): void
+  subscribe(subscriber: Subscriber): void
+  unsubscribe(subscriber: Subscriber, inFlight: number): void
+  addStatsTo(own: ChannelStats): ChannelStats
+  /** Like the other responses, returns undefined if none of them has the message in flight. */
+  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined
+  requeue(
+    subscriber: Subscriber,
+    source: Buffer,
+    offset: number,
+    delayMs: number,
+    counts: boolean,
+  ): AnswerOutcome | undefined
+  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined
+}

@@ -1,0 +1,129 @@
+// Hot: `finish` runs for every message.
+
+import { readSequence } from '@tsq/protocol'
+
+import { assert } from '../assert.ts'
+import type { Clock } from '../clock.ts'
+import type { ChannelValues } from '../settings/table.ts'
+import type { Subscriber } from '../subscriber.ts'
+import type { ChannelLimits } from './host.ts'
+import type { ChannelParts } from './parts.ts'
+import type { LatencyWindow } from './stats/latency-window.ts'
+import type { ChannelCounts } from './stats/stats.ts'
+import type { AnswerOutcome } from './window/answers.ts'
+import { IN_FLIGHT } from './window/cells.ts'
+import type { Window } from './window/window.ts'
+
+interface RespondingChannel {
+  readonly settings: ChannelValues
+  readonly latency: LatencyWindow | undefined
+  readonly subscribers: readonly Subscriber[]
+  markChanged(): void
+  ready(subscriber: Subscriber): void
+}
+
+interface Failures {
+  failed(
+    sequence: number,
+    why: 'requeued' | 'timed out',
+    consumer: Subscriber | undefined,
+    delayMs?: number,
+    counts?: boolean,
+  ): void
+}
+
+/** Handles FIN, REQ, TOUCH and timeouts for the messages of one log. Ids are the 16 bytes at `offset` of `source`. */
+export class Responses {
+  readonly #channel: RespondingChannel
+  readonly #host: { readonly idPrefixes: readonly number[] }
+  readonly #clock: Clock
+  readonly #limits: ChannelLimits
+  readonly #window: Window
+  readonly #counts: ChannelCounts
+  readonly #retries: Failures
+
+  constructor(
+    channel: RespondingChannel,
+    host: { readonly idPrefixes: readonly number[] },
+    shared: { readonly clock: Clock; readonly limits: ChannelLimits },
+    parts: ChannelParts,
+    retries: Failures,
+  ) {
+    this.#channel = channel
+    this.#host = host
+    this.#clock = shared.clock
+    this.#limits = shared.limits
+    this.#window = parts.window
+    this.#counts = parts.counts
+    this.#retries = retries
+  }
+
+  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+    const { latency } = this.#channel
+    const sequence = this.#sequenceAt(source, offset)
+    const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
+    const outcome = this.#window.finish(sequence, subscriber.id)
+    if (outcome !== 'done') return outcome
+    this.#counts.finished += 1
+    latency?.record(publishedAt)
+    this.#answered(subscriber)
+    return 'done'
+  }
+
+  requeue(
+    subscriber: Subscriber,
+    source: Buffer,
+    offset: number,
+    delayMs: number,
+    counts: boolean,
+  ): AnswerOutcome {
+    const sequence = this.#sequenceAt(source, offset)
+    const outcome = this.#checkOwner(subscriber, sequence)
+    if (outcome !== 'done') return outcome
+    this.#counts.requeued += 1
+    const isAttempt = counts && this.#channel.settings.countRequeues
+    this.#retries.failed(sequence, 'requeued', subscriber, delayMs, isAttempt)
+    this.#answered(subscriber)
+    return 'done'
+  }
+
+  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+    const sequence = this.#sequenceAt(source, offset)
+    const outcome = this.#checkOwner(subscriber, sequence)
+    if (outcome !== 'done') return outcome
+    // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
+    const longestMs = Math.max(this.#limits.maxMsgTimeoutMs, subscriber.msgTimeoutMs)
+    const cap = this.#window.deliveredAtOf(sequence) + longestMs
+    this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))
+    return 'done'
+  }
+
+  timedOut(sequence: number): void {
+    const owner = this.#window.ownerOf(sequence)
+    const subscriber = this.#channel.subscribers.find((candidate) => candidate.id === owner)
+    this.#retries.failed(sequence, 'timed out', subscriber)
+    this.#counts.inFlight -= 1
+    this.#counts.timedOut += 1
+    this.#channel.markChanged()
+    if (subscriber === undefined) return
+    subscriber.inFlight -= 1
+    this.#channel.ready(subscriber)
+  }
+
+  #answered(subscriber: Subscriber): void {
+    assert(subscriber.inFlight > 0, 'a subscriber answers only what it holds')
+    this.#counts.inFlight -= 1
+    subscriber.inFlight -= 1
+    this.#channel.markChanged()
+    this.#channel.ready(subscriber)
+  }
+
+  #sequenceAt(source: Buffer, offset: number): number {
+    return readSequence(source, offset, this.#host.idPrefixes, this.#window.cursor)
+  }
+
+  #checkOwner(subscriber: Subscriber, sequence: number): AnswerOutcome {
+    if (this.#window.stateOf(sequence) !== IN_FLIGHT) return 'not in flight'
+    return this.#window.ownerOf(sequence) === subscriber.id ? 'done' : 'not owned'
+  }
+}
