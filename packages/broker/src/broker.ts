@@ -35,10 +35,19 @@ const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
 
-/** The topic parts adopted from one failed node. */
+/** The topic parts adopted from one failed node, or those of a shard. */
 interface Adoption {
   delete(name: string): void
   close(): Promise<void>
+}
+
+/** Applies the cluster's catalog to logs before they are served. */
+export interface CatalogHooks {
+  topicCreated(topic: Topic): void
+  /** The topic has been read from disk. It may be deleted in this call. */
+  topicOpened(topic: Topic): void
+  /** The same for an adopted log, which its host must delete if told so. */
+  catchUp(part: TopicPart): 'deleted' | undefined
 }
 
 /** Told of topics and channels that are created and deleted after the start. */
@@ -67,9 +76,10 @@ export class Broker implements TopicHost {
   readonly nodeId: number
   readonly note: Note
   readonly copies: Copies | undefined
-  /** What is served beside the own topics, for each dead node. */
+  /** What is served beside the own topics, for each dead node and each shard. */
   readonly adopted = new Set<Adoption>()
   watcher: TopicWatcher | undefined
+  catalog: CatalogHooks | undefined
   readonly #folders: TopicFolders
   readonly #topics = new Map<TopicName, Topic>()
   /** The same topics by name: sorting thousands of them at every request would take too long. */
@@ -167,7 +177,7 @@ export class Broker implements TopicHost {
       if (copies?.isCopied(folder.name) === true) this.#closed.set(folder.name, folder)
       else this.#open(folder, this.#uncleanStops)
     }
-    if (this.#uncleanStops > 0) settleBuried(this.list(), options.ackAfter)
+    if (this.#uncleanStops > 0) this.#settleBuried()
   }
 
   get size(): number {
@@ -213,8 +223,13 @@ export class Broker implements TopicHost {
     return this.#create(name, this.refusal)
   }
 
+  /** The same for a topic that nsqd needs itself, also while it drains. */
+  internalTopic(name: TopicName): Topic {
+    return this.#topics.get(name) ?? this.#create(name, this.ownRefusal)
+  }
+
   deadTopic(name: TopicName): TopicPart {
-    return (this.#topics.get(name) ?? this.#create(name, this.ownRefusal)).own
+    return this.internalTopic(name).own
   }
 
   #create(name: TopicName, hostRefusal: string | undefined): Topic {
@@ -226,7 +241,9 @@ export class Broker implements TopicHost {
         ? this.#add(new Topic(name, this, undefined, this.#folders.ephemeralEpoch(), 0))
         : this.#open(this.#makeFolder(name), 0)
       this.watcher?.topicCreated(topic)
-      if (!topic.isEphemeral) for (const channel of this.#newTopicChannels) topic.channel(channel)
+      if (topic.isEphemeral) return topic
+      this.catalog?.topicCreated(topic)
+      if (topic.router === undefined) for (const one of this.#newTopicChannels) topic.channel(one)
       return topic
     } catch (error) {
       this.note('error', `TOPIC(${name}): failed to create topic - ${(error as Error).message}`)
@@ -326,7 +343,13 @@ export class Broker implements TopicHost {
       this.#closed.delete(closed.name)
       this.watcher?.topicCreated(topic)
     }
-    if (this.#uncleanStops > 0) settleBuried(this.list(), this.logContext.options.ackAfter)
+    if (this.#uncleanStops > 0) this.#settleBuried()
+    for (const topic of this.list()) if (topic.isCopied) this.catalog?.topicOpened(topic)
+  }
+
+  #settleBuried(): void {
+    const parts = this.#sorted.map(({ own }) => own)
+    settleBuried(parts, this.logContext.options.ackAfter)
   }
 
   /** Persists and closes the copied topics. Their publishers and subscribers are told, or disconnected. */

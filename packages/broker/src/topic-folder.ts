@@ -50,6 +50,8 @@ export interface TopicState {
    * is restored like any other.
    */
   readonly channels: readonly string[]
+  /** The version of the topic's catalog entry that was last applied. Older versions ignore and drop it. */
+  readonly catalogVersion?: number | undefined
 }
 
 export const FRESH_STATE: TopicState = {
@@ -427,6 +429,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     holes: holes ?? [],
     idPrefixes: idPrefixes ?? [],
     channels: channels ?? [],
+    ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
   }
 }
 

@@ -235,7 +235,7 @@ export class Channel implements TimeEvents {
 
   #pump(): void {
     this.#window.waitingBytes?.measure()
-    if (!this.isPaused) {
+    if (!this.isPaused && this.#host.leadership?.mayDeliver !== false) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       this.#handOut.run(released, this.#order, this.rate, this.isolation)
     }
@@ -494,6 +494,10 @@ export class Channel implements TimeEvents {
   /** Messages below are settled, but for the stragglers. */
   get floor(): number {
     return this.#window.floor
+  }
+
+  get isInShard(): boolean {
+    return this.#host.leadership !== undefined
   }
 
   /** Undefined without `order_by`. */

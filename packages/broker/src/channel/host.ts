@@ -2,6 +2,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { Leadership } from '../topic/leadership.ts'
 
 /** What a channel of type `C` needs of its topic part. */
 export interface ChannelHost<C> {
@@ -13,6 +14,8 @@ export interface ChannelHost<C> {
   readonly releasedSequence: number
   /** Whether its subscribers are disconnected because the broker stops. */
   readonly isStopping: boolean
+  /** Undefined unless the log is in a shard. */
+  readonly leadership: Leadership | undefined
   /** The channel has messages to deliver, or a subscriber that can take some. */
   channelChanged(channel: C): void
   /** The channel has changed since its last checkpoint. */

@@ -15,6 +15,9 @@ const STEP = 4_096
  * that is settled meanwhile may be in it or not. One that is delivered meanwhile is not: it is not below the cursor
  * that the checkpoint names.
  *
+ * An ordered channel's checkpoint also keeps those that are settled meanwhile. Otherwise it could list a key's first
+ * message and omit the second, which would be replayed as 1, 3.
+ *
  * @param place where the channel stands now.
  * @param wallOffsetMs to add to a time on the broker's clock to get Unix ms.
  */
@@ -25,20 +28,41 @@ export function* encodeInSteps(
 ): Steps<readonly Uint8Array[]> {
   // Taken now, since the cursor may pass them in a pause: after a kill it is where it was.
   const dropped = [...sequencesIn(window.droppedAhead.ranges())]
+  const omitted = window.order && droppedIn(window)
   const sequences = yield* sortInSteps(window.unsettledSequences())
   const encoder = new CheckpointEncoder(place, dropped, sequences.length)
   for (let start = 0; start < sequences.length; start += STEP) {
     const end = Math.min(start + STEP, sequences.length)
+    let next = start
+    const addSettledBelow = (below: number): void => {
+      if (omitted === undefined) return
+      for (; next < end && sequences[next]! < below; next++) {
+        if (!omitted.has(sequences[next]!)) encoder.add(sequences[next]!, 0, 1)
+      }
+      next += 1
+    }
     window.forEachStillUnsettled(sequences, start, end, (sequence, cells, slot) => {
+      addSettledBelow(sequence)
       if (cells.state[slot] === DROPPED) return
       const state = cells.state[slot]
       const due = state === DEFERRED || state === HELD ? cells.deadline[slot]! : 0
       const dueMs = due === 0 ? 0 : Math.round(due + wallOffsetMs)
       encoder.add(sequence, dueMs, cells.attempts[slot]!, cells.deliveredAt[slot] !== 0)
     })
+    addSettledBelow(Infinity)
     yield
   }
   return encoder.finish()
+}
+
+/** The dropped messages that still have their place in a key's line. */
+function droppedIn(window: Window): ReadonlySet<number> {
+  const dropped = new Set<number>()
+  if (window.order?.droppedCount === 0) return dropped
+  window.forEachUnsettled((sequence, state) => {
+    if (state === DROPPED) dropped.add(sequence)
+  })
+  return dropped
 }
 
 function* sequencesIn(ranges: readonly [number, number][]): Iterable<number> {

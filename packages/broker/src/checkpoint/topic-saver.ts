@@ -253,7 +253,7 @@ export class TopicSaver {
   }
 
   #state(): TopicState {
-    const { isPaused, releasedSequence, log, idPrefixes, channels } = this.#topic
+    const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const holes = log.holes.recorded.ranges()
     // The log has forgotten these, but the copy may still have messages with such numbers.
     if (this.#topic.isCopied) holes.unshift([1, log.firstSequence])
@@ -264,6 +264,7 @@ export class TopicSaver {
       holes,
       idPrefixes,
       channels: [...channels.keys()].filter((name) => !isEphemeralName(name)),
+      ...(catalogVersion === undefined ? {} : { catalogVersion }),
     }
   }
 

@@ -5,7 +5,7 @@ import { batchesBetween } from '../log/cut-batches.ts'
 import type { AckAfter } from '../log/context.ts'
 import { FURTHEST_LOST } from '../log/disk/recovery.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Topic } from '../topic/topic.ts'
+import type { TopicPart } from '../topic/part.ts'
 import { hasLetters } from './letter.ts'
 
 /** How many of its newest letters a topic is asked for. */
@@ -20,7 +20,7 @@ const ID = new HeaderFinder('##dead_id')
  *
  * With `--ack-after=fsync` only letters count that a power cut can't take, since the checkpoints will outlive it.
  */
-export function settleBuried(topics: readonly Topic[], ackAfter: AckAfter): void {
+export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
   for (const dead of topics) {
     if (!hasLetters(dead.name)) continue
@@ -49,13 +49,13 @@ export function settleBuried(topics: readonly Topic[], ackAfter: AckAfter): void
       const ids = byFrom.get(`${topic.name}/${channel.name}`) ?? []
       const buried = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
       const isChanged = channel.settleBuried(buried.filter((one) => topic.log.isThere(one)))
-      if (isChanged) topic.own.saver.saveChannel(channel, true)
+      if (isChanged) topic.saver.saveChannel(channel, true)
     }
   }
 }
 
 /** The numbers of a topic's messages, ascending. */
-function sequencesIn({ own: { log, idPrefixes } }: Topic, ids: readonly string[]): number[] {
+function sequencesIn({ log, idPrefixes }: TopicPart, ids: readonly string[]): number[] {
   const end = log.committedSequence
   return ids
     .map((id) => readSequence(Buffer.from(id, 'latin1'), 0, idPrefixes, end))

@@ -34,6 +34,12 @@ interface Claimed {
   readonly sequence: number
 }
 
+/** The message of a dead letter, published again. */
+interface Returned {
+  readonly intake: TopicPart['intake']
+  readonly sequence: number
+}
+
 /** Takes a letter, or returns false: then it and all that follow stay. */
 type Take = (letter: Claimed, frame: FoundFrame) => boolean
 
@@ -105,13 +111,17 @@ export class Pile {
     limit: number,
   ): Promise<Taken> {
     const letters: Claimed[] = []
-    const numbers: number[] = []
+    const returned: Returned[] = []
     let failure: PublishFailure | undefined
     const publish: Take = (letter, { bytes, start, hasHeaders }) => {
       if (letters.length >= limit) return false
       const message = readMessage(bytes, start, hasHeaders)
+      // A dead letter in a shard returns to the partition that it came from.
+      const { intake } =
+        topic.parts.find(({ leadership }) => leadership === letter.dead.leadership) ?? topic.own
       try {
-        numbers.push(topic.intake.publishFor(channel, message.bytes, message.hasHeaders, true))
+        const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
+        returned.push({ intake, sequence })
       } catch (error) {
         if (!(error instanceof PublishFailure)) throw error
         failure = error
@@ -123,9 +133,11 @@ export class Pile {
     }
     try {
       const left = await this.#run(this.#visit(choice, publish))
-      await allSettled(topic, numbers)
+      const last = new Map(returned.map((one) => [one.intake, one]))
+      await Promise.all(Array.from(last.values(), settled))
       const stored = letters.filter((_, i) => {
-        const outcome = topic.intake.outcomeOf(numbers[i]!, numbers[i]! + 1)
+        const { intake, sequence } = returned[i]!
+        const outcome = intake.outcomeOf(sequence, sequence + 1)
         if (outcome instanceof PublishFailure) failure = outcome
         return outcome === 'acknowledged'
       })
@@ -200,15 +212,12 @@ function* eachWaiting(
   }
 }
 
-/** Waits until it is known what has become of all messages, whose numbers ascend. */
-function allSettled({ intake }: Topic, numbers: readonly number[]): Promise<void> {
-  const from = numbers[0]
-  if (from === undefined) return Promise.resolve()
-  const to = numbers.at(-1)! + 1
+/** Waits until a message, and so all before it in its log, is acknowledged or has failed. */
+function settled({ intake, sequence }: Returned): Promise<void> {
   return new Promise((resolve) => {
     const waiter = {
       acked: (): void => {
-        if (intake.outcomeOf(from, to) === 'pending') intake.awaitAck(waiter)
+        if (intake.outcomeOf(sequence, sequence + 1) === 'pending') intake.awaitAck(waiter)
         else resolve()
       },
     }

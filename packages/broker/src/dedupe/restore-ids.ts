@@ -10,6 +10,7 @@ import {
 import { BATCH_SPAN_MS } from '../log/batch.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { Steps } from '../steps.ts'
 import type { Duplicates } from './duplicates.ts'
 
 /**
@@ -18,12 +19,12 @@ import type { Duplicates } from './duplicates.ts'
  *
  * @param prefix of the ids of messages that count; undefined if all do.
  */
-export function restoreIds(
+export function* restoreIds(
   duplicates: Duplicates,
   log: TopicLog,
   sinceMs: number,
   prefix: number | undefined,
-): void {
+): Steps<void> {
   let oldest = Infinity
   for (const segment of log.segmentsBelow(Infinity)) {
     // A duplicate must not be answered OK for a message that may not last.
@@ -54,6 +55,7 @@ export function restoreIds(
     } catch {
       // It is reported when its messages are delivered. A publish that is repeated is then stored twice, not lost.
     }
+    yield
   }
   log.syncAgain(oldest)
 }

@@ -18,6 +18,8 @@ interface PastHost {
 /** The part of a topic's log that its channels are past: what is history, and what can be deleted. */
 export class Past {
   readonly #topic: PastHost
+  /** Where history and the deduplication window began when messages were last deleted. */
+  #retainedSequence = 0
 
   constructor(topic: PastHost) {
     this.#topic = topic
@@ -37,6 +39,10 @@ export class Past {
   deleteUnneeded(): void {
     const { channels, letterHolds, log, retention } = this.#topic
     let end = retention.startOf(this.#end)
+    // The segment that the slowest channel is in has finished messages too.
+    const current = log.segments?.list.findLast(({ firstSequence }) => firstSequence < end)
+    const isPartlyPast = current !== undefined && current.endSequence > end
+    this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of letterHolds) end = Math.min(end, from)
     log.deleteBelow(end, (from, to, isLast) => {
       for (const channel of channels.values()) {
@@ -87,6 +93,13 @@ export class Past {
   giveUpOldest(): void {
     this.#topic.retention.giveUpOldest(this.#end)
     this.deleteUnneeded()
+  }
+
+  /** Whether a message of the range, end exclusive, is kept for replay or deduplication. */
+  retains(from: number, to: number): boolean {
+    const { log, retention } = this.#topic
+    const start = Math.max(from, this.#retainedSequence, log.firstSequence)
+    return retention.isOn && log.countBetween(start, to) > 0
   }
 
   /** Whether a message of the range, end exclusive, is owed to a lasting channel, or to the first one to come. */

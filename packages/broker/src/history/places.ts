@@ -51,12 +51,15 @@ export class Start {
   /** The channel that keeps its unfinished messages from before this position. */
   readonly keepsUnreadOf: ChannelName | undefined
   readonly #sequences: ReadonlyMap<PartState, number>
+  readonly #resumed: ReadonlyMap<PartState, number>
 
   constructor(
     sequences: ReadonlyMap<PartState, number>,
     likeChannel?: ChannelName,
     keepsUnreadOf?: ChannelName,
+    resumed: ReadonlyMap<PartState, number> = new Map(),
   ) {
+    this.#resumed = resumed
     this.#sequences = sequences
     this.likeChannel = likeChannel
     this.keepsUnreadOf = keepsUnreadOf
@@ -64,7 +67,20 @@ export class Start {
 
   /** The same position for a replay that skips nothing. Not for a copy of another channel. */
   keepingUnread(channel: ChannelName): Start {
-    return new Start(this.#sequences, undefined, channel)
+    return new Start(this.#sequences, undefined, channel, this.#resumed)
+  }
+
+  /** The same position, but these parts begin later because another log replays the messages in between. */
+  resumingAt(resumed: ReadonlyMap<PartState, number>): Start {
+    return new Start(this.#sequences, this.likeChannel, this.keepsUnreadOf, resumed)
+  }
+
+  /** Undefined if the part begins at the position itself, as it must while it keeps older unfinished messages. */
+  resumedIn(topic: PartState): number | undefined {
+    const resumed = this.#resumed.get(topic)
+    const channel = this.keepsUnreadOf && topic.channels.get(this.keepsUnreadOf)
+    if (resumed === undefined || channel === undefined) return resumed
+    return countUnreadBelow(channel, this.sequenceIn(topic)) > 0 ? undefined : resumed
   }
 
   /** The first message to deliver. The end of a topic that has been adopted since. */
@@ -119,7 +135,9 @@ export function moveTo(start: Start, topic: PartState, channel: Channel): void {
     log.noteGaps()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
     const sequence = Math.min(from, releasedSequence)
-    if (start.keepsUnreadOf === channel.name) seekKeepingUnread(channel, sequence)
+    const resumed = start.resumedIn(topic)
+    if (resumed !== undefined) channel.seek(Math.min(resumed, releasedSequence))
+    else if (start.keepsUnreadOf === channel.name) seekKeepingUnread(channel, sequence)
     else channel.seek(sequence)
   } else if (source !== channel) {
     channel.copy(source)
@@ -148,7 +166,8 @@ export function viewStart({ parts }: PartSet, start: Start, name = start.keepsUn
     log.noteGaps()
     const source = start.likeChannel && one.channels.get(start.likeChannel)
     const from = Math.max(source?.floor ?? start.sequenceIn(one), log.firstSequence)
-    messages += source?.owedCount ?? log.countBetween(from, one.reachableSequence)
+    messages +=
+      source?.owedCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)
     const channel = name && one.channels.get(name)
     if (one.channels.size === 0) {
       // A topic without channels keeps its messages for the first one.
@@ -175,7 +194,7 @@ interface First {
 }
 
 /** The first message that is there. */
-function firstFrom({ log }: PartState, from: number): First | undefined {
+export function firstFrom({ log }: PartState, from: number): First | undefined {
   const reader = new LogReader(log)
   let sequence = Math.max(from, log.firstSequence)
   while (sequence < log.committedSequence) {

@@ -106,6 +106,11 @@ export class Retention implements Sleeper {
     return this.#forMs > 0
   }
 
+  /** Whether it keeps finished messages for any reason. */
+  get isOn(): boolean {
+    return this.#longestMs > 0
+  }
+
   /** Where history begins, if messages from `end` on are still owed. */
   startOf(end: number): number {
     return this.#oldest(end)?.firstSequence ?? end

@@ -1,19 +1,11 @@
 import type { TopicName } from '@tsq/protocol'
 
-import type { Alarms } from '../alarms.ts'
 import type { Broker } from '../broker.ts'
-import type { ChannelLimits } from '../channel/host.ts'
-import { Checkpointer } from '../checkpoint/checkpointer.ts'
-import type { Clock } from '../clock.ts'
-import type { Compactor } from '../compaction/compactor.ts'
 import type { Copies } from '../copies.ts'
-import type { LogContext } from '../log/context.ts'
-import { Leftovers } from '../log/disk/leftovers.ts'
-import type { TopicRules } from '../settings/rules.ts'
 import { TopicPart } from '../topic/part.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
-import type { Turn } from '../turn.ts'
+import { GuestHost } from './guest-host.ts'
 
 /** Topics are opened for about this long, then the event loop gets a pause: there may be thousands. */
 const STRETCH_MS = 4
@@ -33,18 +25,9 @@ export interface AdoptedPlace {
 
 /**
  * Topics that a dead node left behind, served beside the own ones of a broker until nothing of them is owed. They take
- * no publishes, and share the broker's memory, open files, timers and turn.
+ * no publishes.
  */
-export class AdoptedTopics implements PartHost {
-  readonly clock: Clock
-  readonly random: () => number
-  readonly turn: Turn
-  readonly alarms: Alarms
-  readonly checkpointer: Checkpointer
-  readonly compactor: Compactor
-  readonly logContext: LogContext
-  readonly channelLimits: ChannelLimits
-  readonly topicRules: TopicRules
+export class AdoptedTopics extends GuestHost implements PartHost {
   readonly nodeId: number
   readonly copies: Copies | undefined
   readonly refusal = 'adopted topics take no publishes'
@@ -54,7 +37,6 @@ export class AdoptedTopics implements PartHost {
   readonly opened: Promise<void>
   /** Called once, when nothing is owed any more. */
   onSettled: (() => void) | undefined
-  readonly #own: Broker
   readonly #place: TopicFolders
   /** Of all topics, by name. */
   readonly #folders = new Map<string, TopicFolder>()
@@ -72,19 +54,9 @@ export class AdoptedTopics implements PartHost {
    * @throws what the file system reports.
    */
   constructor(own: Broker, { dataPath, nodeId, copies }: AdoptedPlace) {
-    this.#own = own
-    this.clock = own.clock
-    this.random = own.random
-    this.turn = own.turn
-    this.alarms = own.alarms
-    this.compactor = own.compactor
-    this.channelLimits = own.channelLimits
-    this.topicRules = own.topicRules
-    // Those of the broker go by names of topics, which may be the same here.
-    this.logContext = { ...own.logContext, leftovers: new Leftovers(own.clock) }
+    super(own)
     this.nodeId = nodeId
     this.copies = copies
-    this.checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))
     const { openFiles, options } = own.logContext
     const sync = options.ackAfter === 'fsync' || copies !== undefined
     this.#place = new TopicFolders(openFiles.files, dataPath, sync)
@@ -97,11 +69,11 @@ export class AdoptedTopics implements PartHost {
   }
 
   get isStopping(): boolean {
-    return this.#isStopping || this.#own.isStopping
+    return this.#isStopping || this.own.isStopping
   }
 
   deadTopic(name: TopicName): TopicPart {
-    return this.#own.deadTopic(name)
+    return this.own.deadTopic(name)
   }
 
   /** Those that are open. */
@@ -134,8 +106,18 @@ export class AdoptedTopics implements PartHost {
     const topic = this.#topics.get(name) ?? new TopicPart(name, this, folder, epoch, 0)
     this.#topics.set(name, topic)
     this.#noteOpened()
-    const isNew = this.#own.find(name) === undefined
-    this.#own.topic(name).addPart(topic, isNew)
+    this.#join(topic)
+  }
+
+  #join(topic: TopicPart): void {
+    const { own } = this
+    if (own.catalog?.catchUp(topic) === 'deleted') {
+      this.delete(topic.name)
+      return
+    }
+    const isNew = own.find(topic.name) === undefined
+    const target = own.topic(topic.name)
+    target.addPart(topic, isNew && target.own.catalogVersion === undefined)
   }
 
   #noteOpened(): void {
@@ -166,8 +148,7 @@ export class AdoptedTopics implements PartHost {
   /** Own topics may have been closed, and opened again as others. */
   #joinAgain(): void {
     for (const topic of this.#topics.values()) {
-      const own = this.#own.find(topic.name)
-      if (own?.parts.includes(topic) === false) own.addPart(topic, false)
+      if (this.own.find(topic.name) !== undefined && !this.isJoined(topic)) this.#join(topic)
     }
   }
 
@@ -179,8 +160,7 @@ export class AdoptedTopics implements PartHost {
     this.#folders.delete(name)
     this.#topics.delete(name)
     this.#noteOpened()
-    for (const channel of topic?.channels.values() ?? []) this.checkpointer.drop(channel)
-    topic?.exit()
+    if (topic !== undefined) this.discard(topic)
     const remove = (): void => this.#place.remove(folder)
     const error = this.logContext.leftovers.attempt(`remove topic ${name}`, remove)
     if (error === undefined) return
@@ -189,12 +169,8 @@ export class AdoptedTopics implements PartHost {
 
   // ---- What topics report ---------------------------------------------------------------------------------------
 
-  onDefect(error: unknown): void {
-    this.#own.onDefect(error)
-  }
-
   note(level: 'info' | 'warn' | 'error', text: string): void {
-    this.#own.note(level, `ADOPTED ${text}`)
+    this.own.note(level, `ADOPTED ${text}`)
   }
 
   // ---- The end --------------------------------------------------------------------------------------------------
@@ -213,11 +189,8 @@ export class AdoptedTopics implements PartHost {
     this.#resolveOpened()
     this.checkpointer.close()
     this.logContext.leftovers.close()
-    this.#own.adopted.delete(this)
-    for (const topic of this.#topics.values()) {
-      const own = this.#own.find(topic.name)
-      if (own?.parts.includes(topic) === true) own.removePart(topic)
-    }
+    this.own.adopted.delete(this)
+    for (const topic of this.#topics.values()) this.separate(topic)
     for (const topic of this.#topics.values()) {
       try {
         await topic.close()

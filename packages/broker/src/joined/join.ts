@@ -1,4 +1,4 @@
-// Connects a channel of the node's own part to its counterparts in adopted parts.
+// Connects a channel of the node's own part to its counterparts in the other parts.
 
 import type { Channel } from '../channel/channel.ts'
 import type { Start } from '../history/places.ts'

@@ -9,7 +9,7 @@ import { AdoptedFirst } from './adopted-first.ts'
 import { StandIn } from './stand-in.ts'
 
 /**
- * An own channel and the adopted ones of its name, with the same subscribers. Each has its own log, window and
+ * An own channel and those of its name in adopted logs and partitions, with the same subscribers. Each has its own log, window and
  * deadlines. Only who gets what, and when, is decided together.
  */
 export class JoinedChannel implements Pumper, Counterparts<Channel> {
@@ -40,19 +40,26 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     channel.latency = this.#own.latency
     channel.isolation = this.#own.isolation
     this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.others])
+    this.#linkOrder()
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
 
   /** One name has one set of rules, and its channels share the rate. Nothing adopted is dropped for `max_depth`. */
   applySettings(): void {
     for (const channel of this.others) this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.others])
+    this.#linkOrder()
   }
 
   #applyTo(channel: Channel): void {
-    channel.apply({ ...this.#own.settings, rate: 0, maxDepth: CHANNEL_DEFAULTS.maxDepth })
+    const { settings } = this.#own
+    const { maxDepth } = channel.isInShard ? settings : CHANNEL_DEFAULTS
+    channel.apply({ ...settings, rate: 0, maxDepth })
     channel.rate = this.#own.rate
+  }
+
+  /** Adopted messages are older than the own ones. Those of partitions are not. */
+  #linkOrder(): void {
+    this.#adoptedFirst.link([...this.others].filter(({ isInShard }) => !isInShard))
   }
 
   /** Takes a channel out. The subscribers no longer hold its messages. */
@@ -64,7 +71,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     channel.pumper = channel
     for (const standIn of standIns.values()) channel.unsubscribe(standIn)
     this.#own.keepCountsOf(channel)
-    this.#adoptedFirst.link([...this.others])
+    this.#linkOrder()
     if (this.#adopted.size > 0) return
     this.#own.joined = undefined
     this.#own.pumper = this.#own

@@ -13,6 +13,7 @@ import { Duplicates } from '../dedupe/duplicates.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
 import { dueAloneIn } from '../log/one-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
+import type { Steps } from '../steps.ts'
 import { HEADERS_FORMAT } from '../topic-folder.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { TopicCopy } from '../copies.ts'
@@ -81,12 +82,12 @@ export class Intake {
   }
 
   /** Reads from the log which ids were published lately. */
-  restoreIds({ dedupeForMs }: TopicValues): void {
+  *restoreIds({ dedupeForMs }: TopicValues): Steps<void> {
     if (this.#duplicates === undefined) return
     const { log, copy } = this.#topic
     // Those of an earlier epoch may never have reached the copy, and are delivered by somebody else.
     const prefix = copy === undefined ? undefined : this.#idPrefix
-    restoreIds(this.#duplicates, log, this.#host.clock.wallMs() - dedupeForMs, prefix)
+    yield* restoreIds(this.#duplicates, log, this.#host.clock.wallMs() - dedupeForMs, prefix)
     if (copy !== undefined) this.#duplicates.forget(copy.endAtStart, Infinity)
   }
 

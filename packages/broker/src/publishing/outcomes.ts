@@ -27,3 +27,15 @@ export interface TopicStats {
   /** Publishes that were not stored, since `dedupe_by` found them repeated. */
   readonly duplicateCount: number
 }
+
+export function addTopicStats(a: TopicStats, b: TopicStats | undefined): TopicStats {
+  if (b === undefined) return a
+  return {
+    depth: a.depth + b.depth,
+    backendDepth: a.backendDepth + b.backendDepth,
+    messageCount: a.messageCount + b.messageCount,
+    messageBytes: a.messageBytes + b.messageBytes,
+    refusedCount: a.refusedCount + b.refusedCount,
+    duplicateCount: a.duplicateCount + b.duplicateCount,
+  }
+}

@@ -40,6 +40,10 @@ export class TopicRules {
 
 /** @throws {SettingsError} */
 export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits): Rule {
+  if (Object.hasOwn(given, 'partitions')) {
+    const problem = 'partitions: applies to the whole cluster, so set it with "tsq topic set"'
+    throw new SettingsError([problem], [])
+  }
   if (typeof match === 'string' && match !== '') {
     return {
       match,

@@ -20,6 +20,9 @@ import { DAY_MS, formatSize, formatSpan } from './units.ts'
 const LONGEST_MS = 3_650 * DAY_MS
 const MIB = 1024 ** 2
 
+/** A cluster has this many shards, and a topic at most one partition in each. */
+export const MAX_PARTITIONS = 12
+
 /** Of a topic alone. */
 export const topicTable = {
   dedupeBy: source({
@@ -62,6 +65,15 @@ export const topicTable = {
     name: 'trace_headers',
     default: false,
     doc: 'copy the trace context of an HTTP publish request into the message headers',
+  }),
+  partitions: number({
+    name: 'partitions',
+    isWhole: true,
+    min: 1,
+    max: MAX_PARTITIONS,
+    zero: 'none',
+    default: 0,
+    doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes these three settings and dedupe_count until the topic is deleted',
   }),
 }
 

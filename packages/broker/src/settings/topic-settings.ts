@@ -110,7 +110,9 @@ export class TopicSettings {
   }
 
   #layersOf(channel: string | undefined): readonly Layer[] {
-    const layers = [...this.#layers, { from: 'the topic', said: this.#topic }]
+    // Configuration files may differ between the nodes that serve a partitioned topic.
+    const rules = this.#topic['partitions'] ? [] : this.#layers
+    const layers = [...rules, { from: 'the topic', said: this.#topic }]
     if (channel !== undefined) layers.push({ from: 'the channel', said: this.#ownOf(channel) })
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)
     return layers
@@ -168,6 +170,16 @@ export class TopicSettings {
     this.isSaid = true
     this.#damage = undefined
     this.preservesFile = false
+  }
+
+  /** Replaces all overrides with validated ones. Returns whether anything changed. */
+  replace(topic: Said, channels: Readonly<Record<string, Said>>): boolean {
+    const other = new TopicSettings(
+      this.#name,
+      this.#rules,
+      encodeChecked({ version: FORMAT, topic, channels }),
+    )
+    return this.takeFrom(other)
   }
 
   /** A value that was not allowed any more must not come back once it is. */

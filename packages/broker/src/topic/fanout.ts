@@ -2,15 +2,24 @@
 
 import type { Channel } from '../channel/channel.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
+import type { Leadership } from './leadership.ts'
 import type { PartState } from './part-state.ts'
 
 interface FanoutPart extends PartState {
   readonly hasMaxDepth: boolean
+  readonly leadership: Leadership | undefined
   channelChanged(channel: Channel): void
   deleteUnneeded(): void
 }
 
-/** Releases a log's committed messages to its channels, and limits what accumulates while it cannot. */
+type Deferred = readonly [sequence: number, dueMs: number]
+
+/**
+ * Releases a log's committed messages to its channels, and limits what accumulates while it cannot.
+ *
+ * A log in a shard releases only what the stream has. Otherwise a deposed leader could deliver a message that the producer's retry
+ * then stores again under another id.
+ */
 export class Fanout {
   /** Messages below have been released. */
   releasedSequence: number
@@ -19,6 +28,9 @@ export class Fanout {
   isHeld = false
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
+  /** In a shard: the deferred messages that wait for the stream, and the first message that failed to reach it. */
+  #unreplicated: Deferred[] = []
+  #failedSequence = Infinity
 
   constructor(part: FanoutPart, limits: { readonly memQueueSize: number }) {
     this.#part = part
@@ -30,8 +42,33 @@ export class Fanout {
     return this.isPaused || this.isHeld || this.#part.channels.size === 0
   }
 
+  /** Messages below may be released. */
+  get endSequence(): number {
+    const { log, leadership } = this.#part
+    if (leadership === undefined) return log.committedSequence
+    return Math.min(log.ackedSequence, log.committedSequence, this.#failedSequence)
+  }
+
   /** Handles `count` newly committed messages, of which some may be deferred. */
-  committed(count: number, deferred: readonly [sequence: number, dueMs: number][]): void {
+  committed(count: number, deferred: readonly Deferred[]): void {
+    if (this.#part.leadership === undefined) this.#release(count, deferred)
+    else for (const one of deferred) this.#unreplicated.push(one)
+  }
+
+  /** In a shard: more messages have reached the stream. */
+  replicated(): void {
+    const end = this.endSequence
+    const waiting = this.#unreplicated.findIndex(([sequence]) => sequence >= end)
+    const deferred = this.#unreplicated.splice(0, waiting === -1 ? Infinity : waiting)
+    this.#release(this.#part.log.countBetween(this.releasedSequence, end), deferred)
+  }
+
+  /** In a shard: nothing from this message on is ever released. */
+  failed(sequence: number): void {
+    this.#failedSequence = Math.min(this.#failedSequence, sequence)
+  }
+
+  #release(count: number, deferred: readonly Deferred[]): void {
     const { log, channels, isEphemeral } = this.#part
     if (this.#isBlocked) {
       if (isEphemeral) this.#dropUnread()
@@ -39,7 +76,7 @@ export class Fanout {
       this.dropOldest()
       return
     }
-    this.releasedSequence = log.committedSequence
+    this.releasedSequence = this.endSequence
     // A channel that has fallen behind the tail reads from disk, so it needs nothing in memory.
     let cursor = Infinity
     for (const channel of channels.values()) {
@@ -78,7 +115,7 @@ export class Fanout {
   /** Releases all committed messages, unless paused, held or without channels. */
   releaseAll(): void {
     if (this.#isBlocked) return
-    this.releaseTo(this.#part.log.committedSequence)
+    this.releaseTo(this.endSequence)
   }
 
   /** Releases the messages below `sequence`, even while paused. */
@@ -101,7 +138,7 @@ export class Fanout {
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull !== 'drop_oldest')) return
-    const oldest = all.map(({ maxDepth }) => log.oldestOf(log.committedSequence, maxDepth))
+    const oldest = all.map(({ maxDepth }) => log.oldestOf(this.endSequence, maxDepth))
     this.#dropBelow(Math.min(...oldest))
   }
 
@@ -113,7 +150,7 @@ export class Fanout {
     if (all.length === 0) all.push(settings.forChannel())
     const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
     const oldestMs = nowMs - longest
-    let end = endOfExpired(log, log.committedSequence, nowMs, longest)
+    let end = endOfExpired(log, this.endSequence, nowMs, longest)
     // The time of a deferred message begins when it is due.
     const keep = (sequence: number, dueMs: number): void => {
       if (dueMs >= oldestMs && log.isThere(sequence)) end = Math.min(end, sequence)

@@ -10,8 +10,9 @@ import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { LogContext } from '../log/context.ts'
 import type { TopicRules } from '../settings/rules.ts'
 import type { Turn } from '../turn.ts'
+import type { Leadership } from './leadership.ts'
 
-/** What the topic parts in one data path share: the broker's own, or those adopted from one node. */
+/** What the topic parts in one data path share: the broker's own, those adopted from one node, or those of a shard. */
 export interface PartHost {
   readonly clock: Clock
   /** Returns numbers from 0 up to 1, exclusive. */
@@ -27,6 +28,8 @@ export interface PartHost {
   readonly nodeId: number
   /** Undefined if no topic is replicated. */
   readonly copies: Copies | undefined
+  /** Only the host of a shard has it. */
+  readonly leadership?: Leadership
   /** Why all publishes are refused; undefined while they are not. */
   readonly refusal: string | undefined
   /** The same for what nsqd publishes itself, which is taken while it drains. */
@@ -35,8 +38,13 @@ export interface PartHost {
   readonly isAdopting: boolean
   /** Whether all is about to close. Subscribers that leave now have not failed. */
   readonly isStopping: boolean
-  /** Returns the topic for dead letters, and creates it if there is none. @throws {PublishFailure} */
-  deadTopic(name: TopicName): DeadLetterTopic
+  /**
+   * Returns the topic for dead letters, and creates it if there is none.
+   *
+   * @param idPrefix of the log that the messages come from.
+   * @throws {PublishFailure}
+   */
+  deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic
   /** Reports an error from one publisher's callback, so that the others still run. */
   onDefect(error: unknown): void
   /** Deletes a topic. Called when an ephemeral one loses its last channel. */

@@ -19,6 +19,8 @@ export interface PartState {
   readonly releasedSequence: number
   /** Messages below would be released to a channel created now. */
   readonly reachableSequence: number
+  /** The version of the topic's catalog entry that it has applied, if any. */
+  readonly catalogVersion: number | undefined
   readonly note: Note
 }
 

@@ -22,8 +22,10 @@ import { TopicLog } from '../log/topic-log.ts'
 import type { TopicStats } from '../publishing/outcomes.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { TopicSettings } from '../settings/topic-settings.ts'
+import { doAll, type Steps } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import { Fanout } from './fanout.ts'
+import type { Leadership } from './leadership.ts'
 import type { PartHost } from './part-host.ts'
 import type { PartState } from './part-state.ts'
 import { restorePart } from './restore.ts'
@@ -65,6 +67,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   keepsTraces = false
   /** Undefined if the topic is not replicated. */
   readonly copy: TopicCopy | undefined
+  /** Undefined unless it is in a shard. */
+  readonly leadership: Leadership | undefined
+  catalogVersion: number | undefined
   readonly #host: PartHost
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
@@ -87,13 +92,16 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.epoch = epoch
     this.#host = host
     this.#owner = owner
-    this.#idPrefix = idPrefix(host.nodeId, epoch % EPOCH_LIMIT)
+    this.leadership = host.leadership
+    this.catalogVersion = folder?.state.catalogVersion
+    const lifelongPrefix = host.leadership && folder?.state.idPrefixes[0]
+    this.#idPrefix = lifelongPrefix ?? idPrefix(host.nodeId, epoch % EPOCH_LIMIT)
     this.idPrefixes = [this.#idPrefix]
     this.intake = new Intake(this, host, this.#idPrefix)
     /** Publish results from the log and its replica. */
     const outcomes = {
-      onAcked: (): void => this.intake.wakeWaiters(),
-      onFailed: (from: number, to: number): void => this.intake.failed(from, to),
+      onAcked: (): void => this.#acked(),
+      onFailed: (from: number, to: number): void => this.#failed(from, to),
     }
     if (folder !== undefined && host.copies?.isCopied(name) === true) {
       this.copy = host.copies.copyOf(name, epoch, outcomes)
@@ -117,8 +125,15 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     }
     this.#apply(this.settings.forTopic())
     this.applyTtl()
-    if (folder !== undefined) this.intake.restoreIds(this.settings.forTopic())
-    if (folder !== undefined) host.compactor.add(this, host.logContext)
+    if (folder === undefined) return
+    // A shard does this in time slices, since its leader must keep sending heartbeats.
+    if (this.leadership === undefined) doAll(this.restoreIds())
+    host.compactor.add(this, host.logContext)
+  }
+
+  /** Rebuilds the deduplication window from the log. */
+  restoreIds(): Steps<void> {
+    return this.intake.restoreIds(this.settings.forTopic())
   }
 
   get releasedSequence(): number {
@@ -151,6 +166,18 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
+  }
+
+  #acked(): void {
+    if (this.leadership !== undefined && !this.isExiting) this.fanout.replicated()
+    this.intake.wakeWaiters()
+  }
+
+  #failed(from: number, to: number): void {
+    this.intake.failed(from, to)
+    if (this.leadership === undefined) return
+    this.fanout.failed(from)
+    this.leadership.onStorageFailure()
   }
 
   #readBack(): void {
@@ -237,7 +264,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   /** Where the dead letters of a channel go. @throws {PublishFailure} */
   deadTopic(channel: Channel): DeadLetterTopic {
-    return this.#host.deadTopic(deadTopicName(this.name, channel.name)!)
+    return this.#host.deadTopic(deadTopicName(this.name, channel.name)!, this.#idPrefix)
   }
 
   get isStopping(): boolean {
@@ -258,7 +285,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   get reachableSequence(): number {
     return this.fanout.isPaused || this.fanout.isHeld
       ? this.releasedSequence
-      : this.log.committedSequence
+      : this.fanout.endSequence
   }
 
   setPaused(isPaused: boolean): void {
@@ -285,7 +312,16 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Copies the settings of the node's own part. Channels get theirs from the channels they are joined to. */
   followSettings(own: TopicPart): void {
     if (this.settings.takeFrom(own.settings)) this.saver.saveSettings()
+    this.#apply(this.settings.forTopic())
     this.applyTtl()
+    this.fanout.dropOldest()
+  }
+
+  /** Records that the part has applied this version of its catalog entry, after the changes that it caused. */
+  setCatalogVersion(version: number): void {
+    if (version === this.catalogVersion) return
+    this.catalogVersion = version
+    this.saver.saveState()
   }
 
   /** Applies the effective settings. Nothing reads settings while messages flow. */
@@ -298,9 +334,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   empty(): void {
-    const { committedSequence, holes } = this.log
-    holes.add(this.releasedSequence, committedSequence)
-    this.fanout.releasedSequence = committedSequence
+    const { endSequence } = this.fanout
+    this.log.holes.add(this.releasedSequence, endSequence)
+    this.fanout.releasedSequence = endSequence
     this.saver.saveState()
     this.deleteUnneeded()
   }
@@ -344,17 +380,20 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!this.isEphemeral) this.#host.compactor.changed(this)
   }
 
-  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. */
+  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. A shard also owes its history. */
   owes(from: number, to: number): boolean {
-    return this.past.owes(from, to)
+    return (
+      (this.leadership !== undefined && this.past.retains(from, to)) || this.past.owes(from, to)
+    )
   }
 
   stats(): TopicStats {
     const { log } = this
-    const depth = log.countBetween(this.releasedSequence, log.committedSequence)
+    const { endSequence } = this.fanout
+    const depth = log.countBetween(this.releasedSequence, endSequence)
     const onDisk = log.isEphemeral
       ? 0
-      : log.countBetween(this.releasedSequence, Math.min(log.tailSequence, log.committedSequence))
+      : log.countBetween(this.releasedSequence, Math.min(log.tailSequence, endSequence))
     return {
       depth,
       backendDepth: onDisk,

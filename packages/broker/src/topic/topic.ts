@@ -5,7 +5,8 @@ import type { Start } from '../history/places.ts'
 import { joinChannel, separateChannel } from '../joined/join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
-import type { TopicStats } from '../publishing/outcomes.ts'
+import { addTopicStats, type TopicStats } from '../publishing/outcomes.ts'
+import type { Publisher, Receipt, TopicRouter } from '../publishing/publisher.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import { type PartOwner, TopicPart } from './part.ts'
@@ -19,12 +20,12 @@ export interface TopicHost extends PartHost {
 
 /**
  * A topic on one node: a set of logs, each a {@link TopicPart}. One is the node's own, and the others are adopted from
- * failed nodes. Only this class applies an operation to all of them. Each part is closed by its host.
+ * failed nodes or are partitions that this node leads. Only this class applies an operation to all of them. Each part is closed by its host.
  */
-export class Topic implements PartSet, PartOwner {
+export class Topic implements PartSet, PartOwner, Publisher {
   readonly name: TopicName
   readonly isEphemeral: boolean
-  /** The part that takes publishes. Its settings, channels and pauses apply to all. */
+  /** The part that takes publishes, unless the topic is partitioned. Its settings, channels and pauses apply to all. */
   readonly own: TopicPart
   /** The log of {@link own}. */
   readonly log: TopicLog
@@ -32,8 +33,12 @@ export class Topic implements PartSet, PartOwner {
   readonly settings: TopicSettings
   /** The channels of {@link own}. Their subscribers get the messages of all parts. */
   readonly channels: ReadonlyMap<ChannelName, Channel>
+  /** Set if the topic is partitioned. */
+  router: TopicRouter | undefined
   readonly #host: TopicHost
   #parts: readonly TopicPart[]
+  /** The counters of partitions that have moved away, since counters never fall. */
+  #formerCounts: TopicStats | undefined
 
   /** Opens the node's own part with these arguments. */
   constructor(
@@ -73,6 +78,21 @@ export class Topic implements PartSet, PartOwner {
     return this.log.endSequence
   }
 
+  // ---- Publishing ------------------------------------------------------------------------------------------------
+
+  /** Where the publishes of one connection go. */
+  openPublisher(): Publisher {
+    return this.router?.openPublisher() ?? this
+  }
+
+  get isStale(): boolean {
+    return this.own.isExiting || this.router !== undefined
+  }
+
+  receiptOf(sequence: number): Receipt {
+    return { id: this.intake.idOf(sequence), sequence }
+  }
+
   note(level: 'info' | 'warn' | 'error', text: string): void {
     this.own.note(level, text)
   }
@@ -107,7 +127,7 @@ export class Topic implements PartSet, PartOwner {
       const channel = this.channel(name)
       if (isPaused) this.setChannelPaused(channel, true)
     }
-    if (isSettingNew) this.#settingsChanged()
+    if (isSettingNew) this.settingsChanged()
     this.#parts = [...this.#parts, part]
     for (const channel of this.channels.values()) joinChannel(this.own, channel, part)
     part.followSettings(this.own)
@@ -117,6 +137,8 @@ export class Topic implements PartSet, PartOwner {
 
   removePart(part: TopicPart): void {
     this.#parts = this.#parts.filter((other) => other !== part)
+    const counts = { ...part.stats(), depth: 0, backendDepth: 0 }
+    this.#formerCounts = addTopicStats(counts, this.#formerCounts)
     for (const channel of this.channels.values()) separateChannel(channel, part)
   }
 
@@ -164,25 +186,25 @@ export class Topic implements PartSet, PartOwner {
    */
   changeSettings(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
     this.settings.change(given, channel)
-    this.#settingsChanged()
+    this.settingsChanged()
   }
 
-  #settingsChanged(): void {
+  /** Records in every part that this version of the catalog entry is applied. */
+  setCatalogVersion(version: number): void {
+    this.#forEachPart((part) => part.setCatalogVersion(version))
+  }
+
+  /** Saves and applies changes that were made to {@link settings}. */
+  settingsChanged(): void {
     this.#forEachPart((part) => {
       if (part === this.own) part.settingsChanged()
       else part.followSettings(this.own)
     })
   }
 
-  /** The depths cover all parts. */
+  /** The sum over all parts. */
   stats(): TopicStats {
-    return this.#parts
-      .map((part) => part.stats())
-      .reduce((sum, { depth, backendDepth }) => ({
-        ...sum,
-        depth: sum.depth + depth,
-        backendDepth: sum.backendDepth + backendDepth,
-      }))
+    return this.#parts.reduce((sum, part) => addTopicStats(part.stats(), sum), this.#formerCounts)!
   }
 
   // ---- Channel operations ----------------------------------------------------------------------------------------

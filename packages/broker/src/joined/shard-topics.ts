@@ -1,0 +1,179 @@
+import type { TopicName } from '@tsq/protocol'
+
+import type { Broker } from '../broker.ts'
+import type { Copies } from '../copies.ts'
+import { settleBuried } from '../dead/after-kill.ts'
+import { hasLetters, KEPT } from '../dead/letter.ts'
+import { PublishFailure } from '../publishing/outcomes.ts'
+import type { Steps } from '../steps.ts'
+import { FRESH_STATE, type TopicFolder, TopicFolders } from '../topic-folder.ts'
+import type { Leadership } from '../topic/leadership.ts'
+import type { PartHost } from '../topic/part-host.ts'
+import { TopicPart } from '../topic/part.ts'
+import { GuestHost } from './guest-host.ts'
+
+/** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */
+const UNSYNCED = {
+  ackAfter: 'write',
+  syncEvery: Number.MAX_SAFE_INTEGER,
+  syncTimeoutMs: 60_000,
+} as const
+
+export interface ShardPlace {
+  /** For the log. */
+  readonly label: string
+  /** Has the logs in its folder `topics`. */
+  readonly dataPath: string
+  readonly copies: Copies
+  readonly leadership: Leadership
+}
+
+/** The logs of a shard that this node leads: at most one partition of each topic, and their dead letters. */
+export class ShardTopics extends GuestHost implements PartHost {
+  /** Unused: a partition has its id prefix for life. */
+  readonly nodeId = 0
+  readonly isAdopting = false
+  readonly copies: Copies
+  readonly leadership: Leadership
+  readonly #label: string
+  readonly #place: TopicFolders
+  readonly #open = new Map<string, { readonly part: TopicPart; readonly folder: TopicFolder }>()
+  #isClosed = false
+
+  /** @throws what the file system reports. */
+  constructor(own: Broker, { label, dataPath, copies, leadership }: ShardPlace) {
+    super(own, UNSYNCED)
+    this.#label = label
+    this.copies = copies
+    this.leadership = leadership
+    const { files } = own.logContext.openFiles
+    this.#place = new TopicFolders(files, dataPath, false, (_, last) => copies.nextEpoch(last))
+    own.adopted.add(this)
+  }
+
+  /** Opens the logs and rebuilds their deduplication windows. @throws what the file system reports. */
+  *open(): Steps<void> {
+    for (const folder of this.#place.open((text) => this.note('error', text))) {
+      const part = this.#add(folder)
+      yield
+      yield* part.restoreIds()
+    }
+    settleBuried(this.parts, 'write')
+  }
+
+  get parts(): readonly TopicPart[] {
+    return Array.from(this.#open.values(), ({ part }) => part)
+  }
+
+  find(name: string): TopicPart | undefined {
+    return this.#open.get(name)?.part
+  }
+
+  /** @throws what the file system reports. */
+  create(name: TopicName, idPrefix: number): TopicPart {
+    const draft = this.#place.draft(name)
+    draft.writeState({ ...FRESH_STATE, idPrefixes: [idPrefix] })
+    const part = this.#add(this.#place.adopt(draft))
+    part.saver.saveState()
+    return part
+  }
+
+  #add(folder: TopicFolder): TopicPart {
+    const part = new TopicPart(folder.name, this, folder, folder.epoch, 0)
+    this.#open.set(folder.name, { part, folder })
+    return part
+  }
+
+  /** Serves a log to the subscribers of the broker's topic, unless that topic cannot be opened now. */
+  join(part: TopicPart): void {
+    if (this.isJoined(part)) return
+    const isNew = this.own.find(part.name) === undefined && hasLetters(part.name)
+    try {
+      const topic = this.own.internalTopic(part.name)
+      // Creating the topic may have joined it.
+      if (!this.isJoined(part)) topic.addPart(part, isNew)
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+    }
+  }
+
+  /** Deletes a log, also from the stream. @throws what the file system reports. */
+  remove(name: string): void {
+    const found = this.#open.get(name)
+    if (found === undefined) return
+    this.#open.delete(name)
+    this.separate(found.part)
+    this.discard(found.part)
+    this.#place.remove(found.folder)
+  }
+
+  /** The broker's topic is deleted. Partitions are removed only by the catalog, since they may be of a later generation. */
+  delete(name: string): void {
+    if (!hasLetters(name)) return
+    try {
+      this.remove(name)
+    } catch (error) {
+      this.note('error', `TOPIC(${name}): failed to delete - ${(error as Error).message}`)
+      this.leadership.onStorageFailure()
+    }
+  }
+
+  deadTopic(name: TopicName, idPrefix: number): TopicPart {
+    let part = this.find(name)
+    if (part?.channels.has(KEPT) === true) return part
+    try {
+      part ??= this.create(name, idPrefix)
+    } catch (error) {
+      throw new PublishFailure((error as Error).message, { cause: error })
+    }
+    if (this.isJoined(part)) this.own.find(name)!.channel(KEPT)
+    else part.channel(KEPT)
+    this.join(part)
+    return part
+  }
+
+  get refusal(): string | undefined {
+    return this.own.failure()?.message
+  }
+
+  get ownRefusal(): string | undefined {
+    return this.refusal
+  }
+
+  get isStopping(): boolean {
+    return this.#isClosed || this.own.isStopping
+  }
+
+  note(level: 'info' | 'warn' | 'error', text: string): void {
+    this.own.note(level, `${this.#label} ${text}`)
+  }
+
+  get inFlightCount(): number {
+    let count = 0
+    for (const { channels } of this.parts) {
+      for (const channel of channels.values()) count += channel.inFlightCount
+    }
+    return count
+  }
+
+  /** Must be called when `Leadership.mayDeliver` becomes true again. */
+  resumeDelivery(): void {
+    for (const part of this.parts) {
+      for (const channel of part.channels.values()) part.channelChanged(channel)
+    }
+  }
+
+  /** Stops serving, sends a last checkpoint of every channel to the stream unless that is lost, and closes the files. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.own.adopted.delete(this)
+    for (const part of this.parts) {
+      this.separate(part)
+      part.saver.saveAll()
+      this.discard(part)
+    }
+    this.checkpointer.close()
+    this.logContext.leftovers.close()
+  }
+}

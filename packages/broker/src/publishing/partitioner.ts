@@ -1,0 +1,31 @@
+// Hot: runs for every message of a partitioned topic.
+
+import { murmurHash } from '../dedupe/murmur-hash.ts'
+import { ValueFinder } from '../value-finder.ts'
+
+/**
+ * Chooses a message's partition: MurmurHash3 (x86, 128 bits, seed 0) of its order key, or else of its deduplication id. The first
+ * 32 bits of the hash, modulo the number of partitions, are the partition. Stored data depends on this, so it must never change.
+ */
+export class Partitioner {
+  readonly #count: number
+  readonly #finders: ValueFinder[] = []
+  readonly #hash = new Uint32Array(4)
+
+  constructor(count: number, orderBy: string, dedupeBy: string) {
+    this.#count = count
+    if (orderBy !== 'off') this.#finders.push(new ValueFinder(orderBy, '##key'))
+    if (dedupeBy !== 'off') this.#finders.push(new ValueFinder(dedupeBy, '##id'))
+  }
+
+  /** Takes a message like `ValueFinder.find`. Returns -1 if it has neither a key nor an id. */
+  partitionOf(bytes: Uint8Array, headers: number, body: number, end: number): number {
+    for (const finder of this.#finders) {
+      if (!finder.find(bytes, headers, body, end)) continue
+      const { value } = finder
+      murmurHash(value.bytes, value.start, value.end, 0, this.#hash)
+      return this.#hash[0]! % this.#count
+    }
+    return -1
+  }
+}

@@ -1,0 +1,38 @@
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import type { Place } from '../history/places.ts'
+import type { Intake } from './intake.ts'
+
+/** Where a connection's publishes go: a topic's own log, or the leaders of its partitions. */
+export interface Publisher {
+  readonly name: TopicName
+  /** Whether it must be replaced before the next publish. */
+  readonly isStale: boolean
+  /** The next message's number. Its values before and after a publish delimit the messages published. */
+  readonly endSequence: number
+  readonly intake: Pick<
+    Intake,
+    'publish' | 'publishWithHeaders' | 'publishMany' | 'publishFor' | 'outcomeOf' | 'awaitAck'
+  >
+  /** Where the message with this number is stored, once it is acknowledged. Undefined for a duplicate. */
+  receiptOf(sequence: number): Receipt | undefined
+}
+
+export interface Receipt {
+  /** 16 hex digits. */
+  readonly id: string
+  readonly sequence: number
+}
+
+/** The cluster's side of a partitioned topic. */
+export interface TopicRouter {
+  /** For one connection or HTTP request. Its messages keep their order, and none is forwarded after one has failed. */
+  openPublisher(): Publisher
+  /**
+   * Creates a durable channel in every partition.
+   *
+   * @param from where it begins if it is new.
+   * @returns undefined if they all have it already, or it is ephemeral. Otherwise a promise, which may reject with a `PublishFailure`.
+   */
+  ensureChannel(name: ChannelName, from: Place | undefined): Promise<void> | undefined
+}
