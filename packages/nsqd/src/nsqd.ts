@@ -449,6 +449,9 @@ export class Nsqd implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
+    // 0. Other nodes take over the shards, while clients are still served.
+    const coordinator = this.replication?.coordinator
+    if (coordinator !== undefined) await coordinator.handOver()
     // 1. Consumers are no longer sent here. That they must leave is no failure of what they hold.
     this.broker.isStopping = true
     const isDrained = this.isDraining && this.messagesLeft === 0

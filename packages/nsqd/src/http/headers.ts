@@ -1,6 +1,6 @@
 // Headers of messages that are published over HTTP.
 
-import type { Topic } from '@tsq/broker'
+import type { Publisher } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import {
   HeaderError,
@@ -99,8 +99,8 @@ export class HeadedBatch {
     }
   }
 
-  /** Publishes the messages that are in the batch from `start` to `end`. Otherwise as {@link Topic.publishMany}. */
-  publish(topic: Topic, start: number, end: number, isContinued: boolean): number {
+  /** Publishes the messages that are in the batch from `start` to `end`. Otherwise as `Intake.publishMany`. */
+  publish(topic: Publisher, start: number, end: number, isContinued: boolean): number {
     const message = this.#message
     let from = Infinity
     for (let at = start; at < end;) {

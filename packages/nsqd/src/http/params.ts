@@ -14,7 +14,7 @@ import type { Nsqd } from '../nsqd.ts'
 import { BODY_BYTES, LIST_LIMIT, type Range } from './spec/endpoints.ts'
 
 /** What the admin routes need. The embedded broker has it too. */
-export type AdminHost = Pick<Nsqd, 'broker' | 'slicer'>
+export type AdminHost = Pick<Nsqd, 'broker' | 'slicer'> & Partial<Pick<Nsqd, 'replication'>>
 
 /** @throws {HttpError} 404 */
 export function topicOf({ broker }: Pick<Nsqd, 'broker'>, name: string): Topic {

@@ -1,9 +1,9 @@
 import {
   type AckWaiter,
   doAll,
+  type Publisher,
   PublishFailure,
   type Steps,
-  type Topic,
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -50,8 +50,8 @@ export function publishRoutes(nsqd: Nsqd): Route[] {
             : publishHeaded(topic, headed, 0, headed.length, delayMs),
         )
         // A duplicate has no id of its own.
-        const id = topic.endSequence > next ? topic.intake.idOf(next) : 'OK'
-        return acknowledged(nsqd, topic, from, isIdWanted(request) ? id : 'OK')
+        const hasId = topic.endSequence > next && isIdWanted(request)
+        return acknowledged(nsqd, topic, from, hasId ? next : undefined)
       },
     },
     {
@@ -85,14 +85,14 @@ function publishForOne(
   headed: Buffer | undefined,
 ): Promise<string> {
   const { topicName, channelName } = topicChannelParams(request)
-  const topic = topicOf(nsqd, topicName)
-  channelOf(topic, channelName)
+  const known = topicOf(nsqd, topicName)
+  channelOf(known, channelName)
+  const topic = known.openPublisher()
   const message = headed ?? request.body
   const sequence = orRefuse(nsqd, topicName, () =>
     topic.intake.publishFor(channelName, message, headed !== undefined),
   )
-  const answer = isIdWanted(request) ? topic.intake.idOf(sequence) : 'OK'
-  return acknowledged(nsqd, topic, sequence, answer)
+  return acknowledged(nsqd, topic, sequence, isIdWanted(request) ? sequence : undefined)
 }
 
 function readDelay(text: string | undefined, options: NsqdOptions): number {
@@ -104,24 +104,30 @@ function readDelay(text: string | undefined, options: NsqdOptions): number {
 }
 
 /** Creates the topic if necessary. If the disk refuses that, the message is refused too. */
-function topicFor(nsqd: Nsqd, name: TopicName): Topic {
-  return orRefuse(nsqd, name, () => nsqd.broker.topic(name))
+function topicFor(nsqd: Nsqd, name: TopicName): Publisher {
+  return orRefuse(nsqd, name, () => nsqd.broker.topic(name).openPublisher())
 }
 
 function orRefuse<T>(nsqd: Nsqd, topic: TopicName, publish: () => T): T {
   try {
     return publish()
   } catch (error) {
-    if (error instanceof TopicFull) throw new HttpError(503, 'TOPIC_FULL')
-    throw error instanceof PublishFailure ? refusal(nsqd, topic) : error
+    throw error instanceof PublishFailure ? refusal(nsqd, topic, error) : error
   }
 }
 
 /** Answers like NSQ's nsqd, whatever the reason, since clients compare the text. NSQ has no copies. */
-function refusal({ broker, replication }: Nsqd, topic: TopicName): HttpError {
+function refusal(
+  { broker, replication }: Nsqd,
+  topic: TopicName,
+  failure: PublishFailure,
+): HttpError {
+  if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL')
   const isWell = broker.refusal === undefined && broker.failure() === undefined
   const isCopyMissing = isWell && replication?.isReplicated(topic) === true
   if (!isCopyMissing) return new HttpError(503, 'EXITING')
+  const isPartitioned = broker.find(topic)?.router !== undefined
+  if (isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
   return new HttpError(
     503,
     'NOT_REPLICATED',
@@ -153,7 +159,7 @@ function* publishBody(
  */
 function* publishBatch(
   nsqd: Nsqd,
-  topic: Topic,
+  topic: Publisher,
   { source, start, count }: Batch,
   headed: HeadedBatch | undefined,
 ): Steps<number> {
@@ -177,16 +183,20 @@ function* publishBatch(
   return lowest
 }
 
-/** Resolves to the answer once everything published since `from` is as safe as `--ack-after` asks for. */
-function acknowledged(nsqd: Nsqd, topic: Topic, from: number, answer = 'OK'): Promise<string> {
+/**
+ * Resolves to the answer once everything published since `from` is as safe as `--ack-after` asks for.
+ *
+ * @param named the message whose id is the answer.
+ */
+function acknowledged(nsqd: Nsqd, topic: Publisher, from: number, named?: number): Promise<string> {
   const to = topic.endSequence
   return new Promise((resolve, reject) => {
     const waiter: AckWaiter = {
       acked: () => {
         const outcome = topic.intake.outcomeOf(from, to)
         if (outcome === 'pending') topic.intake.awaitAck(waiter)
-        else if (outcome === 'acknowledged') resolve(answer)
-        else reject(refusal(nsqd, topic.name))
+        else if (outcome !== 'acknowledged') reject(refusal(nsqd, topic.name, outcome))
+        else resolve((named === undefined ? undefined : topic.receiptOf(named)?.id) ?? 'OK')
       },
     }
     // Nothing is pending after a duplicate.

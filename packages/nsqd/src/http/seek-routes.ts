@@ -1,9 +1,12 @@
 import {
   checkRoomFrom,
+  exceptIds,
   findStart,
+  ID_RANGES,
   parsePlace,
   PLACES,
   type Place,
+  replayedIds,
   type Start,
   type StartView,
   type Topic,
@@ -13,6 +16,8 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
+import { seekOf } from '../cluster/catalog/apply.ts'
+import { changeTopic } from './cluster-changes.ts'
 import {
   type AdminHost,
   channelOf,
@@ -34,8 +39,9 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         // Like nsqd 1.3.0, which knows no such parameter.
         if (!request.query.has('from') || topic.channels.has(channelName)) {
           if (request.query.has('from')) placeParam(request, 'from')
-          if (!flagParam(request, 'dry_run')) topic.channel(channelName)
-          return undefined
+          if (flagParam(request, 'dry_run')) return undefined
+          const change = { kind: 'create', channel: channelName } as const
+          return changeTopic(nsqd, request, change, () => void topic.channel(channelName))
         }
         return begin(request, topic, channelName, 'from')
       },
@@ -57,25 +63,38 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     topic: Topic,
     name: ChannelName,
     param: 'from' | 'to',
-  ): Promise<StartView | undefined> {
+  ): Promise<(StartView & { replayed?: string[] }) | undefined> {
     const isDryRun = flagParam(request, 'dry_run')
     const keepsUnread = flagParam(request, 'keep_unread')
     const place = placeParam(request, param)
+    const except = request.query.get('except')
+    if (except !== undefined && !ID_RANGES.test(except))
+      throw invalidArg('except', 'ranges of message ids')
     if (keepsUnread && place.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
     const found = await nsqd.slicer.run(findStart(topic, place))
     if (found === undefined)
       throw new HttpError(404, place.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND')
-    const start = keepsUnread ? found.keepingUnread(name) : found
     // Somebody may have deleted it while the place was searched for.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // Or made the channel. Then it stays where it is.
     if (param === 'from' && topic.channels.has(name)) return undefined
+    const replayed = replayedIds(topic, found)
+    const once = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
+    const start = keepsUnread ? once.keepingUnread(name) : once
     checkRoom(topic, name, start)
-    const view = viewStart(topic, start, name)
+    const view = { ...viewStart(topic, start, name), ...(replayed.length > 0 ? { replayed } : {}) }
     if (isDryRun) return view
-    if (param === 'to') topic.seekChannel(channelOf(topic, name), start)
-    else topic.channel(name, start)
+    const seek = topic.router && seekOf(topic, name, place, keepsUnread)
+    if (topic.router !== undefined && seek === undefined)
+      throw new HttpError(404, 'MESSAGE_NOT_FOUND')
+    const locally = (): void => {
+      if (param === 'to') topic.seekChannel(channelOf(topic, name), start)
+      else topic.channel(name, start)
+    }
+    const create = { kind: 'create', channel: name, start: seek } as const
+    if (seek === undefined) locally()
+    else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
     return view
   }
 

@@ -5,14 +5,21 @@ import {
   SettingsError,
   type Topic,
   warningsOf,
+  type Written,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
+import { channelIn, settingsOf } from '../cluster/catalog/entry.ts'
 import { settingProblems } from '../options/topics.ts'
-import { type AdminHost, topicOf, topicParam } from './params.ts'
+import { changeTopic } from './cluster-changes.ts'
+import { type AdminHost, flagParam, topicOf, topicParam } from './params.ts'
 
 const MAX_BODY_BYTES = 64 * 1024
+const NOT_IN_CATALOG =
+  'the change is not in the catalog, so other and future nodes lack it (tsq: --whole-cluster)'
+
+type Values = Readonly<Record<string, Written>>
 
 /** `/topic/settings`: what counts for a topic or one of its channels, and where that comes from. */
 export function settingsRoutes(nsqd: AdminHost): Route[] {
@@ -31,29 +38,57 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       method: 'PUT',
       path,
       maxBodyBytes: MAX_BODY_BYTES,
-      handle: (request) => {
+      handle: async (request) => {
         const given = settingsIn(request.body)
         const isOfChannel = request.query.has('channel')
-        check(given, isOfChannel ? 'channel' : 'topic')
+        const values = check(given, isOfChannel ? 'channel' : 'topic')
+        if (values['partitions']) checkPartitionable(topicParam(request))
         // Only now, since a change that is refused must not make a topic.
         const topic = isOfChannel ? topicOf(nsqd, topicParam(request)) : topicFor(request)
         const channel = channelParam(request, topic)
-        change(topic, given, channel)
+        await changeTopic(nsqd, request, { kind: 'set', channel, values }, () =>
+          change(topic, withCatalogValues(request, values, channel), channel),
+        )
         const warnings = warningsOf(given)
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.note('warn', scope + text)
+        if (values['partitions']) warnings.push(...backlogWarning(topic))
+        const isLocal = request.query.has('cluster') && !flagParam(request, 'cluster')
+        if (isLocal && topic.isCopied && topic.router === undefined) warnings.push(NOT_IN_CATALOG)
         return { ...answer(topic, channel), warnings }
       },
     },
   ]
 
-  function check(given: Readonly<Record<string, unknown>>, of: 'topic' | 'channel'): void {
+  function check(given: Readonly<Record<string, unknown>>, of: 'topic' | 'channel'): Values {
     try {
-      checkSettings(given, of, broker.topicRules.limits)
+      return checkSettings(given, of, broker.topicRules.limits)
     } catch (error) {
       if (!(error instanceof SettingsError)) throw error
       throw new HttpError(400, `INVALID_SETTING ${settingProblems(error).join('; ')}`)
     }
+  }
+
+  function checkPartitionable(name: string): void {
+    const { replication } = nsqd
+    if (replication?.isReplicated(name) !== true) {
+      const needs = replication
+        ? 'a durable topic in --replicated-topics'
+        : 'nsqd with --replicate-to'
+      throw new HttpError(400, `INVALID_SETTING partitions: requires ${needs}`)
+    }
+    if (replication.coordinator === undefined) throw new HttpError(503, 'NOT_REPLICATED')
+  }
+
+  /** Removing this node's override brings back the cluster's value. */
+  function withCatalogValues(request: HttpRequest, values: Values, channel?: ChannelName): Values {
+    const entry = nsqd.replication?.coordinator?.catalog.get(topicParam(request))
+    const scope = channel === undefined ? entry : channelIn(entry, channel)
+    if (scope === undefined || flagParam(request, 'cluster')) return values
+    const shared = settingsOf(scope)
+    return Object.fromEntries(
+      Object.entries(values).map(([name, value]) => [name, value ?? shared[name] ?? null]),
+    )
   }
 
   function topicFor(request: HttpRequest): Topic {
@@ -63,6 +98,17 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       throw error instanceof PublishFailure ? new HttpError(503, 'EXITING') : error
     }
   }
+}
+
+/** Messages from before the topic was partitioned stay in this node's logs. */
+function backlogWarning({ parts }: Topic): string[] {
+  let count = 0
+  for (const part of parts.filter(({ leadership }) => leadership === undefined)) {
+    const owed = Array.from(part.channels.values(), ({ owedCount }) => owedCount)
+    count += part.stats().depth + Math.max(0, ...owed)
+  }
+  const text = `${count} earlier messages remain on one node; they are delivered, but not in order with new ones`
+  return count === 0 ? [] : [text]
 }
 
 function change(

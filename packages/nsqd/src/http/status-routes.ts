@@ -11,7 +11,15 @@ import { booleanParam } from './params.ts'
 
 const NS_PER_MS = 1_000_000
 /** What NSQ's nsqd does not have, so that others know what they may ask for. */
-export const FEATURES = ['settings', 'headers', 'replay', 'dead', 'dry_run', 'keep_unread']
+export const FEATURES = [
+  'settings',
+  'headers',
+  'replay',
+  'dead',
+  'dry_run',
+  'keep_unread',
+  'catalog',
+]
 
 export function statusRoutes(nsqd: Nsqd): Route[] {
   const { options } = nsqd

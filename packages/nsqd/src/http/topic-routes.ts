@@ -2,9 +2,11 @@ import { PublishFailure, type Topic } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
 import { countUnfinished } from './channel-routes.ts'
+import { changeTopic, isApplied } from './cluster-changes.ts'
 import { type AdminHost, anyTopicParam, flagParam, topicParam } from './params.ts'
 
-export function topicRoutes({ broker }: AdminHost): Route[] {
+export function topicRoutes(nsqd: AdminHost): Route[] {
+  const { broker } = nsqd
   const known = (name: string): Topic => {
     const topic = broker.find(name)
     if (topic === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
@@ -13,26 +15,36 @@ export function topicRoutes({ broker }: AdminHost): Route[] {
   return [
     post('/topic/create', (request) => {
       const name = topicParam(request)
-      try {
-        broker.topic(name)
-      } catch (error) {
-        if (error instanceof PublishFailure) throw new HttpError(503, 'EXITING')
-        throw error
-      }
+      return changeTopic(nsqd, request, { kind: 'create' }, () => {
+        try {
+          broker.topic(name)
+        } catch (error) {
+          if (error instanceof PublishFailure) throw new HttpError(503, 'EXITING')
+          throw error
+        }
+      })
     }),
     post('/topic/delete', (request) => {
+      if (isApplied(nsqd, request)) return undefined
       const topic = known(anyTopicParam(request))
-      if (!flagParam(request, 'dry_run')) return void broker.delete(topic.name)
+      if (!flagParam(request, 'dry_run')) {
+        return changeTopic(nsqd, request, { kind: 'delete' }, () => void broker.delete(topic.name))
+      }
       let messages = topic.stats().depth
       for (const channel of topic.channels.values()) messages += countUnfinished(channel)
       return { messages }
     }),
     post('/topic/empty', (request) => {
       const topic = known(topicParam(request))
-      return flagParam(request, 'dry_run') ? { messages: topic.stats().depth } : topic.empty()
+      if (flagParam(request, 'dry_run')) return { messages: topic.stats().depth }
+      return changeTopic(nsqd, request, { kind: 'empty' }, () => topic.empty())
     }),
-    post('/topic/pause', (request) => known(anyTopicParam(request)).setPaused(true)),
-    post('/topic/unpause', (request) => known(anyTopicParam(request)).setPaused(false)),
+    ...[true, false].map((paused) =>
+      post(paused ? '/topic/pause' : '/topic/unpause', (request) => {
+        const topic = known(anyTopicParam(request))
+        return changeTopic(nsqd, request, { kind: 'pause', paused }, () => topic.setPaused(paused))
+      }),
+    ),
   ]
 }
 

@@ -202,7 +202,8 @@ export class Lookupds implements TopicWatcher {
   /** An answer may be older than a deletion here. */
   #createEach(topic: Topic, names: readonly (ChannelName | undefined)[]): void {
     for (const name of names) {
-      if (topic.isExiting) return
+      // A partitioned topic gets its channels from the catalog alone.
+      if (topic.isExiting || topic.router !== undefined) return
       if (name === undefined || this.#deleted.get(topic)?.has(name) === true) continue
       if (topic.channels.size < MAX_CHANNELS) topic.channel(name)
     }

@@ -3,6 +3,8 @@ import path from 'node:path'
 import type { Broker, Clock, Copies, LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
+import { Coordinator } from '../cluster/coordinator.ts'
+import type { ClusterTransport } from '../cluster/transport.ts'
 import type { AdoptedHome } from './owners/adopted-home.ts'
 import { Adoptions } from './owners/adoptions.ts'
 import { ReplicationFigures } from './figures.ts'
@@ -15,6 +17,8 @@ import type { HomeState, ReplicationView } from './stats.ts'
 /** A connection to the servers that keep the homes. */
 export interface Cluster {
   readonly homes: Homes
+  /** For the catalog and partitioned topics. */
+  readonly transport?: ClusterTransport
   readonly maxRecordBytes: number
   /** Whether every server syncs what it acknowledges; undefined if nobody could ask them. */
   readonly isSynced: boolean | undefined
@@ -44,6 +48,8 @@ export class Replication implements ReplicationView {
   readonly #stopping = new AbortController()
   readonly #own: OwnTopics
   readonly totals = new ReplicationFigures()
+  /** Undefined until the replicated topics have been opened. */
+  coordinator: Coordinator | undefined
   #cluster: Cluster | undefined
   #broker: Broker | undefined
   #adoptions: Adoptions | undefined
@@ -99,8 +105,16 @@ export class Replication implements ReplicationView {
       figures: this.totals,
       note: (level, text) => this.#note(level, text),
     }
+    const { transport } = cluster
+    const { dataPath } = this.#world.node
+    const coordinator =
+      transport && new Coordinator({ broker, transport, streams: world, own: this.#own, dataPath })
+    await coordinator?.readCatalog(signal)
     await this.#own.open(broker, world)
-    const folder = path.join(this.#world.node.dataPath, 'adopted')
+    signal.throwIfAborted()
+    coordinator?.start()
+    this.coordinator = coordinator
+    const folder = path.join(dataPath, 'adopted')
     const options = { folder, adoptAfterMs, freeBytes: () => this.#world.freeBytes() }
     this.#adoptions = new Adoptions(this.#own, broker, world, options, signal)
     this.#running = this.#adoptions.run()
@@ -113,11 +127,17 @@ export class Replication implements ReplicationView {
   /** The addresses of this node are known now, or have changed. */
   announce(): void {
     this.#own.owned?.home.stateOwner()
+    this.coordinator?.peers.announce()
   }
 
-  /** The homes of dead nodes that have a topic too. What changes it here changes it there. */
-  adoptedWith(topic: string): AdoptedHome[] {
-    return [...(this.#adoptions?.adopted.values() ?? [])].filter((home) => home.has(topic))
+  /** The adopted streams and the shards that have a topic too. What changes it here changes it there. */
+  adoptedWith(topic: string): Pick<AdoptedHome, 'written'>[] {
+    const adopted = [...(this.#adoptions?.adopted.values() ?? [])]
+    const shards = [...(this.coordinator?.shards.led.values() ?? [])]
+    return [
+      ...adopted.filter((home) => home.has(topic)),
+      ...shards.filter((led) => led.find(topic)),
+    ]
   }
 
   /**
@@ -126,7 +146,7 @@ export class Replication implements ReplicationView {
    * @param adopted other homes that must have it.
    * @returns false if that takes longer than `--quorum-timeout`. It may still get there.
    */
-  async written(adopted: readonly AdoptedHome[] = []): Promise<boolean> {
+  async written(adopted: readonly Pick<AdoptedHome, 'written'>[] = []): Promise<boolean> {
     const own = this.#own.owned?.home
     if (own === undefined || this.#broker === undefined) return true
     let cancel: (() => void) | undefined

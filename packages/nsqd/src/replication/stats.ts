@@ -3,6 +3,8 @@
 import type { Topic } from '@tsq/broker'
 import type { Durations } from '@tsq/daemon'
 
+import type { Coordinator } from '../cluster/coordinator.ts'
+
 /**
  * How the node's own home is: not reached since the start; written, while older messages still wait for their first copy;
  * written, with nothing behind; not acknowledged for so long that publishes wait or are refused; out of storage.
@@ -11,6 +13,8 @@ export type HomeState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'full'
 
 /** Replication as operators see it. Read at every look, so that nothing of it may take long. */
 export interface ReplicationView {
+  /** For partitioned topics. */
+  readonly coordinator?: Coordinator | undefined
   /** The name of the own home; undefined until there is one. */
   readonly home: string | undefined
   readonly state: HomeState

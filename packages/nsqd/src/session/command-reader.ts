@@ -16,7 +16,7 @@ const SHORT_BYTES = 8 * 1024
 // Reasons not to read for now; several may apply at once.
 /** The connection has used up its share of this turn. */
 const SHARE = 1
-/** The current command waits for an auth server. */
+/** The current command waits for an auth server or the cluster. */
 const ANSWER = 2
 /** The peer does not read its answers. */
 const PEER = 4
@@ -106,7 +106,7 @@ export class CommandReader implements Reader {
     this.#release(SHARE)
   }
 
-  /** The auth server has answered. */
+  /** What the current command waited for has happened. */
   answered(): void {
     this.heardMs = this.#clock.now()
     this.#release(ANSWER)

@@ -2,7 +2,7 @@
 //
 // message => length(uint16) headers(JSON) body
 
-import type { Topic } from '@tsq/broker'
+import type { Publisher } from '@tsq/broker'
 import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import type { NsqdOptions } from '../options/options.ts'
@@ -48,11 +48,11 @@ function delayOf(source: Buffer, start: number, end: number): number {
  * Publishes a message that has been checked.
  *
  * @param delayMs counts instead of what the headers say, unless it is 0.
- * @param isContinued as in {@link Topic.publish}, whose answer is returned.
+ * @param isContinued as in `Intake.publish`, whose answer is returned.
  * @throws {PublishFailure}
  */
 export function publishHeaded(
-  topic: Topic,
+  topic: Publisher,
   source: Buffer,
   start: number,
   end: number,

@@ -1,6 +1,6 @@
 // Hot: everything sent to a connection goes through here.
 
-import type { Lender, Topic } from '@tsq/broker'
+import type { Lender, Publisher } from '@tsq/broker'
 import { encodeError, encodeResponse, RESPONSE_OK } from '@tsq/protocol'
 
 import { failedPublish, type PublishCommand } from './commands/publishing.ts'
@@ -17,12 +17,13 @@ const MANY_PIECES = 64
 const SMALL_BYTES = 512
 
 /**
- * An answer that waits for its turn: bytes, or OKs for publishes that their topic has not acknowledged yet. With both a topic
- * and bytes these are a receipt for one publish.
+ * An answer that waits for its turn: bytes, or OKs for publishes that their topic has not acknowledged yet. A receipt is
+ * made only then, since a partition's leader chooses the id.
  */
 interface Reply {
   frame: Buffer | undefined
-  topic: Topic | undefined
+  receipt: (() => Buffer) | undefined
+  topic: Publisher | undefined
   /** The positions in the topic of the first of these publishes, and after the last. */
   from: number
   position: number
@@ -93,7 +94,12 @@ export class Outbox {
   }
 
   /** Sends `OK`, or the receipt, once `topic` has acknowledged what was just published, or an error if that fails. */
-  replyWhenAcked(topic: Topic, command: PublishCommand, from: number, receipt?: Buffer): void {
+  replyWhenAcked(
+    topic: Publisher,
+    command: PublishCommand,
+    from: number,
+    receipt?: () => Buffer,
+  ): void {
     const position = topic.endSequence
     if (this.#canMerge && this.#replyCount > 0 && receipt === undefined) {
       const last = this.#replies[(this.#replyHead + this.#replyCount - 1) % this.#replies.length]!
@@ -105,7 +111,7 @@ export class Outbox {
       }
     }
     const reply = this.#pushReply()
-    reply.frame = receipt
+    reply.receipt = receipt
     reply.topic = topic
     reply.from = from
     reply.position = position
@@ -122,14 +128,14 @@ export class Outbox {
   }
 
   /** Writes everything that can be sent. Returns the topic whose acknowledgement holds up the rest, if any. */
-  flush(): Topic | undefined {
+  flush(): Publisher | undefined {
     this.#canMerge = false
     const blocking = this.#takeReplies()
     if (this.#answers.length + this.#frames.length > 0) this.#write()
     return blocking
   }
 
-  #takeReplies(): Topic | undefined {
+  #takeReplies(): Publisher | undefined {
     while (this.#replyCount > 0) {
       const reply = this.#replies[this.#replyHead]!
       if (reply.topic === undefined) {
@@ -144,11 +150,12 @@ export class Outbox {
           )
           return undefined
         }
-        if (reply.frame === undefined) this.#pushOks(reply.count)
-        else this.#answers.push(reply.frame)
+        if (reply.receipt === undefined) this.#pushOks(reply.count)
+        else this.#answers.push(reply.receipt())
       }
       reply.topic = undefined
       reply.frame = undefined
+      reply.receipt = undefined
       this.#replyHead = (this.#replyHead + 1) % this.#replies.length
       this.#replyCount -= 1
     }
@@ -220,6 +227,7 @@ export class Outbox {
     while (grown.length < size) {
       grown.push({
         frame: undefined,
+        receipt: undefined,
         topic: undefined,
         from: 0,
         position: 0,

@@ -1,6 +1,6 @@
 // Hot: asked for every PUB, MPUB and DPUB.
 
-import type { Topic } from '@tsq/broker'
+import type { Publisher } from '@tsq/broker'
 import { parseTopicName, ProtocolError, quoteBytes, type TopicName } from '@tsq/protocol'
 
 import type { Input } from './input.ts'
@@ -8,7 +8,7 @@ import type { Input } from './input.ts'
 /** How much a connection has published to one topic. */
 interface Publishing {
   readonly name: Buffer
-  topic: Topic
+  topic: Publisher
   count: number
 }
 
@@ -17,12 +17,12 @@ interface Publishing {
  * creating a string.
  */
 export class Publishings {
-  readonly #open: (name: TopicName) => Topic
+  readonly #open: (name: TopicName) => Publisher
   readonly #all = new Map<string, Publishing>()
   #last: Publishing | undefined
 
   /** @param open finds a topic, or creates it. */
-  constructor(open: (name: TopicName) => Topic) {
+  constructor(open: (name: TopicName) => Publisher) {
     this.#open = open
   }
 
@@ -34,7 +34,7 @@ export class Publishings {
   }
 
   /** The topic that {@link topicFor} last returned. */
-  get lastTopic(): Topic {
+  get lastTopic(): Publisher {
     return this.#last!.topic
   }
 
@@ -47,7 +47,7 @@ export class Publishings {
   }
 
   /** The topic named by a token, which must have been checked. Counts `count` publishes to it. */
-  topicFor(input: Input, token: number, count: number): Topic {
+  topicFor(input: Input, token: number, count: number): Publisher {
     if (!this.#isLast(input, token)) {
       const name = input.text(token) as TopicName
       const known = this.#all.get(name)
@@ -55,7 +55,7 @@ export class Publishings {
       if (known === undefined) this.#all.set(name, this.#last)
     }
     const publishing = this.#last!
-    if (publishing.topic.isExiting) publishing.topic = this.#open(publishing.topic.name)
+    if (publishing.topic.isStale) publishing.topic = this.#open(publishing.topic.name)
     publishing.count += count
     return publishing.topic
   }

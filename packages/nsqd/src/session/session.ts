@@ -117,7 +117,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishings = new Publishings((name) => this.#openTopic(name))
+    this.publishings = new Publishings((name) => this.#openTopic(name).openPublisher())
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
@@ -227,7 +227,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
    *
    * @param receipt sent instead of `OK`.
    */
-  replyWhenAcked(command: PublishCommand, from?: number, receipt?: Buffer): void {
+  replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void {
     const topic = this.publishings.lastTopic
     this.#outbox.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
     this.#changed()
@@ -244,16 +244,27 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
 
   /**
    * @param from where the channel begins if there is none yet.
+   * @returns false if the cluster must create the channel first. The command then runs again.
    * @throws {ChannelFull | TopicFull}
    */
-  subscribe(topicName: TopicName, channelName: ChannelName, from?: Place): void {
+  subscribe(topicName: TopicName, channelName: ChannelName, from?: Place): boolean {
     const topic = this.#openTopic(topicName)
+    const creating = topic.router?.ensureChannel(channelName, from)
+    if (creating !== undefined) {
+      creating.then(
+        () => this.#reader.answered(),
+        ({ message }: Error) =>
+          this.#refuse(new ProtocolError('E_SUB_FAILED', `SUB failed ${message}`)),
+      )
+      return false
+    }
     const isNew = !topic.channels.has(channelName)
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)
     this.subscriber.join(topic.channel(channelName, start))
     this.state = 'subscribed'
     if (this.#phase === 'open') this.#phase = 'subscribing'
+    return true
   }
 
   #find(topic: Topic, place: Place): Start {

@@ -46,12 +46,12 @@ export class Lags {
 
   /** The lag of messages that no channel has been given yet. */
   ofTopic({ own, parts }: Topic, depth: number): Lag {
-    const lag = this.#ofPart(own, depth)
-    const others = parts.slice(1).map((part) => this.#ofPart(part, part.stats().depth))
+    const lag = this.ofPart(own, depth)
+    const others = parts.slice(1).map((part) => this.ofPart(part, part.stats().depth))
     return others.length === 0 ? lag : withOldestOf(lag, others)
   }
 
-  #ofPart(part: TopicPart, depth: number): Lag {
+  ofPart(part: TopicPart, depth: number): Lag {
     const { log, releasedSequence } = part
     const first = log.holes.skip(releasedSequence)
     const oldest = first < log.committedSequence ? first : undefined

@@ -2,6 +2,7 @@ import type { Channel, Topic } from '@tsq/broker'
 import type { GossipView } from '@tsq/clusterinfo/gossip'
 import { processFigures } from '@tsq/daemon'
 
+import { type PartitionSnapshot, partitionSnapshots } from '../cluster/view.ts'
 import type { Lag, Lags } from './lag.ts'
 import {
   type ReplicationSnapshot,
@@ -99,6 +100,8 @@ function topicSnapshot(
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
   if (filter.channel !== undefined && named.length === 0) return undefined
   const stats = topic.stats()
+  const partitions = topic.router && partitionSnapshots(replication?.coordinator, topic, lags)
+  const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
     topic_name: topic.name,
     channels: named.map((channel) => {
@@ -136,10 +139,11 @@ function topicSnapshot(
     ...(stats.refusedCount > 0 ? { refused_count: stats.refusedCount } : {}),
     paused: topic.isPaused,
     ...(stats.duplicateCount > 0 ? { duplicate_count: stats.duplicateCount } : {}),
-    ...(topic.intake.missingIdCount > 0 ? { missing_id_count: topic.intake.missingIdCount } : {}),
+    ...(missingIds > 0 ? { missing_id_count: missingIds } : {}),
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
+    ...(partitions === undefined ? {} : { partitions }),
   }
 }
 
@@ -283,6 +287,7 @@ export interface TopicSnapshot {
   readonly e2e_processing_latency: LatencySnapshot
   readonly lag: LagSnapshot
   readonly replicated?: boolean
+  readonly partitions?: readonly PartitionSnapshot[]
 }
 
 export interface ChannelSnapshot {

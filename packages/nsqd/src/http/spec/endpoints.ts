@@ -1,7 +1,7 @@
 // The table of nsqd's HTTP routes. Permissions, the check for unsupported parameters, the OpenAPI document and the
 // reference page all come from it.
 
-import { PEEK_STATES, PLACES, WHERE } from '@tsq/broker'
+import { ID_RANGES, PEEK_STATES, PLACES, WHERE } from '@tsq/broker'
 
 import type { Permission } from '../../auth/grant.ts'
 import { CONFIG_KEYS } from '../config-routes.ts'
@@ -56,6 +56,21 @@ const channel = { ...text('Channel name.'), ...NAME, examples: ['billing'] }
 const position = { ...text(`Position: ${PLACES}.`), minLength: 1, examples: ['beginning', '2h'] }
 const ttl = text('Time to live, as a duration (`1d`) or in milliseconds.')
 const dryRun = { dry_run: boolean('Report the effect and change nothing.') }
+const inCluster = {
+  cluster: boolean(
+    'Record the change in the catalog, so that it reaches every replicated node. Implied for a partitioned topic, which refuses to discard with `false`.',
+  ),
+  request_id: {
+    ...text('Makes a change that is sent to several nodes count once.'),
+    pattern: '^[a-zA-Z0-9_-]{1,64}$',
+  },
+}
+const except = {
+  ...text(
+    "The `replayed` ranges from other nodes' responses, comma-separated. An adopted backlog omits them.",
+  ),
+  pattern: ID_RANGES.source,
+}
 const listing = {
   limit: count('Maximum number of messages.', LIST_LIMIT),
   max_bytes: count('Bodies are truncated to this size.', BODY_BYTES),
@@ -81,16 +96,21 @@ const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 const onTopic = {
   permission: 'publish',
   required: { topic },
+  optional: inCluster,
   refuses: 'selectors',
   errors: { ...NO_TOPIC, ...NOT_REPLICATED },
 } as const
 const onChannel = {
   permission: 'subscribe',
   required: { topic, channel },
+  optional: inCluster,
   refuses: 'selectors',
   errors: { ...NO_CHANNEL, ...NOT_REPLICATED },
 } as const
-const discarding = { optional: dryRun, returnsWith: ['dry_run', 'Discarded'] } as const
+const discarding = {
+  optional: { ...dryRun, ...inCluster },
+  returnsWith: ['dry_run', 'Discarded'],
+} as const
 const positioning = {
   ...onChannel,
   errors: { 400: 'CHANNEL_FULL', 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND`, ...NOT_REPLICATED },
@@ -215,7 +235,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: 'Change the settings of a topic or channel',
       notes: 'Without `channel`, creates the topic if necessary.',
       ...onTopic,
-      optional: { channel },
+      optional: { channel, ...inCluster },
       refuses: 'all',
       body: 'SettingsChange',
       returns: ['Settings'],
@@ -232,7 +252,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: 'Create a channel',
       notes: 'An existing channel is not moved, and the response is then empty.',
       ...positioning,
-      optional: { from: position, ...dryRun },
+      optional: { from: position, except, ...dryRun, ...inCluster },
       returnsWith: ['from', 'Position'],
     },
     'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
@@ -250,7 +270,9 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       required: { topic, channel, to: position },
       optional: {
         keep_unread: boolean('Keep those messages. Not with `to=channel:name`.'),
+        except,
         ...dryRun,
+        ...inCluster,
       },
       refuses: 'all',
       returns: ['Position'],

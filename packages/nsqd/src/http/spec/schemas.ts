@@ -109,6 +109,28 @@ export const SCHEMAS = {
       duplicate_count: integer('Removed by deduplication.'),
       missing_id_count: integer('Published without the id that deduplication uses.'),
       replicated: boolean(),
+      partitions: list(ref('PartitionStats')),
+    },
+  ),
+  PartitionStats: object(
+    {
+      partition: integer(),
+      shard: integer(),
+      leader: nullable(text('The HTTP address of the nsqd that serves it.')),
+    },
+    {
+      depth: integer(
+        'Waiting messages, counted once per channel. Only the leader reports this and the following.',
+      ),
+      oldest_ms: nullable(integer('The age of the oldest of them.')),
+      channels: list(
+        object({
+          channel_name: text(),
+          depth: integer(),
+          in_flight_count: integer(),
+          client_count: integer(),
+        }),
+      ),
     },
   ),
   ChannelStats: object(
@@ -188,14 +210,22 @@ export const SCHEMAS = {
     cancelled: list(text(), 'Channels that will not deliver it.'),
     late: list(text(), 'Channels that have it in flight or have finished it.'),
   }),
-  Position: object({
-    from: nullable(text('Id of the first message at the position.')),
-    time: nullable(text('When that message was published.')),
-    messages: integer("The channel's backlog afterwards."),
-    skipped: integer(
-      'Unfinished messages that the channel loses. For a first channel: messages that the topic kept for it.',
-    ),
-  }),
+  Position: object(
+    {
+      from: nullable(text('Id of the first message at the position.')),
+      time: nullable(text('When that message was published.')),
+      messages: integer("The channel's backlog afterwards."),
+      skipped: integer(
+        'Unfinished messages that the channel loses. For a first channel: messages that the topic kept for it.',
+      ),
+    },
+    {
+      replayed: list(
+        text(),
+        'Ranges of ids that this node replays and that an adopter may also have.',
+      ),
+    },
+  ),
   Settings: object(
     {
       settings: map('Every effective value.'),

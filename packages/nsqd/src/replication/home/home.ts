@@ -18,6 +18,7 @@ import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
 const LOOK_MS = 1_000
 /** A home without a record for this long gets an empty one. Others take one without any for dead. */
 const SIGN_OF_LIFE_MS = 3_000
+const SHARD_HEARTBEAT_MS = 1_000
 /** After this long without an answer the log says so. */
 const WORRY_MS = 5_000
 /** With more waiting than this, publishes are refused. */
@@ -58,6 +59,9 @@ export class Home implements Outgoing, Pumper {
   readonly spacing: CheckpointSpacing
   /** When the last record was acknowledged, on the broker's clock. */
   lastAckedMs: number
+  /** When that record was first sent. No other node owned the stream then. */
+  lastConfirmedMs = -Infinity
+  readonly #heartbeatMs: number
   readonly #clock: Clock
   readonly #homes: Pick<Homes, 'fullBecause'> | undefined
   readonly #turn: Turn
@@ -98,6 +102,7 @@ export class Home implements Outgoing, Pumper {
       clock: Clock
       turn: Turn
       homes?: Pick<Homes, 'fullBecause'>
+      role?: 'shard'
       recordBytes: number
       /** Longer entries are cut into parts of this size. */
       partBytes?: number
@@ -108,6 +113,7 @@ export class Home implements Outgoing, Pumper {
     events: HomeEvents,
   ) {
     this.#clock = world.clock
+    this.#heartbeatMs = world.role === 'shard' ? SHARD_HEARTBEAT_MS : SIGN_OF_LIFE_MS
     this.spacing = new CheckpointSpacing(world.clock)
     this.#homes = world.homes
     this.#turn = world.turn
@@ -291,6 +297,7 @@ export class Home implements Outgoing, Pumper {
   #acked(draft: Draft, record: Buffer): void {
     const now = this.#clock.now()
     this.lastAckedMs = now
+    this.lastConfirmedMs = this.#writingSinceMs!
     this.#figures.ackTimes.record(now - this.#writingSinceMs!)
     this.#figures.records += 1
     this.#figures.bytes += record.length
@@ -322,7 +329,7 @@ export class Home implements Outgoing, Pumper {
     }
     if (this.#writingSinceMs === undefined) {
       // Half a look early, since the next one may come late.
-      if (now - this.lastAckedMs < SIGN_OF_LIFE_MS - LOOK_MS / 2) return
+      if (now - this.lastAckedMs < this.#heartbeatMs - LOOK_MS / 2) return
       this.#seal()
       this.#wake()
       return

@@ -27,6 +27,8 @@ const TELL_AGAIN_MS = 600_000
 /** What the homes of a node share. */
 export interface HomeWorld {
   readonly homes: Homes
+  /** Set for the streams of shards, whose next owner appends to the same logs. */
+  readonly role?: 'shard'
   readonly clock: Clock
   readonly turn: Turn
   readonly files: LogFiles
@@ -57,6 +59,8 @@ export class OwnedHome {
   readonly home: Home
   /** Somebody else owns the home now. */
   onLost: (() => void) | undefined
+  /** A record has been acknowledged. */
+  onRecord: (() => void) | undefined
   readonly #world: HomeWorld
   readonly #statement: () => OwnerStatement
   readonly #slicer: TimeSlicer
@@ -90,6 +94,7 @@ export class OwnedHome {
           else this.#ledger.add(number, record)
           this.#countCopies()
           this.#file?.refresh()
+          this.onRecord?.()
         },
         onLost: () => {
           this.#abandon()
@@ -171,7 +176,7 @@ export class OwnedHome {
    * @throws what the file system reports.
    */
   begin(ledger: Ledger, kept: Kept, place?: HomePlace): void {
-    const { homes, clock, limits } = this.#world
+    const { homes, clock, limits, role } = this.#world
     for (const [number, record] of this.#early) ledger.add(number, record)
     this.#early = []
     ledger.dropOriginals()
@@ -183,6 +188,7 @@ export class OwnedHome {
     this.#lettingGo = new LettingGo(
       {
         home: this.name,
+        restatesAll: role === 'shard',
         homes,
         ledger,
         kept,
@@ -195,7 +201,7 @@ export class OwnedHome {
       limits,
     )
     this.#lettingGo.start()
-    if (this.#statement().from === undefined) homes.reserveStorage?.(this.name)
+    if (role !== 'shard' && this.#statement().from === undefined) homes.reserveStorage?.(this.name)
     this.#whole = this.#state(this.#stating)
     void this.#catchUp()
   }
@@ -212,7 +218,8 @@ export class OwnedHome {
   }
 
   /** A node may own several homes. */
-  readonly #note: Note = (level, text) => this.#world.note(level, `home ${this.name}: ${text}`)
+  readonly #note: Note = (level, text) =>
+    this.#world.note(level, `${this.#world.role ?? 'home'} ${this.name}: ${text}`)
 
   readonly #onFailure = (error: unknown): void => {
     const { message } = error as Error

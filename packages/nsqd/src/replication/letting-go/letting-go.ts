@@ -17,6 +17,11 @@ const ROUND_WHEN_FULL_MS = 1_000
 /** What is needed to keep a home small. */
 export interface LettingGoParts {
   readonly home: string
+  /**
+   * Whether every topic and channel is written again before a purge. Otherwise their last entries may predate the purged messages,
+   * and an owner that continues the log would reuse their ids.
+   */
+  readonly restatesAll?: boolean
   readonly homes: Pick<Homes, 'purge' | 'fullBecause'>
   readonly ledger: Ledger
   /** What the home is a copy of. */
@@ -120,8 +125,9 @@ export class LettingGo {
 
   /** Writes again what was last written in a record up to `last`. What is gone since needs nothing: its end is on its way. */
   *#stateAgain(last: number): Steps<void> {
-    const { ledger, kept, outgoing } = this.#parts
-    const isOld = (place: Place | undefined): boolean => place !== undefined && place.record <= last
+    const { ledger, kept, outgoing, restatesAll = false } = this.#parts
+    const isOld = (place: Place | undefined): boolean =>
+      place !== undefined && (restatesAll || place.record <= last)
     if (isOld(ledger.owner)) outgoing.stateOwner()
     for (const [epoch, { state, settings, channels }] of ledger.topics) {
       const topic = kept.find(epoch)

@@ -35,17 +35,25 @@ interface StreamList {
 export class JetStreamHomes implements Homes {
   readonly #nats: NatsRequests
   readonly #now: () => number
-  readonly #names: Names
+  #names: Names
   /** Why the last record was not taken; empty if it was, or had lost its place. */
   error = ''
   reserve: Reserve | undefined
   /** When a record was last taken, of any home. */
-  #takenMs = -Infinity
+  #taken = { ms: -Infinity }
 
   constructor(nats: NatsRequests, now = () => performance.now(), clusterName = '') {
     this.#names = new Names(clusterName)
     this.#nats = nats
     this.#now = now
+  }
+
+  /** The streams of the cluster's shards, over the same connection. */
+  ofShards(): JetStreamHomes {
+    const shards = new JetStreamHomes(this.#nats, this.#now)
+    shards.#names = this.#names.ofShards
+    shards.#taken = this.#taken
+    return shards
   }
 
   get presence(): Presence {
@@ -133,7 +141,7 @@ export class JetStreamHomes implements Homes {
       firstFrom: (number) => this.#find(home, { seq: number, next_by_subj: ANY_SUBJECT }),
       reconnect: () => {
         // One home that nobody leads must not cost the others their connection.
-        if (this.#now() - this.#takenMs >= WELL_MS) this.#nats.reconnect()
+        if (this.#now() - this.#taken.ms >= WELL_MS) this.#nats.reconnect()
       },
     }
   }
@@ -168,7 +176,7 @@ export class JetStreamHomes implements Homes {
     try {
       const answer = parseResponse(await this.#nats.request(subject, record, headers))
       number = (answer as { readonly seq: number }).seq
-      this.#takenMs = this.#now()
+      this.#taken.ms = this.#now()
     } catch (error) {
       const code = codeOf(error)
       if (code !== ERROR.wrongLastSequence && code !== ERROR.wrongLastSequenceSoon) {

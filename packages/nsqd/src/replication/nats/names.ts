@@ -2,11 +2,33 @@
 export class Names {
   readonly #streamPrefix: string
   readonly #subjectPrefix: string
+  readonly catalogStream: string
+  readonly #cluster: string
+  readonly #base: string
 
-  /** @param cluster `--cluster-name`; empty for the default cluster. */
-  constructor(cluster: string) {
-    this.#streamPrefix = cluster === '' ? 'TSQ_' : `TSQ-${cluster}_`
-    this.#subjectPrefix = cluster === '' ? 'tsq' : `tsq.cluster.${cluster}`
+  /**
+   * @param cluster `--cluster-name`; empty for the default cluster.
+   * @param kind of the replica streams. Older versions take every stream that starts with `TSQ_` for a node's, and would adopt it.
+   */
+  constructor(cluster: string, kind: 'node' | 'shard' = 'node') {
+    const suffix = cluster === '' ? '' : `-${cluster}`
+    this.#cluster = cluster
+    this.#base = cluster === '' ? 'tsq' : `tsq.cluster.${cluster}`
+    this.#streamPrefix = `${kind === 'node' ? 'TSQ' : 'TSQSHARD'}${suffix}_`
+    this.#subjectPrefix = kind === 'node' ? this.#base : `${this.#base}.shard`
+    this.catalogStream = `TSQCATALOG${suffix}`
+  }
+
+  get ofShards(): Names {
+    return new Names(this.#cluster, 'shard')
+  }
+
+  catalogSubject(key: string): string {
+    return `${this.#base}.catalog.${key}`
+  }
+
+  busSubject(subject: string): string {
+    return `${this.#base}.bus.${subject}`
   }
 
   stream(home: string): string {

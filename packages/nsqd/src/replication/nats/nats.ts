@@ -16,8 +16,12 @@ import {
 } from '@nats-io/transport-node'
 import { withTrust } from '@tsq/protocol/tls'
 
+import type { ClusterTransport } from '../../cluster/transport.ts'
 import type { NatsAnswer, NatsRequests } from './api.ts'
+import { NatsBus } from './bus.ts'
+import { CatalogBucket } from './catalog-bucket.ts'
 import { JetStreamHomes } from './jetstream.ts'
+import { Names } from './names.ts'
 import {
   checkServer,
   checkSyncing,
@@ -79,6 +83,7 @@ export async function connectHomes(options: NatsOptions): Promise<NatsHomes> {
 export class NatsHomes implements NatsRequests, AsyncDisposable {
   readonly presence = new NatsPresence()
   readonly homes: JetStreamHomes
+  readonly transport: ClusterTransport & { shards: JetStreamHomes; bus: NatsBus }
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
@@ -100,6 +105,12 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
       if (address !== undefined) return address
       throw new StartupError(`${JSON.stringify(text)} is no NATS server: write nats://host:4222`)
     })
+    const names = new Names(options.clusterName ?? '')
+    this.transport = {
+      shards: this.homes.ofShards(),
+      catalog: new CatalogBucket(this, names),
+      bus: new NatsBus(names, this),
+    }
     this.#next = Math.floor(Math.random() * this.#servers.length)
   }
 
@@ -296,6 +307,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     signal.throwIfAborted()
     void closeWhenSilent(connection)
     this.presence.attach(connection)
+    this.transport.bus.attach(connection)
     this.#connection = connection
     this.#server = address.url
     this.#maxPayload ||= greeting.max_payload

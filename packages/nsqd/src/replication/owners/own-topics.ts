@@ -44,6 +44,8 @@ export interface Node {
 /** The topics of this node, and their copy. */
 export class OwnTopics implements Copies {
   closedBecause: string | undefined = 'there was no quorum of NATS servers since nsqd started'
+  /** For `OwnerStatement.catalog`. */
+  catalogRevision: number | undefined
   readonly isCopied: (name: string) => boolean
   readonly #node: Node
   readonly #patterns: string
@@ -122,6 +124,7 @@ export class OwnTopics implements Copies {
       nodeId,
       ...identity,
       process,
+      catalog: this.catalogRevision,
       format: FORMAT,
       epochs,
       settled,

@@ -35,6 +35,8 @@ export interface OwnerStatement {
   readonly reselectedAt?: Readonly<Record<string, number>> | undefined
   /** The owner's `Presence.id`. Older versions omit it. */
   readonly process?: string | undefined
+  /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
+  readonly catalog?: number | undefined
   /** Of an adopted home: where the node that made it answered HTTP. */
   readonly from?: string
   /** The owner stopped in order, and nobody should adopt the home for this long. */

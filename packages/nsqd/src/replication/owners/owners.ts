@@ -5,6 +5,8 @@ import { readRecord } from '../record/record.ts'
 const MOST_LOOKS = 10
 
 export interface LastOwner {
+  /** Of the record. */
+  readonly number: number
   readonly term: number
   readonly statement: OwnerStatement
 }
@@ -14,7 +16,7 @@ export async function lastOwnerOf(homes: Homes, home: string): Promise<LastOwner
   const stored = await homes.lastOwner(home)
   const record = stored && readRecord(stored.record)
   const statement = record?.entries[0] && readStatement(record.entries[0].body)
-  return statement && { term: record.term, statement }
+  return statement && { number: stored!.number, term: record.term, statement }
 }
 
 /**

@@ -24,6 +24,16 @@ export interface ReadingWatcher {
   end?(contents: Contents): void
 }
 
+/** What has been read so far. */
+interface Progress {
+  readonly scratch: string
+  readonly topics: GatheredTopics
+  readonly contents: Contents
+  readonly slicer: TimeSlicer
+  /** The number of the next record. */
+  next: number
+}
+
 /**
  * Reads a home into topics on disk. It can be stopped at any moment; what is then left of it is removed in the background.
  *
@@ -35,6 +45,7 @@ export class HomeReader {
   readonly #watcher: ReadingWatcher
   readonly #signal: AbortSignal
   readonly #feed: Feed
+  #progress: Progress | undefined
 
   constructor(home: string, world: ReaderWorld, watcher: ReadingWatcher, signal: AbortSignal) {
     this.#home = home
@@ -52,6 +63,11 @@ export class HomeReader {
   /** Numbers of records that no server has any more, though nobody purged them; ends are exclusive. */
   get lost(): readonly (readonly [from: number, to: number])[] {
     return this.#feed.lost.ranges()
+  }
+
+  /** Reads the records below `end` now, so that {@link readInto} has less to do. Without that call, {@link close} must follow. */
+  async readAhead(folder: string, end: number): Promise<void> {
+    await this.#readUpTo(this.#begin(path.dirname(folder), 1), end)
   }
 
   /**
@@ -98,29 +114,47 @@ export class HomeReader {
       scratch: string,
     ) => Promise<T>,
   ): Promise<T> {
-    const { files, clock } = this.#world
-    const scratch = this.#unusedFolder(parent)
-    const topics = new GatheredTopics(scratch, this.#world)
-    const contents = new Contents(topics)
-    const slicer = new TimeSlicer(clock, this.#signal)
+    const progress = this.#begin(parent, from)
+    const { contents, topics, slicer, scratch } = progress
     try {
-      for await (const found of this.#feed.read(from, end)) {
-        if (found === 'anew') {
-          contents.clear()
-          this.#watcher.clear()
-          continue
-        }
-        contents.take(found.number, found.record)
-        this.#watcher.read(found)
-        await topics.relieve(slicer)
-        if (slicer.isDue) await slicer.pauseIfDue()
-      }
+      await this.#readUpTo(progress, end)
       this.#watcher.end?.(contents)
       return await use(contents, topics, slicer, scratch)
     } finally {
-      topics.close()
-      files.removeFolderLater(scratch)
+      this.close()
     }
+  }
+
+  #begin(parent: string, next: number): Progress {
+    if (this.#progress !== undefined) return this.#progress
+    const scratch = this.#unusedFolder(parent)
+    const topics = new GatheredTopics(scratch, this.#world)
+    const slicer = new TimeSlicer(this.#world.clock, this.#signal)
+    return (this.#progress = { scratch, topics, contents: new Contents(topics), slicer, next })
+  }
+
+  async #readUpTo(progress: Progress, end: number): Promise<void> {
+    const { contents, topics, slicer } = progress
+    for await (const found of this.#feed.read(progress.next, end)) {
+      if (found === 'anew') {
+        contents.clear()
+        this.#watcher.clear()
+        continue
+      }
+      contents.take(found.number, found.record)
+      this.#watcher.read(found)
+      await topics.relieve(slicer)
+      if (slicer.isDue) await slicer.pauseIfDue()
+    }
+    progress.next = Math.max(progress.next, end)
+  }
+
+  /** Removes what was read and not used. No read may be running. */
+  close(): void {
+    if (this.#progress === undefined) return
+    this.#progress.topics.close()
+    this.#world.files.removeFolderLater(this.#progress.scratch)
+    this.#progress = undefined
   }
 
   /** What is left of an earlier try may still be on its way out. */

@@ -1,4 +1,4 @@
-import type { Topic } from '@tsq/broker'
+import type { Publisher } from '@tsq/broker'
 import {
   encodeReceipt,
   HEADERS_KIND_BYTES,
@@ -8,6 +8,7 @@ import {
 
 import { checkHeaded, publishHeaded, traceIdOf } from '../headed-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
+import { OK_FRAME } from '../outbox.ts'
 import type { Session } from '../session.ts'
 import { headerError, publishError } from './publishing.ts'
 
@@ -26,7 +27,7 @@ export function pubExt(session: Session, input: Input): number {
   } catch (error) {
     throw headerError(error, 'PUB_EXT')
   }
-  let topic: Topic
+  let topic: Publisher
   let sequence: number
   let from: number
   try {
@@ -42,9 +43,10 @@ export function pubExt(session: Session, input: Input): number {
     session.replyWhenAcked('PUB_EXT', from)
     return end
   }
-  const id = topic.intake.idOf(sequence)
   const frameBytes = MESSAGE_BODY_OFFSET + HEADERS_KIND_BYTES + end - bodyStart
-  const receipt = encodeReceipt({ id, traceId, sequence, frameBytes })
-  session.replyWhenAcked('PUB_EXT', sequence, receipt)
+  session.replyWhenAcked('PUB_EXT', sequence, () => {
+    const stored = topic.receiptOf(sequence)
+    return stored === undefined ? OK_FRAME : encodeReceipt({ ...stored, traceId, frameBytes })
+  })
   return end
 }

@@ -29,7 +29,7 @@ export function sub(session: Session, input: Input): number {
   }
   if (session.auth !== undefined && !session.auth.maySubscribe(topicName, channelName)) return WAIT
   try {
-    session.subscribe(topicName, channelName, placeIn(session, input))
+    if (!session.subscribe(topicName, channelName, placeIn(session, input))) return WAIT
   } catch (error) {
     if (error instanceof PublishFailure) {
       throw new ProtocolError('E_SUB_FAILED', `SUB failed ${error.message}`, { cause: error })

@@ -5,6 +5,7 @@ import { HttpReply, Metrics, METRICS_TYPE, type Route } from '@tsq/daemon'
 import type { Nsqd } from '../../nsqd.ts'
 import { LongText } from '../long-text.ts'
 import { brokerMetrics } from './broker-metrics.ts'
+import { partitionMetrics } from './partition-metrics.ts'
 import { processMetrics } from './process-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { TopicMetrics } from './topic-metrics.ts'
@@ -20,6 +21,7 @@ export function metricsRoute(nsqd: Nsqd): Route {
     lags: nsqd.lags,
   })
   if (nsqd.replication !== undefined) replicationMetrics(metrics, nsqd.replication)
+  if (nsqd.replication !== undefined) partitionMetrics(metrics, nsqd)
   if (nsqd.gossip !== undefined) gossipMetrics(metrics, 'nsqd', nsqd.gossip)
   processMetrics(metrics)
   function* scrape(): Steps<HttpReply> {

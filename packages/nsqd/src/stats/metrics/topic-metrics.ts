@@ -1,4 +1,4 @@
-import type { Channel, ChannelStats, Steps, Topic, TopicStats } from '@tsq/broker'
+import type { Channel, ChannelStats, Steps, Topic, TopicPart, TopicStats } from '@tsq/broker'
 import type { Durations, Metrics, MetricSample } from '@tsq/daemon'
 
 import type { Lag, Lags } from '../lag.ts'
@@ -19,6 +19,12 @@ const MS_PER_SECOND = 1_000
 /** Metrics whose sum over several topics or channels is the greatest value. */
 const GREATEST = /_oldest_message_age_seconds$|_drain_seconds$/
 
+/** Over the node's own log and the partitions that it leads. */
+function sumOf({ own, parts }: Topic, read: (part: TopicPart) => number): number {
+  const counted = parts.filter((part) => part === own || part.leadership !== undefined)
+  return counted.reduce((sum, part) => sum + read(part), 0)
+}
+
 const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   ['nsqd_topic_depth', 'messages not yet passed to any channel', (stats) => stats.depth],
   [
@@ -28,12 +34,20 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   ],
   ['nsqd_topic_paused', '1 while paused', (_, topic) => Number(topic.isPaused)],
   ['nsqd_topic_channels', 'channels', (_, topic) => topic.channels.size],
-  ['nsqd_topic_segments', 'log segment files', (_, topic) => topic.log.segmentCount],
-  ['nsqd_topic_disk_bytes', 'bytes of the log on disk', (_, topic) => topic.log.diskBytes],
+  [
+    'nsqd_topic_segments',
+    'log segment files',
+    (_, topic) => sumOf(topic, ({ log }) => log.segmentCount),
+  ],
+  [
+    'nsqd_topic_disk_bytes',
+    'bytes of the log on disk',
+    (_, topic) => sumOf(topic, ({ log }) => log.diskBytes),
+  ],
   [
     'nsqd_topic_tail_bytes',
     'bytes of memory that hold the newest messages',
-    (_, topic) => topic.log.tailBytes,
+    (_, topic) => sumOf(topic, ({ log }) => log.tailBytes),
   ],
   [
     'nsqd_topic_oldest_message_age_seconds',
@@ -43,7 +57,7 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   [
     'nsqd_topic_retained_bytes',
     'bytes of history retained on disk for replay',
-    (_, topic) => topic.own.past.bytes,
+    (_, topic) => sumOf(topic, ({ past }) => past.bytes),
     (topic) => topic.own.retention.keepsHistory,
   ],
   [
@@ -72,7 +86,7 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
   [
     'nsqd_topic_missing_id_total',
     'messages not deduplicated because they have no value for dedupe_by',
-    (_, topic) => topic.intake.missingIdCount,
+    (_, topic) => sumOf(topic, ({ intake }) => intake.missingIdCount),
     (topic) => topic.intake.knowsDuplicates,
   ],
 ]

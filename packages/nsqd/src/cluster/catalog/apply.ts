@@ -1,0 +1,150 @@
+// Brings the logs of a topic up to its catalog entry.
+
+import {
+  doAll,
+  findStart,
+  type Place,
+  SettingsError,
+  type Topic,
+  type TopicPart,
+  viewStart,
+} from '@tsq/broker'
+import type { ChannelName } from '@tsq/protocol'
+
+import { channelIn, type Operation, settingsOf, settingsSince, type TopicEntry } from './entry.ts'
+
+/** A topic with all its logs, or one log that is not part of a topic yet. */
+type Target = Topic | TopicPart
+
+/** Whether a deletion, an empty or a seek of this version may be applied to a log. */
+export type MayDiscard = (part: TopicPart, version: number) => boolean
+
+/** For a log that has followed the catalog, or could take no publishes meanwhile. */
+export const ALWAYS: MayDiscard = () => true
+/** For a log that was just created. */
+export const NEVER: MayDiscard = () => false
+/**
+ * For a log that was read from disk. It may have taken publishes since the change, under an older version or without
+ * `--replicate-to`, and nobody asked to discard those.
+ */
+export const UNLESS_USED_SINCE: MayDiscard = (part, version) => {
+  if (doAll(part.log.findPublished(version)) >= part.log.committedSequence) return true
+  const time = new Date(version).toISOString()
+  part.note(
+    'warn',
+    `not applying the cluster's delete, empty or seek of ${time}: it has newer messages`,
+  )
+  return false
+}
+
+/** Whether the topic was deleted after the log last applied its entry. */
+export function isDeleted(part: TopicPart, { deleted = 0 }: TopicEntry, may: MayDiscard): boolean {
+  return deleted > (part.catalogVersion ?? 0) && may(part, deleted)
+}
+
+/** Applies the changes that the target lacks, except for a deletion of the topic. */
+export function applyEntry(target: Target, entry: TopicEntry, may: MayDiscard): void {
+  const own = ownOf(target)
+  const applied = own.catalogVersion ?? 0
+  if (applied >= entry.version) return
+  for (const { name, deleted = 0 } of entry.channels) {
+    const isDue = deleted > applied && target.channels.has(name)
+    if (isDue && may(own, deleted)) target.deleteChannel(name)
+  }
+  // A partitioned topic has no state of its own, so all of it applies.
+  const since = entry.layout === undefined ? applied : 0
+  const hasSettings = applySettings(target, entry, since)
+  applyChannels(target, entry, since)
+  for (const { value, version } of entry.operations) {
+    if (version > applied && may(own, version)) applyOperation(target, value)
+  }
+  if (hasSettings) target.setCatalogVersion(entry.version)
+}
+
+function ownOf(target: Target): TopicPart {
+  return 'own' in target ? target.own : target
+}
+
+/** Returns false if they could not be applied. */
+function applySettings(target: Target, entry: TopicEntry, since: number): boolean {
+  const { settings } = target
+  const channels = entry.channels.filter(({ created }) => created !== undefined)
+  if (entry.layout !== undefined) {
+    // Channels that the catalog lacks so far keep their settings, and bring them along.
+    const local = Object.entries(settings.view().channels)
+      .filter(([name]) => channelIn(entry, name) === undefined)
+      .map(([name, { order_by: _, ...values }]) => [name, values] as const)
+    const shared = channels.map((channel) => [channel.name, settingsOf(channel)] as const)
+    const byChannel = Object.fromEntries([...local, ...shared])
+    if (settings.replace(settingsOf(entry), byChannel)) target.settingsChanged()
+    return true
+  }
+  const changes = [entry, ...channels]
+    .map((scope) => ({ scope, values: settingsSince(scope, since) }))
+    .filter(({ values }) => Object.keys(values).length > 0)
+  try {
+    for (const { scope, values } of changes) {
+      settings.change(values, 'format' in scope ? undefined : scope.name)
+    }
+    return true
+  } catch (error) {
+    if (!(error instanceof SettingsError)) throw error
+    target.note('error', `cannot apply the cluster's settings - ${error.message}`)
+    return false
+  } finally {
+    if (changes.length > 0) target.settingsChanged()
+  }
+}
+
+function applyChannels(target: Target, entry: TopicEntry, since: number): void {
+  const wasHeld = ownOf(target).fanout.isHeld
+  // So that all new channels begin with the same message.
+  target.hold()
+  if (entry.paused !== undefined && entry.paused.version > since) {
+    target.setPaused(entry.paused.value)
+  }
+  for (const { name, created = 0, paused, settings } of entry.channels) {
+    const versions = [paused, ...Object.values(settings)].map((one) => one?.version ?? 0)
+    if (created === 0 || Math.max(created, ...versions) <= since) continue
+    const channel = target.channel(name)
+    if (paused !== undefined && paused.version > since && paused.value !== channel.isPaused) {
+      target.setChannelPaused(channel, paused.value)
+    }
+  }
+  if (!wasHeld) target.release()
+}
+
+function applyOperation(target: Target, operation: Operation): void {
+  if (operation.channel === undefined) {
+    target.empty()
+    return
+  }
+  const channel = target.channels.get(operation.channel)
+  if (channel === undefined) return
+  if (operation.kind === 'empty') {
+    target.emptyChannel(channel)
+    return
+  }
+  const parts = 'own' in target ? target : { own: target, parts: [target] }
+  const find = (place: Place): ReturnType<typeof findStart> => findStart(parts, place)
+  const { place, publishedMs, keepsUnread } = operation
+  let start = doAll(find(place))
+  if (publishedMs !== undefined) start ??= doAll(find({ kind: 'time', ms: publishedMs }))
+  if (start === undefined) return
+  target.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
+}
+
+/** A seek that every partition can apply. Undefined if the place names a channel or a message that this node does not have. */
+export function seekOf(
+  topic: Topic,
+  channel: ChannelName,
+  place: Place,
+  keepsUnread: boolean,
+): Operation | undefined {
+  const seek = { kind: 'seek', channel, place, keepsUnread } as const
+  if (place.kind === 'channel') return topic.channels.has(place.name) ? seek : undefined
+  if (place.kind !== 'message') return seek
+  const start = doAll(findStart(topic, place))
+  const time = start && viewStart(topic, start).time
+  return time ? { ...seek, publishedMs: Date.parse(time) } : undefined
+}

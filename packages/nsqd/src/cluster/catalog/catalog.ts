@@ -1,0 +1,153 @@
+import type { Clock, Note } from '@tsq/broker'
+import { parseTopicName, type TopicName } from '@tsq/protocol'
+
+import { within } from '../deadline.ts'
+import type { CatalogStore, StoredValue } from '../transport.ts'
+import { CATALOG_FORMAT, emptyEntry, type TopicEntry } from './entry.ts'
+
+const REQUEST_MS = 2_000
+const MAX_CONFLICTS = 20
+
+interface Known {
+  readonly entry: TopicEntry
+  /** 0 if the store has lost it. */
+  revision: number
+}
+
+/** This node's copy of the catalog. An entry never goes back to an older version. */
+export class Catalog {
+  /** Everything up to this revision has been read. */
+  position = 0
+  onChange: (entry: TopicEntry) => void = () => undefined
+  readonly #store: CatalogStore
+  readonly #clock: Clock
+  readonly #note: Note
+  readonly #known = new Map<string, Known>()
+  /** The revisions of entries that the store has in an older version. */
+  readonly #outdated = new Map<string, number>()
+  /** The value at {@link position}. */
+  #last: Buffer | undefined
+  #reading: Promise<unknown> = Promise.resolve()
+  #nextRead: Promise<void> | undefined
+
+  constructor(store: CatalogStore, clock: Clock, note: Note) {
+    this.#store = store
+    this.#clock = clock
+    this.#note = note
+  }
+
+  get(name: string): TopicEntry | undefined {
+    return this.#known.get(name)?.entry
+  }
+
+  revisionOf(name: string): number {
+    return this.#known.get(name)?.revision ?? 0
+  }
+
+  get entries(): TopicEntry[] {
+    return Array.from(this.#known.values(), ({ entry }) => entry)
+  }
+
+  /** Reads everything that was written before this call. @throws without a response. */
+  refresh(): Promise<void> {
+    this.#nextRead ??= this.#readAfter(this.#reading)
+    return this.#nextRead
+  }
+
+  async #readAfter(earlier: Promise<unknown>): Promise<void> {
+    await earlier
+    this.#nextRead = undefined
+    const reading = this.#read()
+    this.#reading = reading.catch(() => undefined)
+    await reading
+  }
+
+  async #read(): Promise<void> {
+    const firstFrom = (revision: number): Promise<StoredValue | undefined> =>
+      within(this.#clock, REQUEST_MS, this.#store.firstFrom(revision))
+    if (this.#last !== undefined) {
+      // The newest value is only ever replaced by a later one, unless the store was deleted or restored from a backup.
+      const found = await firstFrom(this.position)
+      const isIntact = found && (found.revision > this.position || found.value.equals(this.#last))
+      if (isIntact !== true) this.#startOver()
+    }
+    for (;;) {
+      const found = await firstFrom(this.position + 1)
+      if (found === undefined) break
+      this.#take(found)
+      this.position = found.revision
+      this.#last = found.value
+    }
+    await this.#restoreLost()
+  }
+
+  #startOver(): void {
+    this.position = 0
+    this.#last = undefined
+    this.#outdated.clear()
+    for (const known of this.#known.values()) known.revision = 0
+  }
+
+  async #restoreLost(): Promise<void> {
+    for (const [name, known] of this.#known) {
+      if (known.revision !== 0) continue
+      const revision = await this.#put(known.entry, this.#outdated.get(name) ?? 0)
+      if (revision === undefined) continue
+      this.#note('warn', `the catalog had lost changes to topic ${name}; restored them`)
+      this.#outdated.delete(name)
+      known.revision = revision
+    }
+  }
+
+  #take({ revision, value }: StoredValue): void {
+    const entry = this.#decode(value, revision)
+    if (entry === undefined) return
+    const known = this.#known.get(entry.name)
+    if (known !== undefined && revision <= known.revision) return
+    if (known !== undefined && entry.version < known.entry.version) {
+      this.#outdated.set(entry.name, revision)
+      known.revision = 0
+      return
+    }
+    this.#known.set(entry.name, { entry, revision })
+    this.onChange(entry)
+  }
+
+  #decode(value: Buffer, revision: number): TopicEntry | undefined {
+    let problem = 'is invalid'
+    try {
+      const entry = JSON.parse(value.toString()) as TopicEntry
+      if (entry.format === CATALOG_FORMAT && parseTopicName(entry.name) !== undefined) return entry
+      if (entry.format > CATALOG_FORMAT) problem = 'needs a newer tsq'
+    } catch {
+      // Reported below.
+    }
+    this.#note('error', `catalog revision ${revision} ${problem}, and is ignored`)
+    return undefined
+  }
+
+  #put(entry: TopicEntry, revision: number): Promise<number | undefined> {
+    const value = Buffer.from(JSON.stringify(entry))
+    return within(this.#clock, REQUEST_MS, this.#store.put(entry.name, value, revision))
+  }
+
+  /**
+   * Changes an entry by compare-and-set.
+   *
+   * @param edit changes a copy of the current entry, and returns whether to write it. It runs again after a conflict.
+   * @throws what `edit` throws, or without a response. The change may then still have been stored.
+   */
+  async update(name: TopicName, edit: (entry: TopicEntry) => boolean): Promise<void> {
+    for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts++) {
+      await this.refresh()
+      const entry = structuredClone(this.get(name)) ?? emptyEntry(name)
+      if (!edit(entry)) return
+      if ((await this.#put(entry, this.revisionOf(name))) === undefined) continue
+      while ((this.get(name)?.version ?? 0) < entry.version && conflicts++ < MAX_CONFLICTS) {
+        await this.refresh()
+      }
+      if (conflicts < MAX_CONFLICTS) return
+    }
+    throw new Error(`the catalog entry of topic ${name} keeps changing`)
+  }
+}

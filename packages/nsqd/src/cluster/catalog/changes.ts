@@ -1,0 +1,171 @@
+// The changes that can be made to a catalog entry. They only edit the entry.
+
+import { MAX_PARTITIONS, SETTINGS, type Written } from '@tsq/broker'
+import { type ChannelName, EPOCH_LIMIT, idPrefix } from '@tsq/protocol'
+
+import { channelIn, type Operation, type Scope, settingsOf, type TopicEntry } from './entry.ts'
+
+/** A log that misses more operations than this skips the older ones. */
+const MAX_OPERATIONS = 64
+const MAX_REQUESTS = 64
+const MAX_TOMBSTONES = 256
+/** These decide where a message goes and whether it is a duplicate. */
+export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
+
+export type Settings = Readonly<Record<string, Written>>
+
+/** Without `channel`, the change is to the topic. */
+export type Change =
+  | Operation
+  | { readonly kind: 'delete'; readonly channel?: ChannelName | undefined }
+  | { readonly kind: 'pause'; readonly channel?: ChannelName | undefined; readonly paused: boolean }
+  | { readonly kind: 'set'; readonly channel?: ChannelName | undefined; readonly values: Settings }
+  | {
+      readonly kind: 'create'
+      readonly channel?: ChannelName | undefined
+      /** Applied only if the channel is new. */
+      readonly start?: Operation | undefined
+    }
+
+/** The change conflicts with the topic's state, so repeating it will not help. */
+export class ChangeRefused extends Error {
+  override readonly name = 'ChangeRefused'
+}
+
+/** A topic or channel as one node has it. */
+export interface LocalScope {
+  readonly settings: Settings
+  readonly isPaused: boolean
+}
+
+export interface LocalChannel extends LocalScope {
+  readonly name: ChannelName
+}
+
+/** Starts a new version. Returns false if this request has been applied before. */
+export function beginChange(entry: TopicEntry, nowMs: number, requestId?: string): boolean {
+  if (requestId !== undefined) {
+    if (entry.requests.includes(requestId)) return false
+    entry.requests = [...entry.requests, requestId].slice(-MAX_REQUESTS)
+  }
+  entry.version = Math.max(entry.version + 1, Math.floor(nowMs))
+  return true
+}
+
+/** @throws {ChangeRefused} */
+export function applyChange(entry: TopicEntry, change: Change): void {
+  const { version } = entry
+  if (change.kind === 'delete') {
+    if (change.channel === undefined) deleteTopic(entry)
+    else deleteChannel(entry, change.channel)
+    return
+  }
+  const isNew = change.channel !== undefined && channelIn(entry, change.channel) === undefined
+  const scope = ensure(entry, change.channel)
+  switch (change.kind) {
+    case 'create':
+      if (isNew && change.start !== undefined) applyChange(entry, change.start)
+      break
+    case 'pause':
+      scope.paused = { value: change.paused, version }
+      break
+    case 'set':
+      if (entry.layout !== undefined) checkFixed(entry, change.values, change.channel)
+      for (const [name, value] of Object.entries(change.values)) {
+        scope.settings[name] = { value, version }
+      }
+      break
+    case 'empty':
+    case 'seek':
+      entry.operations = [...entry.operations, { value: change, version }].slice(-MAX_OPERATIONS)
+  }
+}
+
+function ensure(entry: TopicEntry, channel: ChannelName | undefined): Scope {
+  entry.created ??= entry.version
+  if (channel === undefined) return entry
+  let found = entry.channels.find(({ name }) => name === channel)
+  if (found === undefined) entry.channels.push((found = { name: channel, settings: {} }))
+  found.created ??= entry.version
+  return found
+}
+
+function deleteTopic(entry: TopicEntry): void {
+  entry.deleted = entry.version
+  entry.created = entry.paused = entry.layout = undefined
+  entry.settings = {}
+  entry.channels = []
+  entry.operations = []
+}
+
+function deleteChannel(entry: TopicEntry, name: ChannelName): void {
+  const others = entry.channels.filter((channel) => channel.name !== name)
+  const tombstones = others.filter(({ created }) => created === undefined)
+  entry.channels = [
+    ...others.filter(({ created }) => created !== undefined),
+    ...tombstones.slice(1 - MAX_TOMBSTONES),
+    { name, settings: {}, deleted: entry.version },
+  ]
+  entry.operations = entry.operations.filter(({ value }) => value.channel !== name)
+}
+
+function effective(settings: Settings, name: string): Written {
+  const row = SETTINGS.find((one) => one.name === name)!
+  return settings[name] ?? row.write(row.default)
+}
+
+function checkFixed(entry: TopicEntry, values: Settings, channel: string | undefined): void {
+  const current = settingsOf(entry)
+  for (const name of FIXED_SETTINGS) {
+    if (!Object.hasOwn(values, name) || (channel !== undefined && values[name] === null)) continue
+    if (effective(values, name) === effective(current, name)) continue
+    throw new ChangeRefused(
+      `${name}: is fixed at ${effective(current, name)} until the partitioned topic is deleted`,
+    )
+  }
+}
+
+/** Adds a channel that a node had before the topic was partitioned. */
+export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void {
+  const { order_by: _, ...values } = channel.settings
+  applyChange(entry, { kind: 'set', channel: channel.name, values })
+  applyChange(entry, { kind: 'pause', channel: channel.name, paused: channel.isPaused })
+}
+
+export interface Partitioning {
+  /** The new settings, with `partitions`. */
+  readonly values: Settings
+  /** The topic on the node that got the request. From now on the catalog alone decides. */
+  readonly local: LocalScope & { readonly channels: readonly LocalChannel[] }
+  /** An id that no node has used. */
+  readonly spareNodeId: number
+  /** The shard of each partition of the other topics. */
+  readonly usedShards: readonly number[]
+}
+
+/** @throws {ChangeRefused} */
+export function partition(entry: TopicEntry, plan: Partitioning): void {
+  const { local, spareNodeId, usedShards } = plan
+  const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
+  const orderBy = effective(values, 'order_by')
+  applyChange(entry, { kind: 'set', values })
+  applyChange(entry, { kind: 'pause', paused: local.isPaused })
+  for (const { name, settings } of local.channels) {
+    const own = settings['order_by'] ?? orderBy
+    if (own === orderBy) continue
+    throw new ChangeRefused(
+      `partitions: channel ${name} has order_by=${own}, but all channels must use the topic's order_by=${orderBy}`,
+    )
+  }
+  for (const channel of local.channels) addLocalChannel(entry, channel)
+  for (const channel of entry.channels) delete channel.settings['order_by']
+  const load = (shard: number): number => usedShards.filter((used) => used === shard).length
+  const shards = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
+    .toSorted((a, b) => load(a) - load(b))
+    .slice(0, Number(values['partitions']))
+  const partitions = shards.map((shard) => {
+    const epoch = EPOCH_LIMIT - 1 - (entry.partitionCount++ % EPOCH_LIMIT)
+    return { shard, idPrefix: idPrefix(spareNodeId, epoch) }
+  })
+  entry.layout = { generation: entry.version, partitions }
+}

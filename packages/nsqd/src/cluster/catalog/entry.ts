@@ -1,0 +1,102 @@
+// A topic's entry in the catalog, stored as JSON.
+//
+// Every change raises the entry's version and marks what it changed with it. A log records the version that it has applied, so it
+// applies each change once. Versions are Unix milliseconds unless that would not raise them.
+
+import type { Place, Written } from '@tsq/broker'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+export const CATALOG_FORMAT = 1
+
+export interface Versioned<T> {
+  readonly value: T
+  readonly version: number
+}
+
+/** What a topic and a channel have in common. */
+export interface Scope {
+  /** Absent while it does not exist. */
+  created?: number | undefined
+  /** The tombstone of its last deletion. */
+  deleted?: number | undefined
+  paused?: Versioned<boolean> | undefined
+  /** By name. `null` removes a node's override. */
+  settings: Record<string, Versioned<Written>>
+}
+
+export interface ChannelEntry extends Scope {
+  readonly name: ChannelName
+}
+
+export interface Partition {
+  readonly shard: number
+  /** Of its message ids. */
+  readonly idPrefix: number
+}
+
+export interface Layout {
+  /** The version that partitioned the topic. */
+  readonly generation: number
+  readonly partitions: readonly Partition[]
+}
+
+/** Something that a partitioned topic's logs do once. */
+export type Operation =
+  | { readonly kind: 'empty'; readonly channel?: ChannelName | undefined }
+  | {
+      readonly kind: 'seek'
+      readonly channel: ChannelName
+      readonly place: Place
+      /** For a message id: when it was published, which is the position in the other partitions. */
+      readonly publishedMs?: number | undefined
+      readonly keepsUnread: boolean
+    }
+
+export interface TopicEntry extends Scope {
+  readonly format: number
+  readonly name: TopicName
+  version: number
+  /** Every partition's stream has this version. */
+  confirmed: number
+  channels: ChannelEntry[]
+  /** Absent unless the topic is partitioned. */
+  layout?: Layout | undefined
+  /** How many partitions all generations have had. Makes their id prefixes differ. */
+  partitionCount: number
+  /** The latest ones, oldest first. */
+  operations: Versioned<Operation>[]
+  /** The ids of the latest requests, so that one sent to several nodes changes the entry once. */
+  requests: string[]
+}
+
+export function emptyEntry(name: TopicName): TopicEntry {
+  return {
+    format: CATALOG_FORMAT,
+    name,
+    version: 0,
+    confirmed: 0,
+    settings: {},
+    channels: [],
+    partitionCount: 0,
+    operations: [],
+    requests: [],
+  }
+}
+
+/** Undefined unless the channel exists. */
+export function channelIn(entry: TopicEntry | undefined, name: string): ChannelEntry | undefined {
+  return entry?.channels.find((one) => one.name === name && one.created !== undefined)
+}
+
+/** The settings that changed after a version, `null` for those removed. */
+export function settingsSince({ settings }: Scope, since: number): Record<string, Written> {
+  const changed = Object.entries(settings).filter(([, { version }]) => version > since)
+  return Object.fromEntries(changed.map(([name, { value }]) => [name, value]))
+}
+
+/** The settings that have a value. */
+export function settingsOf(scope: Scope): Record<string, Written> {
+  return Object.fromEntries(
+    Object.entries(settingsSince(scope, 0)).filter(([, value]) => value !== null),
+  )
+}

@@ -1,0 +1,124 @@
+import {
+  type Broker,
+  type CatalogHooks,
+  PublishFailure,
+  type Topic,
+  type TopicPart,
+  type TopicRouter,
+} from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import {
+  ALWAYS,
+  applyEntry,
+  isDeleted,
+  type MayDiscard,
+  NEVER,
+  UNLESS_USED_SINCE,
+} from './apply.ts'
+import type { Catalog } from './catalog.ts'
+import type { LocalChannel, Partitioning } from './changes.ts'
+import { channelIn, type TopicEntry } from './entry.ts'
+
+export interface LocalTopicsHost {
+  /** Undefined unless the topic is partitioned. */
+  routerOf(entry: TopicEntry): TopicRouter | undefined
+  /** Applies a topic's entry to the shards that this node leads, and joins their logs to the broker's topic. */
+  updateShards(name: TopicName): void
+}
+
+/** Keeps the broker's topics in line with the catalog. */
+export class LocalTopics implements CatalogHooks {
+  /** Whether the last attempt to read the catalog succeeded. */
+  isFollowing = false
+  readonly #broker: Broker
+  readonly #catalog: Catalog
+  readonly #host: LocalTopicsHost
+
+  constructor(broker: Broker, catalog: Catalog, host: LocalTopicsHost) {
+    this.#broker = broker
+    this.#catalog = catalog
+    this.#host = host
+  }
+
+  topicCreated(topic: Topic): void {
+    this.#update(topic.name, NEVER)
+  }
+
+  topicOpened(topic: Topic): void {
+    this.#update(topic.name, UNLESS_USED_SINCE)
+  }
+
+  catchUp(part: TopicPart): 'deleted' | undefined {
+    const entry = this.#catalog.get(part.name)
+    if (entry === undefined) return undefined
+    if (isDeleted(part, entry, UNLESS_USED_SINCE)) return 'deleted'
+    applyEntry(part, entry, UNLESS_USED_SINCE)
+    return undefined
+  }
+
+  /** Applies an entry that has just been read. */
+  entryChanged({ name }: TopicEntry): void {
+    // A topic that is not replicated takes publishes while this node is cut off from the catalog.
+    const isCurrent = this.#broker.find(name)?.isCopied === true || this.isFollowing
+    this.#update(name, isCurrent ? ALWAYS : UNLESS_USED_SINCE)
+  }
+
+  #update(name: TopicName, may: MayDiscard): void {
+    const entry = this.#catalog.get(name)
+    if (entry !== undefined) {
+      const topic = this.#broker.find(name)
+      if (topic !== undefined && isDeleted(topic.own, entry, may)) this.#broker.delete(name)
+      if (topic?.isExiting === false) {
+        topic.router = this.#host.routerOf(entry)
+        applyEntry(topic, entry, may)
+      } else if (entry.created !== undefined) {
+        this.#create(entry)
+      }
+    }
+    this.#host.updateShards(name)
+  }
+
+  /** A draining node, or one without its replica stream, gets the topic when it is next needed. */
+  #create({ name, layout }: TopicEntry): void {
+    try {
+      if (layout === undefined) this.#broker.topic(name)
+      else this.#broker.internalTopic(name)
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+    }
+  }
+
+  /** Consumers find a node by its topics, so every node must have the partitioned ones. */
+  createPartitioned(): void {
+    for (const entry of this.#catalog.entries) {
+      if (entry.layout !== undefined && !this.#broker.find(entry.name)) this.#create(entry)
+    }
+  }
+
+  /** The channels that a partitioned topic has only here, from before it was partitioned. */
+  unlistedChannels(entry: TopicEntry): LocalChannel[] {
+    const topic = entry.layout && this.#broker.find(entry.name)
+    if (topic === undefined) return []
+    return durableChannels(topic).filter(({ name }) => channelIn(entry, name) === undefined)
+  }
+
+  /** A topic's settings from every source, its channels and its pauses. */
+  describe(name: TopicName): Partitioning['local'] {
+    const topic = this.#broker.topic(name)
+    const { settings, own, from } = topic.settings.view()
+    const isSet = ([setting]: [string, unknown]): boolean =>
+      Object.hasOwn(own, setting) || Object.hasOwn(from, setting)
+    return {
+      settings: Object.fromEntries(Object.entries(settings).filter(isSet)),
+      isPaused: topic.isPaused,
+      channels: durableChannels(topic),
+    }
+  }
+}
+
+function durableChannels({ channels, settings }: Topic): LocalChannel[] {
+  return [...channels.values()]
+    .filter(({ isEphemeral }) => !isEphemeral)
+    .map(({ name, isPaused }) => ({ name, isPaused, settings: settings.view(name).own }))
+}

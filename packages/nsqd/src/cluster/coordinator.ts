@@ -1,0 +1,282 @@
+import path from 'node:path'
+
+import { type Broker, type Place, PublishFailure } from '@tsq/broker'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import type { HomeWorld } from '../replication/home/owned-home.ts'
+import type { OwnTopics } from '../replication/owners/own-topics.ts'
+import { NO_LEGACY } from '../replication/owners/owner.ts'
+import { pause, persist } from '../replication/persistence.ts'
+import { seekOf } from './catalog/apply.ts'
+import { Catalog } from './catalog/catalog.ts'
+import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
+import { channelIn, type TopicEntry } from './catalog/entry.ts'
+import { LocalTopics } from './catalog/local-topics.ts'
+import { within } from './deadline.ts'
+import { Forwarder } from './forwarding/forwarder.ts'
+import { Router, type RouterHost } from './forwarding/router.ts'
+import { Operations } from './operations.ts'
+import { Peers, type Status } from './peers/peers.ts'
+import { Requests } from './peers/requests.ts'
+import { POLL_MS, Shards } from './shards/shards.ts'
+import type { ClusterTransport } from './transport.ts'
+
+/** Without partitions, a node announces itself and polls the catalog once in this many seconds. */
+const IDLE_TICKS = 3
+/** How long a stopping node waits for the publishes that it has forwarded. */
+const FLUSH_MS = 5_000
+
+export interface CoordinatorWorld {
+  readonly broker: Broker
+  readonly transport: ClusterTransport
+  /** That of the nodes' own replica streams. */
+  readonly streams: HomeWorld
+  readonly own: OwnTopics
+  readonly dataPath: string
+}
+
+/** A node's part in the cluster's catalog and partitioned topics. */
+export class Coordinator implements RouterHost {
+  readonly catalog: Catalog
+  readonly operations: Operations
+  readonly peers: Peers
+  readonly shards: Shards
+  readonly #world: CoordinatorWorld
+  readonly #id: string
+  readonly #startMs: number
+  readonly #requests: Requests
+  readonly #topics: LocalTopics
+  readonly #routers = new Map<TopicName, Router>()
+  readonly #forwarders = new Map<number, Forwarder>()
+  /** Channels that a SUB is creating. */
+  readonly #creating = new Map<string, Promise<void>>()
+  readonly #stopping = new AbortController()
+  /** Whether any topic was ever partitioned. Shards are neither polled nor led before. */
+  #hasShards = false
+  /** Whether the own replica stream has yet to record a change to a partitioned topic. */
+  #isUnrecorded = false
+  #isFollowingUp = false
+
+  constructor(world: CoordinatorWorld) {
+    const { broker, transport, streams, own } = world
+    const { clock, random } = broker
+    this.#world = world
+    this.#id = Math.floor(random() * 2 ** 52).toString(16)
+    this.#startMs = clock.now()
+    const catalog = new Catalog(transport.catalog, clock, streams.note)
+    const peers = new Peers(transport.bus, clock, () => this.#status())
+    const requests = new Requests(transport.bus, broker, this.#id)
+    const topics = new LocalTopics(broker, catalog, {
+      routerOf: (entry) => this.#routerOf(entry),
+      updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
+    })
+    const shardWorld = {
+      ...streams,
+      homes: transport.shards,
+      role: 'shard',
+      broker,
+      catalog,
+      folder: path.join(world.dataPath, 'shards'),
+      statement: () => own.statement(NO_LEGACY),
+    } as const
+    this.shards = new Shards(shardWorld, peers, requests)
+    const { signal } = this.#stopping
+    const shared = { catalog, topics, peers, requests, random, signal }
+    this.operations = new Operations({ ...streams, ...shared })
+    this.catalog = catalog
+    this.peers = peers
+    this.#requests = requests
+    this.#topics = topics
+  }
+
+  /** Must finish before the replicated topics are opened. @throws the reason to stop. */
+  async readCatalog(signal: AbortSignal): Promise<void> {
+    const { broker, streams, own } = this.#world
+    await persist(
+      broker.clock,
+      signal,
+      () => this.catalog.refresh(),
+      (error) => streams.note('warn', `cannot read the catalog yet - ${error.message}`),
+    )
+    broker.catalog = this.#topics
+    own.catalogRevision = 0
+  }
+
+  /** Call once the replicated topics are open. */
+  start(): void {
+    this.catalog.onChange = (entry) => this.#entryChanged(entry)
+    for (const entry of this.catalog.entries) this.#entryChanged(entry)
+    this.peers.onStatus = ({ catalog }) => {
+      if (catalog > this.catalog.position) void this.#refresh()
+      for (const forwarder of this.#forwarders.values()) forwarder.statusChanged()
+    }
+    this.peers.start()
+    void this.#run()
+  }
+
+  #status(): Status {
+    const { broker, own } = this.#world
+    const intervalMs = this.#hasShards ? POLL_MS : IDLE_TICKS * POLL_MS
+    return {
+      id: this.#id,
+      address: own.statement(NO_LEGACY).http,
+      upMs: broker.clock.now() - this.#startMs,
+      intervalMs,
+      catalog: this.catalog.position,
+      isAvailable: this.shards.isAvailable,
+      isMoving: this.shards.isMoving,
+      shards: this.shards.status,
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#world.broker
+    for (let tick = 1; ; tick++) {
+      try {
+        await pause(clock, POLL_MS, this.#stopping.signal)
+      } catch {
+        return
+      }
+      try {
+        if (tick % IDLE_TICKS === 0) void this.#refresh()
+        if (this.#hasShards) this.#maintain()
+        if (this.#hasShards || tick % IDLE_TICKS === 0) this.peers.announce()
+      } catch (error) {
+        this.onDefect(error)
+      }
+    }
+  }
+
+  /** Other nodes' announcements trigger this, and a poll covers lost ones. */
+  async #refresh(): Promise<void> {
+    try {
+      await this.catalog.refresh()
+      this.#topics.isFollowing = true
+    } catch {
+      this.#topics.isFollowing = false
+    }
+  }
+
+  #maintain(): void {
+    this.#topics.createPartitioned()
+    const used = this.catalog.entries.flatMap(
+      ({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [],
+    )
+    this.shards.poll(used).catch((error: unknown) => this.onDefect(error))
+    void this.#followUp()
+  }
+
+  #entryChanged(entry: TopicEntry): void {
+    const { clock } = this.#world.broker
+    const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
+    this.#hasShards ||= entry.partitionCount > 0
+    this.#isUnrecorded ||= entry.layout !== undefined
+    try {
+      this.#routerOf(entry)
+      this.#topics.entryChanged(entry)
+    } catch (error) {
+      this.onDefect(error)
+    }
+    // By then the catalog's position includes the entry.
+    clock.soon(() => {
+      if (this.#stopping.signal.aborted) return
+      this.peers.announce()
+      if (isNewLayout && this.peers.others.length > 0) this.#maintain()
+      else void this.#followUp()
+    })
+  }
+
+  /** Adds this node's older channels to partitioned topics, then records in its replica stream how far it has applied the catalog. */
+  async #followUp(): Promise<void> {
+    if (this.#isFollowingUp) return
+    this.#isFollowingUp = true
+    const { broker, own } = this.#world
+    try {
+      do {
+        const { position, entries } = this.catalog
+        const isUnrecorded = this.#isUnrecorded
+        this.#isUnrecorded = false
+        for (const { name } of entries.filter((one) => this.#topics.unlistedChannels(one).length)) {
+          await this.catalog.update(name, (entry) => {
+            const channels = this.#topics.unlistedChannels(entry)
+            beginChange(entry, broker.clock.wallMs())
+            for (const channel of channels) addLocalChannel(entry, channel)
+            return channels.length > 0
+          })
+        }
+        own.catalogRevision = position
+        if (isUnrecorded) own.owned?.home.stateOwner()
+      } while (this.#isUnrecorded)
+    } catch {
+      // Tried again in a second.
+      this.#isUnrecorded = true
+    } finally {
+      this.#isFollowingUp = false
+    }
+  }
+
+  // ---- Routing --------------------------------------------------------------------------------------------------
+
+  #routerOf(entry: TopicEntry): Router | undefined {
+    const { name, layout } = entry
+    const known = this.#routers.get(name)
+    if (known?.generation === layout?.generation) return known
+    if (known !== undefined) known.isClosed = true
+    this.#routers.delete(name)
+    if (layout !== undefined) this.#routers.set(name, new Router(entry, layout, this))
+    return this.#routers.get(name)
+  }
+
+  refusal(): string | undefined {
+    return this.#world.broker.isDraining ? 'draining' : undefined
+  }
+
+  forwarderOf(shard: number): Forwarder {
+    let forwarder = this.#forwarders.get(shard)
+    if (forwarder === undefined) {
+      const world = { ...this.#world.streams, peers: this.peers, requests: this.#requests }
+      this.#forwarders.set(shard, (forwarder = new Forwarder(shard, world)))
+    }
+    return forwarder
+  }
+
+  leads(shard: number): boolean {
+    return this.shards.led.get(shard)?.takesPublishes === true
+  }
+
+  ensureChannel(topic: TopicName, channel: ChannelName, place?: Place): Promise<void> | undefined {
+    const entry = this.catalog.get(topic)!
+    if ((channelIn(entry, channel)?.created ?? Infinity) <= entry.confirmed) return undefined
+    const key = `${topic}/${channel}`
+    let creating = this.#creating.get(key)
+    if (creating !== undefined) return creating
+    const start = place && seekOf(this.#world.broker.find(topic)!, channel, place, false)
+    if (place !== undefined && start === undefined) {
+      throw new PublishFailure(`from: ${place.kind} not found on this node`)
+    }
+    const change: Change = { kind: 'create', channel, start }
+    creating = this.operations
+      .change(topic, change)
+      .catch((cause: unknown) => {
+        throw new PublishFailure((cause as Error).message, { cause })
+      })
+      .finally(() => this.#creating.delete(key))
+    this.#creating.set(key, creating)
+    return creating
+  }
+
+  onDefect(error: unknown): void {
+    this.#world.broker.onDefect(error)
+  }
+
+  // ---- Stopping -------------------------------------------------------------------------------------------------
+
+  /** Hands the shards over and waits for forwarded publishes. Clients are still served meanwhile. */
+  async handOver(): Promise<void> {
+    const { clock } = this.#world.broker
+    await this.shards.stop()
+    const flushed = Array.from(this.#forwarders.values(), (forwarder) => forwarder.flushed())
+    await within(clock, FLUSH_MS, Promise.all(flushed)).catch(() => undefined)
+    this.#stopping.abort(new Error('nsqd stops'))
+  }
+}

@@ -1,0 +1,84 @@
+// Hot: the leader's side of forwarding.
+
+import { type AckWaiter, PublishFailure, TopicFull, type TopicPart } from '@tsq/broker'
+
+import { BatchReader, DUPLICATE, KIND, type Refusal, RESULT_BYTES, type Target } from './batch.ts'
+
+type Intake = TopicPart['intake']
+
+/**
+ * Appends a forwarded batch, and resolves to the response once the stream has its messages and the originals of its duplicates.
+ *
+ * @param find returns undefined if the target has been deleted. If it throws, nothing has been appended.
+ * @throws {PublishFailure} if the outcome is unknown.
+ */
+export async function appendBatch(
+  batch: Buffer,
+  find: (target: Target) => TopicPart | undefined,
+): Promise<Buffer> {
+  const targets: { readonly target: Target; readonly part: TopicPart | undefined }[] = []
+  let count = 0
+  for (const reader = new BatchReader(batch); reader.next();) {
+    if (reader.kind !== KIND.target) count += 1
+    else targets.push({ target: reader.target(), part: find(reader.target()) })
+  }
+  const results = Buffer.allocUnsafe(count * RESULT_BYTES)
+  const refusals: Refusal[] = []
+  /** After one refusal, the sender's later messages get the same. */
+  const refused = new Map<number, number>()
+  /** For each log, the first message to wait for. */
+  const awaited = new Map<TopicPart, number>()
+  let index = -1
+  let at = 0
+  for (const reader = new BatchReader(batch); reader.next();) {
+    if (reader.kind === KIND.target) {
+      index += 1
+      continue
+    }
+    let result = refused.get(reader.sender) ?? DUPLICATE
+    try {
+      const { target, part } = targets[index]!
+      if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
+        if (part === undefined) throw new PublishFailure('the topic was deleted')
+        const next = part.endSequence
+        const from = publish(part.intake, target, batch, reader)
+        if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
+        if (part.endSequence > next) result = next
+      }
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+      result = -refusals.push({ reason: error.message, isFull: error instanceof TopicFull })
+      refused.set(reader.sender, result)
+    }
+    at = results.writeDoubleBE(result, at)
+  }
+  await Promise.all(
+    Array.from(awaited, ([{ intake, endSequence }, from]) => stored(intake, from, endSequence)),
+  )
+  return Buffer.concat([results, Buffer.from(JSON.stringify(refusals))])
+}
+
+function publish(intake: Intake, { channel }: Target, batch: Buffer, message: BatchReader): number {
+  const { start, end, delayMs } = message
+  const hasHeaders = message.kind === KIND.headed
+  if (channel !== undefined) {
+    return intake.publishFor(channel, batch.subarray(start, end), hasHeaders)
+  }
+  return hasHeaders
+    ? intake.publishWithHeaders(batch, start, end, delayMs)
+    : intake.publish(batch, start, end, delayMs)
+}
+
+function stored(intake: Intake, from: number, to: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const waiter: AckWaiter = {
+      acked: () => {
+        const outcome = intake.outcomeOf(from, to)
+        if (outcome === 'pending') intake.awaitAck(waiter)
+        else if (outcome === 'acknowledged') resolve()
+        else reject(outcome)
+      },
+    }
+    waiter.acked()
+  })
+}

@@ -1,0 +1,198 @@
+// Hot: gathers the messages for one shard.
+
+import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
+
+import type { Leader, Peers } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { NotDelivered } from '../transport.ts'
+import {
+  BatchWriter,
+  MESSAGE_HEADER_BYTES,
+  type MessageKind,
+  type Refusal,
+  RESULT_BYTES,
+} from './batch.ts'
+
+/** With more waiting for one shard, publishes are refused. */
+const MAX_WAITING_BYTES = 32 * 1024 * 1024
+const MAX_BATCH_BYTES = 256 * 1024
+/** Before a batch that was not delivered is sent again, unless a new leader announces itself sooner. */
+const RESEND_MS = 100
+/** How much longer than the quorum timeout the leader gets for its response. */
+const RESPONSE_MARGIN_MS = 3_000
+
+/** One connection's publishes to one topic, which it numbers itself. */
+export interface Sender {
+  /** Unique within this process. */
+  readonly id: number
+  /** The first message that failed; Infinity if none has. */
+  readonly failedNumber: number
+  /** @param sequence in the partition's log; 0 for a duplicate. */
+  stored(number: number, sequence: number): void
+  failed(number: number, failure: PublishFailure): void
+  /** Called after the messages of a batch have been reported. */
+  wake(): void
+}
+
+class Batch {
+  readonly writer = new BatchWriter()
+  /** One element for each message. */
+  readonly senders: Sender[] = []
+  readonly numbers: number[] = []
+  readonly offsets: number[] = []
+  readonly sinceMs: number
+  onDone: (() => void) | undefined
+
+  constructor(sinceMs: number) {
+    this.sinceMs = sinceMs
+  }
+}
+
+export interface ForwarderWorld {
+  readonly clock: Clock
+  readonly peers: Peers
+  readonly requests: Requests
+  readonly quorumTimeoutMs: number
+}
+
+/**
+ * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect is sent
+ * again. One with an unknown outcome fails, since sending it again could store it twice.
+ */
+export class Forwarder {
+  readonly #shard: number
+  readonly #world: ForwarderWorld
+  readonly #batchBytes: number
+  /** The last one takes new messages. */
+  readonly #waiting: Batch[] = []
+  #waitingBytes = 0
+  #current: Batch | undefined
+  #isSending = false
+  #onLeaderChange: (() => void) | undefined
+
+  constructor(shard: number, world: ForwarderWorld) {
+    this.#shard = shard
+    this.#world = world
+    this.#batchBytes = Math.min(MAX_BATCH_BYTES, world.requests.fragmentBytes)
+  }
+
+  /** Resolves once the messages that were added so far are stored or have failed. */
+  flushed(): Promise<void> {
+    const last = this.#waiting.at(-1) ?? this.#current
+    return new Promise((resolve) => (last === undefined ? resolve() : (last.onDone = resolve)))
+  }
+
+  /** Copies the message. @throws {PublishFailure} */
+  add(
+    sender: Sender,
+    number: number,
+    target: Buffer,
+    kind: MessageKind,
+    delayMs: number,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    if (this.#waitingBytes > MAX_WAITING_BYTES) {
+      throw new PublishFailure(`too much waits for the leader of shard ${this.#shard}`)
+    }
+    let batch = this.#waiting.at(-1)
+    const bytes = target.length + MESSAGE_HEADER_BYTES + end - start
+    if (batch === undefined || batch.writer.length + bytes > this.#batchBytes) {
+      this.#waiting.push((batch = new Batch(this.#world.clock.now())))
+    }
+    const { writer } = batch
+    this.#waitingBytes -= writer.length
+    batch.offsets.push(writer.add(target, kind, sender.id, delayMs, source, start, end))
+    this.#waitingBytes += writer.length
+    batch.senders.push(sender)
+    batch.numbers.push(number)
+    if (this.#isSending) return
+    this.#isSending = true
+    this.#world.clock.soon(() => void this.#sendAll())
+  }
+
+  /** Must be called when a node has announced itself. */
+  statusChanged(): void {
+    this.#onLeaderChange?.()
+  }
+
+  async #sendAll(): Promise<void> {
+    for (let batch = this.#waiting.shift(); batch !== undefined; batch = this.#waiting.shift()) {
+      this.#current = batch
+      this.#waitingBytes -= batch.writer.length
+      const { senders, numbers } = batch
+      try {
+        report(batch, await this.#deliver(batch))
+      } catch (cause) {
+        const failure = new PublishFailure((cause as Error).message, { cause })
+        senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
+      }
+      for (const sender of senders) sender.wake()
+      batch.onDone?.()
+    }
+    this.#current = undefined
+    this.#isSending = false
+  }
+
+  async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {
+    const { clock, peers, quorumTimeoutMs } = this.#world
+    let reason = 'it has no leader'
+    do {
+      const leader = peers.leaderOf(this.#shard)
+      if (leader?.isServing === true) {
+        for (let i = 0; i < senders.length; i++) {
+          if (numbers[i]! > senders[i]!.failedNumber) writer.withdraw(offsets[i]!)
+        }
+        try {
+          return await this.#send(leader, writer.bytes)
+        } catch (error) {
+          reason = (error as Error).message
+          if (!(error instanceof NotDelivered)) break
+        }
+      }
+      await this.#pause(leader)
+    } while (clock.now() - sinceMs < quorumTimeoutMs)
+    throw new Error(`not confirmed by shard ${this.#shard}: ${reason}`)
+  }
+
+  /** Stops waiting once the leader has fallen silent and another has taken over. */
+  #send({ node, term }: Leader, body: Buffer): Promise<Buffer> {
+    const { peers, requests, quorumTimeoutMs } = this.#world
+    return new Promise((resolve, reject) => {
+      const timeoutMs = quorumTimeoutMs + RESPONSE_MARGIN_MS
+      requests.send(node.id, 'publish', this.#shard, body, timeoutMs).then(resolve, reject)
+      this.#onLeaderChange = (): void => {
+        const isReplaced = (peers.leaderOf(this.#shard)?.term ?? 0) > term
+        // After a handover the former leader's response may still be on its way.
+        if (isReplaced && !peers.all.some(({ id }) => id === node.id))
+          reject(new Error('its leader has changed'))
+      }
+    })
+  }
+
+  #pause(tried: Leader | undefined): Promise<void> {
+    const { clock, peers } = this.#world
+    return new Promise((resolve) => {
+      const cancel = clock.after(RESEND_MS, resolve)
+      this.#onLeaderChange = (): void => {
+        const leader = peers.leaderOf(this.#shard)
+        if (leader?.isServing !== true || (tried?.isServing && leader.term === tried.term)) return
+        cancel()
+        resolve()
+      }
+    })
+  }
+}
+
+function report({ senders, numbers }: Batch, response: Buffer): void {
+  const end = senders.length * RESULT_BYTES
+  const failures = (JSON.parse(response.toString('utf8', end)) as Refusal[]).map(
+    ({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)),
+  )
+  for (let i = 0; i < senders.length; i++) {
+    const result = response.readDoubleBE(i * RESULT_BYTES)
+    if (result < 0) senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
+    else senders[i]!.stored(numbers[i]!, result)
+  }
+}

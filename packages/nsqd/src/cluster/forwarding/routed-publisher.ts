@@ -1,0 +1,167 @@
+// Hot: every publish to a partitioned topic goes through here.
+
+import {
+  type AckWaiter,
+  type Publisher,
+  PublishFailure,
+  type PublishOutcome,
+  type Receipt,
+} from '@tsq/broker'
+import {
+  type ChannelName,
+  HEADERS_LENGTH_BYTES,
+  MESSAGE_ID_BYTES,
+  readUint32,
+  type TopicName,
+  writeMessageId,
+} from '@tsq/protocol'
+
+import { DUPLICATE, KIND, type MessageKind } from './batch.ts'
+import type { Forwarder, Sender } from './forwarder.ts'
+
+const SIZE_BYTES = 4
+const PENDING = -1
+/** Results that were reported are dropped once there are this many. */
+const KEPT_RESULTS = 1_024
+
+export interface Route {
+  readonly forwarder: Forwarder
+  readonly idPrefix: number
+}
+
+/** What a publisher needs of its topic's router. */
+export interface Routes {
+  readonly name: TopicName
+  readonly isClosed: boolean
+  readonly refusal: string | undefined
+  readonly target: Buffer
+  targetFor(channel: ChannelName): Buffer
+  routeOf(source: Buffer, headers: number, body: number, end: number): Route
+  onDefect(error: unknown): void
+}
+
+let lastId = 0
+
+/** One connection's publishes to a partitioned topic. It numbers them itself, and has the methods of a log's `Intake`. */
+export class RoutedPublisher implements Publisher, Sender {
+  readonly id = (lastId = (lastId + 1) >>> 0)
+  readonly name: TopicName
+  readonly intake = this
+  failedNumber = Infinity
+  readonly #routes: Routes
+  /** For each message from `#firstNumber` on: its result, and the id prefix of its partition. */
+  readonly #results: number[] = []
+  readonly #idPrefixes: number[] = []
+  #firstNumber = 1
+  /** Messages below are stored. */
+  #storedNumber = 1
+  #failure: PublishFailure | undefined
+  #waiter: AckWaiter | undefined
+
+  constructor(routes: Routes) {
+    this.name = routes.name
+    this.#routes = routes
+  }
+
+  get isStale(): boolean {
+    return this.#routes.isClosed
+  }
+
+  get endSequence(): number {
+    return this.#firstNumber + this.#results.length
+  }
+
+  publish(source: Buffer, start: number, end: number, delayMs: number): number {
+    return this.#forward(this.#routes.target, KIND.plain, source, start, end, delayMs)
+  }
+
+  publishWithHeaders(source: Buffer, start: number, end: number, delayMs: number): number {
+    return this.#forward(this.#routes.target, KIND.headed, source, start, end, delayMs)
+  }
+
+  publishMany(source: Buffer, start: number, count: number): number {
+    const first = this.endSequence
+    for (let i = 0, at = start; i < count; i++) {
+      const body = at + SIZE_BYTES
+      at = body + readUint32(source, at)
+      this.publish(source, body, at, 0)
+    }
+    return first
+  }
+
+  publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean): number {
+    const kind = hasHeaders ? KIND.headed : KIND.plain
+    return this.#forward(this.#routes.targetFor(channel), kind, message, 0, message.length, 0)
+  }
+
+  #forward(
+    target: Buffer,
+    kind: MessageKind,
+    source: Buffer,
+    start: number,
+    end: number,
+    delayMs: number,
+  ): number {
+    if (this.#failure !== undefined) throw this.#failure
+    const { refusal } = this.#routes
+    if (refusal !== undefined) throw new PublishFailure(refusal)
+    const headers = kind === KIND.headed ? start + HEADERS_LENGTH_BYTES : start
+    const body = kind === KIND.headed ? headers + source.readUInt16BE(start) : start
+    const { forwarder, idPrefix } = this.#routes.routeOf(source, headers, body, end)
+    const number = this.endSequence
+    forwarder.add(this, number, target, kind, delayMs, source, start, end)
+    this.#results.push(PENDING)
+    this.#idPrefixes.push(idPrefix)
+    return number
+  }
+
+  /** Must be asked in ascending order. The receipts of messages before `from` are forgotten. */
+  outcomeOf(from: number, to: number): PublishOutcome {
+    const reported = Math.min(from, this.#storedNumber) - this.#firstNumber
+    if (reported >= KEPT_RESULTS && 2 * reported >= this.#results.length) {
+      this.#results.splice(0, reported)
+      this.#idPrefixes.splice(0, reported)
+      this.#firstNumber += reported
+    }
+    if (this.failedNumber < to) return this.#failure!
+    return to <= this.#storedNumber ? 'acknowledged' : 'pending'
+  }
+
+  awaitAck(waiter: AckWaiter): void {
+    this.#waiter = waiter
+  }
+
+  receiptOf(number: number): Receipt | undefined {
+    const sequence = this.#results[number - this.#firstNumber]!
+    if (sequence === DUPLICATE) return undefined
+    const id = Buffer.allocUnsafe(MESSAGE_ID_BYTES)
+    writeMessageId(id, 0, this.#idPrefixes[number - this.#firstNumber]!, sequence)
+    return { id: id.toString('latin1'), sequence }
+  }
+
+  // ---- What the forwarders report -------------------------------------------------------------------------------
+
+  stored(number: number, sequence: number): void {
+    const results = this.#results
+    results[number - this.#firstNumber] = sequence
+    while ((results[this.#storedNumber - this.#firstNumber] ?? PENDING) !== PENDING) {
+      this.#storedNumber += 1
+    }
+  }
+
+  failed(number: number, failure: PublishFailure): void {
+    if (number >= this.failedNumber) return
+    this.failedNumber = number
+    this.#failure = failure
+  }
+
+  wake(): void {
+    const waiter = this.#waiter
+    this.#waiter = undefined
+    try {
+      waiter?.acked()
+    } catch (error) {
+      this.#routes.onDefect(error)
+    }
+  }
+}

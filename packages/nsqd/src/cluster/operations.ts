@@ -1,0 +1,147 @@
+import { type Clock, hasLetters } from '@tsq/broker'
+import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
+
+import type { Homes } from '../replication/home/homes.ts'
+import type { OwnerStatement } from '../replication/owners/owner.ts'
+import { allOwners } from '../replication/owners/owners.ts'
+import type { Catalog } from './catalog/catalog.ts'
+import {
+  applyChange,
+  beginChange,
+  type Change,
+  ChangeRefused,
+  partition,
+  type Partitioning,
+} from './catalog/changes.ts'
+import type { LocalTopics } from './catalog/local-topics.ts'
+import { Deadline } from './deadline.ts'
+import type { Peers } from './peers/peers.ts'
+import { encodeJson, type Requests } from './peers/requests.ts'
+import type { SyncRequest } from './shards/shards.ts'
+
+/** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
+const WRITE_MS = 8_000
+const SYNC_MS = 3_000
+
+export interface OperationsWorld {
+  readonly clock: Clock
+  readonly random: () => number
+  readonly quorumTimeoutMs: number
+  readonly signal: AbortSignal
+  readonly catalog: Catalog
+  readonly topics: LocalTopics
+  readonly peers: Peers
+  readonly requests: Requests
+  /** The nodes' own replica streams. */
+  readonly homes: Homes
+}
+
+/** Changes a topic in the whole cluster. */
+export class Operations {
+  readonly #world: OperationsWorld
+
+  constructor(world: OperationsWorld) {
+    this.#world = world
+  }
+
+  /**
+   * Resolves once the catalog and this node have the change, and the stream of every partition too.
+   *
+   * @param requestId makes a request that is sent to several nodes count once.
+   * @throws {ChangeRefused}, or another error if time ran out. The change may then still take effect.
+   */
+  async change(name: TopicName, change: Change, requestId = this.#newRequestId()): Promise<void> {
+    const { catalog, clock, quorumTimeoutMs, signal } = this.#world
+    const before = catalog.get(name)?.layout
+    const values = change.kind === 'set' ? change.values : {}
+    const isPartitioning = before === undefined && Boolean(values['partitions'])
+    const limitMs = before === undefined && !isPartitioning ? WRITE_MS : quorumTimeoutMs
+    const deadline = new Deadline(clock, limitMs, signal)
+    const write = async (): Promise<void> => {
+      const plan = isPartitioning ? await this.#plan(name, values) : undefined
+      await catalog.update(name, (entry) => {
+        if (!beginChange(entry, clock.wallMs(), requestId)) return false
+        if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
+        else applyChange(entry, change)
+        return true
+      })
+    }
+    await deadline.retry(write, (error) => error instanceof ChangeRefused)
+    await this.#confirm(name, deadline, before?.partitions.map(({ shard }) => shard) ?? [])
+  }
+
+  #newRequestId(): string {
+    return Math.floor(this.#world.random() * 2 ** 52).toString(36)
+  }
+
+  async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
+    const { catalog, homes, topics } = this.#world
+    if (hasLetters(name)) {
+      throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
+    }
+    const statements = (await allOwners(homes)).map(({ statement }) => statement)
+    const old = statements.filter((one) => takesPublishes(one) && one.catalog === undefined)
+    if (old.length > 0) {
+      const nodes = old.map(({ node }) => node).join(', ')
+      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
+    }
+    const usedIds = new Set(statements.flatMap(({ epochs }) => Object.keys(epochs).map(Number)))
+    let spareNodeId = NODE_ID_LIMIT - 1
+    while (spareNodeId > 0 && usedIds.has(spareNodeId)) spareNodeId -= 1
+    const usedShards = catalog.entries.flatMap(
+      ({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [],
+    )
+    return { values, local: topics.describe(name), spareNodeId, usedShards }
+  }
+
+  /** @param formerShards those of a topic that may have just been deleted. */
+  async #confirm(name: TopicName, deadline: Deadline, formerShards: number[]): Promise<void> {
+    const { catalog } = this.#world
+    const { layout, confirmed } = catalog.get(name)!
+    if (layout !== undefined && confirmed < layout.generation) {
+      const revision = catalog.revisionOf(name)
+      await deadline.retry(() => this.#checkNodesHave(revision))
+      // They have added the channels that only they had.
+      await deadline.retry(() => catalog.refresh())
+    }
+    const { version } = catalog.get(name)!
+    const shards = layout?.partitions.map(({ shard }) => shard) ?? formerShards
+    await Promise.all(
+      shards.map((shard) => deadline.retry(() => this.#sync(shard, { topic: name, version }))),
+    )
+    if (layout === undefined) return
+    await deadline.retry(async () => {
+      await catalog.update(name, (entry) => {
+        const isNews = entry.confirmed < version
+        entry.confirmed = version
+        return isNews
+      })
+      if (catalog.get(name)!.confirmed < version) await catalog.refresh()
+    })
+  }
+
+  /** A node that does not know of the partitions would store publishes in its own log. */
+  async #checkNodesHave(revision: number): Promise<void> {
+    const behind = (await allOwners(this.#world.homes))
+      .map(({ statement }) => statement)
+      .filter((one) => takesPublishes(one) && (one.catalog ?? 0) < revision)
+    if (behind.length === 0) return
+    throw new Error(`waiting for ${behind.map(({ node }) => node).join(', ')} to apply it`)
+  }
+
+  async #sync(shard: number, request: SyncRequest): Promise<void> {
+    const { peers, requests } = this.#world
+    const leader = peers.leaderOf(shard)
+    if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
+    try {
+      await requests.send(leader.node.id, 'sync', shard, encodeJson(request), SYNC_MS)
+    } catch (cause) {
+      throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
+    }
+  }
+}
+
+/** Whether the stream's node may be running: it has neither stopped nor been fenced by an adopter. */
+function takesPublishes({ from, waitMs }: OwnerStatement): boolean {
+  return from === undefined && waitMs === undefined
+}

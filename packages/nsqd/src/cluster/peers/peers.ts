@@ -1,0 +1,106 @@
+import type { Clock } from '@tsq/broker'
+
+import type { Bus } from '../transport.ts'
+
+const SUBJECT = 'status'
+/** A node counts as gone after this many missed announcements. */
+const MISSED_LIMIT = 3
+
+/** What a node announces. It steers requests and balancing, and decides nothing that safety depends on. */
+export interface Status {
+  /** Random for each process. */
+  readonly id: string
+  /** Its HTTP address. */
+  readonly address: string
+  readonly upMs: number
+  /** Until its next announcement. */
+  readonly intervalMs: number
+  /** How far it has read the catalog. */
+  readonly catalog: number
+  /** Whether it takes on shards. It does not while it drains or stops, or with a failing disk. */
+  readonly isAvailable: boolean
+  /** Whether it is handing a shard over. */
+  readonly isMoving: boolean
+  readonly shards: readonly ShardStatus[]
+}
+
+export interface ShardStatus {
+  readonly shard: number
+  /** 0 while it is being claimed. */
+  readonly term: number
+  readonly isServing: boolean
+}
+
+export interface Leader extends ShardStatus {
+  readonly node: Status
+}
+
+/** The other nodes of the cluster, as they last announced themselves. */
+export class Peers {
+  /** A node has announced itself. That may be this one. */
+  onStatus: (status: Status) => void = () => undefined
+  readonly #bus: Bus
+  readonly #clock: Clock
+  readonly #own: () => Status
+  readonly #heard = new Map<string, { readonly status: Status; readonly untilMs: number }>()
+  #last: Status | undefined
+
+  constructor(bus: Bus, clock: Clock, own: () => Status) {
+    this.#bus = bus
+    this.#clock = clock
+    this.#own = own
+  }
+
+  start(): void {
+    this.#bus.subscribe(SUBJECT, (body) => {
+      const status = parseStatus(body)
+      if (status === undefined || status.id === this.self.id) return
+      const isNew = !this.others.some(({ id }) => id === status.id)
+      const untilMs = this.#clock.now() + MISSED_LIMIT * status.intervalMs
+      this.#heard.set(status.id, { status, untilMs })
+      if (isNew) this.announce()
+      this.onStatus(status)
+    })
+    this.announce()
+  }
+
+  announce(): void {
+    this.#last = this.#own()
+    this.#bus.publish(SUBJECT, Buffer.from(JSON.stringify(this.#last)))
+    this.onStatus(this.#last)
+  }
+
+  /** This node's last announcement. */
+  get self(): Status {
+    return (this.#last ??= this.#own())
+  }
+
+  get others(): Status[] {
+    const now = this.#clock.now()
+    for (const [id, { untilMs }] of this.#heard) if (untilMs <= now) this.#heard.delete(id)
+    return Array.from(this.#heard.values(), ({ status }) => status)
+  }
+
+  get all(): Status[] {
+    return [this.self, ...this.others]
+  }
+
+  /** The node with the highest term of the shard. */
+  leaderOf(shard: number): Leader | undefined {
+    let leader: Leader | undefined
+    for (const node of this.all) {
+      const led = node.shards.find((one) => one.shard === shard)
+      if (led !== undefined && led.term > (leader?.term ?? 0)) leader = { ...led, node }
+    }
+    return leader
+  }
+}
+
+function parseStatus(body: Buffer): Status | undefined {
+  try {
+    const status = JSON.parse(body.toString()) as Status
+    return typeof status.id === 'string' && Array.isArray(status.shards) ? status : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,122 @@
+// A planned change of leader. The successor reads the stream while the leader still serves, so publishes wait only for the rest.
+//
+//   leader                              successor
+//   prepare(end) ─────────────────────► reads ahead      repeated until it has caught up
+//   stops delivering, answers batches
+//   checkpoints and releases
+//   take(last, term) ─────────────────► claims, reads the rest, announces itself
+
+import type { Clock } from '@tsq/broker'
+
+import { within } from '../deadline.ts'
+import { encodeJson, type Requests } from '../peers/requests.ts'
+import type { LedShard } from './led-shard.ts'
+import { LocalCopy } from './local-copy.ts'
+import type { ShardWorld } from './world.ts'
+
+/** The successor responds after this long even if it is still reading. */
+const READ_MS = 1_000
+const REQUEST_MS = 3_000
+/** A successor that reads the newest records within this time has caught up. */
+const CAUGHT_UP_MS = 200
+/** What a successor has read is dropped when the leader has been silent for this long. */
+const ABANDONED_MS = 30_000
+
+export interface Prepare {
+  readonly key: string
+  readonly end: number
+}
+
+export interface Take {
+  readonly key: string
+  readonly last: number
+  readonly term: number
+}
+
+/** Lets the successor read ahead. Returns whether it caught up before `isOver`. */
+export async function prepareSuccessor(
+  { clock, requests }: { readonly clock: Clock; readonly requests: Requests },
+  led: LedShard,
+  successor: string,
+  isOver: () => boolean,
+): Promise<boolean> {
+  while (led.state === 'serving' && !isOver()) {
+    const startMs = clock.now()
+    const body = encodeJson({ key: led.copy.key, end: led.lastRecord + 1 } satisfies Prepare)
+    try {
+      await requests.send(successor, 'prepare', led.shard, body, REQUEST_MS)
+    } catch {
+      return false
+    }
+    if (clock.now() - startMs < CAUGHT_UP_MS) return true
+  }
+  return false
+}
+
+/** Releases the shard and tells the successor. If that is lost, the nodes' polls find the released shard. */
+export async function handOver(
+  requests: Requests,
+  led: LedShard,
+  successor: string | undefined,
+): Promise<void> {
+  await led.release()
+  if (successor === undefined || !led.isReleased) return
+  const take: Take = { key: led.copy.key, last: led.lastRecord, term: led.term }
+  await requests.send(successor, 'take', led.shard, encodeJson(take), REQUEST_MS).catch(() => {})
+}
+
+interface Prepared {
+  readonly copy: LocalCopy
+  atMs: number
+}
+
+/** The successor's side: the shards that it is reading ahead. */
+export class ReadAhead {
+  readonly #world: ShardWorld
+  readonly #prepared = new Map<number, Prepared>()
+
+  constructor(world: ShardWorld) {
+    this.#world = world
+  }
+
+  /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
+  async prepare(shard: number, { key, end }: Prepare): Promise<void> {
+    const { clock } = this.#world
+    const prepared = this.#find(shard, key) ?? {
+      copy: new LocalCopy(shard, key, this.#world),
+      atMs: 0,
+    }
+    this.#prepared.set(shard, prepared)
+    prepared.atMs = clock.now()
+    let failure: Error | undefined
+    const reading = prepared.copy.readAhead(end).catch((error: unknown) => {
+      failure = error as Error
+    })
+    await within(clock, READ_MS, reading).catch(() => undefined)
+    if (failure === undefined) return
+    if (this.#prepared.get(shard) === prepared) this.#drop(shard)
+    throw failure
+  }
+
+  /** What was read of the shard so far, or a new copy. */
+  take(shard: number, key: string): LocalCopy {
+    const copy = this.#find(shard, key)?.copy
+    this.#prepared.delete(shard)
+    return copy ?? new LocalCopy(shard, key, this.#world)
+  }
+
+  dropAbandoned(olderThanMs = ABANDONED_MS): void {
+    const now = this.#world.clock.now()
+    for (const [shard, { atMs }] of this.#prepared) if (now - atMs >= olderThanMs) this.#drop(shard)
+  }
+
+  #find(shard: number, key: string): Prepared | undefined {
+    if (this.#prepared.get(shard)?.copy.key !== key) this.#drop(shard)
+    return this.#prepared.get(shard)
+  }
+
+  #drop(shard: number): void {
+    this.#prepared.get(shard)?.copy.close()
+    this.#prepared.delete(shard)
+  }
+}

@@ -1,0 +1,271 @@
+import { hasLetters, type Leadership, ShardTopics, TimeSlicer, type TopicPart } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import { OwnedHome } from '../../replication/home/owned-home.ts'
+import { KeptTopics } from '../../replication/letting-go/kept-topics.ts'
+import type { Claim } from '../../replication/owners/claim.ts'
+import { ALWAYS, applyEntry, isDeleted, NEVER, UNLESS_USED_SINCE } from '../catalog/apply.ts'
+import { appendBatch } from '../forwarding/append.ts'
+import type { Target } from '../forwarding/batch.ts'
+import { NotDelivered } from '../transport.ts'
+import type { LocalCopy } from './local-copy.ts'
+import type { ShardWorld } from './world.ts'
+
+/** How long a leader may deliver after it sent a record that was then acknowledged. No other node claims the shard sooner. */
+export const LEASE_MS = 4_000
+/** How long a handover waits for the messages in flight to be finished. The others are redelivered. */
+const CONSUMER_WAIT_MS = 1_000
+const CHECK_MS = 5
+
+/**
+ * restoring ─► serving ─► finishing (no deliveries) ─► closing (no publishes either) ─► ended
+ *
+ * A lost stream or a storage failure ends the term from any state.
+ */
+export type ShardState = 'restoring' | 'serving' | 'finishing' | 'closing' | 'ended'
+
+/** One term of this node as the leader of a shard. It sends heartbeats from the claim on. */
+export class LedShard implements Leadership {
+  readonly shard: number
+  readonly copy: LocalCopy
+  state: ShardState = 'restoring'
+  /** Whether the term ended by {@link release}, so that no lease remains. */
+  isReleased = false
+  /** Called when {@link state} has changed. */
+  onChange: () => void = () => undefined
+  readonly #world: ShardWorld
+  readonly #claim: Claim
+  readonly #stream: OwnedHome
+  readonly #slicer: TimeSlicer
+  #topics: ShardTopics | undefined
+  #hasFailed = false
+  #isDeliveryHeld = false
+  #openBatches = 0
+
+  constructor(world: ShardWorld, copy: LocalCopy, claim: Claim) {
+    this.shard = copy.shard
+    this.copy = copy
+    this.#world = world
+    this.#claim = claim
+    this.#slicer = new TimeSlicer(world.clock)
+    this.#stream = new OwnedHome(world, claim, () => world.statement())
+    this.#stream.onLost = () => this.end('another node has taken over')
+    this.#stream.onRecord = () => {
+      if (!this.#isDeliveryHeld) return
+      this.#isDeliveryHeld = false
+      this.#topics?.resumeDelivery()
+    }
+  }
+
+  get term(): number {
+    return this.#claim.term.number
+  }
+
+  get lastRecord(): number {
+    return this.#stream.home.last
+  }
+
+  get takesPublishes(): boolean {
+    return this.state === 'serving' || this.state === 'finishing'
+  }
+
+  get #hasLease(): boolean {
+    const sinceMs = this.#world.clock.now() - this.#stream.home.lastConfirmedMs
+    return sinceMs < LEASE_MS && !this.#hasFailed
+  }
+
+  get mayDeliver(): boolean {
+    if (this.state === 'serving' && this.#hasLease) return true
+    this.#isDeliveryHeld = true
+    return false
+  }
+
+  onStorageFailure(): void {
+    if (this.#hasFailed) return
+    this.#hasFailed = true
+    const reason = this.#stream.home.refusal ?? 'the local copy cannot be written'
+    this.#world.clock.soon(() => this.end(reason))
+  }
+
+  find(topic: string): TopicPart | undefined {
+    return this.takesPublishes ? this.#topics?.find(topic) : undefined
+  }
+
+  #setState(state: ShardState): void {
+    this.state = state
+    this.onChange()
+  }
+
+  // ---- Start ----------------------------------------------------------------------------------------------------
+
+  /** Rebuilds the logs from the stream and serves them. Returns false if that failed, which ends the term. */
+  async restore(): Promise<boolean> {
+    const { broker, clock, note } = this.#world
+    const startMs = clock.now()
+    try {
+      const ledger = await this.copy.complete(this.#claim)
+      if (this.state !== 'restoring') return true
+      const topics = new ShardTopics(broker, {
+        label: `SHARD(${this.shard})`,
+        dataPath: this.copy.folder,
+        leadership: this,
+        copies: {
+          closedBecause: undefined,
+          isCopied: () => true,
+          nextEpoch: (last) => Math.max(last, ...ledger.topics.keys()) + 1,
+          copyOf: (_, epoch, events) => this.#stream.copyOf(epoch, events),
+        },
+      })
+      this.#topics = topics
+      await this.#slicer.run(topics.open())
+      if (this.state !== 'restoring') return true
+      this.#stream.begin(ledger, new KeptTopics(() => topics.parts))
+    } catch (error) {
+      if (this.state !== 'restoring') return true
+      note('error', `cannot restore shard ${this.shard} - ${(error as Error).message}`)
+      await this.release()
+      return false
+    }
+    this.state = 'serving'
+    this.updateAll()
+    this.#topics.resumeDelivery()
+    const ms = Math.round(clock.now() - startMs)
+    note('info', `leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
+    this.onChange()
+    return true
+  }
+
+  // ---- The catalog ----------------------------------------------------------------------------------------------
+
+  updateAll(): void {
+    if (!this.takesPublishes) return
+    const partitioned = this.#world.catalog.entries.filter(({ layout }) => layout !== undefined)
+    for (const { name } of [...this.#topics!.parts, ...partitioned]) this.update(name)
+  }
+
+  /** Creates, deletes or updates the topic's log in this shard, and joins it to the broker's topic. */
+  update(name: TopicName): void {
+    if (!this.takesPublishes || this.#hasFailed) return
+    try {
+      this.#update(this.#topics!, name)
+      if (this.#world.broker.failure() !== undefined) this.onStorageFailure()
+    } catch (error) {
+      const { message } = error as Error
+      this.#world.note('error', `cannot update topic ${name} in shard ${this.shard} - ${message}`)
+      this.onStorageFailure()
+    }
+  }
+
+  #update(topics: ShardTopics, name: TopicName): void {
+    const entry = this.#world.catalog.get(name)
+    const may = hasLetters(name) ? UNLESS_USED_SINCE : ALWAYS
+    let part = topics.find(name)
+    if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
+      topics.remove(name)
+      part = undefined
+    }
+    const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
+    if (part === undefined && partition !== undefined) {
+      part = topics.create(name, partition.idPrefix)
+      applyEntry(part, entry!, NEVER)
+    }
+    if (part === undefined || topics.isJoined(part)) return
+    // The previous leader knew more of the catalog. Joining now would apply older settings and channels.
+    if ((part.catalogVersion ?? 0) > (entry?.version ?? 0)) return
+    if (entry !== undefined) applyEntry(part, entry, may)
+    topics.join(part)
+  }
+
+  /** Resolves once the stream has this version of a topic's entry. @throws {NotDelivered} */
+  async sync(topic: TopicName, version: number): Promise<void> {
+    const { catalog } = this.#world
+    if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
+    this.#checkServing()
+    if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
+    this.update(topic)
+    await this.written()
+    if (this.#hasFailed) throw new NotDelivered('its leader is stepping down')
+  }
+
+  /** Resolves once everything done so far is in the stream. */
+  written(): Promise<void> {
+    return this.#stream.home.written()
+  }
+
+  // ---- Publishing -----------------------------------------------------------------------------------------------
+
+  /** Appends a forwarded batch. @throws {NotDelivered} if nothing was appended. */
+  async append(batch: Buffer): Promise<Buffer> {
+    this.#checkServing()
+    if (!this.#hasLease) throw new NotDelivered('its leader has no quorum of NATS servers')
+    this.#openBatches += 1
+    try {
+      return await appendBatch(batch, (target) => this.#partitionOf(target))
+    } finally {
+      this.#openBatches -= 1
+    }
+  }
+
+  #checkServing(): void {
+    if (!this.takesPublishes || this.#hasFailed) throw new NotDelivered('its leader is changing')
+  }
+
+  #partitionOf({ topic, generation }: Target): TopicPart | undefined {
+    const { catalog } = this.#world
+    const entry = catalog.get(topic)
+    const part = this.#topics!.find(topic)
+    const known = entry?.version ?? 0
+    if (known < Math.max(generation, part?.catalogVersion ?? 0)) {
+      catalog.refresh().catch(() => undefined)
+      throw new NotDelivered('its catalog lags')
+    }
+    return entry!.layout?.generation === generation ? part : undefined
+  }
+
+  // ---- End ------------------------------------------------------------------------------------------------------
+
+  /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. */
+  async release(): Promise<void> {
+    if (this.state === 'serving') {
+      this.#setState('finishing')
+      await this.#waitFor(() => this.#topics!.inFlightCount === 0, CONSUMER_WAIT_MS)
+    }
+    if (this.state === 'closing' || this.state === 'ended') return
+    this.#setState('closing')
+    await this.#waitFor(() => this.#openBatches === 0, this.#world.quorumTimeoutMs)
+    if (this.#hasEnded) return
+    this.#close()
+    await this.#stream.stop(0)
+    if (this.#hasEnded) return
+    this.isReleased = true
+    this.#setState('ended')
+  }
+
+  get #hasEnded(): boolean {
+    return this.state === 'ended'
+  }
+
+  async #waitFor(isDone: () => boolean, limitMs: number): Promise<void> {
+    const { clock } = this.#world
+    const endMs = clock.now() + limitMs
+    while (!this.#hasEnded && !isDone() && clock.now() < endMs) {
+      await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve))
+    }
+  }
+
+  /** Ends the term at once. Everything that was acknowledged is in the stream, so the local copy is never used again. */
+  end(reason: string): void {
+    if (this.#hasEnded) return
+    this.#hasFailed = true
+    this.#world.note('warn', `no longer leading shard ${this.shard}: ${reason}`)
+    this.#stream.close()
+    this.#close()
+    this.#setState('ended')
+  }
+
+  #close(): void {
+    this.#slicer.stop()
+    this.copy.close()
+    void this.#topics?.close()
+  }
+}

@@ -1,0 +1,116 @@
+import path from 'node:path'
+
+import { HALF_MADE } from '@tsq/broker'
+
+import type { HomeView } from '../../replication/home/homes.ts'
+import { Ledger } from '../../replication/letting-go/ledger.ts'
+import type { Claim } from '../../replication/owners/claim.ts'
+import { HomeReader } from '../../replication/reading/reader.ts'
+import type { ShardWorld } from './world.ts'
+
+/** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
+export class LocalCopy {
+  readonly shard: number
+  /** Tells the stream from another that was created under its name later. */
+  readonly key: string
+  readonly folder: string
+  readonly #world: ShardWorld
+  readonly #reader: HomeReader
+  readonly #stopping = new AbortController()
+  #ledger = new Ledger()
+  /** Reads run one after the other. */
+  #reading: Promise<void> = Promise.resolve()
+
+  constructor(shard: number, key: string, world: ShardWorld) {
+    this.shard = shard
+    this.key = key
+    this.#world = world
+    const suffix = Math.floor(world.broker.random() * 2 ** 32).toString(16)
+    this.folder = path.join(world.folder, `${shard}-${key}-${suffix}`)
+    const watcher = {
+      read: ({ number, bytes }: { number: number; bytes: Buffer }) =>
+        this.#ledger.add(number, bytes),
+      clear: () => {
+        this.#ledger = new Ledger()
+      },
+    }
+    this.#reader = new HomeReader(String(shard), world, watcher, this.#stopping.signal)
+  }
+
+  /** Reads the records below `end` while another node still leads the shard. */
+  readAhead(end: number): Promise<void> {
+    this.#reading = this.#reading.then(() => this.#reader.readAhead(this.folder, end))
+    return this.#reading
+  }
+
+  /** Reads the remaining records before the claim. @throws what the file system reports, or when closed. */
+  async complete({ number, record }: Claim): Promise<Ledger> {
+    await this.#reading
+    await this.#reader.readInto(this.folder, number)
+    for (const [from, to] of this.#reader.lost) {
+      this.#world.figures.lostRecords += to - from
+      this.#world.note('error', `records ${from}-${to - 1} of shard ${this.shard} are lost`)
+    }
+    this.#ledger.add(number, record)
+    return this.#ledger
+  }
+
+  /** Stops reading. A completed folder is left to {@link FormerCopies}. */
+  close(): void {
+    this.#stopping.abort(new Error('the term has ended'))
+    const discard = (): void => this.#reader.close()
+    this.#reading.then(discard, discard)
+  }
+}
+
+/** Deletes the local copies of past terms once their stream is seen to be intact. */
+export class FormerCopies {
+  readonly #world: ShardWorld
+  /** By folder name, the last record that the stream had. */
+  readonly #folders = new Map<string, number>()
+
+  /** @throws what the file system reports. */
+  constructor(world: ShardWorld) {
+    this.#world = world
+    for (const name of world.files.list(world.folder)) {
+      if (name.startsWith(HALF_MADE)) this.#remove(name)
+      else this.#folders.set(name, 0)
+    }
+  }
+
+  add({ folder }: LocalCopy, lastRecord: number): void {
+    if (this.#world.files.list(folder).length === 0) return
+    this.#folders.set(path.basename(folder), lastRecord)
+  }
+
+  /** @param views must have been requested after the terms ended. */
+  check(names: readonly string[], views: readonly HomeView[]): void {
+    for (const name of names) {
+      const [shard, key] = name.split('-')
+      const view = views.find(({ home }) => home === shard)
+      if (view?.isLed === false) continue
+      // A server that lags reports an older end, so that alone is no proof of a loss.
+      if (view !== undefined && view.key === key && view.last < this.#folders.get(name)!) continue
+      this.#folders.delete(name)
+      if (view?.key === key) this.#remove(name)
+      else this.#reportLoss(name)
+    }
+  }
+
+  get names(): string[] {
+    return [...this.#folders.keys()]
+  }
+
+  #remove(name: string): void {
+    this.#world.files.removeFolderLater(path.join(this.#world.folder, name))
+  }
+
+  #reportLoss(name: string): void {
+    const folder = path.join(this.#world.folder, name)
+    this.#world.note(
+      'error',
+      `the stream of shard ${name.split('-')[0]} is gone from NATS. Its messages remain in ${folder}: ` +
+        'to deliver them, move that folder and start an nsqd on it without --replicate-to',
+    )
+  }
+}

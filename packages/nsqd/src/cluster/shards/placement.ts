@@ -1,0 +1,33 @@
+// Which node should lead a shard. Every node computes the same from the announcements, but nothing depends on their agreeing.
+
+import type { Status } from '../peers/peers.ts'
+
+/** A node that keeps crashing must not attract shards. */
+const STABLE_MS = 60_000
+
+function byLoad(a: Status, b: Status): number {
+  return a.shards.length - b.shards.length || (a.id < b.id ? -1 : 1)
+}
+
+/** Gives each shard to the available node that leads the fewest. Returns node ids by shard. */
+export function assign(shards: readonly number[], nodes: readonly Status[]): Map<number, string> {
+  const loads = nodes
+    .filter(({ isAvailable }) => isAvailable)
+    .map(({ id, shards: led }) => ({ id, count: led.length }))
+  const assigned = new Map<number, string>()
+  for (const shard of shards.toSorted((a, b) => a - b)) {
+    const [least] = loads.toSorted((a, b) => a.count - b.count || (a.id < b.id ? -1 : 1))
+    if (least === undefined) break
+    least.count += 1
+    assigned.set(shard, least.id)
+  }
+  return assigned
+}
+
+/** The node to which `self` should move a shard now, if any. Only the busiest node moves one, and one at a time. */
+export function nextMove(self: Status, others: readonly Status[]): Status | undefined {
+  const all = [self, ...others].toSorted(byLoad)
+  if (all.at(-1) !== self || all.some(({ isMoving }) => isMoving)) return undefined
+  const target = all.find(({ isAvailable, upMs }) => isAvailable && upMs >= STABLE_MS)
+  return target !== undefined && self.shards.length > target.shards.length + 1 ? target : undefined
+}

@@ -1,0 +1,271 @@
+import type { TopicName } from '@tsq/protocol'
+
+import type { HomeView } from '../../replication/home/homes.ts'
+import { claimHome } from '../../replication/owners/claim.ts'
+import { FORMAT } from '../../replication/owners/owner.ts'
+import { lastOwnerOf } from '../../replication/owners/owners.ts'
+import type { Peers, ShardStatus } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { NotDelivered } from '../transport.ts'
+import { handOver, type Prepare, prepareSuccessor, ReadAhead, type Take } from './handover.ts'
+import { LEASE_MS, LedShard } from './led-shard.ts'
+import { FormerCopies } from './local-copy.ts'
+import { assign, nextMove } from './placement.ts'
+import { Silence, type Silent } from './silence.ts'
+import type { ShardWorld } from './world.ts'
+
+export const POLL_MS = 1_000
+/** Polls without a new record before a shard is claimed. */
+const POLLS = {
+  unused: 1,
+  released: 3,
+  silent: 6,
+  /** Its leader still announces itself, so it is probably waiting for a NATS election. */
+  announced: 12,
+  /** More for a node that leads more shards than another. */
+  notAssigned: 3,
+}
+/** How long successors may read ahead when this node stops, and otherwise. */
+const STOP_PREPARE_MS = 10_000
+const MOVE_PREPARE_MS = 600_000
+/** After a shard could not be restored or moved, the node does not try again for this long. */
+const BACKOFF_MS = 15_000
+
+export interface SyncRequest {
+  readonly topic: TopicName
+  readonly version: number
+}
+
+/** The shards that this node leads. It claims those without a leader and hands its own over. */
+export class Shards {
+  readonly led = new Map<number, LedShard>()
+  readonly #world: ShardWorld
+  readonly #peers: Peers
+  readonly #requests: Requests
+  readonly #silence = new Silence()
+  readonly #readAhead: ReadAhead
+  readonly #formerCopies: FormerCopies
+  readonly #claims = new Map<number, Promise<void>>()
+  readonly #moves = new Map<LedShard, Promise<void>>()
+  readonly #stopping = new AbortController()
+  #stopMs = Infinity
+  #claimsAfterMs = 0
+  #movesAfterMs = 0
+  #isPolling = false
+
+  constructor(world: ShardWorld, peers: Peers, requests: Requests) {
+    this.#world = world
+    this.#peers = peers
+    this.#requests = requests
+    this.#readAhead = new ReadAhead(world)
+    this.#formerCopies = new FormerCopies(world)
+    requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
+    requests.handle('sync', async (shard, body) => {
+      const { topic, version } = JSON.parse(body.toString()) as SyncRequest
+      await this.#leading(shard).sync(topic, version)
+    })
+    requests.handle('prepare', async (shard, body) => {
+      this.#checkAvailable()
+      await this.#readAhead.prepare(shard, JSON.parse(body.toString()) as Prepare)
+    })
+    requests.handle('take', async (shard, body) => {
+      this.#checkAvailable()
+      const take = JSON.parse(body.toString()) as Take
+      this.#startClaim(shard, async () => take)
+    })
+  }
+
+  #leading(shard: number): LedShard {
+    const led = this.led.get(shard)
+    if (led === undefined) throw new NotDelivered('its leader is changing')
+    return led
+  }
+
+  #checkAvailable(): void {
+    if (!this.isAvailable) throw new NotDelivered('the node takes on no shards')
+  }
+
+  get isAvailable(): boolean {
+    const { broker, clock } = this.#world
+    const isLeaving = this.#stopping.signal.aborted || broker.isDraining
+    return !isLeaving && broker.failure() === undefined && clock.now() >= this.#claimsAfterMs
+  }
+
+  get isMoving(): boolean {
+    return this.#moves.size > 0
+  }
+
+  get status(): ShardStatus[] {
+    return [...new Set([...this.led.keys(), ...this.#claims.keys()])].map((shard) => {
+      const led = this.led.get(shard)
+      return { shard, term: led?.term ?? 0, isServing: led?.takesPublishes === true }
+    })
+  }
+
+  // ---- Claiming -------------------------------------------------------------------------------------------------
+
+  /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
+  async poll(used: readonly number[]): Promise<void> {
+    for (const led of this.led.values()) led.updateAll()
+    this.#readAhead.dropAbandoned()
+    this.#balance()
+    if (this.#isPolling) return
+    this.#isPolling = true
+    try {
+      const former = this.#formerCopies.names
+      const views = await this.#world.homes.list()
+      this.#formerCopies.check(former, views)
+      this.#claimSilent(used, views)
+    } catch {
+      this.#silence.pollFailed()
+    } finally {
+      this.#isPolling = false
+    }
+  }
+
+  #claimSilent(used: readonly number[], views: readonly HomeView[]): void {
+    const now = this.#world.clock.now()
+    const shards = [...new Set([...used, ...views.map(({ home }) => Number(home))])]
+    const nodes = this.#peers.all
+    const isAnnounced = (shard: number): boolean =>
+      nodes.some((node) => node.shards.some((one) => one.shard === shard))
+    const assigned = assign(
+      shards.filter((shard) => !isAnnounced(shard)),
+      nodes,
+    )
+    for (const shard of shards) {
+      const view = views.find(({ home }) => home === String(shard))
+      const silent = this.#silence.observe(shard, view, now)
+      this.#checkStream(shard, view)
+      let polls = silent.polls
+      if (isAnnounced(shard)) polls -= POLLS.announced - POLLS.silent
+      else if (assigned.get(shard) !== this.#peers.self.id) polls -= POLLS.notAssigned
+      if (polls < ((view?.last ?? 0) === 0 ? POLLS.unused : POLLS.released)) continue
+      if (this.isAvailable) this.#startClaim(shard, () => this.#vacancy(shard, view, polls, silent))
+    }
+  }
+
+  /** A stream that was deleted and created again has other records under the same numbers. */
+  #checkStream(shard: number, view: HomeView | undefined): void {
+    const led = this.led.get(shard)
+    if (view?.isLed === true && led !== undefined && led.copy.key !== view.key) {
+      led.end('its stream was replaced')
+    }
+  }
+
+  /** Where to claim the shard; undefined if it is too early. */
+  async #vacancy(
+    shard: number,
+    view: HomeView | undefined,
+    polls: number,
+    silent: Silent,
+  ): Promise<Take | undefined> {
+    const { homes, broker } = this.#world
+    if (view === undefined) {
+      const key = Math.floor(broker.random() * 2 ** 48).toString(16)
+      await homes.create(String(shard), broker.nodeId, key)
+      return { key, last: 0, term: 0 }
+    }
+    const owner = await lastOwnerOf(homes, view.home)
+    if (owner === undefined && view.last === 0) return { key: view.key, last: 0, term: 0 }
+    if (owner === undefined) throw new Error('its stream has no leader record')
+    if (owner.statement.format > FORMAT) throw new Error('it needs a newer tsq')
+    const isReleased = owner.statement.waitMs !== undefined && owner.number === view.last
+    const hasExpired = polls >= POLLS.silent && silent.ms > LEASE_MS
+    return isReleased || hasExpired
+      ? { key: view.key, last: view.last, term: owner.term }
+      : undefined
+  }
+
+  #startClaim(shard: number, find: () => Promise<Take | undefined>): void {
+    if (this.led.has(shard) || this.#claims.has(shard)) return
+    const claiming = this.#claim(shard, find)
+      .catch((error: unknown) => {
+        if (this.#stopping.signal.aborted) return
+        this.#world.note('warn', `cannot claim shard ${shard} yet - ${(error as Error).message}`)
+      })
+      .finally(() => this.#claims.delete(shard))
+    this.#claims.set(shard, claiming)
+  }
+
+  async #claim(shard: number, find: () => Promise<Take | undefined>): Promise<void> {
+    const world = this.#world
+    const { homes, clock } = world
+    const take = await find()
+    if (take === undefined) return
+    const { signal } = this.#stopping
+    const name = String(shard)
+    const { last, term, key } = take
+    const claim = await claimHome(homes, clock, name, last, term + 1, world.statement(), signal)
+    // Its leader is alive, or another node was faster.
+    if (claim === undefined) return
+    const led = new LedShard(world, this.#readAhead.take(shard, key), claim)
+    this.led.set(shard, led)
+    led.onChange = () => {
+      if (led.state === 'ended') {
+        this.led.delete(shard)
+        this.#formerCopies.add(led.copy, led.lastRecord)
+      }
+      this.#peers.announce()
+    }
+    this.#peers.announce()
+    void this.#restore(led)
+  }
+
+  async #restore(led: LedShard): Promise<void> {
+    if (!(await led.restore())) this.#claimsAfterMs = this.#world.clock.now() + BACKOFF_MS
+  }
+
+  // ---- Handing over ---------------------------------------------------------------------------------------------
+
+  #balance(): void {
+    const { broker, clock } = this.#world
+    if (this.isMoving || clock.now() < this.#movesAfterMs || this.#stopping.signal.aborted) return
+    const serving = [...this.led.values()].filter(({ state }) => state === 'serving')
+    const { self, others } = this.#peers
+    if (broker.isDraining) {
+      const successors = assign(
+        serving.map(({ shard }) => shard),
+        others,
+      )
+      for (const [shard, id] of successors) void this.#move(this.led.get(shard)!, id)
+      return
+    }
+    const target = nextMove(self, others)
+    if (target !== undefined && serving.length > 0) void this.#move(serving.at(-1)!, target.id)
+  }
+
+  #move(led: LedShard, successor: string | undefined): Promise<void> {
+    const moving = this.#moves.get(led) ?? this.#runMove(led, successor)
+    this.#moves.set(led, moving)
+    return moving.finally(() => this.#moves.delete(led))
+  }
+
+  async #runMove(led: LedShard, successor: string | undefined): Promise<void> {
+    const { clock, note } = this.#world
+    const requests = this.#requests
+    const endMs = clock.now() + MOVE_PREPARE_MS
+    const isOver = (): boolean => clock.now() > Math.min(endMs, this.#stopMs + STOP_PREPARE_MS)
+    const isReady =
+      successor !== undefined &&
+      (await prepareSuccessor({ clock, requests }, led, successor, isOver))
+    // The announcements must show the move before the next one is chosen.
+    this.#movesAfterMs = clock.now() + (isReady ? 3 * POLL_MS : BACKOFF_MS)
+    if (!isReady && !this.#stopping.signal.aborted) return
+    const address = this.#peers.others.find(({ id }) => id === successor)?.address
+    note('info', `handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
+    await handOver(requests, led, successor)
+  }
+
+  /** Hands all shards over, and takes on no more. */
+  async stop(): Promise<void> {
+    this.#stopping.abort(new Error('nsqd stops'))
+    this.#stopMs = this.#world.clock.now()
+    this.#peers.announce()
+    this.#readAhead.dropAbandoned(0)
+    const successors = assign([...this.led.keys()], this.#peers.others)
+    await Promise.all(
+      Array.from(this.led.values(), (led) => this.#move(led, successors.get(led.shard))),
+    )
+  }
+}

@@ -1,0 +1,15 @@
+import type { Broker } from '@tsq/broker'
+
+import type { HomeWorld } from '../../replication/home/owned-home.ts'
+import type { OwnerStatement } from '../../replication/owners/owner.ts'
+import type { Catalog } from '../catalog/catalog.ts'
+
+/** What the shards on a node share. `homes` are the shards' streams. */
+export interface ShardWorld extends HomeWorld {
+  readonly broker: Broker
+  readonly catalog: Catalog
+  /** Where the local copies are kept. */
+  readonly folder: string
+  /** For the record with which a term begins. */
+  statement(): OwnerStatement
+}
