@@ -52,7 +52,7 @@ export async function tombstone(
   const steps = new Steps()
   const { lookupds } = cluster
   await steps.tell(cluster, 'nsqlookupd', lookupds, '/topic/tombstone', { topic, node })
-  await steps.tell(cluster, 'nsqd', [node], '/topic/delete', { topic })
+  await steps.tell(cluster, 'nsqd', [node], '/topic/delete', { topic, cluster: 'false' })
   return steps.answer
 }
 

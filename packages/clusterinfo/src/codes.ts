@@ -12,6 +12,7 @@ const CODES: ReadonlySet<string> = new Set([
   'EXITING',
   'INTERNAL_ERROR',
   'INVALID_ARG_CHANNEL',
+  'INVALID_ARG_CLUSTER',
   'INVALID_ARG_DRY_RUN',
   'INVALID_ARG_FROM',
   'INVALID_ARG_ID',

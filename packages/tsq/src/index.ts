@@ -75,6 +75,8 @@ export type {
   EffectiveSettings,
   ListDeadLettersOptions,
   NodeFailure,
+  PartitionChannel,
+  PartitionSummary,
   Position,
   SeekOptions,
   SettingsChange,

@@ -42,6 +42,7 @@ const OPTIONS = [
   'tls',
   'requestTimeoutMs',
   'allowPartial',
+  'wholeCluster',
 ] as const
 const LIST_OPTIONS = ['ids', 'where', 'why', 'node', 'limit', 'maxBytes'] as const
 const SETTLE_OPTIONS = ['ids', 'where', 'why', 'node', 'limit', 'timeLimitMs', 'dryRun'] as const
@@ -61,6 +62,7 @@ const SETTLE_OPTIONS = ['ids', 'where', 'why', 'node', 'limit', 'timeLimitMs', '
 export class Admin implements Disposable {
   readonly #connect: () => Promise<Transport>
   readonly #allowPartial: boolean
+  readonly #isWholeCluster: boolean
   #transport: Promise<Transport> | undefined
   #isClosed = false
 
@@ -70,6 +72,7 @@ export class Admin implements Disposable {
     const servers = serversOf(options)
     const given = (options as { readonly [TRANSPORT]?: Transport })[TRANSPORT]
     this.#allowPartial = options.allowPartial ?? false
+    this.#isWholeCluster = options.wholeCluster ?? options.nsqd === undefined
     this.#connect = async () => given ?? (await import('./connect.ts')).connect(servers, options)
   }
 
@@ -104,7 +107,9 @@ export class Admin implements Disposable {
   /** Creates the topic on every nsqd that lacks it. */
   createTopic(topic: string): Promise<AdminResult> {
     return this.#run({ topic }, [], async (op) =>
-      op.result(await op.postAll(await op.allNodes(), '/topic/create', { topic })),
+      op.result(
+        await op.postAll(await op.allNodes(), '/topic/create', { topic, ...op.scope('topic') }),
+      ),
     )
   }
 
@@ -284,7 +289,7 @@ export class Admin implements Disposable {
       this.#transport = undefined
       throw error
     })
-    const result = await work(new Operation(await this.#transport))
+    const result = await work(new Operation(await this.#transport, this.#isWholeCluster))
     if (result.ok || this.#allowPartial) return result
     const { nodes, failed } = result
     if (nodes.length === 0 && failed.every(({ code }) => code.startsWith('INVALID_'))) {

@@ -46,6 +46,7 @@ const RULES = {
   keepUnread: BOOLEAN,
   force: BOOLEAN,
   allowPartial: BOOLEAN,
+  wholeCluster: BOOLEAN,
   from: POSITION,
   position: POSITION,
   id: TEXT,

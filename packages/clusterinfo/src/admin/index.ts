@@ -20,6 +20,8 @@ export type {
   EffectiveSettings,
   ListDeadLettersOptions,
   NodeFailure,
+  PartitionChannel,
+  PartitionSummary,
   Position,
   SeekOptions,
   SettingsChange,

@@ -1,3 +1,5 @@
+import { randomUUID } from 'node:crypto'
+
 import type { Params } from '../api.ts'
 import { gather, type Gathered } from '../gather.ts'
 import { type Json, listIn, ShapeError } from '../shapes.ts'
@@ -17,8 +19,22 @@ export class Operation {
   /** Error codes that mean "nothing to do on this node". */
   readonly absentCodes = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND'])
 
-  constructor(transport: Transport) {
+  readonly #isWholeCluster: boolean
+  readonly #id = randomUUID()
+
+  /** @param isWholeCluster whether changes are meant for every node, even those that are not addressed. */
+  constructor(transport: Transport, isWholeCluster: boolean) {
     this.transport = transport
+    this.#isWholeCluster = isWholeCluster
+  }
+
+  /**
+   * The parameters that have replicated nodes record a change in their catalog, once. Other nodes ignore them.
+   *
+   * @param step tells apart the changes of one operation.
+   */
+  scope(step: string): Params {
+    return { cluster: String(this.#isWholeCluster), request_id: `${this.#id}-${step}` }
   }
 
   /** The nodes that have the topic, or all nodes. There may be none. */

@@ -23,6 +23,11 @@ export interface AdminOptions {
   readonly requestTimeoutMs?: number | undefined
   /** Resolve with `ok: false` when nodes fail, instead of rejecting with `INCOMPLETE`. */
   readonly allowPartial?: boolean | undefined
+  /**
+   * Whether changes to replicated topics go into the cluster's catalog, and so reach nodes that are down or join later. True unless
+   * `nsqd` is given.
+   */
+  readonly wholeCluster?: boolean | undefined
 }
 
 /** A server that could not be reached or refused the request. */
@@ -76,6 +81,24 @@ export interface ChannelSummary {
   readonly paused: boolean
 }
 
+export interface PartitionSummary {
+  readonly partition: number
+  /** The HTTP address of the nsqd that serves it; `null` while none does. */
+  readonly leader: string | null
+  /** Messages that wait, counted once per channel; `null` unless the leader was reached. */
+  readonly depth: number | null
+  /** The age of the oldest of them; `null` if unknown. */
+  readonly oldestMs: number | null
+  readonly channels: readonly PartitionChannel[]
+}
+
+export interface PartitionChannel {
+  readonly name: string
+  readonly depth: number
+  /** Those connected to the leader. */
+  readonly consumers: number
+}
+
 export interface TopicSummary {
   readonly name: string
   /** Messages that no channel has received yet, because there is none or the topic is paused. */
@@ -85,6 +108,8 @@ export interface TopicSummary {
   /** In a total: paused on at least one node. */
   readonly paused: boolean
   readonly channels: readonly ChannelSummary[]
+  /** Only for a partitioned topic. */
+  readonly partitions?: readonly PartitionSummary[]
 }
 
 /** New values by setting name, such as `{ retain_for: '7d' }`. `null` removes an override. */

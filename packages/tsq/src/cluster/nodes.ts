@@ -2,7 +2,7 @@
 
 import { nsqdSecretOption, readNsqdSecret } from '@tsq/clusterinfo'
 import { Admin, AdminError, type AdminResult } from '@tsq/clusterinfo/admin'
-import { addressList, defineOptions } from '@tsq/daemon'
+import { addressList, boolean, defineOptions } from '@tsq/daemon'
 import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
 import { stringifyJson } from '@tsq/daemon/json'
 
@@ -20,6 +20,12 @@ export const clusterOptions = defineOptions({
     flag: 'nsqd-http-address',
     group: CONNECTION,
     doc: 'host:port of an nsqd to act on, instead of the whole cluster',
+  }),
+  wholeCluster: boolean({
+    flag: 'whole-cluster',
+    default: false,
+    group: CONNECTION,
+    doc: 'with --nsqd-http-address: apply changes to replicated topics on all nodes, through the catalog',
   }),
   nsqdSecretFile: { ...nsqdSecretOption(), group: CONNECTION },
 })
@@ -40,10 +46,11 @@ export async function onCluster<R extends AdminResult>(
   const lookupd = options.lookupds.length > 0 ? options.lookupds : undefined
   if (lookupd) ignore(['nsqds'], 'with --lookupd-http-address')
   const nsqd = !lookupd && options.nsqds.length > 0 ? options.nsqds : undefined
+  const wholeCluster = options.wholeCluster || nsqd === undefined
   let admin: Admin | undefined
   try {
     const authSecret = readNsqdSecret(options.nsqdSecretFile)
-    admin = new Admin({ lookupd, nsqd, authSecret, allowPartial: true })
+    admin = new Admin({ lookupd, nsqd, authSecret, allowPartial: true, wholeCluster })
     const result = await operation(admin)
     if (options.json) print(stringifyJson(result, 2))
     else if (result.nodes.length > 0) print(...describe(result).map(printable))

@@ -1,27 +1,59 @@
 // `tsq topic show|set|unset` and `tsq channel show|set|unset`
 
-import type { AdminResult, EffectiveSettings } from '@tsq/clusterinfo/admin'
+import type {
+  Admin,
+  AdminResult,
+  EffectiveSettings,
+  PartitionSummary,
+} from '@tsq/clusterinfo/admin'
+import { defineOptions } from '@tsq/daemon'
 import {
   alignColumns,
   type Argument,
   argument,
+  type Column,
   defineVerb,
+  plain,
   repeated,
+  tableLines,
   UsageError,
   type Verb,
 } from '@tsq/daemon/command'
 import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS, warningsOfSettings } from '@tsq/nsqd'
+import { formatDuration } from '@tsq/protocol'
 
+import { confirm, isInteractive, safetyOptions } from '../safety.ts'
 import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from './nodes.ts'
 
 type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]
 
+const changeOptions = defineOptions({ yes: safetyOptions.yes, ...clusterOptions })
+const FIXED =
+  'partitions, order_by, dedupe_by and dedupe_count cannot be changed afterwards without deleting the topic'
+
+const partitionColumns: readonly Column<PartitionSummary>[] = [
+  { name: 'PARTITION', of: ({ partition }) => String(partition) },
+  { name: 'LEADER', of: ({ leader }) => leader ?? 'none', isText: true },
+  { name: 'BACKLOG', of: ({ depth }) => String(depth ?? '?') },
+  {
+    name: 'LAG',
+    of: ({ oldestMs }) =>
+      oldestMs === null ? '?' : formatDuration(Math.round(oldestMs / 1_000) * 1_000),
+  },
+]
+
 export const showTopic = defineVerb({
   options: clusterOptions,
   args: topicArgs,
   examples: ['orders'],
-  run: (call) => onCluster(call, (admin) => admin.topicSettings(call.args.topic), describe),
+  notes: ["For a partitioned topic it also lists each partition's leader, backlog and lag."],
+  run: (call) =>
+    onCluster(
+      call,
+      (admin) => withPartitions(admin, call.args.topic),
+      (result) => [...describe(result), ...partitionLines(result.partitions)],
+    ),
 })
 
 export const showChannel = defineVerb({
@@ -45,24 +77,28 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       ? argument('name=value', parseAssignment)
       : argument(words.join(', '), (name) => [name, null] as const)
   const notes = [
-    'The change applies to every nsqd that has the topic; `tsq topic set` creates a topic that none has. An nsqd that gets the topic later uses only its configuration file. The [settings](../settings.md) are:',
+    'The change applies to every nsqd that has the topic; `tsq topic set` creates a topic that none has. With replication it goes into the catalog, and also reaches nodes that are down or join later; otherwise those use only their configuration file. The [settings](../settings.md) are:',
     ...rows.map(({ name, doc, allowed }) => `- \`${name}\`: ${doc}; ${allowed}`),
   ]
   return defineVerb({
-    options: clusterOptions,
+    options: changeOptions,
     args: {
       ...(subject === 'topic' ? topicArgs : channelArgs),
       setting: repeated({ ...setting, words }),
     },
     examples: [example],
     notes: verb === 'set' ? notes : [],
-    run(call) {
+    async run(call) {
       const { topic, channel }: { topic: string; channel?: string } = call.args
       const change = Object.fromEntries(call.args.setting)
       const problems = problemsOfSettings(change, subject)
       if (problems.length > 0) throw new UsageError(problems.join('\n'))
       for (const [name, value] of call.args.setting) {
         if (value !== change[name]) call.warn(`${name} is repeated; using ${change[name]}`)
+      }
+      if (Number(change['partitions']) > 0) {
+        if (isInteractive() && !call.options.yes) await confirm(`${FIXED}. Partition ${topic}?`)
+        else call.warn(`note: ${FIXED}`)
       }
       return onCluster(call, async (admin) => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
@@ -81,6 +117,24 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       })
     },
   })
+}
+
+async function withPartitions(
+  admin: Admin,
+  topic: string,
+): Promise<AdminResult<EffectiveSettings> & { partitions?: readonly PartitionSummary[] }> {
+  const result = await admin.topicSettings(topic)
+  if (!result.nodes.some(({ settings }) => Number(settings['partitions']) > 0)) return result
+  const { topics, warnings } = await admin.stats({ topic })
+  return {
+    ...result,
+    warnings: [...new Set([...result.warnings, ...warnings])],
+    partitions: topics[0]?.partitions ?? [],
+  }
+}
+
+function partitionLines(partitions: readonly PartitionSummary[] = []): string[] {
+  return partitions.length === 0 ? [] : ['', ...tableLines(partitionColumns, partitions, plain)]
 }
 
 function parseAssignment(word: string): Setting {

@@ -13,11 +13,10 @@ export async function setPaused(
   channel?: string,
 ): Promise<AdminResult> {
   const addresses = await operation.topicNodes(topic)
-  const nodes = await operation.postAll(
-    addresses,
-    pathOf(verb, channel),
-    targetParams(topic, channel),
-  )
+  const nodes = await operation.postAll(addresses, pathOf(verb, channel), {
+    ...targetParams(topic, channel),
+    ...operation.scope(verb),
+  })
   operation.expectTarget(nodes, topic, channel)
   return operation.result(nodes)
 }
@@ -59,7 +58,7 @@ export async function discard(
     const done = await operation.postAll(
       nodes.map(({ node }) => node),
       path,
-      params,
+      { ...params, ...operation.scope(verb) },
     )
     nodes = nodes.filter(({ node }) => done.some((one) => one.node === node))
   }

@@ -14,6 +14,7 @@ import type {
   SeekOptions,
   TotalResult,
 } from '../types.ts'
+import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
 type Started = TotalResult<ChannelStart>
@@ -32,19 +33,25 @@ export async function createChannel(
   const addresses = [...features.keys()]
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
-  const nodes = await operation.each(addresses, async (node) => {
-    const request = { method: 'GET', path: '/stats', params: statsParams(topic, channel) } as const
-    if (channelsIn(await operation.transport.request(node, request)).length > 0) {
+  const states = await readStates(operation, addresses, topic)
+  const post = async (node: string, params: Params): Promise<Json> => {
+    if (backlogsOf(states, channel).has(node)) {
       throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
     }
-    if (able.includes(node)) return createAt(operation, node, topic, channel, position, dryRun)
+    if (able.includes(node)) {
+      return operation.post(node, '/channel/create', { topic, channel, from: position, ...params })
+    }
     // Without the channel, this node's new messages would be missed too.
     if (!dryRun) await operation.post(node, '/channel/create', { topic, channel })
     operation.warnings.push(
       `${node} does not support replay: there the channel starts with new messages`,
     )
-    return EMPTY
-  })
+    return { messages: 0, skipped: 0 }
+  }
+  const nodes = await moveOnNodes(operation, states, dryRun, post, (json, node) =>
+    createdIn(json, node, channel, position),
+  )
+  if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   operation.expectTarget(nodes, topic, sourceOf(position))
   return total(operation, nodes)
 }
@@ -63,7 +70,11 @@ async function ensureChannel(
     const [before] = topicsIn(await operation.transport.request(node, request))
     if (!dryRun) {
       if (before === undefined) await operation.post(node, '/topic/create', { topic })
-      await operation.post(node, '/channel/create', { topic, channel })
+      await operation.post(node, '/channel/create', {
+        topic,
+        channel,
+        ...operation.scope('create'),
+      })
     }
     const existing = before?.channels.filter(({ name }) => name === channel) ?? []
     return { ...EMPTY, messages: (before?.depth ?? 0) + unfinished(existing) }
@@ -83,15 +94,13 @@ export async function seek(
     ? await operation.supporting(having, 'keep_unread', 'keeping unread messages in a seek')
     : await operation.supporting(having, 'replay', 'replay')
   const to = formatPosition(position)
-  const params = {
-    topic,
-    channel,
-    to,
-    ...flag('keep_unread', keepUnread),
-    ...flag('dry_run', dryRun),
-  }
-  const nodes = await operation.each(able, async (node) =>
-    startIn(await operation.post(node, '/channel/seek', params)),
+  const target = { topic, channel, to, ...flag('keep_unread', keepUnread) }
+  const nodes = await moveOnNodes(
+    operation,
+    await readStates(operation, able, topic),
+    dryRun,
+    (node, params) => operation.post(node, '/channel/seek', { ...target, ...params }),
+    startIn,
   )
   const source = sourceOf(to)
   operation.expectTarget(nodes, topic, source === undefined ? channel : `${channel} and ${source}`)
@@ -107,12 +116,11 @@ export async function copyChannel(
 ): Promise<Started> {
   if (source === channel) invalid(`cannot copy channel ${source} onto itself`)
   const able = await operation.supporting(await operation.topicNodes(topic), 'replay', 'replay')
-  const checked = await operation.read(able, '/stats', statsParams(topic, channel), (json) => ({
-    channels: channelsIn(json),
-  }))
-  const existing = checked.filter(({ channels }) => channels.length > 0).map(({ node }) => node)
+  const states = await readStates(operation, able, topic)
+  const backlogs = backlogsOf(states, channel)
+  const existing = [...backlogs.keys()]
   if (existing.length > 0 && !force) {
-    const backlog = unfinished(checked.flatMap(({ channels }) => channels))
+    const backlog = [...backlogs.values()].reduce((a, b) => a + b)
     const exists = `channel ${topic}/${channel} already exists on ${existing.join(', ')}`
     throw new AdminError(
       'CHANNEL_EXISTS',
@@ -120,28 +128,49 @@ export async function copyChannel(
     )
   }
   const to = `channel:${source}`
-  const nodes = await operation.each(
-    checked.map(({ node }) => node),
-    async (node) => {
-      if (!existing.includes(node)) return createAt(operation, node, topic, channel, to, dryRun)
-      const params = { topic, channel, to, ...flag('dry_run', dryRun) }
-      return startIn(await operation.post(node, '/channel/seek', params))
-    },
+  const nodes = await moveOnNodes(
+    operation,
+    states,
+    dryRun,
+    (node, params) =>
+      backlogs.has(node)
+        ? operation.post(node, '/channel/seek', { topic, channel, to, ...params })
+        : operation.post(node, '/channel/create', { topic, channel, from: to, ...params }),
+    (json, node) => (backlogs.has(node) ? startIn(json) : createdIn(json, node, channel, to)),
   )
+  if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   operation.expectTarget(nodes, topic, source)
   return total(operation, nodes)
 }
 
-async function createAt(
+/** The unfinished messages of a channel, for each node that has it. */
+function backlogsOf(states: readonly OnNode<NodeState>[], channel: string): Map<string, number> {
+  const backlogs = new Map<string, number>()
+  for (const { node, stats } of states) {
+    const found = channelsIn(stats).filter(({ name }) => name === channel)
+    if (found.length > 0) backlogs.set(node, unfinished(found))
+  }
+  return backlogs
+}
+
+/** Adds the channel to the catalog. Any earlier, the other nodes would create it without its position. */
+async function recordChannel(
   operation: Operation,
-  node: string,
+  states: readonly OnNode<NodeState>[],
+  created: readonly OnNode<object>[],
   topic: string,
   channel: string,
-  from: string,
-  dryRun: boolean,
-): Promise<ChannelStart> {
-  const params = { topic, channel, from, ...flag('dry_run', dryRun) }
-  const json = await operation.post(node, '/channel/create', params)
+): Promise<void> {
+  const replicated = states
+    .filter(({ isReplicated, isPartitioned }) => isReplicated && !isPartitioned)
+    .map(({ node }) => node)
+    .filter((node) => created.some((one) => one.node === node))
+  if (operation.failed.length > 0) return
+  const params = { topic, channel, ...operation.scope('create') }
+  await operation.postAll(replicated.slice(0, 1), '/channel/create', params)
+}
+
+function createdIn(json: Json, node: string, channel: string, from: string): ChannelStart {
   // nsqd leaves an existing channel where it is and responds without a body.
   if (json['messages'] === undefined)
     throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)

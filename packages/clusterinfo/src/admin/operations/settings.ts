@@ -37,7 +37,7 @@ export async function changeSettings(
   if (addresses.length === 0 && channel === undefined) addresses = await operation.allNodes()
   operation.expectTarget(addresses, topic)
   const able = await operation.supporting(addresses, 'settings', 'settings')
-  const params = targetParams(topic, channel)
+  const params = { ...targetParams(topic, channel), ...operation.scope('settings') }
   const body = JSON.stringify(change)
   const nodes = await operation.each(able, async (node) => {
     const json = await operation.transport.request(node, {

@@ -1,3 +1,4 @@
+import { mergePartitions, partitionsIn, partitionWarnings } from '../../partitions.ts'
 import { flagIn, type Json, listIn, nameIn, numberIn, objectIn } from '../../shapes.ts'
 import { type Operation, sum } from '../operation.ts'
 import { statsParams } from '../transport.ts'
@@ -15,6 +16,8 @@ export async function stats(
   }))
   const topics = groupByName(nodes.flatMap((node) => node.topics)).map(mergeTopics)
   if (topic !== undefined) operation.expectTarget(topics, topic, channel)
+  for (const one of topics)
+    operation.warnings.push(...partitionWarnings(one.name, one.partitions ?? []))
   return { ...operation.result(nodes), topics }
 }
 
@@ -22,6 +25,7 @@ export async function stats(
 export function topicsIn(json: Json): TopicSummary[] {
   return listIn(json, 'topics').map((value) => {
     const topic = objectIn(value, 'a topic')
+    const partitions = partitionsIn(topic)
     return {
       name: nameIn(topic, 'topic_name'),
       depth: numberIn(topic, 'depth'),
@@ -29,6 +33,7 @@ export function topicsIn(json: Json): TopicSummary[] {
       messageBytes: numberIn(topic, 'message_bytes'),
       paused: flagIn(topic, 'paused'),
       channels: listIn(topic, 'channels').map((one) => channelIn(objectIn(one, 'a channel'))),
+      ...(partitions.length > 0 ? { partitions } : {}),
     }
   })
 }
@@ -59,6 +64,7 @@ function channelIn(json: Json): ChannelSummary {
 }
 
 function mergeTopics(parts: readonly TopicSummary[]): TopicSummary {
+  const partitions = mergePartitions(parts.flatMap((part) => part.partitions ?? []))
   return {
     name: parts[0]!.name,
     depth: sum(parts, 'depth'),
@@ -66,6 +72,7 @@ function mergeTopics(parts: readonly TopicSummary[]): TopicSummary {
     messageBytes: sum(parts, 'messageBytes'),
     paused: parts.some(({ paused }) => paused),
     channels: groupByName(parts.flatMap(({ channels }) => channels)).map(mergeChannels),
+    ...(partitions.length > 0 ? { partitions } : {}),
   }
 }
 

@@ -1,0 +1,60 @@
+// The partitions of a topic, put together from what each nsqd reports in `/stats`.
+
+import type { PartitionSummary } from './admin/types.ts'
+import { type Json, listIn, nameIn, numberIn, objectIn, textLike } from './shapes.ts'
+
+const ADDRESS = /^[\w.:[\]%-]{1,300}$/
+
+/** Parses a topic of `/stats`. Empty unless it is partitioned. @throws {ShapeError} */
+export function partitionsIn(topic: Json): PartitionSummary[] {
+  return listIn(topic, 'partitions').map((value) => {
+    const json = objectIn(value, 'a partition')
+    const numberOrNull = (field: string): number | null =>
+      typeof json[field] === 'number' ? numberIn(json, field) : null
+    return {
+      partition: numberIn(json, 'partition'),
+      leader: textLike(json, 'leader', ADDRESS) || null,
+      depth: numberOrNull('depth'),
+      oldestMs: numberOrNull('oldest_ms'),
+      channels: listIn(json, 'channels').map((one) => {
+        const channel = objectIn(one, 'a channel')
+        return {
+          name: nameIn(channel, 'channel_name'),
+          depth: numberIn(channel, 'depth'),
+          consumers: numberIn(channel, 'client_count'),
+        }
+      }),
+    }
+  })
+}
+
+/** Prefers what each partition's leader reports. */
+export function mergePartitions(reports: readonly PartitionSummary[]): PartitionSummary[] {
+  const weight = ({ depth, leader }: PartitionSummary): number =>
+    Number(depth !== null) + Number(leader !== null)
+  const best = new Map<number, PartitionSummary>()
+  for (const report of reports.toSorted((a, b) => weight(a) - weight(b))) {
+    best.set(report.partition, report)
+  }
+  return [...best.values()].toSorted((a, b) => a.partition - b.partition)
+}
+
+/** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
+export function partitionWarnings(topic: string, all: readonly PartitionSummary[]): string[] {
+  const consumed = new Set(
+    all.flatMap(({ channels }) =>
+      channels.filter((one) => one.consumers > 0).map((one) => one.name),
+    ),
+  )
+  return all.flatMap(({ partition, leader, channels }) => {
+    const name = `partition ${partition} of ${topic}`
+    if (leader === null)
+      return [`${name} has no leader: it takes no publishes and delivers nothing`]
+    return channels
+      .filter((one) => one.depth > 0 && one.consumers === 0 && consumed.has(one.name))
+      .map(
+        (one) =>
+          `${name} has a backlog for channel ${one.name}, but its leader ${leader} has no consumer: connect consumers to every nsqd`,
+      )
+  })
+}
