@@ -1,5 +1,6 @@
 import type { AnswerOutcome } from '../channel/window/answers.ts'
 import type { Channel } from '../channel/channel.ts'
+import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
 import { CHANNEL_DEFAULTS } from '../settings/said.ts'
 import type { Subscriber } from '../subscriber.ts'
@@ -8,10 +9,10 @@ import { AdoptedFirst } from './adopted-first.ts'
 import { StandIn } from './stand-in.ts'
 
 /**
- * An own channel and the adopted ones of its name, with the same subscribers. Each has its own log, window and
+ * An own channel and those of its name in adopted logs and partitions, with the same subscribers. Each has its own log, window and
  * deadlines. Only who gets what, and when, is decided together.
  */
-export class JoinedChannel implements Pumper {
+export class JoinedChannel implements Pumper, Counterparts<Channel> {
   isDirty = false
   readonly #own: Channel
   /** For each adopted channel, who stands in it for which subscriber. */
@@ -27,7 +28,7 @@ export class JoinedChannel implements Pumper {
     own.pumper = this
   }
 
-  get adopted(): Iterable<Channel> {
+  get others(): Iterable<Channel> {
     return this.#adopted.keys()
   }
 
@@ -39,19 +40,26 @@ export class JoinedChannel implements Pumper {
     channel.latency = this.#own.latency
     channel.isolation = this.#own.isolation
     this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    this.#linkOrder()
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
 
   /** One name has one set of rules, and its channels share the rate. Nothing adopted is dropped for `max_depth`. */
   applySettings(): void {
-    for (const channel of this.adopted) this.#applyTo(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    for (const channel of this.others) this.#applyTo(channel)
+    this.#linkOrder()
   }
 
   #applyTo(channel: Channel): void {
-    channel.apply({ ...this.#own.settings, rate: 0, maxDepth: CHANNEL_DEFAULTS.maxDepth })
+    const { settings } = this.#own
+    const { maxDepth } = channel.isInShard ? settings : CHANNEL_DEFAULTS
+    channel.apply({ ...settings, rate: 0, maxDepth })
     channel.rate = this.#own.rate
+  }
+
+  /** Adopted messages are older than the own ones. Those of partitions are not. */
+  #linkOrder(): void {
+    this.#adoptedFirst.link([...this.others].filter(({ isInShard }) => !isInShard))
   }
 
   /** Takes a channel out. The subscribers no longer hold its messages. */
@@ -63,7 +71,7 @@ export class JoinedChannel implements Pumper {
     channel.pumper = channel
     for (const standIn of standIns.values()) channel.unsubscribe(standIn)
     this.#own.keepCountsOf(channel)
-    this.#adoptedFirst.link([...this.adopted])
+    this.#linkOrder()
     if (this.#adopted.size > 0) return
     this.#own.joined = undefined
     this.#own.pumper = this.#own
@@ -82,7 +90,7 @@ export class JoinedChannel implements Pumper {
   }
 
   addStatsTo(own: ChannelStats): ChannelStats {
-    return [...this.adopted].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
+    return [...this.others].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
   }
 
   pump(): void {

@@ -40,18 +40,18 @@ export class Lags {
     const oldest = depth === 0 ? undefined : oldestWaiting(view)
     const lag = this.#lag(channel, view.log, { depth, unfinished: depth + inFlightCount, oldest })
     if (channel.joined === undefined) return lag
-    const adopted = Array.from(channel.joined.adopted, (one) => this.ofChannel(one, one.stats()))
+    const adopted = Array.from(channel.joined.others, (one) => this.ofChannel(one, one.stats()))
     return withOldestOf(lag, adopted)
   }
 
   /** The lag of messages that no channel has been given yet. */
   ofTopic({ own, parts }: Topic, depth: number): Lag {
-    const lag = this.#ofPart(own, depth)
-    const others = parts.slice(1).map((part) => this.#ofPart(part, part.stats().depth))
+    const lag = this.ofPart(own, depth)
+    const others = parts.slice(1).map((part) => this.ofPart(part, part.stats().depth))
     return others.length === 0 ? lag : withOldestOf(lag, others)
   }
 
-  #ofPart(part: TopicPart, depth: number): Lag {
+  ofPart(part: TopicPart, depth: number): Lag {
     const { log, releasedSequence } = part
     const first = log.holes.skip(releasedSequence)
     const oldest = first < log.committedSequence ? first : undefined

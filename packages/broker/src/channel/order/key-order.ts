@@ -4,13 +4,14 @@ import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from 
 
 import { sortInSteps } from '../../checkpoint/sort-in-steps.ts'
 import { murmurHash } from '../../dedupe/murmur-hash.ts'
-import type { Chunk } from '../../log/chunk.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
 import type { Steps } from '../../steps.ts'
 import { ValueFinder } from '../../value-finder.ts'
 import { DEFERRED, DROPPED, DUE, HELD, SETTLED, WAITING } from '../window/cells.ts'
 import { KeyTable } from './key-table.ts'
 import { NumberQueue } from '../queues.ts'
 import type { ChannelParts } from '../parts.ts'
+import type { Order } from '../window/order.ts'
 import type { Window } from '../window/window.ts'
 
 /** How many messages may be held at a time. Then the cursor stops until there are fewer. */
@@ -35,7 +36,7 @@ interface Comebacks {
  * All messages of a key stand in line: the first one is in flight, or waits to be delivered again; the others are held.
  * Each has the number of the next one in its cells, and a table knows the last one. Settling the first moves the line on.
  */
-export class KeyOrder {
+export class KeyOrder implements Order {
   /** Messages that wait for another one, or for their own place. */
   heldCount = 0
   /** Whether it waits for the log to read back a message. */

@@ -1,0 +1,259 @@
+// Hot: `commit` runs once a turn for every topic that got a message.
+
+import { isDefect } from '../../assert.ts'
+import type { TopicCopy } from '../../copies.ts'
+import { PublishFailure } from '../../publishing/outcomes.ts'
+import type { AckAfter, LogContext, LogEvents } from '../context.ts'
+import { Holes } from '../holes.ts'
+import type { Segments } from './segments.ts'
+import type { Tail } from '../memory/tail.ts'
+import { Unsynced } from './unsynced.ts'
+
+/** With `--ack-after=memory`, this much is gathered before it is written ahead of `--sync-timeout`. */
+const MEMORY_FLUSH_BYTES = 1024 * 1024
+/** How many failed ranges are remembered for publishers that have not been told yet. */
+const MAX_FAILED_RANGES = 1_024
+/** How often a write is tried on a full disk while there is history to make room. Segments may be small. */
+const MOST_TRIES = 4
+/** How many syncs closing waits for at most. */
+const LAST_SYNCS = 3
+
+/** Writes the tail of a log to its segments and syncs them, as `--ack-after`, `--sync-every` and `--sync-timeout` say. */
+export class LogWriter {
+  /** Messages below have reached what `--ack-after` asks for, or have failed ({@link failureOf}). */
+  ackedSequence: number
+  /** What keeps acknowledged messages from being written, if that is no fault of the disk. */
+  defect: Error | undefined
+  /** Whether the next commit writes, also with `--ack-after=memory`. */
+  isHurried = false
+  readonly unsynced = new Unsynced()
+  readonly #tail: Tail
+  readonly #segments: Segments
+  /** Those of the log. */
+  readonly #holes: Holes
+  readonly #context: LogContext
+  readonly #events: LogEvents
+  readonly #copy: TopicCopy | undefined
+  readonly #ackAfter: AckAfter
+  readonly #failed = new Holes()
+  /** Why the last write or sync failed. */
+  #failure: PublishFailure | undefined
+  #unsyncedMessages = 0
+  #isSyncing = false
+  #stopTimer: (() => void) | undefined
+  #isStopped = false
+  #onSyncDone: (() => void) | undefined
+
+  constructor(
+    tail: Tail,
+    segments: Segments,
+    holes: Holes,
+    context: LogContext,
+    events: LogEvents,
+    copy: TopicCopy | undefined,
+  ) {
+    this.#copy = copy
+    const { ackAfter } = context.options
+    // What is copied has been written before, so it never waits in memory.
+    this.#ackAfter = copy !== undefined && ackAfter === 'memory' ? 'write' : ackAfter
+    this.#tail = tail
+    this.#segments = segments
+    this.#holes = holes
+    this.#context = context
+    this.#events = events
+    this.ackedSequence = tail.endSequence
+  }
+
+  /** The tail has moved on to `sequence`. */
+  jumpTo(sequence: number): void {
+    this.ackedSequence = sequence
+    this.#segments.seal()
+  }
+
+  /**
+   * Writes all that was appended since the last commit, in one call of the operating system. With
+   * `--ack-after=memory` this may happen later.
+   */
+  commit(): void {
+    const tail = this.#tail
+    const ackAfter = this.#ackAfter
+    if (ackAfter === 'memory') {
+      this.ackedSequence = tail.endSequence
+      if (tail.pendingBytes >= MEMORY_FLUSH_BYTES || this.isHurried) this.#write()
+      else this.#startTimer()
+      this.isHurried = false
+      return
+    }
+    this.#write()
+    if (ackAfter === 'write') this.ackedSequence = tail.endSequence
+  }
+
+  #write(): void {
+    const tail = this.#tail
+    if (tail.runCount === 0) return
+    const { clock, figures } = this.#context
+    const { syncEvery } = this.#context.options
+    const start = clock.now()
+    try {
+      this.#writeRuns()
+    } catch (error) {
+      figures.writeFailures += 1
+      this.#writeFailed(error as Error)
+      return
+    }
+    this.defect = undefined
+    figures.commits += 1
+    figures.writeTimes.record(clock.now() - start)
+    this.#unsyncedMessages += tail.endSequence - tail.writtenSequence
+    this.unsynced.written(tail.writtenSequence, start)
+    try {
+      this.#copy?.takeBatches(tail.runs, tail.runCount)
+    } finally {
+      // Whatever the copy does: what is in the segment must not be written to it again.
+      tail.markWritten()
+    }
+    if (this.#ackAfter === 'fsync' || this.#unsyncedMessages >= syncEvery) this.#sync()
+    else this.#startTimer()
+  }
+
+  /** On a full disk, logs are compacted and history is deleted before a publish fails. */
+  #writeRuns(): void {
+    const { runs, runCount, pendingBytes } = this.#tail
+    this.#context.disk.beforeWrite(pendingBytes)
+    for (let triesLeft = MOST_TRIES; ; triesLeft--) {
+      try {
+        this.#segments.write(runs, runCount)
+        return
+      } catch (error) {
+        const isWorthATry = triesLeft > 1 && this.#context.disk.makeRoomAfter(error as Error)
+        if (!isWorthATry) throw error
+      }
+    }
+  }
+
+  /**
+   * Removes from the tail what could not be written, and fails its publishes. With `--ack-after=memory` they have
+   * been acknowledged already, so their messages stay and are tried again.
+   */
+  #writeFailed(error: Error): void {
+    if (this.#context.disk.failed(error)) {
+      this.#events.onNote('error', `write failed - ${error.message}`)
+    }
+    if (this.#ackAfter === 'memory') {
+      if (isDefect(error)) this.defect = error
+      this.#startTimer()
+      return
+    }
+    const end = this.#tail.endSequence
+    this.#tail.takeBack()
+    const from = this.#tail.endSequence
+    this.#addFailed(from, end, error)
+    this.#holes.add(from, end)
+    this.#tail.jumpTo(end)
+    if (!this.#isSyncing) this.ackedSequence = end
+  }
+
+  #addFailed(from: number, to: number, error: Error): void {
+    this.#events.onFailed(from, to)
+    this.#failed.add(from, to)
+    this.#failure = new PublishFailure(error.message, { cause: error })
+    const ranges = this.#failed.ranges()
+    if (ranges.length > MAX_FAILED_RANGES) this.#failed.dropBelow(ranges[0]![1])
+  }
+
+  /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must be below `ackedSequence`. */
+  failureOf(from: number, to: number): PublishFailure | undefined {
+    return this.#failed.countIn(from, to) > 0 ? this.#failure : undefined
+  }
+
+  /**
+   * With `--ack-after=fsync`, syncs what was written from `sequence` on before the start. A process that was killed may not
+   * have done it. Until then these messages are not acknowledged.
+   */
+  syncAgain(sequence: number): void {
+    if (this.#ackAfter !== 'fsync' || sequence >= this.ackedSequence) return
+    this.ackedSequence = sequence
+    this.#segments.syncAgain(sequence)
+    this.#unsyncedMessages += this.#tail.writtenSequence - sequence
+    this.#sync()
+  }
+
+  #startTimer(): void {
+    if (this.#stopTimer !== undefined || this.#isStopped) return
+    const { clock, options } = this.#context
+    this.#stopTimer = clock.after(options.syncTimeoutMs, () => {
+      this.#stopTimer = undefined
+      if (this.#ackAfter === 'memory') this.#write()
+      this.#sync()
+    })
+  }
+
+  /** Starts a sync, unless one is under way: that one starts the next. */
+  #sync(): void {
+    if (this.#isSyncing || this.#unsyncedMessages === 0) return
+    this.#isSyncing = true
+    this.#unsyncedMessages = 0
+    this.unsynced.syncBegins()
+    const from = this.ackedSequence
+    const to = this.#tail.writtenSequence
+    const { clock, figures } = this.#context
+    const start = clock.now()
+    const done = (error: Error | null): void => {
+      this.#isSyncing = false
+      if (error === null) {
+        figures.syncTimes.record(clock.now() - start)
+        this.unsynced.synced()
+      } else {
+        figures.syncFailures += 1
+        this.#syncFailed(error, from)
+      }
+      this.#onSyncDone?.()
+      if (this.#ackAfter === 'fsync') {
+        this.ackedSequence = Math.max(this.ackedSequence, to)
+        if (this.#unsyncedMessages > 0) this.#sync()
+        else this.ackedSequence = this.#tail.writtenSequence
+        this.#events.onAcked()
+      }
+    }
+    try {
+      this.#segments.syncLater(done)
+    } catch (error) {
+      clock.soon(() => done(error as Error))
+    }
+  }
+
+  /**
+   * Does not sync the same segment again, which would prove nothing: the kernel may have dropped the pages that it
+   * could not write. A new segment is begun instead.
+   */
+  #syncFailed(error: Error, from: number): void {
+    if (this.#context.disk.failed(error)) {
+      this.#events.onNote('error', `sync failed - ${error.message}`)
+    }
+    if (this.#ackAfter === 'fsync') {
+      this.#addFailed(from, this.#tail.writtenSequence, error)
+    }
+    this.#unsyncedMessages = 0
+    this.unsynced.syncFailed(this.#tail.writtenSequence)
+    this.#segments.abandonUnsynced()
+  }
+
+  /** Writes and syncs what is pending, as far as the disk lets it. */
+  async finish(): Promise<void> {
+    this.stop()
+    this.#write()
+    for (let i = 0; i < LAST_SYNCS && (this.#isSyncing || this.#unsyncedMessages > 0); i++) {
+      await new Promise<void>((resolve) => {
+        this.#onSyncDone = resolve
+        this.#sync()
+      })
+    }
+    this.#segments.seal()
+  }
+
+  /** Stops the timer. Nothing is written any more unless {@link finish} does it. */
+  stop(): void {
+    this.#isStopped = true
+    this.#stopTimer?.()
+  }
+}

@@ -1,0 +1,100 @@
+import { guarded, type OnDefect, rethrow } from '../../assert.ts'
+import type { LogFiles } from '../files.ts'
+
+/** An open file. `descriptor` is valid while `isOpen`. Pin the file to use it beyond the current call. */
+export interface OpenFile {
+  readonly file: string
+  readonly descriptor: number
+  isOpen: boolean
+  pins: number
+  lastUse: number
+}
+
+/**
+ * Keeps the number of open segment files of the process under a limit. The least recently used ones are closed, and
+ * opened again when they are needed.
+ */
+export class OpenFiles {
+  readonly files: LogFiles
+  readonly #limit: number
+  readonly #onDefect: OnDefect
+  readonly #open = new Map<string, OpenFile>()
+  #uses = 0
+
+  constructor(files: LogFiles, limit: number, onDefect: OnDefect = rethrow) {
+    this.files = files
+    this.#onDefect = onDefect
+    this.#limit = Math.max(limit, 8)
+  }
+
+  get count(): number {
+    return this.#open.size
+  }
+
+  /**
+   * Opens a file, unless it is open. A file that is open for writing can also be read, but not the reverse: opening
+   * for writing would create a file that was deleted.
+   *
+   * @param previous what the last call for this file returned. Saves the look-up.
+   */
+  use(file: string, mode: 'append' | 'read', previous?: OpenFile): OpenFile {
+    if (previous?.isOpen === true && previous.file === file) {
+      previous.lastUse = ++this.#uses
+      return previous
+    }
+    const key = `${mode} ${file}`
+    let open = this.#open.get(key)
+    if (mode === 'read') open ??= this.#open.get(`append ${file}`)
+    if (open === undefined) {
+      if (this.#open.size >= this.#limit) this.#closeOldest()
+      const descriptor = this.files.open(file, mode)
+      open = { file, descriptor, isOpen: true, pins: 0, lastUse: 0 }
+      this.#open.set(key, open)
+    }
+    open.lastUse = ++this.#uses
+    return open
+  }
+
+  /** Closes a file in all modes, as soon as it is not pinned. */
+  forget(file: string): void {
+    for (const mode of ['append', 'read']) {
+      const key = `${mode} ${file}`
+      const open = this.#open.get(key)
+      if (open === undefined) continue
+      this.#open.delete(key)
+      open.isOpen = false
+      if (open.pins === 0) this.#close(open)
+    }
+  }
+
+  /** Pins the file until the returned callback is called. What `done` throws does not end the process. */
+  pinUntil<Args extends unknown[]>(
+    open: OpenFile,
+    done: (...args: Args) => void,
+  ): (...args: Args) => void {
+    open.pins += 1
+    return guarded((...args: Args) => {
+      open.pins -= 1
+      if (open.pins === 0 && !open.isOpen) this.#close(open)
+      done(...args)
+    }, this.#onDefect)
+  }
+
+  #close(open: OpenFile): void {
+    try {
+      this.files.close(open.descriptor)
+    } catch {
+      // The descriptor is free in any case. Whether the content was written is found out by syncing.
+    }
+  }
+
+  #closeOldest(): void {
+    const idle = [...this.#open.entries()].filter(([, open]) => open.pins === 0)
+    idle.sort(([, a], [, b]) => a.lastUse - b.lastUse)
+    for (const [key, open] of idle.slice(0, Math.ceil(this.#limit / 8))) {
+      this.#open.delete(key)
+      open.isOpen = false
+      this.#close(open)
+    }
+  }
+}

@@ -1,0 +1,214 @@
+import path from 'node:path'
+
+import type { Clock } from '../../clock.ts'
+import { isShortage } from './disk-health.ts'
+import type { LogFiles } from '../files.ts'
+import type { Holes } from '../holes.ts'
+import type { Damage } from '../reading/scan.ts'
+import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
+import { isSuperseded } from './superseded.ts'
+import { findUnreadable } from '../reading/unreadable.ts'
+
+/** A process never hands out this many sequence numbers before it writes their messages, so an unclean stop loses fewer. */
+const LOST_AT_MOST = 2 ** 22
+/** After this many unclean stops in a row, stretches of sequence numbers are used again. */
+const STRETCHES = 32
+/** No lost message can have had a number further behind the end. */
+export const FURTHEST_LOST = (2 * STRETCHES + 4) * LOST_AT_MOST
+
+/** Something wrong with a segment, for the log and for `tsq check`. */
+export interface RecoveryNote {
+  readonly file: string
+  readonly fromByte: number
+  readonly toByte: number
+  /** `cut`: a torn end, which was removed. `skipped`: damage with sound batches after it, which was left in the file. */
+  readonly what: 'cut' | 'skipped'
+}
+
+export interface Recovered {
+  /** Ascending. */
+  readonly segments: Segment[]
+  readonly notes: readonly RecoveryNote[]
+  /** The end cannot be read, so there may be more messages than are known. Nothing may be written there. */
+  readonly isEndLost: boolean
+}
+
+/**
+ * Opens the segments in a folder. The last one may be torn, so it is read completely. For the others the index is
+ * enough, or the headers of their batches if there is no index. Sequence numbers without a message are added to
+ * `holes`.
+ *
+ * A torn end is cut off. Damage with sound batches after it, and what the device cannot read, is skipped. What an
+ * interrupted compaction left is removed. Nothing else is changed.
+ */
+export function recoverSegments(
+  files: LogFiles,
+  clock: Clock,
+  folder: string,
+  holes: Holes,
+): Recovered {
+  const firsts: number[] = []
+  for (const name of files.list(folder)) {
+    const first = parseSegmentName(name)
+    if (first !== undefined) firsts.push(first)
+    else if (name.endsWith(DRAFT_SUFFIX)) tidyUp(() => files.remove(path.join(folder, name)))
+    else if (name.endsWith(GONE_SUFFIX)) files.removeLater(path.join(folder, name), () => undefined)
+  }
+  firsts.sort((a, b) => a - b)
+  const segments: Segment[] = []
+  const notes: RecoveryNote[] = []
+  let isEndLost = false
+  for (const [i, first] of firsts.entries()) {
+    const segment = new Segment(folder, first)
+    const previous = segments.at(-1)
+    if (previous !== undefined && isSuperseded(files, first, previous)) {
+      tidyUp(() => {
+        // A killed process may not have synced the name of the file that replaces it.
+        files.syncFolder(folder)
+        removeFiles(files, segment)
+      })
+      continue
+    }
+    openSegment(files, clock, segment, firsts[i + 1], notes)
+    if (i === firsts.length - 1) isEndLost = segment.hasUnreadable
+    if (segment.bytes === 0) {
+      if (!segment.hasUnreadable) tidyUp(() => removeFiles(files, segment))
+      continue
+    }
+    if (previous !== undefined) holes.add(previous.endSequence, first)
+    holes.addSorted(segment.gaps)
+    segments.push(segment)
+  }
+  return { segments, notes, isEndLost }
+}
+
+/** @throws if the process lacks descriptors or permissions: an operator can fix that, so nothing is skipped. */
+function openSegment(
+  files: LogFiles,
+  clock: Clock,
+  segment: Segment,
+  next: number | undefined,
+  notes: RecoveryNote[],
+): void {
+  const isLast = next === undefined
+  let descriptor: number
+  try {
+    descriptor = files.open(segment.file, isLast ? 'append' : 'read')
+  } catch (error) {
+    if (isShortage(error as Error) || isForbidden(error)) throw error
+    // Nobody knows how long the file is, so one byte stands for all of them.
+    segment.unreadable.add(0, 1)
+    if (!isLast) segment.coverUnreadable(1, next)
+    notes.push({ file: path.basename(segment.file), fromByte: 0, toByte: 1, what: 'skipped' })
+    return
+  }
+  try {
+    const fileBytes = files.size(descriptor)
+    if (!isLast && hasIndex(files, segment, fileBytes)) return
+    scanSegment(files, clock, segment, descriptor, isLast, notes)
+    const found = indexedBytesOf(files, segment)
+    if (found === undefined) segment.isDoubtful = !isLast
+    const indexedBytes = isLast ? 0 : (found ?? 0)
+    if (indexedBytes > fileBytes) {
+      const file = path.basename(segment.file)
+      notes.push({ file, fromByte: fileBytes, toByte: indexedBytes, what: 'skipped' })
+    }
+    if (!isLast && segment.bytes === 0) segment.coverUnreadable(fileBytes, next)
+  } finally {
+    files.close(descriptor)
+  }
+}
+
+function hasIndex(files: LogFiles, segment: Segment, fileBytes: number): boolean {
+  try {
+    return segment.readIndex(files, fileBytes)
+  } catch {
+    // The segment itself can most likely be read.
+    return false
+  }
+}
+
+function indexedBytesOf(files: LogFiles, segment: Segment): number | undefined {
+  try {
+    return segment.indexedBytes(files)
+  } catch {
+    return undefined
+  }
+}
+
+function scanSegment(
+  files: LogFiles,
+  clock: Clock,
+  segment: Segment,
+  descriptor: number,
+  isLast: boolean,
+  notes: RecoveryNote[],
+): void {
+  const damages = scanAround(files, clock, segment, descriptor, isLast)
+  const isCuttable = isLast && !segment.hasUnreadable
+  for (const { fromByte, toByte, isTail } of damages) {
+    const isCut = isTail && isCuttable
+    if (isCut) files.truncate(descriptor, fromByte)
+    const file = path.basename(segment.file)
+    notes.push({ file, fromByte, toByte, what: isCut ? 'cut' : 'skipped' })
+  }
+}
+
+/** Scans a segment. What cannot be read counts as damaged; if that changes between two tries, the whole segment does. */
+function scanAround(
+  files: LogFiles,
+  clock: Clock,
+  segment: Segment,
+  descriptor: number,
+  isLast: boolean,
+): readonly Damage[] {
+  const fileBytes = files.size(descriptor)
+  try {
+    return segment.scan(files, descriptor, isLast)
+  } catch {
+    segment.unreadable.addAll(findUnreadable(files, clock, descriptor, fileBytes))
+  }
+  try {
+    return segment.scan(files, descriptor, isLast)
+  } catch {
+    segment.unreadable.add(0, fileBytes)
+    return segment.scan(files, descriptor, isLast)
+  }
+}
+
+function removeFiles(files: LogFiles, segment: Segment): void {
+  files.remove(segment.indexFile)
+  files.remove(segment.file)
+}
+
+function tidyUp(remove: () => void): void {
+  try {
+    remove()
+  } catch {
+    // The next start tries again.
+  }
+}
+
+function isForbidden(error: unknown): boolean {
+  return ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')
+}
+
+/**
+ * The first sequence number that is safe to use after a number of unclean stops in a row. Each of those processes may
+ * have handed out up to LOST_AT_MOST numbers that are not on disk. So each one got two stretches of that many numbers
+ * to itself.
+ *
+ * @param end of what is on disk.
+ */
+export function behindLost(end: number, uncleanStops: number): number {
+  let stretch = Math.ceil(end / LOST_AT_MOST) + 1
+  while (stretch % (2 * STRETCHES) !== (2 * uncleanStops) % (2 * STRETCHES)) stretch += 1
+  return stretch * LOST_AT_MOST
+}
+
+export function describeNote(note: RecoveryNote): string {
+  const range = `bytes ${note.fromByte}-${note.toByte} of ${note.file}`
+  return note.what === 'cut'
+    ? `truncated an incomplete write: ${range}`
+    : `skipped damaged data: ${range} contain no valid batch`
+}

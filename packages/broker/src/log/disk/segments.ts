@@ -1,0 +1,404 @@
+import type { Clock } from '../../clock.ts'
+import { BATCH_HEADER_BYTES, MAX_SKIPPED, writeBatchHeader } from '../batch.ts'
+import type { LogContext } from '../context.ts'
+import { isFull, isShortage } from './disk-health.ts'
+import type { Leftovers } from './leftovers.ts'
+import type { OpenFile, OpenFiles } from './open-files.ts'
+import { isMissing, type LogFiles } from '../files.ts'
+import { publishedMsAt } from '../reading/frame-time.ts'
+import { GONE_SUFFIX, Segment } from './segment.ts'
+import type { Run } from '../memory/tail.ts'
+
+/** How many batches are written in one system call. Linux takes at most 1,024 buffers, and a batch needs two. */
+const MAX_BATCHES_A_WRITE = 256
+
+const headers = Buffer.allocUnsafeSlow(MAX_BATCHES_A_WRITE * BATCH_HEADER_BYTES)
+const headerViews = Array.from({ length: MAX_BATCHES_A_WRITE }, (_, i) =>
+  headers.subarray(i * BATCH_HEADER_BYTES, (i + 1) * BATCH_HEADER_BYTES),
+)
+
+/** Messages that are written as one batch: part of a chunk, or of anything else that holds frames. */
+export interface WrittenRun extends Omit<Run, 'chunk' | 'timestampHigh'> {
+  readonly chunk: { readonly bytes: Buffer }
+}
+
+/** A write failed, and the part that was written could not be removed from the file. */
+export class TornWriteError extends Error {
+  override readonly name = 'TornWriteError'
+  readonly code = 'E_TORN_WRITE'
+}
+
+/** The segment files of one topic. They are written at the end and deleted from the front. */
+export class Segments {
+  /** Ascending. */
+  readonly list: Segment[]
+  readonly #folder: string
+  readonly #open: OpenFiles
+  readonly #clock: Clock
+  /** A segment that has reached this size is sealed, and a new one begun. */
+  #maxBytes: number
+  readonly #maxBytesPerFile: number
+  /** Whether the name of a new file must be durable before its content counts as synced. */
+  readonly #syncNames: boolean
+  readonly #leftovers: Leftovers
+  #active: Segment | undefined
+  #activeFile: OpenFile | undefined
+  /** Segments that were sealed since the last sync. */
+  #unsynced: Segment[] = []
+  /** Those of the last sync. */
+  #syncing: Segment[] = []
+
+  /**
+   * @param list what recovery found. The last segment is continued.
+   * @param isCopied whether a copy counts on what is synced here.
+   */
+  constructor(folder: string, list: Segment[], context: LogContext, isCopied = false) {
+    this.#folder = folder
+    this.list = list
+    this.#open = context.openFiles
+    this.#leftovers = context.leftovers
+    this.#clock = context.clock
+    this.#maxBytesPerFile = context.options.maxBytesPerFile
+    this.#maxBytes = this.#maxBytesPerFile
+    this.#syncNames = isCopied || context.options.ackAfter === 'fsync'
+    this.#active = list.at(-1)
+  }
+
+  get endSequence(): number {
+    return this.list.at(-1)?.endSequence ?? 0
+  }
+
+  /** The segment that is being written. */
+  get active(): Segment | undefined {
+    return this.#active
+  }
+
+  get bytes(): number {
+    let bytes = 0
+    for (const segment of this.list) bytes += segment.bytes
+    return bytes
+  }
+
+  /** Where the newest `bytes` below `end` begin, if messages are about as long as their neighbours. */
+  firstOfNewest(end: number, bytes: number): number {
+    let left = bytes
+    for (const segment of this.list.toReversed()) {
+      const below = segment.bytesBelow(end)
+      if (below > left) return segment.sequenceAtByte(below - left)
+      left -= below
+    }
+    return 0
+  }
+
+  limitTo(bytes: number): void {
+    this.#maxBytes = Math.min(bytes, this.#maxBytesPerFile)
+  }
+
+  /** When the oldest message of the active segment was published, in Unix ms; Infinity without one. */
+  get activeSinceMs(): number {
+    return this.#active === undefined || this.#active.bytes === 0 ? Infinity : this.#active.oldestMs
+  }
+
+  /** The segment with a message, unless the message is in a gap. */
+  find(sequence: number): Segment | undefined {
+    for (let i = this.list.length - 1; i >= 0; i--) {
+      const segment = this.list[i]!
+      if (segment.firstSequence <= sequence) {
+        return sequence < segment.endSequence ? segment : undefined
+      }
+    }
+    return undefined
+  }
+
+  /**
+   * Writes each run as a batch; all of them or none.
+   *
+   * @throws what the file system reports; the file is then as it was before. TornWriteError if it could not be cut
+   * back; the segment is then sealed in front of the torn bytes.
+   */
+  write(runs: readonly WrittenRun[], count: number): void {
+    const segment = this.#segmentFor(runs[0]!.firstSequence)
+    let descriptor = -1
+    try {
+      descriptor = this.#openActive(segment)
+      for (let at = 0; at < count; at += MAX_BATCHES_A_WRITE) {
+        this.#writeGroup(descriptor, runs, at, Math.min(at + MAX_BATCHES_A_WRITE, count))
+      }
+    } catch (error) {
+      this.#cutBack(segment, descriptor, error as Error)
+      throw error
+    }
+    for (let i = 0; i < count; i++) {
+      const run = runs[i]!
+      const bytes = BATCH_HEADER_BYTES + run.end - run.start
+      segment.addBatch(bytes, run, this.#skippedBefore(runs, i))
+      segment.noteTime(publishedMsAt(run.chunk.bytes, run.start))
+    }
+  }
+
+  #openActive(segment: Segment): number {
+    const file = this.#open.use(segment.file, 'append', this.#activeFile)
+    const { descriptor } = file
+    if (file === this.#activeFile) return descriptor
+    const bytes = this.#open.files.size(descriptor)
+    if (bytes < segment.bytes)
+      throw new Error(
+        `${segment.file} is shorter than expected; another program may have truncated it`,
+      )
+    // These bytes were left by a failed write.
+    if (bytes > segment.bytes) this.#open.files.truncate(descriptor, segment.bytes)
+    this.#activeFile = file
+    return descriptor
+  }
+
+  /** How many sequence numbers are between a run and the one before. They belonged to writes that failed. */
+  #skippedBefore(runs: readonly WrittenRun[], i: number): number {
+    const { firstSequence } = runs[i]!
+    if (i > 0) return firstSequence - runs[i - 1]!.firstSequence - runs[i - 1]!.count
+    return firstSequence - this.#active!.endSequence
+  }
+
+  #writeGroup(descriptor: number, runs: readonly WrittenRun[], from: number, to: number): void {
+    const buffers: Uint8Array[] = []
+    let bytes = 0
+    for (let i = from; i < to; i++) {
+      const run = runs[i]!
+      const frames = run.chunk.bytes.subarray(run.start, run.end)
+      const at = (i - from) * BATCH_HEADER_BYTES
+      const skipped = this.#skippedBefore(runs, i)
+      writeBatchHeader(headers, at, frames, run, skipped)
+      buffers.push(headerViews[i - from]!, frames)
+      bytes += BATCH_HEADER_BYTES + frames.length
+    }
+    writeFully(this.#open.files, descriptor, buffers, bytes)
+  }
+
+  /**
+   * Removes what a failed write left in the file. If only space or descriptors were missing, the segment is continued
+   * later.
+   */
+  #cutBack(segment: Segment, descriptor: number, cause: Error): void {
+    let isSound = segment.bytes > 0 && (isFull(cause) || isShortage(cause))
+    try {
+      if (segment.bytes === 0) this.#dropEmpty(segment)
+      else if (descriptor !== -1) this.#open.files.truncate(descriptor, segment.bytes)
+    } catch {
+      isSound = false
+      const { message } = cause
+      throw new TornWriteError(`${message}, and ${segment.file} ends in an incomplete batch`, {
+        cause,
+      })
+    } finally {
+      if (!isSound) this.seal()
+    }
+  }
+
+  /** Ends the active segment, so that the next write begins a new one. */
+  seal(): void {
+    const segment = this.#active
+    if (segment === undefined) return
+    this.#active = undefined
+    this.#activeFile = undefined
+    if (segment.bytes === 0) return
+    this.#unsynced.push(segment)
+    try {
+      segment.writeIndex(this.#open.files, false)
+    } catch {
+      // A missing index is rebuilt when it is needed. If the disk is full, the next write will say so.
+    }
+  }
+
+  /** Seals the active segment, and gives up what has not been synced, since syncing it has failed. */
+  abandonUnsynced(): void {
+    if (this.#active !== undefined) this.#active.isDoubtful = true
+    this.seal()
+    for (const segment of new Set([...this.#syncing, ...this.#unsynced])) {
+      if (!segment.isDoubtful && this.list.includes(segment)) this.#markDoubtful(segment)
+    }
+    this.#unsynced = []
+  }
+
+  #markDoubtful(segment: Segment): void {
+    segment.isDoubtful = true
+    const { files } = this.#open
+    try {
+      // None is as good as one that says so.
+      files.remove(segment.indexFile)
+      segment.writeIndex(files, false)
+    } catch {
+      // The next write will say what is wrong with the disk.
+    }
+  }
+
+  sync(segment: Segment): void {
+    const { files } = this.#open
+    files.sync(this.#open.use(segment.file, 'append').descriptor)
+    files.syncFolder(this.#folder)
+    segment.isNameSynced = true
+  }
+
+  /** Syncs the messages from `sequence` on again. */
+  syncAgain(sequence: number): void {
+    this.#unsynced = this.list.filter(
+      (segment) => segment.endSequence > sequence && segment !== this.#active,
+    )
+  }
+
+  #segmentFor(firstSequence: number): Segment {
+    const active = this.#active
+    if (active !== undefined) {
+      const isSpent = firstSequence - active.endSequence > MAX_SKIPPED
+      if (active.bytes < this.#maxBytes && !isSpent) return active
+      this.seal()
+    }
+    const segment = new Segment(this.#folder, firstSequence)
+    this.#open.files.makeFolder(this.#folder)
+    // A deleted topic of the same name may still have to remove files with these names.
+    this.#leftovers.drop(segment.file)
+    this.#leftovers.drop(segment.indexFile)
+    this.list.push(segment)
+    this.#active = segment
+    return segment
+  }
+
+  /** Brings everything written so far to the device. Only one call at a time; `done` gets the first error. */
+  syncLater(done: (error: Error | null) => void): void {
+    const segments = [...this.#unsynced]
+    if (this.#active !== undefined) segments.push(this.#active)
+    this.#unsynced = []
+    this.#syncing = segments
+    let left = segments.length
+    let failure: Error | null = null
+    if (left === 0) {
+      this.#clock.soon(() => done(null))
+      return
+    }
+    for (const segment of segments) {
+      this.#syncSegment(segment, (error) => {
+        failure ??= error
+        left -= 1
+        if (left === 0) done(failure)
+      })
+    }
+  }
+
+  #syncSegment(segment: Segment, done: (error: Error | null) => void): void {
+    let file: OpenFile
+    try {
+      file = this.#open.use(segment.file, 'append')
+      if (this.#syncNames && !segment.isNameSynced) {
+        this.#open.files.syncFolder(this.#folder)
+        segment.isNameSynced = true
+      }
+    } catch (error) {
+      this.#clock.soon(() => done(error as Error))
+      return
+    }
+    this.#open.files.syncLater(file.descriptor, this.#open.pinUntil(file, done))
+  }
+
+  /**
+   * Deletes the segments that end at or below `sequence` and for which `isNeeded` returns false.
+   *
+   * @param isRoomWanted whether to delete the active segment too, and all at once. Otherwise it is kept, since it can still grow.
+   */
+  deleteBelow(
+    sequence: number,
+    isRoomWanted: boolean,
+    isNeeded: (segment: Segment) => boolean,
+  ): void {
+    for (const segment of this.list.slice()) {
+      const isKept = segment === this.#active && !isRoomWanted
+      if (segment.endSequence > sequence || isKept) break
+      if (!isNeeded(segment)) this.#drop(segment, isRoomWanted)
+    }
+  }
+
+  #drop(segment: Segment, isAtOnce: boolean): void {
+    if (segment === this.#active) this.#active = undefined
+    this.#forget(segment)
+    this.removeFiles(segment, isAtOnce)
+  }
+
+  /** Puts the result of a compaction, if any, in place of adjacent sealed segments. Changes no file. */
+  replace(sources: readonly Segment[], result: Segment | undefined): void {
+    const at = this.list.indexOf(sources[0]!)
+    for (const source of sources) this.#forget(source)
+    if (result !== undefined) this.list.splice(at, 0, result)
+  }
+
+  /** For a segment that is no longer in the list. Retries until the disk allows it. */
+  removeFiles(segment: Segment, isAtOnce: boolean): void {
+    const { files } = this.#open
+    // The index first, since an index without its segment would never be removed.
+    this.#leftovers.attempt(segment.indexFile, () => files.remove(segment.indexFile))
+    this.#leftovers.attempt(segment.file, () => {
+      if (isAtOnce) files.remove(segment.file)
+      else this.#removeLater(segment.file)
+    })
+  }
+
+  /** Renames the file first: a topic created again may need a file of the same name before this one is gone. */
+  #removeLater(file: string): void {
+    const { files } = this.#open
+    const gone = file + GONE_SUFFIX
+    try {
+      files.rename(file, gone)
+    } catch (error) {
+      if (isMissing(error)) return
+      throw error
+    }
+    files.removeLater(gone, (error) => {
+      if (error !== null) this.#leftovers.add(gone, () => files.remove(gone))
+    })
+  }
+
+  /** Removes the file at once, since the next write may create one of the same name. */
+  #dropEmpty(segment: Segment): void {
+    this.#forget(segment)
+    this.#open.files.remove(segment.file)
+  }
+
+  #forget(segment: Segment): void {
+    segment.isRemoved = true
+    const at = this.list.indexOf(segment)
+    if (at !== -1) this.list.splice(at, 1)
+    this.#unsynced = this.#unsynced.filter((other) => other !== segment)
+    this.#open.forget(segment.file)
+  }
+
+  close(): void {
+    this.#activeFile = undefined
+    for (const segment of this.list) this.#open.forget(segment.file)
+  }
+}
+
+/** Appends `buffers`, which hold `bytes` in all, continuing after short writes. */
+export function writeFully(
+  files: LogFiles,
+  descriptor: number,
+  buffers: readonly Uint8Array[],
+  bytes: number,
+): void {
+  let written = files.writev(descriptor, buffers)
+  while (written < bytes) {
+    const more = files.writev(descriptor, skipBytes(buffers, written))
+    if (more === 0) throw new Error('short write: the file system accepted 0 bytes')
+    written += more
+  }
+}
+
+/** What is left of `buffers` after the first `bytes`. */
+function skipBytes(buffers: readonly Uint8Array[], bytes: number): Uint8Array[] {
+  const rest: Uint8Array[] = []
+  let left = bytes
+  for (const buffer of buffers) {
+    if (left >= buffer.length) {
+      left -= buffer.length
+      continue
+    }
+    rest.push(left === 0 ? buffer : buffer.subarray(left))
+    left = 0
+  }
+  return rest
+}

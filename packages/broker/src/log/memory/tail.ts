@@ -1,0 +1,358 @@
+// Hot: every published message is written here once.
+
+import {
+  frameBytesAt,
+  HEADERS_KIND_BYTES,
+  JSON_HEADERS,
+  MESSAGE_BODY_OFFSET,
+  MESSAGE_FRAME_HEADER_BYTES,
+  readUint32,
+  type TimestampNs,
+  writeMessageHeader,
+} from '@tsq/protocol'
+
+import { assert } from '../../assert.ts'
+import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
+import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
+import type { ChunkPool } from './chunk-pool.ts'
+import { type IsNeeded, LeftBehind } from './left-behind.ts'
+
+/** Size of a message's length in an MPUB. The header of its frame replaces it. */
+const MPUB_SIZE_BYTES = 4
+const FRAME_GROWTH_BYTES = MESSAGE_FRAME_HEADER_BYTES - MPUB_SIZE_BYTES
+/** A batch that is read back must fit a chunk together with its header, so chunks of the tail are not filled completely. */
+const FILL_BYTES = CHUNK_BYTES - BATCH_HEADER_BYTES
+/** How many chunks are kept for redelivery after all channels are past them. */
+const KEPT_CHUNKS = 2
+
+/** Messages appended since the last commit that are written as one batch. */
+export interface Run extends Batched {
+  /** What the timestamps of all its messages have in common. So its first message says when the others were published. */
+  timestampHigh: number
+  chunk: Chunk
+  start: number
+  end: number
+}
+
+/**
+ * The newest messages of a topic, as whole wire frames in chunks. `runs` has what was appended since the last write,
+ * which can still be taken back.
+ */
+export class Tail implements ChunkOwner {
+  /** Oldest first, with consecutive sequence numbers. */
+  readonly chunks: Chunk[] = []
+  readonly runs: Run[] = []
+  runCount = 0
+  endSequence: number
+  /** Messages below are written, or the topic has no disk. Their chunks may be given up. */
+  writtenSequence: number
+  pendingBytes = 0
+  /** Size of all chunks. */
+  heldBytes = 0
+  readonly #pool: ChunkPool
+  readonly #limitBytes: number
+  readonly #isGivable: boolean
+  /** Only for a topic without a disk. */
+  readonly #leftBehind: LeftBehind | undefined
+
+  /**
+   * @param limitBytes the most that this tail holds of written messages; the oldest chunks go first.
+   * @param isGivable false for a topic without a disk, whose chunks the pool must not take.
+   */
+  constructor(pool: ChunkPool, endSequence: number, limitBytes: number, isGivable: boolean) {
+    this.#pool = pool
+    this.endSequence = endSequence
+    this.writtenSequence = endSequence
+    this.#limitBytes = limitBytes
+    this.#isGivable = isGivable
+    this.#leftBehind = isGivable ? undefined : new LeftBehind()
+  }
+
+  /** Sequence number of the oldest message in memory. */
+  get firstSequence(): number {
+    return this.chunks.length === 0 ? this.endSequence : this.chunks[0]!.firstSequence
+  }
+
+  /** Appends one message. The body is copied; `source` is borrowed for the call. */
+  append(
+    source: Buffer,
+    start: number,
+    end: number,
+    timestamp: TimestampNs,
+    prefix: number,
+    dueMs: number,
+  ): void {
+    const bodyBytes = end - start
+    const frameBytes = MESSAGE_FRAME_HEADER_BYTES + bodyBytes
+    const chunk = this.#chunkWithRoom(frameBytes)
+    const run = this.#runFor(chunk, timestamp.high, dueMs, false)
+    const at = chunk.length
+    writeMessageHeader(chunk.bytes, at, bodyBytes, timestamp, prefix, this.endSequence)
+    source.copy(chunk.bytes, at + MESSAGE_BODY_OFFSET, start, end)
+    if (dueMs !== 0) chunk.pushDeferred(this.endSequence, dueMs)
+    chunk.push(frameBytes)
+    this.#extend(run, chunk, 1)
+  }
+
+  /** Appends a message whose body follows its headers: length(uint16) JSON body. */
+  appendWithHeaders(
+    source: Buffer,
+    start: number,
+    end: number,
+    timestamp: TimestampNs,
+    prefix: number,
+    dueMs: number,
+  ): void {
+    const bytes = HEADERS_KIND_BYTES + end - start
+    const frameBytes = MESSAGE_FRAME_HEADER_BYTES + bytes
+    const chunk = this.#chunkWithRoom(frameBytes)
+    const run = this.#runFor(chunk, timestamp.high, dueMs, true)
+    const at = chunk.length
+    writeMessageHeader(chunk.bytes, at, bytes, timestamp, prefix, this.endSequence)
+    chunk.bytes[at + MESSAGE_BODY_OFFSET] = JSON_HEADERS
+    source.copy(chunk.bytes, at + MESSAGE_BODY_OFFSET + HEADERS_KIND_BYTES, start, end)
+    if (dueMs !== 0) chunk.pushDeferred(this.endSequence, dueMs)
+    chunk.markHeaders()
+    chunk.push(frameBytes)
+    this.#extend(run, chunk, 1)
+  }
+
+  /**
+   * Appends the `count` messages of a checked MPUB body: from `start` on, each has its size(int32) and its body.
+   *
+   * All are copied at once, a little after the place where they will end up, and then moved into place one by one while their
+   * headers are written. Moving within a buffer takes a third of the time of copying between two
+   * (bench/micro/copy.ts).
+   */
+  appendMany(
+    source: Buffer,
+    start: number,
+    count: number,
+    timestamp: TimestampNs,
+    prefix: number,
+  ): void {
+    let from = start
+    let left = count
+    while (left > 0) {
+      const chunk = this.#chunkWithRoom(MESSAGE_FRAME_HEADER_BYTES + readUint32(source, from))
+      const room = Math.min(chunk.bytes.length, Math.max(FILL_BYTES, chunk.length)) - chunk.length
+      let fit = 1
+      let bytes = MPUB_SIZE_BYTES + readUint32(source, from)
+      while (fit < left) {
+        const more = MPUB_SIZE_BYTES + readUint32(source, from + bytes)
+        if (bytes + more + (fit + 1) * FRAME_GROWTH_BYTES > room) break
+        bytes += more
+        fit += 1
+      }
+      this.#appendFitting(chunk, source, from, bytes, fit, timestamp, prefix)
+      from += bytes
+      left -= fit
+    }
+  }
+
+  #appendFitting(
+    chunk: Chunk,
+    source: Buffer,
+    from: number,
+    bytes: number,
+    count: number,
+    timestamp: TimestampNs,
+    prefix: number,
+  ): void {
+    const run = this.#runFor(chunk, timestamp.high, 0, false)
+    const target = chunk.bytes
+    let write = chunk.length
+    let read = write + count * FRAME_GROWTH_BYTES
+    source.copy(target, read, from, from + bytes)
+    let sequence = this.endSequence
+    for (let i = 0; i < count; i++) {
+      const bodyBytes = readUint32(target, read)
+      const body = read + MPUB_SIZE_BYTES
+      const bodyEnd = body + bodyBytes
+      const frameBytes = MESSAGE_FRAME_HEADER_BYTES + bodyBytes
+      // The body first, since the header may overwrite the size field that was just read.
+      if (body !== write + MESSAGE_BODY_OFFSET) {
+        target.copyWithin(write + MESSAGE_BODY_OFFSET, body, bodyEnd)
+      }
+      writeMessageHeader(target, write, bodyBytes, timestamp, prefix, sequence)
+      chunk.push(frameBytes)
+      write += frameBytes
+      read = bodyEnd
+      sequence += 1
+    }
+    this.#extend(run, chunk, count)
+  }
+
+  /** The chunk with a message; undefined if the message is older than the tail, or not published yet. */
+  chunkAt(sequence: number): Chunk | undefined {
+    const { chunks } = this
+    for (let i = chunks.length - 1; i >= 0; i--) {
+      const chunk = chunks[i]!
+      if (sequence >= chunk.firstSequence) {
+        return chunk.has(sequence) ? chunk : this.#leftBehind?.find(sequence)
+      }
+    }
+    return this.#leftBehind?.find(sequence)
+  }
+
+  /** Visits the deferred messages from `from` on, in order. */
+  forEachDeferred(from: number, visit: (sequence: number, dueMs: number) => void): void {
+    const { chunks } = this
+    let at = chunks.length
+    while (at > 0 && chunks[at - 1]!.endSequence > from) at -= 1
+    for (; at < chunks.length; at++) {
+      const { deferredSequences, deferredDueMs } = chunks[at]!
+      let i = deferredSequences.length
+      while (i > 0 && deferredSequences[i - 1]! >= from) i -= 1
+      for (; i < deferredSequences.length; i++) visit(deferredSequences[i]!, deferredDueMs[i]!)
+    }
+  }
+
+  /** Everything has been written, so it can no longer be taken back. */
+  markWritten(): void {
+    this.writtenSequence = this.endSequence
+    this.runCount = 0
+    this.pendingBytes = 0
+    while (this.heldBytes > this.#limitBytes && this.chunks.length > 1 && this.#isGivable) {
+      this.dropOldest()
+    }
+  }
+
+  /** Removes everything that was appended since the last write. */
+  takeBack(): void {
+    for (let i = this.runCount - 1; i >= 0; i--) {
+      const run = this.runs[i]!
+      run.chunk.cutBack(run.firstSequence, run.start)
+    }
+    if (this.runCount > 0) this.endSequence = this.runs[0]!.firstSequence
+    while (this.chunks.length > 0 && this.chunks[this.chunks.length - 1]!.count === 0) {
+      this.#giveBack(this.chunks.pop()!)
+    }
+    this.runCount = 0
+    this.pendingBytes = 0
+  }
+
+  /**
+   * Gives back chunks that all channels are past, except for a few. The pool reuses them while they are still in the
+   * CPU's cache.
+   */
+  dropDrained(sequence: number): void {
+    const safe = Math.min(sequence, this.writtenSequence)
+    while (this.chunks.length > KEPT_CHUNKS && this.chunks[0]!.endSequence <= safe) {
+      this.dropOldest()
+    }
+  }
+
+  /** Gives back the chunks that end at or below `sequence`. */
+  dropBelow(sequence: number): void {
+    while (this.chunks.length > 0 && this.chunks[0]!.endSequence <= sequence) this.dropOldest()
+  }
+
+  /** Gives back the chunks that end at or below `sequence` and for which `isNeeded` returns false. */
+  dropUnneeded(sequence: number, isNeeded: IsNeeded): void {
+    const { chunks } = this
+    let kept = 0
+    let old = 0
+    for (const chunk of chunks) {
+      const { firstSequence, endSequence } = chunk
+      const isOld = endSequence <= sequence
+      if (isOld && !isNeeded(firstSequence, endSequence)) {
+        this.#giveBack(chunk)
+        continue
+      }
+      if (isOld) old += 1
+      chunks[kept++] = chunk
+    }
+    chunks.length = kept
+    if (this.#leftBehind === undefined) return
+    const given = this.#leftBehind.takeFrom(chunks.slice(0, old), isNeeded)
+    if (given.length === 0) return
+    const gone = new Set(given)
+    for (const chunk of given) this.#giveBack(chunk)
+    chunks.splice(0, old, ...chunks.slice(0, old).filter((chunk) => !gone.has(chunk)))
+  }
+
+  dropOldest(): void {
+    const chunk = this.chunks.shift()
+    if (chunk !== undefined) this.#giveBack(chunk)
+  }
+
+  giveUp(chunk: Chunk): boolean {
+    if (!this.#isGivable || chunk !== this.chunks[0]) return false
+    if (chunk.endSequence > this.writtenSequence || this.pendingBytes > 0) return false
+    this.dropOldest()
+    return true
+  }
+
+  /** Continues at another sequence number, not below the next. */
+  jumpTo(sequence: number): void {
+    assert(
+      this.runCount === 0 && sequence >= this.endSequence,
+      'no number is given to two messages',
+    )
+    while (this.chunks.length > 0) this.dropOldest()
+    this.#leftBehind?.clear()
+    this.endSequence = sequence
+    this.writtenSequence = sequence
+  }
+
+  #giveBack(chunk: Chunk): void {
+    this.heldBytes -= chunk.bytes.length
+    this.#pool.giveBack(chunk)
+  }
+
+  #chunkWithRoom(frameBytes: number): Chunk {
+    const last = this.chunks[this.chunks.length - 1]
+    if (last !== undefined && last.length + frameBytes <= FILL_BYTES) return last
+    const wanted = frameBytes <= FILL_BYTES ? CHUNK_BYTES : frameBytes
+    const chunk = this.#pool.acquire(wanted, this.endSequence, this)
+    this.heldBytes += chunk.bytes.length
+    this.chunks.push(chunk)
+    return chunk
+  }
+
+  #runFor(chunk: Chunk, timestampHigh: number, dueMs: number, hasHeaders: boolean): Run {
+    const last = this.runCount === 0 ? undefined : this.runs[this.runCount - 1]!
+    if (last !== undefined && last.chunk === chunk && last.dueMs === dueMs && dueMs <= 0) {
+      if (last.hasHeaders === hasHeaders && last.timestampHigh === timestampHigh) return last
+    }
+    let run = this.runs[this.runCount]
+    if (run === undefined) {
+      run = {
+        timestampHigh,
+        chunk,
+        start: 0,
+        end: 0,
+        firstSequence: 0,
+        count: 0,
+        dueMs: 0,
+        hasHeaders,
+      }
+      this.runs.push(run)
+    }
+    run.timestampHigh = timestampHigh
+    run.chunk = chunk
+    run.start = chunk.length
+    run.end = chunk.length
+    run.firstSequence = this.endSequence
+    run.count = 0
+    run.dueMs = dueMs
+    run.hasHeaders = hasHeaders
+    this.runCount += 1
+    return run
+  }
+
+  #extend(run: Run, chunk: Chunk, count: number): void {
+    this.pendingBytes += chunk.length - run.end
+    run.end = chunk.length
+    run.count += count
+    this.endSequence += count
+  }
+}
+
+/** Bytes of `count` frames from `offset` on. */
+export function framesBytes(bytes: Uint8Array, offset: number, count: number): number {
+  let at = offset
+  for (let i = 0; i < count; i++) at += frameBytesAt(bytes, at)
+  return at - offset
+}

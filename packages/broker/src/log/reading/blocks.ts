@@ -1,0 +1,339 @@
+import { frameBytesAt } from '@tsq/protocol'
+
+import {
+  BATCH_HEADER_BYTES,
+  type BatchHeader,
+  emptyBatchHeader,
+  isBatchSound,
+  readBatchHeader,
+} from '../batch.ts'
+import { type Chunk, CHUNK_BYTES, type ChunkOwner } from '../memory/chunk.ts'
+import type { ChunkPool } from '../memory/chunk-pool.ts'
+import type { Holes } from '../holes.ts'
+import type { LogFiles } from '../files.ts'
+import type { OpenFile, OpenFiles } from '../disk/open-files.ts'
+import type { ReadFailures } from './read-failures.ts'
+import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
+import type { SegmentReader } from './segment-reader.ts'
+import type { Segments } from '../disk/segments.ts'
+
+/** How many blocks a log keeps, for channels that read at different places and for redelivery. */
+const MAX_BLOCKS = 8
+/** The same for a log whose messages are held back, and then delivered in another order than they lie. */
+const MAX_BLOCKS_OUT_OF_ORDER = 32
+const MAX_LOADS = 2
+/**
+ * How many gaps a block spans when reads jump around, as with jittered retries. A compacted segment has a batch for each
+ * message, and checking a thousand of them to deliver one would cost far more than the read.
+ */
+const MAX_GAPS_RANDOM_READ = 32
+
+export interface BlockEvents {
+  /** A message that was asked for can now be read, or turned out to be lost. */
+  onLoaded(): void
+  /** Part of a segment is damaged, and the messages `from`…`to` (exclusive) are lost. */
+  onDamage(segment: Segment, fromByte: number, toByte: number, from: number, to: number): void
+}
+
+/**
+ * Reads messages back from segments, one large block at a time, into chunks like those of the tail. Headers of
+ * batches are checked and removed. Reading never blocks the event loop.
+ */
+export class Blocks implements ChunkOwner {
+  readonly #segments: Segments
+  readonly #open: OpenFiles
+  readonly #pool: ChunkPool
+  readonly #holes: Holes
+  readonly #reader: SegmentReader
+  readonly #failures: ReadFailures
+  readonly #events: BlockEvents
+  readonly #header = emptyBatchHeader()
+  /** The most recently used block is last. */
+  readonly #blocks: Chunk[] = []
+  readonly #loading = new Set<number>()
+  /** Where the last block ended. The next one begins there and need not be searched for. */
+  #nextSequence = -1
+  #nextOffset = 0
+  #nextSegment: Segment | undefined
+  #isClosed = false
+  #maxBlocks = MAX_BLOCKS
+
+  constructor(
+    segments: Segments,
+    shared: { openFiles: OpenFiles; pool: ChunkPool },
+    holes: Holes,
+    reader: SegmentReader,
+    failures: ReadFailures,
+    events: BlockEvents,
+  ) {
+    this.#segments = segments
+    this.#open = shared.openFiles
+    this.#pool = shared.pool
+    this.#holes = holes
+    this.#reader = reader
+    this.#failures = failures
+    this.#events = events
+  }
+
+  /** The block with a message, if it has been read. */
+  chunkAt(sequence: number): Chunk | undefined {
+    for (let i = this.#blocks.length - 1; i >= 0; i--) {
+      const block = this.#blocks[i]!
+      if (!block.has(sequence)) continue
+      if (i !== this.#blocks.length - 1) {
+        this.#blocks.splice(i, 1)
+        this.#blocks.push(block)
+      }
+      return block
+    }
+    return undefined
+  }
+
+  /** Starts to read the block with a message, unless it is being read. `onLoaded` is called when it is there. */
+  request(sequence: number): void {
+    if (this.#isClosed || this.#loading.has(sequence) || this.#loading.size >= MAX_LOADS) return
+    const segment = this.#segments.find(sequence)
+    if (segment === undefined) {
+      this.#lose(sequence)
+      return
+    }
+    if (this.#failures.isWaiting(segment)) return
+    // It may be in another segment, if the segment that was read has been sealed since.
+    const isNext = sequence === this.#nextSequence && segment === this.#nextSegment
+    const offset = isNext ? this.#nextOffset : segment.offsetBefore(sequence)
+    this.#loading.add(sequence)
+    this.#read(segment, sequence, offset, CHUNK_BYTES)
+  }
+
+  /**
+   * Reads ahead the block after `sequence`, if it is on disk. Does nothing if another block would have to go for it:
+   * that one would soon be read again and push out the next. This made reading a hundred times slower.
+   */
+  prefetch(sequence: number): void {
+    if (!this.#pool.hasRoom()) return
+    const isThere = this.chunkAt(sequence) !== undefined
+    if (!isThere && this.#segments.find(sequence) !== undefined) this.request(sequence)
+  }
+
+  /** Keeps more blocks from now on, since messages are delivered in another order than they lie. */
+  expectDisorder(): void {
+    this.#maxBlocks = MAX_BLOCKS_OUT_OF_ORDER
+  }
+
+  giveUp(chunk: Chunk): boolean {
+    const at = this.#blocks.indexOf(chunk)
+    if (at === -1) return false
+    this.#blocks.splice(at, 1)
+    this.#pool.giveBack(chunk)
+    return true
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const block of this.#blocks.splice(0)) this.#pool.giveBack(block)
+  }
+
+  /** No segment has this message. It is in a gap between two segments, or was deleted. */
+  #lose(sequence: number): void {
+    const next = this.#segments.list.find((segment) => segment.firstSequence > sequence)
+    this.#holes.add(sequence, next?.firstSequence ?? sequence + 1)
+    this.#events.onLoaded()
+  }
+
+  #read(segment: Segment, sequence: number, offset: number, bytes: number): void {
+    const wanted = Math.min(bytes, segment.readableEnd(offset) - offset)
+    if (wanted < BATCH_HEADER_BYTES) {
+      this.#skipDamage(segment, sequence)
+      return
+    }
+    let file: OpenFile
+    try {
+      file = this.#open.use(segment.file, 'read')
+    } catch (error) {
+      this.#fail(segment, sequence, error as Error)
+      return
+    }
+    const chunk = this.#pool.acquire(wanted, sequence, this)
+    const done = this.#open.pinUntil(file, (error: Error | null, got: number) => {
+      if (this.#isClosed) {
+        this.#pool.giveBack(chunk)
+        return
+      }
+      if (segment.isRemoved) {
+        // Its offsets mean nothing in the file that compaction has put in its place. The readers ask again.
+        this.#pool.giveBack(chunk)
+        this.#loading.delete(sequence)
+        this.#events.onLoaded()
+        return
+      }
+      try {
+        this.#digest(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
+      } catch (defect) {
+        // Tried again later, like what the disk did not give. Otherwise its readers would wait for ever.
+        if (this.#loading.has(sequence)) {
+          this.#pool.giveBack(chunk)
+          this.#fail(segment, sequence, defect as Error)
+        }
+        throw defect
+      }
+    })
+    readFully(this.#open.files, file.descriptor, chunk.bytes, wanted, offset, done)
+  }
+
+  #fail(segment: Segment, sequence: number, error: Error): void {
+    this.#loading.delete(sequence)
+    this.#failures.failed(segment, error)
+    // Other readers may have been refused while this one was loading.
+    this.#events.onLoaded()
+  }
+
+  /** Turns the bytes read into a chunk of frames from `sequence` on. Reads on if that message is further back. */
+  #digest(
+    segment: Segment,
+    sequence: number,
+    offset: number,
+    chunk: Chunk,
+    read: { readonly bytes: number; readonly isCut: boolean; readonly error: Error | null },
+  ): void {
+    const { bytes } = chunk
+    const bytesRead = read.bytes
+    const readable = segment.readableEnd(offset)
+    const header = this.#header
+    let at = 0
+    let needed = 0
+    let gapsLeft = this.#isNearLastRead(segment, offset) ? Infinity : MAX_GAPS_RANDOM_READ
+    let isDamaged = false
+    while (at + BATCH_HEADER_BYTES <= bytesRead) {
+      if (!readBatchHeader(bytes, at, header)) {
+        isDamaged = true
+        break
+      }
+      const end = at + BATCH_HEADER_BYTES + header.framesBytes
+      if (end > bytesRead) {
+        if (offset + end > readable) isDamaged = true
+        needed = end - at
+        break
+      }
+      const isBefore = header.firstSequence + header.count <= sequence
+      if (!isBefore) {
+        // The batches of a segment follow one another, so a gap means that a header before it is wrong.
+        const isNeighbour =
+          chunk.count === 0
+            ? header.firstSequence <= sequence
+            : header.firstSequence - header.skipped === chunk.endSequence
+        if (!isNeighbour || !isBatchSound(bytes, at, header)) {
+          isDamaged = true
+          break
+        }
+        if (chunk.count === 0) chunk.reset(header.firstSequence)
+        else if (header.skipped > 0 && gapsLeft-- === 0) break
+        else if (header.skipped > 0) chunk.skip(header.skipped)
+        takeFrames(chunk, at + BATCH_HEADER_BYTES, end, header)
+      }
+      at = end
+    }
+    if (chunk.count > 0) {
+      this.#finish(segment, sequence, chunk, offset + at)
+      return
+    }
+    this.#pool.giveBack(chunk)
+    const isOver = readable - offset - at < BATCH_HEADER_BYTES
+    if (read.error !== null) this.#fail(segment, sequence, read.error)
+    else if (isDamaged || isOver || read.isCut) this.#skipDamage(segment, sequence)
+    else this.#read(segment, sequence, offset + at, Math.max(needed, CHUNK_BYTES))
+  }
+
+  #isNearLastRead(segment: Segment, offset: number): boolean {
+    return (
+      segment === this.#nextSegment && Math.abs(offset - this.#nextOffset) <= 2 * INDEX_EVERY_BYTES
+    )
+  }
+
+  #finish(segment: Segment, sequence: number, chunk: Chunk, nextOffset: number): void {
+    this.#nextSequence = chunk.endSequence
+    this.#nextOffset = nextOffset
+    this.#nextSegment = segment
+    this.#loading.delete(sequence)
+    this.#blocks.push(chunk)
+    if (this.#blocks.length > this.#maxBlocks) this.giveUp(this.#blocks[0]!)
+    this.#events.onLoaded()
+  }
+
+  /**
+   * Finds the next sound batch after damaged bytes, and counts the messages before it as lost. Starts at the last
+   * batch that the index knows, since the headers read on the way here may be wrong.
+   */
+  #skipDamage(segment: Segment, sequence: number): void {
+    this.#loading.delete(sequence)
+    let found = segment.endSequence
+    let fromByte = segment.offsetBefore(sequence)
+    let toByte = segment.bytes
+    let isSpared = false
+    try {
+      const scanner = this.#reader.scanFrom(sequence)
+      while (scanner?.next()) {
+        if (scanner.header.firstSequence + scanner.header.count <= sequence) continue
+        found = Math.max(scanner.header.firstSequence, sequence)
+        isSpared = scanner.header.firstSequence <= sequence
+        toByte = scanner.offset
+        break
+      }
+      fromByte = scanner?.damages.at(-1)?.fromByte ?? fromByte
+    } catch (error) {
+      this.#fail(segment, sequence, error as Error)
+      return
+    }
+    if (isSpared) {
+      // The damage ended before the wanted message.
+      this.#loading.add(sequence)
+      this.#read(segment, sequence, toByte, CHUNK_BYTES)
+      return
+    }
+    this.#holes.add(sequence, found)
+    this.#events.onDamage(segment, fromByte, toByte, sequence, found)
+    this.#events.onLoaded()
+  }
+}
+
+/** Moves the frames of a batch to the end of those that are already in the chunk. */
+function takeFrames(
+  chunk: Chunk,
+  start: number,
+  end: number,
+  { dueMs, hasHeaders }: BatchHeader,
+): void {
+  const { bytes } = chunk
+  const target = chunk.length
+  if (target !== start) bytes.copyWithin(target, start, end)
+  const targetEnd = target + end - start
+  while (chunk.length < targetEnd) {
+    if (dueMs !== 0) chunk.pushDeferred(chunk.endSequence, dueMs)
+    if (hasHeaders) chunk.markHeaders()
+    chunk.push(frameBytesAt(bytes, chunk.length))
+  }
+}
+
+/** Reads until it has `length` bytes, or the file ends, or there is an error. Always tells how much was read. */
+function readFully(
+  files: LogFiles,
+  descriptor: number,
+  target: Buffer,
+  length: number,
+  position: number,
+  done: (error: Error | null, bytesRead: number) => void,
+): void {
+  let read = 0
+  const goOn = (): void =>
+    files.readLater(
+      descriptor,
+      target.subarray(read),
+      length - read,
+      position + read,
+      (error, bytes) => {
+        if (error === null) read += bytes
+        if (error !== null || bytes === 0 || read === length) done(error, read)
+        else goOn()
+      },
+    )
+  goOn()
+}

@@ -1,0 +1,92 @@
+import { MESSAGE_ID_OFFSET, readIdPrefix } from '@tsq/protocol'
+
+import type { OpenFiles } from '../disk/open-files.ts'
+import type { ReadFailures } from './read-failures.ts'
+import { BatchScanner, deferredBatches } from './scan.ts'
+import type { Segment } from '../disk/segment.ts'
+import type { Segments } from '../disk/segments.ts'
+
+/** Finds single things in the segments of a log, while the caller waits. Messages to be delivered are read by `Blocks`. */
+export class SegmentReader {
+  readonly #segments: Segments
+  readonly #open: OpenFiles
+  readonly #failures: ReadFailures
+
+  constructor(segments: Segments, open: OpenFiles, failures: ReadFailures) {
+    this.#segments = segments
+    this.#open = open
+    this.#failures = failures
+  }
+
+  /**
+   * Visits the deferred messages on disk from `from` to about `to`, in order. Reads only headers of batches, and only
+   * in segments that have deferred messages.
+   *
+   * @returns where it ended, or undefined if a segment cannot be read now: `ReadFailures` says when to try again.
+   */
+  forEachDeferred(
+    from: number,
+    to: number,
+    visit: (sequence: number, dueMs: number) => void,
+  ): number | undefined {
+    const segments = this.#segments.list.filter(
+      (segment) =>
+        segment.deferredBatches > 0 &&
+        segment.endSequence > from &&
+        segment.firstSequence < to &&
+        !segment.isLost,
+    )
+    if (segments.some((segment) => this.#failures.isWaiting(segment))) return undefined
+    for (const segment of segments) {
+      for (const { firstSequence, count, dueMs } of this.#deferredIn(segment, from, to) ?? []) {
+        for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
+          if (sequence >= from) visit(sequence, dueMs)
+        }
+      }
+      if (this.#failures.isWaiting(segment)) return undefined
+    }
+    return segments.at(-1)?.endSequence ?? from
+  }
+
+  #deferredIn(
+    segment: Segment,
+    from: number,
+    to: number,
+  ): ReturnType<typeof deferredBatches> | undefined {
+    try {
+      const { descriptor } = this.#open.use(segment.file, 'read')
+      return deferredBatches(this.#open.files, descriptor, segment.rangeFrom(from, to))
+    } catch (error) {
+      this.#failures.failed(segment, error as Error)
+      return undefined
+    }
+  }
+
+  /**
+   * Scans a segment from the batch with a message on. Returns undefined if the message is not on disk.
+   *
+   * @throws what the file system reports, as does the scanner.
+   */
+  scanFrom(sequence: number): BatchScanner | undefined {
+    const segment = this.#segments.find(sequence)
+    if (segment === undefined || segment.isLost) return undefined
+    const { descriptor } = this.#open.use(segment.file, 'read')
+    const range = segment.rangeFrom(sequence)
+    return new BatchScanner(this.#open.files, descriptor, { checkFrames: true, ...range })
+  }
+
+  /** The id prefixes of all messages. Reads the whole log, for a topic whose state is lost. */
+  readIdPrefixes(): number[] {
+    const prefixes = new Set<number>()
+    for (const { firstSequence } of this.#segments.list) {
+      try {
+        const scanner = this.scanFrom(firstSequence)
+        while (scanner?.next()) prefixes.add(readIdPrefix(scanner.frames(), MESSAGE_ID_OFFSET))
+      } catch {
+        // A segment that cannot be read is reported when its messages are delivered. Its ids most likely have the
+        // same prefixes.
+      }
+    }
+    return [...prefixes]
+  }
+}
