@@ -9,7 +9,7 @@ import { runFaults } from './run-faults.ts'
 
 const CONTROL = 'unpartitioned'
 const SCENARIOS = [...Object.keys(FAULTS), CONTROL]
-const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=30] [scenario]...
+const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=30] [--keep-logs] [scenario]...
 
 Scenarios (default: all): ${SCENARIOS.join(', ')}
 "${CONTROL}" is one round of "network" on a topic without partitions, where the checker must find violations.
@@ -27,6 +27,7 @@ const { values, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '5' },
     'per-second': { type: 'string', default: '30' },
+    'keep-logs': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -50,7 +51,7 @@ async function run(name: string): Promise<string> {
       ? ({ fault: 'network', rounds: 1, isPartitioned: false } as const)
       : { fault: name as FaultName, rounds, isPartitioned: true }
   try {
-    return `${name}: ${await runFaults({ ...common, ...plan, name })}`
+    return `${name}: ${await runFaults({ ...common, ...plan, name, keepsLogs: values['keep-logs'] })}`
   } catch (error) {
     process.exitCode = 1
     console.error(name, error)

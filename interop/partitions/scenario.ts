@@ -16,6 +16,8 @@ export interface ScenarioOptions {
   readonly perSecond: number
   readonly seed: number
   readonly log: (text: string) => void
+  /** Keeps the logs and the history of a run that passes, too. */
+  readonly keepsLogs?: boolean
 }
 
 /** A cluster and its clients. Unless `pass` is called, its logs and history are kept for debugging. */
@@ -81,7 +83,7 @@ export class Scenario implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#load?.[Symbol.dispose]()
     await this.cluster[Symbol.asyncDispose]()
-    if (this.#hasPassed) {
+    if (this.#hasPassed && this.#options.keepsLogs !== true) {
       rmSync(this.#folder, { recursive: true })
       return
     }
