@@ -9,14 +9,6 @@ import { runFaults } from './run-faults.ts'
 
 const SHORT = { rounds: 1, perSecond: 20, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 
-const TITLES: Readonly<Record<FaultName, string>> = {
-  machine: 'a machine that is lost with its disks and replaced',
-  network: 'a network partition',
-  pause: 'a SIGSTOP',
-  restart: 'a rolling restart',
-  scale: 'scaling from three nsqd to four and to two',
-}
-
 test('go-nsq, pynsq and nsqjs on three machines', { concurrency: true }, async (t) => {
   const created = await createNetwork()
   if (typeof created === 'string') {
@@ -27,17 +19,18 @@ test('go-nsq, pynsq and nsqjs on three machines', { concurrency: true }, async (
   const programs = await prepareOrSkip(t, preparePrograms)
   if (programs === undefined) return
 
-  const run = (title: string, fault: FaultName, isPartitioned: boolean): Promise<void> =>
+  const run = (title: string, faults: FaultName[], isPartitioned = true): Promise<void> =>
     t.test(title, async (subtest) => {
-      const name = isPartitioned ? fault : 'unpartitioned'
+      const name = isPartitioned ? faults.join('-') : 'unpartitioned'
       const log = (text: string): void => subtest.diagnostic(text)
-      const plan = { ...SHORT, name, fault, isPartitioned }
+      const plan = { ...SHORT, name, faults, isPartitioned }
       log(await runFaults({ ...plan, network, programs, seed: SEED, log }))
     })
+  // Starting a cluster takes most of the CPU time, so the shorter faults share one.
   await Promise.all([
-    ...Object.entries(TITLES).map(([fault, title]) =>
-      run(`a partitioned topic keeps its guarantees through ${title}`, fault as FaultName, true),
-    ),
-    run('the checker fails on an unpartitioned topic', 'pause', false),
+    run('the guarantees hold through a lost machine', ['machine']),
+    run('the guarantees hold through a SIGSTOP and a network partition', ['pause', 'network']),
+    run('the guarantees hold through a rolling restart and scaling', ['restart', 'scale']),
+    run('the checker fails on an unpartitioned topic', ['pause'], false),
   ])
 })

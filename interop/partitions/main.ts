@@ -48,8 +48,8 @@ const common = { ...FULL_SIZE, network, programs, perSecond, seed: SEED, log: co
 async function run(name: string): Promise<string> {
   const plan =
     name === CONTROL
-      ? ({ fault: 'network', rounds: 1, isPartitioned: false } as const)
-      : { fault: name as FaultName, rounds, isPartitioned: true }
+      ? ({ faults: ['network'], rounds: 1, isPartitioned: false } as const)
+      : { faults: [name as FaultName], rounds, isPartitioned: true }
   try {
     return `${name}: ${await runFaults({ ...common, ...plan, name, keepsLogs: values['keep-logs'] })}`
   } catch (error) {

@@ -4,27 +4,30 @@ import { assertNoViolations, Scenario, type ScenarioOptions, summarize } from '.
 import { createPartitioned, createUnpartitioned } from './topic.ts'
 
 export interface RunOptions extends ScenarioOptions, Omit<FaultOptions, 'round'> {
-  readonly fault: FaultName
+  /** Each round runs these in turn. */
+  readonly faults: readonly FaultName[]
   readonly rounds: number
 }
 
 /**
- * Repeats a fault on a new cluster under load, and returns a summary of the verdict.
+ * Injects faults into a new cluster under load, and returns a summary of the verdict.
  *
  * @throws if a partitioned topic shows a violation. An unpartitioned topic is the control: it must lose nothing either,
  * but the checker must find messages stored twice and out of order.
  */
 export async function runFaults(options: RunOptions): Promise<string> {
-  const { fault, rounds, isPartitioned } = options
+  const { faults, rounds, isPartitioned } = options
   await using scenario = await Scenario.create(options)
   const { cluster, channels } = scenario
   await cluster.start()
   await (isPartitioned ? createPartitioned : createUnpartitioned)(cluster, channels)
   await scenario.startLoad()
   for (let round = 1; round <= rounds; round++) {
-    await FAULTS[fault](scenario, { ...options, round })
-    await scenario.load.untilRecovered()
-    scenario.log(`recovered from round ${round}`)
+    for (const fault of faults) {
+      await FAULTS[fault](scenario, { ...options, round })
+      await scenario.load.untilRecovered()
+      scenario.log(`recovered from ${fault}, round ${round}`)
+    }
   }
   const verdict = await scenario.verdict()
   if (isPartitioned) {
