@@ -11,6 +11,7 @@ import { ReplicationFigures } from './figures.ts'
 import type { Homes } from './home/homes.ts'
 import { type Node, OwnTopics } from './owners/own-topics.ts'
 import type { HomeWorld } from './home/owned-home.ts'
+import { LIMITS, type Limits } from './letting-go/due.ts'
 import type { ReplicationOptions } from './options.ts'
 import type { HomeState, ReplicationView } from './stats.ts'
 
@@ -33,6 +34,8 @@ export interface ReplicationWorld {
   readonly node: Node
   readonly files: LogFiles
   readonly logger: Logger
+  /** Smaller ones for tests. */
+  readonly limits?: Limits
   /** Resolves once a server is there. @throws {StartupError} if homes cannot be kept on it. */
   connect(signal: AbortSignal): Promise<Cluster>
   /** Undefined if the system does not say. */
@@ -100,6 +103,7 @@ export class Replication implements ReplicationView {
       turn: broker.turn,
       files: this.#world.files,
       recordBytes: cluster.maxRecordBytes,
+      limits: this.#world.limits ?? LIMITS,
       quorumTimeoutMs,
       syncTimeoutMs,
       figures: this.totals,

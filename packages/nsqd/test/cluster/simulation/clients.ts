@@ -1,0 +1,133 @@
+import type { Random } from '@tsq/testing'
+
+import type { History, Message } from './history.ts'
+import type { Connection, ConnectionEvents, SimulatedNode } from './node.ts'
+import type { Timeline } from './timeline.ts'
+
+export const TOPIC = 'invoices'
+/** It has `max_attempts`. */
+export const FIRST_CHANNEL = 'billing'
+const RECONNECT_MS = 500
+
+export interface ClientWorld {
+  readonly timeline: Timeline
+  readonly random: Random
+  readonly history: History
+  readonly listening: readonly SimulatedNode[]
+  /** Checks a delivery against what only the simulation can see. */
+  checkDelivery(node: SimulatedNode, id: string): void
+}
+
+/** Pipelines a few messages on one connection. After an error or a timeout it repeats those with an id on another node. */
+export class Producer {
+  isSending = true
+  readonly #world: ClientWorld
+  readonly #name: string
+  readonly #hasIds: boolean
+  readonly #timeoutMs: number
+  #open: Message[] = []
+  #connection: Connection | undefined
+  #heardMs = 0
+
+  constructor(world: ClientWorld, name: string, hasIds: boolean) {
+    this.#world = world
+    this.#name = name
+    this.#hasIds = hasIds
+    this.#timeoutMs = world.random.pick([1_000, 4_000, 30_000])
+    this.#step()
+  }
+
+  get isDone(): boolean {
+    return this.#open.length === 0
+  }
+
+  #step(): void {
+    const { timeline, random, history } = this.#world
+    timeline.after(random.pick([2, 10, 30, 200, 1_200]), () => this.#step())
+    const hasWaited = timeline.now - this.#heardMs > this.#timeoutMs
+    if (this.isDone ? random.chance(0.3) : hasWaited) this.#connection?.destroy()
+    if (this.#connection?.isClosed !== false) this.#connect()
+    if (!this.isSending || this.#connection?.isClosed !== false || this.#open.length >= 4) return
+    if (this.isDone) this.#heardMs = timeline.now
+    const key = `${this.#name}${random.below(3)}`
+    const padding = random.chance(0.03) ? 9_000 : random.below(40)
+    this.#publish(history.send(key, this.#hasIds, random.chance(0.04), padding))
+  }
+
+  #connect(): void {
+    const { listening, random, history, timeline } = this.#world
+    if (listening.length === 0) return
+    const retries = this.#open.filter(({ hasId }) => hasId)
+    this.#open = []
+    this.#heardMs = timeline.now
+    this.#connection = random.pick(listening).connect({
+      onOk: () => {
+        this.#heardMs = timeline.now
+        history.acked(this.#open.shift()!)
+      },
+      onClosed: () => undefined,
+    })
+    for (const message of retries) this.#publish(message)
+  }
+
+  #publish(message: Message): void {
+    this.#open.push(message)
+    this.#connection!.send(`PUB ${TOPIC}\n`, message.body)
+  }
+}
+
+/** Stays subscribed on every node. */
+function subscribeEverywhere(
+  world: ClientWorld,
+  target: string,
+  eventsFor: (node: SimulatedNode, send: (line: string) => void) => Partial<ConnectionEvents>,
+): void {
+  const connected = new Set<SimulatedNode>()
+  const connectAll = () => {
+    world.timeline.after(RECONNECT_MS, connectAll)
+    for (const node of world.listening.filter((one) => !connected.has(one))) {
+      connected.add(node)
+      const events = eventsFor(node, (line) => connection.send(line))
+      const connection = node.connect({ ...events, onClosed: () => connected.delete(node) })
+      connection.send(`SUB ${target}\nRDY ${world.random.pick([1, 3, 50])}\n`)
+    }
+  }
+  connectAll()
+}
+
+/** @param onCreated called when the first SUB is answered. */
+export function consume(world: ClientWorld, channel: string, onCreated?: () => void): void {
+  const { history, timeline, random } = world
+  let created = onCreated
+  subscribeEverywhere(world, `${TOPIC} ${channel}`, (node, send) => ({
+    onOk: () => {
+      history.subscribed(channel)
+      created?.()
+      created = undefined
+    },
+    onMessage: (id, body) => {
+      world.checkDelivery(node, id)
+      const message = history.delivered(channel, id, body)
+      const isPoison = message.isPoison && channel === FIRST_CHANNEL
+      // On that channel any failed delivery may be the last.
+      if (channel === FIRST_CHANNEL && isPoison) history.settled(channel, message)
+      timeline.after(random.pick([1, 20, 300]), () => {
+        if (isPoison || (channel !== FIRST_CHANNEL && random.chance(0.05))) {
+          send(`REQ ${id} ${random.pick([0, 200])}\n`)
+          return
+        }
+        history.settled(channel, message)
+        send(`FIN ${id}\n`)
+      })
+    },
+  }))
+}
+
+export function consumeDeadLetters(world: ClientWorld): void {
+  subscribeEverywhere(world, `${TOPIC}.${FIRST_CHANNEL}.dead kept`, (_, send) => ({
+    onMessage: (id, body) => {
+      world.history.deadLetter(id, body)
+      send(`FIN ${id}\n`)
+    },
+  }))
+}

@@ -1,0 +1,74 @@
+import type { MemoryFiles } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+import { Random } from '@tsq/testing'
+
+import type { Change } from '../../../src/cluster/catalog/changes.ts'
+import { readStatement } from '../../../src/replication/owners/owner.ts'
+import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
+import { type ClientWorld, TOPIC } from './clients.ts'
+import { History } from './history.ts'
+import { SimulatedNats } from './nats.ts'
+import { SimulatedNode } from './node.ts'
+import { Timeline } from './timeline.ts'
+
+/** Nodes, NATS and clients on one simulated clock, driven by one seed. */
+export class SimulatedCluster implements ClientWorld {
+  readonly timeline = new Timeline()
+  readonly history = new History()
+  readonly random: Random
+  readonly nats: SimulatedNats
+  nodes: SimulatedNode[] = []
+  #lastNodeId = 0
+
+  constructor(seed: number) {
+    this.random = new Random(seed)
+    this.nats = new SimulatedNats(this.timeline, this.random)
+  }
+
+  static async start(seed: number, count = 3): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(seed)
+    for (let i = 0; i < count; i++) cluster.add()
+    await cluster.timeline.until(() => cluster.listening.length === count, 10_000)
+    return cluster
+  }
+
+  get listening(): SimulatedNode[] {
+    return this.nodes.filter(({ isListening }) => isListening)
+  }
+
+  add(nodeId = ++this.#lastNodeId, files?: MemoryFiles): SimulatedNode {
+    const onDefect = (text: string) => this.history.violations.push(text)
+    const node = new SimulatedNode(this.nats, nodeId, onDefect, files)
+    this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
+    return node
+  }
+
+  /** The node must have ended. */
+  restart({ nodeId, files }: SimulatedNode): SimulatedNode {
+    return this.add(nodeId, files.afterKill())
+  }
+
+  change(change: Change, topic = TOPIC, node = this.listening[0]!): Promise<void> {
+    return this.timeline.wait(node.coordinator.operations.change(topic as TopicName, change))
+  }
+
+  /** A node must not deliver once another has claimed the shard. */
+  checkDelivery(node: SimulatedNode, id: string): void {
+    const prefix = Number.parseInt(id.slice(0, 6), 16)
+    const { partitions } = node.coordinator.catalog.get(TOPIC)!.layout!
+    const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
+    if (this.#claimantOf(shard) !== node.name) {
+      this.history.violations.push(`stale delivery: ${id} by ${node.name}`)
+    }
+  }
+
+  #claimantOf(shard: number | undefined): string | undefined {
+    const stream = this.nats.shards.homes.get(String(shard))
+    for (let number = stream?.last ?? 0; number >= (stream?.first ?? 1); number--) {
+      const record = stream!.records.get(number)!
+      if (record[24] !== ENTRY.owner) continue
+      return readStatement(readRecord(record)!.entries[0]!.body)?.node
+    }
+    return undefined
+  }
+}

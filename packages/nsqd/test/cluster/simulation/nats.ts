@@ -1,0 +1,184 @@
+import type { Random } from '@tsq/testing'
+
+import {
+  type Bus,
+  type BusHandler,
+  type CatalogStore,
+  NotDelivered,
+  type StoredValue,
+} from '../../../src/cluster/transport.ts'
+import type { Homes } from '../../../src/replication/home/homes.ts'
+import type { Cluster } from '../../../src/replication/replication.ts'
+import { MemoryHomes } from '../../replication/home/memory-homes.ts'
+import type { ProcessClock, Timeline } from './timeline.ts'
+
+/** Small, so that records and forwarded batches are split. */
+export const PAYLOAD_BYTES = 4_096
+const REQUEST_MS = 6_000
+
+export class MemoryCatalog {
+  readonly values = new Map<string, StoredValue>()
+  last = 0
+
+  firstFrom(revision: number): StoredValue | undefined {
+    return [...this.values.values()].find((one) => one.revision >= revision)
+  }
+
+  put(key: string, value: Buffer, revision: number): number | undefined {
+    if ((this.values.get(key)?.revision ?? 0) !== revision) return undefined
+    this.values.delete(key)
+    this.values.set(key, { revision: ++this.last, value })
+    return this.last
+  }
+}
+
+/** A NATS cluster that delays, reorders and loses requests and responses, and can lose its quorum. */
+export class SimulatedNats {
+  readonly nodes = new MemoryHomes()
+  readonly shards = new MemoryHomes()
+  catalog = new MemoryCatalog()
+  readonly links = new Set<Link>()
+  noQuorumUntilMs = 0
+  /** The chance that one transfer is lost, and also that it takes seconds. */
+  trouble = 0
+  readonly timeline: Timeline
+  readonly random: Random
+
+  constructor(timeline: Timeline, random: Random) {
+    this.timeline = timeline
+    this.random = random
+  }
+}
+
+/** One process's connection. */
+export class Link implements Bus {
+  readonly maxBodyBytes = PAYLOAD_BYTES
+  cutUntilMs = 0
+  /** Responses are held back until then. */
+  deafUntilMs = 0
+  readonly #nats: SimulatedNats
+  readonly #clock: ProcessClock
+  readonly #handlers = new Map<string, BusHandler>()
+
+  constructor(nats: SimulatedNats, clock: ProcessClock) {
+    this.#nats = nats
+    this.#clock = clock
+    nats.links.add(this)
+  }
+
+  get cluster(): Cluster {
+    const nats = this.#nats
+    const catalog: CatalogStore = {
+      firstFrom: (revision) => this.#call(async () => nats.catalog.firstFrom(revision)),
+      put: (...args) => this.#call(async () => nats.catalog.put(...args)),
+    }
+    return {
+      homes: this.#streams(nats.nodes),
+      transport: { shards: this.#streams(nats.shards), catalog, bus: this },
+      maxRecordBytes: PAYLOAD_BYTES,
+      isSynced: true,
+      error: '',
+      close: async () => this.close(),
+    }
+  }
+
+  close(): void {
+    this.#nats.links.delete(this)
+  }
+
+  #streams(homes: MemoryHomes): Homes {
+    return {
+      presence: { id: 'any', mayBeConnected: async () => false },
+      list: () => this.#call(() => homes.list()),
+      create: (...args) => this.#call(() => homes.create(...args)),
+      delete: (home) => this.#call(() => homes.delete(home)),
+      purge: (...args) => this.#call(() => homes.purge(...args)),
+      lastOwner: (home) => this.#call(() => homes.lastOwner(home)),
+      read: (...args) => this.#call(() => homes.read(...args)),
+      stream: (home) => ({
+        append: (record, last) => {
+          const copy = Buffer.from(record)
+          return this.#call(() => homes.stream(home).append(copy, last))
+        },
+        firstFrom: (number) => this.#call(() => homes.stream(home).firstFrom(number)),
+        reconnect: () => undefined,
+      }),
+    }
+  }
+
+  /** Undefined if the transfer is lost. */
+  #delay(): number | undefined {
+    const { random, trouble, timeline } = this.#nats
+    if (timeline.now < this.cutUntilMs || random.chance(trouble)) return undefined
+    return random.chance(trouble) ? random.between(500, 7_000) : random.between(1, 25)
+  }
+
+  #toServer(arrive: () => void): void {
+    const delayMs = this.#delay()
+    if (delayMs !== undefined) this.#nats.timeline.after(delayMs, arrive)
+  }
+
+  #toClient(arrive: () => void): void {
+    const delayMs = this.#delay()
+    if (delayMs === undefined) return
+    this.#clock.after(Math.max(delayMs, this.deafUntilMs - this.#clock.now()), arrive)
+  }
+
+  #exchange<T>(timeoutMs: number, serve: (respond: (result: Promise<T>) => void) => void) {
+    return new Promise<T>((resolve, reject) => {
+      const cancel = this.#clock.after(timeoutMs, () => reject(new Error('timeout')))
+      this.#toServer(() =>
+        serve((result) => {
+          result.catch(() => undefined)
+          this.#toClient(() => {
+            cancel()
+            result.then(resolve, reject)
+          })
+        }),
+      )
+    })
+  }
+
+  #call<T>(run: () => Promise<T>): Promise<T> {
+    return this.#exchange(REQUEST_MS, (respond) => {
+      if (this.#nats.timeline.now >= this.#nats.noQuorumUntilMs) respond(run())
+    })
+  }
+
+  #subscribers(subject: string): Link[] {
+    return [...this.#nats.links].filter((link) => link.#handlers.has(subject))
+  }
+
+  publish(subject: string, body: Uint8Array): void {
+    this.#toServer(() => {
+      for (const link of this.#subscribers(subject)) {
+        if (link !== this) link.#toClient(() => link.#handle(subject, body, () => undefined))
+      }
+    })
+  }
+
+  subscribe(subject: string, handler: BusHandler): void {
+    this.#handlers.set(subject, handler)
+  }
+
+  #handle(subject: string, body: Uint8Array, respond: (body: Uint8Array) => void): void {
+    this.#handlers.get(subject)!(Buffer.from(body), respond)
+  }
+
+  request(subject: string, body: Uint8Array, timeoutMs: number): Promise<Buffer> {
+    if (body.length > PAYLOAD_BYTES) throw new RangeError('maximum payload exceeded')
+    const copy = Buffer.from(body)
+    return this.#exchange(timeoutMs, (respond) => {
+      const [link] = this.#subscribers(subject)
+      if (link === undefined) {
+        respond(Promise.reject(new NotDelivered('no responders')))
+        return
+      }
+      link.#toClient(() =>
+        link.#handle(subject, copy, (response) =>
+          link.#toServer(() => respond(Promise.resolve(Buffer.from(response)))),
+        ),
+      )
+    })
+  }
+}

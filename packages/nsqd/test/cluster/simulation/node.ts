@@ -1,0 +1,221 @@
+import { Broker, type MemoryFiles } from '@tsq/broker'
+import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
+import { decodeMessage, FRAME_TYPE_ERROR, FRAME_TYPE_MESSAGE, readFrame } from '@tsq/protocol'
+import { Random } from '@tsq/testing'
+
+import { nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
+import { Replication } from '../../../src/replication/replication.ts'
+import { Sessions } from '../../../src/session/sessions.ts'
+import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
+import { emptyDisk } from '../../replication/disks.ts'
+import { Link, type SimulatedNats } from './nats.ts'
+import { ProcessClock } from './timeline.ts'
+
+const OPTIONS = {
+  ...withDefaults(nsqdOptions, {}, nsqdRules),
+  dataPath: '/data',
+  maxBytesPerFile: 8_192,
+  msgTimeoutMs: 5_000,
+  adoptStoppedAfterMs: 30_000,
+}
+/** Small, so that streams are purged and messages copied forward within a scenario. */
+const LIMITS = {
+  purgeBytes: 1_024,
+  lastPurgeBytes: 512,
+  unneededBytes: 2_048,
+  stretchBytes: 512,
+  copiedBytes: 2_048,
+  gapBytes: 64,
+}
+
+/** An nsqd without ports, from its start to its death. */
+export class SimulatedNode {
+  readonly nodeId: number
+  /** Differs for each process. */
+  readonly name: string
+  readonly clock: ProcessClock
+  readonly link: Link
+  readonly files: MemoryFiles
+  readonly broker: Broker
+  readonly replication: Replication
+  readonly connections = new Set<Connection>()
+  readonly notes: string[] = []
+  isListening = false
+  isStopping = false
+  readonly #sessions: Sessions
+
+  /** @param onDefect told of what must never be logged. */
+  constructor(
+    nats: SimulatedNats,
+    nodeId: number,
+    onDefect: (text: string) => void,
+    files = emptyDisk(),
+  ) {
+    const { timeline, random } = nats
+    const clock = new ProcessClock(timeline, random.between(0, 400) - 200)
+    const name = `node${nodeId}@${Math.round(timeline.now)}`
+    const note = (text: string) => {
+      this.notes.push(text)
+      if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, text)
+      if (/internal error|are lost|is gone|Error/.test(text)) onDefect(`${name}: ${text}`)
+    }
+    const logger = {
+      ...silentLogger(),
+      isEnabled: () => true,
+      debug() {},
+      info: note,
+      warn: note,
+      error: note,
+    }
+    const options = { ...OPTIONS, nodeId }
+    const identity = { node: name, tcp: name, http: name, version: 'test' }
+    const ownRandom = new Random(random.below(2 ** 30))
+    this.nodeId = nodeId
+    this.name = name
+    this.clock = clock
+    this.files = files
+    this.link = new Link(nats, clock)
+    files.clock = clock
+    this.replication = new Replication(options, {
+      node: { nodeId, dataPath: options.dataPath, identity: () => identity },
+      files,
+      logger,
+      limits: LIMITS,
+      freeBytes: () => undefined,
+      connect: async () => this.link.cluster,
+    })
+    const broker = new Broker(
+      { ...options, prefersNear: false },
+      {
+        files,
+        clock,
+        random: () => ownRandom.next(),
+        note: (_, text) => note(text),
+        copies: this.replication.copies,
+      },
+    )
+    this.broker = broker
+    this.#sessions = new Sessions({
+      options,
+      logger,
+      turn: broker.turn,
+      clock: broker.clock,
+      memory: new ConnectionMemory(2 ** 30),
+      auth: undefined,
+      isTlsRequired: false,
+      topic: (topic) => broker.topic(topic),
+    })
+    this.replication.start(broker).then(
+      () => (this.isListening = !this.isStopping),
+      (error: Error) => this.isStopping || onDefect(`${name} does not start: ${error.message}`),
+    )
+  }
+
+  get coordinator() {
+    return this.replication.coordinator!
+  }
+
+  connect(events: ConnectionEvents): Connection {
+    const connection = new Connection(this, events)
+    this.connections.add(connection)
+    this.#sessions.open(connection)
+    connection.send('  V2')
+    return connection
+  }
+
+  kill(): void {
+    this.isListening = false
+    this.isStopping = this.clock.isDead = true
+    this.link.close()
+    for (const connection of this.connections) connection.destroy()
+  }
+
+  /** As `Nsqd.close` does it. */
+  async stop(): Promise<void> {
+    this.isStopping = this.broker.isStopping = true
+    await this.replication.coordinator?.handOver()
+    this.isListening = false
+    this.replication.beginStop()
+    await this.#sessions.close()
+    await this.broker.close()
+    await this.replication.stop(false)
+    this.kill()
+  }
+}
+
+export interface ConnectionEvents {
+  onOk?(): void
+  onMessage?(id: string, body: string): void
+  /** After an error frame, or when either side has closed. */
+  onClosed(): void
+}
+
+/** The server's end of a connection, with a client's view of it. Frames reach the client at once. */
+export class Connection implements Transport {
+  readonly remoteHost = '127.0.0.1'
+  readonly remotePort = 1
+  readonly offersTls = false
+  readonly tls = undefined
+  readonly compression = undefined
+  readonly pendingBytes = 0
+  readonly unreadBytes = 0
+  readonly heldBytes = 0
+  readonly #node: SimulatedNode
+  readonly #client: ConnectionEvents
+  #server!: TransportEvents
+  isClosed = false
+
+  constructor(node: SimulatedNode, client: ConnectionEvents) {
+    this.#node = node
+    this.#client = client
+  }
+
+  send(line: string, body?: string): void {
+    const size = Buffer.alloc(body === undefined ? 0 : 4)
+    if (body !== undefined) size.writeUInt32BE(body.length)
+    const bytes = Buffer.concat([Buffer.from(line), size, Buffer.from(body ?? '')])
+    this.#node.clock.after(1, () => this.isClosed || this.#server.onBytes(bytes))
+  }
+
+  start(events: TransportEvents): void {
+    this.#server = events
+  }
+
+  write(pieces: readonly Uint8Array[], written: () => void): void {
+    const bytes = Buffer.concat(pieces)
+    for (let at = 0; at < bytes.length && !this.isClosed;) {
+      const frame = { type: 0, start: 0, end: 0 }
+      readFrame(bytes, at, bytes.length, bytes.length, frame)
+      const { type } = frame
+      const data = bytes.subarray(frame.start, (at = frame.end))
+      if (type === FRAME_TYPE_MESSAGE) {
+        const { id, body } = decodeMessage(data)
+        this.#client.onMessage?.(id, body.toString())
+      } else if (type === FRAME_TYPE_ERROR) {
+        if (!/^E_(FIN|REQ)_FAILED/.test(data.toString())) this.destroy()
+      } else if (data.toString() === 'OK') this.#client.onOk?.()
+      else this.send('NOP\n')
+    }
+    this.#node.clock.soon(written)
+  }
+
+  pause(): void {}
+  resume(): void {}
+  discardInput(): void {}
+
+  upgrade(): void {
+    throw new Error('no client asks for an upgrade')
+  }
+
+  end(): void {
+    this.destroy()
+  }
+
+  destroy(): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.#node.connections.delete(this)
+    this.#node.clock.soon(() => this.#server.onClosed())
+    this.#client.onClosed()
+  }
+}

@@ -1,0 +1,87 @@
+// One random scenario: clients use a partitioned topic while nodes die, stall, lose NATS, stop and join.
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.ts'
+import { SimulatedCluster } from './cluster.ts'
+import type { SimulatedNode } from './node.ts'
+
+const FAULTS = 3
+const RECOVERY_MS = 180_000
+
+type Fault = (cluster: SimulatedCluster, node: SimulatedNode, ms: number) => void
+
+const FAULT_KINDS: Readonly<Record<string, Fault>> = {
+  kill(cluster, node, ms) {
+    node.kill()
+    cluster.timeline.after(ms, () => cluster.restart(node))
+  },
+  replace(cluster, node, ms) {
+    node.kill()
+    cluster.timeline.after(ms, () => cluster.add())
+  },
+  stop(cluster, node, ms) {
+    void node.stop().then(() => cluster.timeline.after(ms / 4, () => cluster.restart(node)))
+  },
+  stall: (_, node, ms) => node.clock.pauseFor(ms),
+  cut: ({ timeline }, node, ms) => (node.link.cutUntilMs = timeline.now + ms),
+  delayResponses: ({ timeline }, node, ms) => (node.link.deafUntilMs = timeline.now + ms),
+  loseQuorum: ({ timeline, nats }, _, ms) => (nats.noQuorumUntilMs = timeline.now + ms),
+}
+
+export interface Outcome {
+  readonly violations: readonly string[]
+  readonly acked: number
+}
+
+export async function runScenario(seed: number): Promise<Outcome> {
+  const cluster = await SimulatedCluster.start(seed)
+  const { random, timeline, history, nats } = cluster
+  // Without deduplication the streams keep no history, so they are purged.
+  const dedupes = random.chance(0.75)
+  const values = {
+    partitions: random.between(1, 3),
+    order_by: 'json:/key',
+    ...(dedupes ? { dedupe_by: 'json:/id', dedupe_for: '1h', dedupe_count: 1_000 } : {}),
+  }
+  await cluster.change({ kind: 'set', values })
+  // High enough that failovers alone do not exhaust it.
+  const attempts = { max_attempts: 12 }
+  await cluster.change({ kind: 'set', channel: FIRST_CHANNEL as ChannelName, values: attempts })
+  consume(cluster, FIRST_CHANNEL)
+  consumeDeadLetters(cluster)
+  const producers = [new Producer(cluster, 'a', dedupes), new Producer(cluster, 'b', false)]
+  nats.trouble = random.pick([0, 0.002, 0.02])
+
+  const late = random.below(FAULTS)
+  for (let i = 0; i < FAULTS; i++) {
+    await timeline.pass(random.pick([500, 3_000, 9_000]))
+    const running = cluster.listening.filter(({ isStopping }) => !isStopping)
+    const leaders = running.filter(({ replication }) => replication.coordinator?.shards.led.size)
+    if (running.length === 0) continue
+    const [name, fault] = random.pick(Object.entries(FAULT_KINDS))
+    const node = random.pick(leaders.length > 0 && random.chance(0.7) ? leaders : running)
+    const ms = random.pick([1_000, 3_000, 5_500, 9_000, 18_000])
+    if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, node.name, ms)
+    fault(cluster, node, ms)
+    if (i !== late) continue
+    consume(cluster, 'audit', () => producers.push(new Producer(cluster, 'c', dedupes)))
+  }
+
+  await timeline.pass(random.pick([2_000, 11_000]))
+  nats.trouble = 0
+  const missing = () => history.missing(FIRST_CHANNEL)
+  const isQuiet = () => {
+    for (const producer of producers) producer.isSending = false
+    return producers.every(({ isDone }) => isDone)
+  }
+  const isOver = () => history.violations.length > 0 || (isQuiet() && missing().length === 0)
+  if (!(await timeline.until(isOver, RECOVERY_MS))) {
+    const stuck = isQuiet()
+      ? `lost: ${missing().slice(0, 5).join(', ')}`
+      : 'publishes do not resume'
+    history.violations.push(stuck)
+  }
+  const acked = history.messages.filter(({ ackedAt }) => ackedAt < Infinity).length
+  return { violations: history.violations, acked }
+}
