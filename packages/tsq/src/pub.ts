@@ -5,6 +5,8 @@ import { defineOptions, duration, type OptionsOf, text, textList } from '@tsq/da
 import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/daemon/command'
 
 const LIMIT_MS = 3_000
+/** The shortest time to live that nsqd accepts. */
+const MIN_TTL_MS = 10
 
 const MESSAGE = 'Message'
 
@@ -32,6 +34,8 @@ const pubOptions = defineOptions({
     default: 0,
     group: MESSAGE,
     doc: 'time after which the message expires; 0 for no limit',
+    check: (ms) =>
+      ms === 0 || ms >= MIN_TTL_MS ? undefined : `must be at least ${MIN_TTL_MS}ms, or 0`,
   }),
   headers: textList({
     flag: 'header',
@@ -49,8 +53,14 @@ export const pub = defineVerb({
     message: repeated(argument('one body per argument; put -- before bodies that look like flags')),
   },
   examples: ['greetings "hello world"', `orders '{"total":42}' --key=c7 --ttl=1d`],
-  run({ options, args: { topic, message: bodies } }) {
+  run({ options, args: { topic, message: bodies }, warn }) {
     if (options.id !== '' && bodies.length > 1) throw new UsageError('--id is for a single message')
+    // Each body is a publish of its own, so a later refusal would leave the earlier ones published.
+    const empty = bodies.indexOf('')
+    if (empty !== -1) throw new Error(`message ${empty + 1} is empty; nothing was published`)
+    const names = options.headers.map((header) => parseHeader(header)[0])
+    for (const name of new Set(names.filter((one, i) => names.indexOf(one) !== i)))
+      warn(`header ${name} is repeated; using its last value`)
     return publish(options.nsqdTcpAddress, topic, bodies, messageOptions(options))
   },
 })
@@ -78,11 +88,14 @@ async function publish(
   await using producer = new Producer({ nsqd, queueTimeoutMs: LIMIT_MS })
   // A publish that fails reports it by itself.
   producer.on('error', () => {})
-  try {
-    for (const body of bodies) await producer.publish(topic, body, options)
-  } catch (error) {
-    if (!(error instanceof QueueTimeoutError)) throw error
-    const hint = 'is an nsqd running there? "tsq up" starts one'
-    throw new Error(`${error.message}; ${hint}`, { cause: error })
+  for (const [done, body] of bodies.entries()) {
+    await producer.publish(topic, body, options).catch((cause: Error) => {
+      if (done > 0) {
+        const progress = `the first ${done} of ${bodies.length} messages were published`
+        throw new Error(`${cause.message}; ${progress}`, { cause })
+      }
+      if (!(cause instanceof QueueTimeoutError)) throw cause
+      throw new Error(`${cause.message}; is an nsqd running there? "tsq up" starts one`, { cause })
+    })
   }
 }

@@ -7,6 +7,8 @@ import { promisify } from 'node:util'
 import { Nsqd } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
+import { tsq } from './support/tsq.ts'
+
 const TSQ = path.resolve(import.meta.dirname, '../../bin/tsq.js')
 
 test('tsq pub says what is wrong with a name, and nothing of nsqd', () => {
@@ -34,4 +36,23 @@ test('tsq pub gives a message its key, id, time to live and headers', async () =
   )
   await assert.rejects(pub('--id=i', 't', 'x', 'y'), /--id is for a single message/)
   await assert.rejects(pub('--header=source', 't', 'x'), /--header must be "name: value"/)
+})
+
+test('tsq pub drops no input silently, and says how far it got', async () => {
+  using folder = new TempFolder('pub')
+  const ports = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
+  await using nsqd = await Nsqd.start({ dataPath: folder.path, maxMsgSize: 64, ...ports })
+  const pub = (...words: string[]) => tsq('pub', `--nsqd-tcp-address=${nsqd.tcpAddress}`, ...words)
+  const [ttl, empty, header, large] = await Promise.all([
+    pub('none', 'x', '--ttl=100us'),
+    pub('none', 'x', '', 'y'),
+    pub('one', 'x', '--header=a: 1', '--header=a: 2'),
+    pub('some', 'x', 'y', 'z'.repeat(65)),
+  ])
+  assert.deepEqual([ttl.code, empty.code, header.code, large.code], [2, 1, 0, 1])
+  assert.match(ttl.err, /--ttl must be at least 10ms/)
+  assert.equal(empty.err, 'tsq pub: message 2 is empty; nothing was published\n')
+  assert.equal(nsqd.broker.find('none'), undefined)
+  assert.equal(header.err, 'tsq pub: header a is repeated; using its last value\n')
+  assert.match(large.err, /; the first 2 of 3 messages were published\n$/)
 })
