@@ -41,6 +41,8 @@ interface ToolFrame<T extends OptionTable, R extends Running> extends Pick<
   readonly check: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
   /** The same, but checked even before `--version`. */
   readonly checkFirst?: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
+  /** Completes the values before signals are handled, so that Ctrl-C interrupts it. What is thrown ends the process. */
+  readonly prepare?: (values: OptionsOf<T>, positional: readonly string[]) => Promise<OptionsOf<T>>
   /** Starts it. What is thrown ends the process with exit code 1. */
   readonly start: (values: OptionsOf<T>, context: ToolContext) => Promise<R>
 }
@@ -61,8 +63,9 @@ export async function runTool<T extends OptionTable, R extends Running>(
   const { values, warnings, positional } = resolution
   for (const warning of warnings) logLine(warning)
   refuse(frame.check(values, positional))
+  const prepared = (await frame.prepare?.(values, positional).catch(fail)) ?? values
   await runForLife({ ...frame, lastWords: lastWordsOf(program) }, (end) =>
-    frame.start(values, { positional, end, fail, exit }),
+    frame.start(prepared, { positional, end, fail, exit }),
   )
 }
 

@@ -4,10 +4,12 @@ import { FatalError } from '../common/fatal-error.ts'
 import { logLine } from '../common/go-log.ts'
 import { runTool, type ToolContext } from '../common/run-tool.ts'
 import { addressProblem } from '../common/sources.ts'
+import { type Confirm, guardBacklog } from './backlog.ts'
 import { NsqTail } from './nsq-tail.ts'
-import { type NsqTailOptions, nsqTailOptions, nsqTailProblem } from './options.ts'
+import { formatProblem, type NsqTailOptions, nsqTailOptions, nsqTailProblem } from './options.ts'
 
 const NEAREST_NSQD = '127.0.0.1:4150'
+const NEAREST_NSQD_HTTP = '127.0.0.1:4151'
 
 /** `nsq_tail`: prints the messages of topics. */
 export function main(argv: readonly string[]): Promise<void> {
@@ -25,7 +27,7 @@ export function main(argv: readonly string[]): Promise<void> {
  * that nsqlookupd knows, whether or not the topic exists there, so that it doesn't miss the first message. By
  * default it asks the nsqlookupd of this machine, or if there is none connects to its nsqd.
  */
-export function tsqTail(argv: readonly string[]): Promise<void> {
+export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void> {
   return runTool({
     program: 'tsq tail',
     table: nsqTailOptions,
@@ -35,10 +37,17 @@ export function tsqTail(argv: readonly string[]): Promise<void> {
       const hasTopic = values.topics.length + words.length > 0
       if (!hasTopic) return 'usage: tsq tail [flags] <topic>...'
       const hasAddress = nsqdTcpAddresses.length + lookupdHttpAddresses.length > 0
-      return hasAddress ? addressProblem(nsqdTcpAddresses, lookupdHttpAddresses) : undefined
+      const problem = hasAddress
+        ? addressProblem(nsqdTcpAddresses, lookupdHttpAddresses)
+        : undefined
+      return problem ?? formatProblem(values)
     },
-    start: async (values, context) =>
-      startHere(await withAddresses(withWords(values, context.positional)), context),
+    prepare: (values, words) =>
+      withAddresses(withWords(values, words), confirm).catch((cause: Error) => {
+        throw new FatalError(cause.message, { cause })
+      }),
+    // It exits by itself only when its reader is gone, which is a success in every tsq command.
+    start: (values, context) => startHere(values, { ...context, exit: () => context.exit(0) }),
   })
 }
 
@@ -56,19 +65,19 @@ function withWords(values: NsqTailOptions, words: readonly string[]): NsqTailOpt
   return { ...values, topics: [...values.topics, ...words] }
 }
 
-async function withAddresses(values: NsqTailOptions): Promise<NsqTailOptions> {
+async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<NsqTailOptions> {
   if (values.nsqdTcpAddresses.length > 0) return values
   let lookupds = values.lookupdHttpAddresses
   if (lookupds.length === 0) {
-    const near = await nearestDirectory().catch((cause: Error) => {
-      throw new FatalError(cause.message, { cause })
-    })
+    const near = await nearestDirectory()
     if (near === undefined) {
       logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${NEAREST_NSQD}`)
+      await guardBacklog(values, { nsqd: NEAREST_NSQD_HTTP }, confirm)
       return { ...values, nsqdTcpAddresses: [NEAREST_NSQD] }
     }
     lookupds = [near]
   }
+  await guardBacklog(values, { lookupd: lookupds }, confirm)
   return { ...values, lookupdHttpAddresses: lookupds.map(allNodesAt) }
 }
 

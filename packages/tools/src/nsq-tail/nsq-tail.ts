@@ -7,6 +7,7 @@ import { makeConsumer, startConsumer } from '../common/clients.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
+import { jsonLine } from './json-line.ts'
 import type { NsqTailOptions } from './options.ts'
 import { Printer } from './printer.ts'
 
@@ -18,6 +19,7 @@ export class NsqTail {
   readonly #line: TrafficLine | undefined
   readonly #maxInFlight: number
   readonly #count: number
+  readonly #isJson: boolean
   readonly #context: Pick<ToolContext, 'end' | 'fail' | 'exit'>
   #isEnding = false
 
@@ -46,6 +48,7 @@ export class NsqTail {
     const isColoured = stdout.isTTY && (env['NO_COLOR'] ?? '') === ''
     const channel = values.channel === '' ? temporaryChannel() : values.channel
     this.#context = context
+    this.#isJson = values.isJson
     this.#count = count === 0 ? Infinity : count
     this.#maxInFlight = Math.min(maxInFlight, this.#count)
     this.#printer = new Printer(stdout, { ...values, isColoured })
@@ -58,6 +61,7 @@ export class NsqTail {
         // Messages are shown however often they were tried elsewhere.
         {
           maxAttempts: 0,
+          headers: values.isJson,
           ...(secret === '' ? {} : { authSecret: secret, lookupdAuthorization: false }),
         },
         { maxInFlight: this.#maxInFlight },
@@ -98,7 +102,7 @@ export class NsqTail {
 
   async #print(topic: string, message: Message): Promise<void> {
     try {
-      await this.#printer.print(topic, message.body)
+      await this.#printer.print(topic, this.#isJson ? jsonLine(topic, message) : message.body)
       this.#line?.done()
     } catch (error) {
       // The reader is gone, like `head` after its last line. That is no error.

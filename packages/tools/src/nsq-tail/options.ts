@@ -26,6 +26,11 @@ export const nsqTailOptions = defineOptions({
     default: false,
     doc: 'indent JSON messages and colour them on a terminal; numbers and strings are printed unchanged',
   }),
+  isJson: boolean({
+    flag: 'json',
+    default: false,
+    doc: 'print one JSON object per message: topic, node, id, timestampNs, attempts, headers, and body (bodyBase64 if it is not UTF-8)',
+  }),
   nsqdSecretFile: nsqdSecretOption(),
   ...sourceOptions('maximum number of messages in flight per topic; never more than -n'),
 })
@@ -36,5 +41,14 @@ export type NsqTailOptions = OptionsOf<typeof nsqTailOptions>
 export function nsqTailProblem(values: NsqTailOptions): string | undefined {
   const address = addressProblem(values.nsqdTcpAddresses, values.lookupdHttpAddresses)
   if (address !== undefined) return address
-  return values.topics.length === 0 ? '--topic required' : undefined
+  return values.topics.length === 0 ? '--topic required' : formatProblem(values)
+}
+
+export function formatProblem({
+  isJson,
+  isPretty,
+  isTopicShown,
+}: NsqTailOptions): string | undefined {
+  const isMixed = isJson && (isPretty || isTopicShown)
+  return isMixed ? '--json cannot be combined with --pretty-json or --print-topic' : undefined
 }

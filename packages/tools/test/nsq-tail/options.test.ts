@@ -11,6 +11,10 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
     ['--nsqd-tcp-address=h:1', '--lookupd-http-address=h:1'],
   ],
   ['--topic required', ['--nsqd-tcp-address=h:1']],
+  [
+    '--json cannot be combined with --pretty-json or --print-topic',
+    ['--topic=t', '--nsqd-tcp-address=h:1', '--json', '--print-topic'],
+  ],
   [undefined, ['--topic=t', '--lookupd-http-address=h:1', '--since=10m']],
 ]
 

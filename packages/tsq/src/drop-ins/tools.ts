@@ -1,6 +1,8 @@
 import { argument, repeated, type Service } from '@tsq/daemon/command'
 import * as tools from '@tsq/tools'
 
+import { confirm, isInteractive } from '../safety.ts'
+
 const SOURCE = '--topic=orders --lookupd-http-address=lookup1:4161'
 const RELAYING = 'See [relaying messages](../../guides/traffic/relaying.md).'
 const CONSUMER_NOTES = [
@@ -10,13 +12,14 @@ const CONSUMER_NOTES = [
 const TAIL_NOTES = ['With `-n`, exactly the printed messages are finished.', ...CONSUMER_NOTES]
 
 export const tail: Service = {
-  main: tools.tsqTail,
+  main: (argv) => tools.tsqTail(argv, async (question) => isInteractive() && confirm(question)),
   options: tools.nsqTailOptions,
   args: { topic: repeated(argument('topics to print; the same as --topic'), 0) },
   hasVersion: true,
-  examples: ['orders -n 10'],
+  examples: ['orders -n 10', 'orders --json'],
   notes: [
-    "It subscribes on every nsqd known to nsqlookupd, by default this machine's, and creates the topic where it is missing. If the topic has no channel yet, it consumes the topic's backlog.",
+    "It subscribes on every nsqd known to nsqlookupd, by default this machine's, and creates the topic where it is missing.",
+    "If the topic has no channel yet, it consumes the topic's backlog, and without `--channel` the rest of it is discarded at exit. It reports such a backlog, and on a terminal asks before it would discard any. With `--nsqd-tcp-address` it cannot check.",
     ...TAIL_NOTES,
   ],
 }

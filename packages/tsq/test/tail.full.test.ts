@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { test, type TestContext } from 'node:test'
+
+import { Producer } from '@tsq/client'
+import { Nsqd } from '@tsq/nsqd'
+import { Nsqlookupd } from '@tsq/nsqlookupd'
+import { RawJson } from '@tsq/protocol'
+import { commandMissing, LINUX_ONLY, TempFolder, until } from '@tsq/testing'
+
+import { startNsqd, TSQ, tsq, tsqIntoClosedPipe } from './support/tsq.ts'
+
+/** A cluster in which the topic `orders` has three messages and no channel. */
+async function startWithBacklog(t: TestContext): Promise<{ flag: string; nsqd: Nsqd }> {
+  const ports = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
+  const folder = new TempFolder('tail')
+  const lookupd = await Nsqlookupd.start({ ...ports, broadcastAddress: '127.0.0.1' })
+  t.after(() => lookupd.close())
+  const nsqd = await Nsqd.start({
+    ...ports,
+    dataPath: folder.path,
+    broadcastAddress: '127.0.0.1',
+    nsqlookupdTcpAddresses: [lookupd.tcpAddress],
+  })
+  t.after(async () => {
+    await nsqd.close()
+    folder[Symbol.dispose]()
+  })
+  await fetch(`http://${nsqd.httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb\nc' })
+  const lookup = `http://${lookupd.httpAddress}/lookup?topic=orders`
+  await until('the topic is registered', async () => (await fetch(lookup)).ok)
+  return { flag: `--lookupd-http-address=${lookupd.httpAddress}`, nsqd }
+}
+
+test('--json prints each message on one line, with exact headers and binary bodies', async (t) => {
+  const nsqd = await startNsqd(t)
+  await using producer = new Producer({ nsqd: nsqd.tcpAddress })
+  const id = await producer.publishForId('orders', 'two\nlines')
+  await producer.publish('orders', Buffer.of(0xff), {
+    headers: { n: new RawJson('9007199254740993') },
+  })
+  const flag = `--nsqd-tcp-address=${nsqd.tcpAddress}`
+  const { code, out } = await tsq('tail', 'orders', '--json', '-n=2', flag)
+  const [first = '', second = '', ...rest] = out.split('\n')
+  assert.deepEqual([code, rest], [0, ['']])
+  const { timestampNs, headers: _, ...fields } = JSON.parse(first) as Record<string, unknown>
+  assert.match(String(timestampNs), /^\d{19}$/)
+  const node = nsqd.tcpAddress
+  assert.deepEqual(fields, { topic: 'orders', node, id, attempts: 1, body: 'two\nlines' })
+  assert.match(second, /"bodyBase64":"\/w==","headers":\{"n":9007199254740993\}\}$/)
+})
+
+test('a closed pipe is a success, and finishes no message', async (t) => {
+  const { flag, nsqd } = await startWithBacklog(t)
+  const { code, err } = await tsqIntoClosedPipe('tail', 'orders', '--channel=billing', flag)
+  assert.equal(code, 0, err)
+  assert.doesNotMatch(err, /EPIPE|backlog/)
+  assert.equal(nsqd.broker.find('orders')?.channels.get('billing' as never)?.owedCount, 3)
+})
+
+test('without a terminal it reports the backlog that its ephemeral channel takes', async (t) => {
+  const { flag } = await startWithBacklog(t)
+  const { code, out, err } = await tsq('tail', 'orders', '-n=1', flag)
+  assert.deepEqual([code, out], [0, 'a\n'])
+  assert.match(err, /topic orders has no channel, so this consumes its backlog of 3;/)
+})
+
+const skip = LINUX_ONLY || commandMissing('script', 'apt-get install bsdutils')
+test('on a terminal it asks before it discards messages unprinted', { skip }, async (t) => {
+  const { flag, nsqd } = await startWithBacklog(t)
+  const command = `'${process.execPath}' '${TSQ}' tail orders -n=1 ${flag}`
+  const child = spawn('script', ['-qec', command, '/dev/null'], { timeout: 60_000 })
+  let output = ''
+  child.stdout.on('data', (bytes: Buffer) => (output += bytes.toString()))
+  await until('it asks', () => output.includes('Discard up to 2 of them without printing? [y/N]'))
+  child.stdin.write('\n')
+  assert.equal((await once(child, 'exit'))[0], 1)
+  assert.equal(nsqd.broker.find('orders')?.channels.size, 0)
+  assert.equal((await tsq('tail', 'orders', '-n=3', flag)).out, 'a\nb\nc\n')
+})
