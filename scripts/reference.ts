@@ -28,29 +28,32 @@ function settingsText(): string {
   return (
     [
       '# Settings of topics and channels',
-      'They are changed while nsqd runs, with `tsq topic set`, `tsq channel set` or `PUT /topic/settings`, and count at once, for what ' +
-        'waits already too. With nothing set nsqd does what NSQ does.',
-      ['| name | of a | values | default | meaning |', '|---|---|---|---|---|', ...rows].join('\n'),
+      'Change settings while nsqd runs, with `tsq topic set`, `tsq channel set` or `PUT /topic/settings`. They take effect at once, ' +
+        'also for waiting messages. With the defaults, nsqd behaves like NSQ.',
+      ['| name | scope | values | default | meaning |', '|---|---|---|---|---|', ...rows].join(
+        '\n',
+      ),
       'A setting on a topic applies to all its channels, unless a channel overrides it. `-` in a name is read as `_`. ' +
-        'Durations are written `90s`, `1h30m` or `7d`, sizes `500KB`, `20GB` in powers of 1024.',
+        'See [values](configuration.md#values) for durations and sizes.',
       '## In the configuration file',
-      'Each nsqd keeps what it was told beside the topic. What must hold for topics that are still to come, on every node, belongs into ' +
-        'the configuration file of each. `*` stands for any characters, and the pattern must match the whole name. Of several that match ' +
-        'the last one counts, and what is said of the very topic or channel goes before all of them. Names that end in `.dead` are matched ' +
-        'only by patterns that end so.',
+      'Each nsqd stores overrides with the topic. To cover future topics on every node, use the configuration file of each nsqd. ' +
+        '`*` matches any characters, and a pattern must match the whole name. The last matching entry wins, and an override on the topic ' +
+        'or channel wins over all entries. Names that end in `.dead` match only patterns that end in `.dead`.',
       '```toml\n[[topics]]\nmatch = "orders.*"\nmax_depth = "20GB"\n```',
+      'Entries are read at every start. If nsqd starts without the entry that set `retain_for`, it deletes that history.',
       '## Over HTTP',
-      '`GET /topic/settings?topic=orders` tells what counts (`settings`), what is said of this topic (`own`), where the rest comes from ' +
-        '(`from`) and what is said of single channels. With `&channel=billing` it tells that of a channel. `PUT` takes a JSON object such as ' +
-        '`{"max_depth": 1000000, "rate": null}`; `null` takes back what was said before. It makes the topic if there is none, and answers as ' +
-        '`GET` does. A change is taken whole, or refused with every reason: 400 `INVALID_SETTING …`.',
+      '`GET /topic/settings?topic=orders` returns the effective settings (`settings`), the overrides of the topic (`own`) and of its ' +
+        'channels (`channels`), and the source of the other values (`from`). Add `&channel=billing` for one channel. `PUT` takes a JSON object such as ' +
+        '`{"max_depth": 1000000, "rate": null}`, in which `null` removes an override. It creates a missing topic, and responds like ' +
+        '`GET`. A change is applied whole, or refused with 400 `INVALID_SETTING` and every reason.',
       '## When a channel is full',
-      'With `max_depth` and `when_full=refuse` publishes to the whole topic are refused while the channel is full: `E_PUB_FAILED` over TCP, ' +
-        '503 `TOPIC_FULL` over HTTP. It is looked at once a turn of the event loop, so a little more may be taken, and a batch is taken whole. ' +
-        'A topic without channels counts as one, and what a paused topic holds back counts for each of its channels. With `drop_oldest` ' +
-        'only the full channel loses messages; deferred ones are kept, and do not count. Ephemeral channels always drop the oldest, at ' +
-        '`--mem-queue-size` or `max_depth`, whichever is less. Bytes are those of the log from the first message that the channel has not ' +
-        'been given, and do not count for ephemeral topics.',
+      [
+        '- With `when_full=refuse`, publishes to the whole topic fail while one channel is at `max_depth`: `E_PUB_FAILED` over TCP, ' +
+          '503 `TOPIC_FULL` over HTTP. The limit is checked once per turn of the event loop and a batch is accepted whole, so it can be exceeded slightly.',
+        '- With `drop_oldest`, only the full channel loses messages. Deferred messages are kept and do not count.',
+        '- Messages in flight do not count. The backlog of a paused topic counts for each of its channels, and a topic without channels counts as one channel.',
+        '- Ephemeral channels always drop the oldest, at `--mem-queue-size` or `max_depth`, whichever is less. A limit in bytes does not apply to ephemeral topics.',
+      ].join('\n'),
     ].join('\n\n') + '\n'
   )
 }
