@@ -8,5 +8,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   if (!/^--?version$/.test(first)) return runCommand(commands, [first, ...rest])
   const { BUILT_WITH } = await import('@tsq/daemon')
   const { VERSION } = await import('@tsq/protocol')
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error
+  })
   print(`tsq v${VERSION} ${BUILT_WITH}`)
 }

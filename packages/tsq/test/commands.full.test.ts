@@ -26,3 +26,7 @@ for (const { name, command } of await loadCommands(commands)) {
     assert.doesNotMatch(unknown.err + closed.err, /EPIPE|^ {4}at /m)
   })
 }
+
+test('tsq --version: a closed pipe', async () => {
+  assert.deepEqual(await tsqIntoClosedPipe('--version'), { code: 0, out: '', err: '' })
+})
