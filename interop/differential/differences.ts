@@ -19,6 +19,11 @@ export interface Difference {
 const TOPOLOGY_KEYS = ['topology_region', 'topology_zone', 'global_msg_count']
 const LAG_KEYS = ['lag', 'node']
 
+const SELECTOR_REFUSALS = [
+  'parameter "channel" is not supported here; this route takes topic, dry_run',
+  'parameter "topic" is given more than once',
+].map((detail) => JSON.stringify({ message: 'UNSUPPORTED_ARG', detail }))
+
 export const differences: readonly Difference[] = [
   {
     name: 'MPUB names its error code once',
@@ -78,11 +83,9 @@ export const differences: readonly Difference[] = [
   },
   {
     name: 'emptying and deleting refuse a selector that they would ignore',
-    reason: 'the reference ignores channel= on a topic route and discards the whole topic',
+    reason: 'the reference ignores channel= on a topic route, and a second topic=',
     reconcile: ({ theirs, ours }) => {
-      const refusal =
-        /"UNSUPPORTED_ARG".*channel.* is not supported here; this route takes topic, dry_run"/
-      const isRefused = ours.http?.status === 400 && refusal.test(ours.http.body)
+      const isRefused = ours.http?.status === 400 && SELECTOR_REFUSALS.includes(ours.http.body)
       return isRefused ? { theirs: ours, ours } : { theirs, ours }
     },
     endsScript: true,
