@@ -48,7 +48,8 @@ export async function runArchive(run: ArchiveRun): Promise<ArchiveReport> {
   const random = new Random(seed)
   using folder = new TempFolder('archive')
   mkdirSync(folder.at('nsqd'))
-  const nsqd = await TestNsqd.start(folder.at('nsqd'))
+  // A message that two kills interrupt returns only after its timeout.
+  const nsqd = await TestNsqd.start(folder.at('nsqd'), kills > 0 ? ['--msg-timeout=5s'] : [])
   try {
     await nsqd.makeChannel(TOPIC, CHANNEL)
     const start = performance.now()
