@@ -31,7 +31,7 @@ const suites: readonly ClientSuite[] = [
 
 for (const clientSuite of suites) {
   const { name, version, passes } = clientSuite
-  void suite(`the test suite of ${name} ${version}`, () => {
+  void suite(`the test suite of ${name} ${version}`, { concurrency: true }, () => {
     for (const binary of ['reference', 'ours'] as const) {
       void test(`passes with ${nsqdBinaries[binary]}`, { timeout: 2 * TIMEOUT_MS }, async (t) => {
         const prepared = await prepareOrSkip(t, async () => ({
@@ -78,7 +78,8 @@ function runPytest(prepared: {
 }): Promise<string> {
   const { python, source: cwd, programs } = prepared
   const path = [programs, dirname(process.execPath), process.env['PATH']].join(delimiter)
-  const env = { ...process.env, PATH: path }
+  // Extra certificates would slow each of several hundred daemon starts.
+  const env = { ...process.env, PATH: path, NODE_EXTRA_CA_CERTS: undefined }
   // Interrupted, pytest still stops what its tests started.
   const options = { cwd, env, timeout: TIMEOUT_MS, killSignal: 'SIGINT' } as const
   const args = ['-m', 'pytest', '-q', '-W', 'ignore', '-p', 'no:cacheprovider', 'tests']

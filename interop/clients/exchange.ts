@@ -2,10 +2,10 @@
 // reference: what was negotiated is really spoken, and everything comes back whole.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { suite, test } from 'node:test'
+import { after, suite, test } from 'node:test'
 import { promisify } from 'node:util'
 import { secretFor, startAuthServer } from '../daemons/auth-server.ts'
-import { makeCertificate } from '../daemons/certificate.ts'
+import { type Certificate, makeCertificate } from '../daemons/certificate.ts'
 import type { Client } from './clients.ts'
 import { nsqdBinaries, startNsqd } from '../daemons/nsqd.ts'
 import type { Binary } from '../daemons/command.ts'
@@ -77,16 +77,18 @@ export function testExchanges(
   client: Client,
   why: (exchange: Exchange, binary: Binary) => string | undefined = () => undefined,
 ): void {
-  void suite(`${client.name} ${client.version}`, () => {
+  void suite(`${client.name} ${client.version}`, { concurrency: 2 }, () => {
+    let shared: Promise<Certificate> | undefined
+    // A failure to make it was already reported by the tests.
+    after(async () => (await shared?.catch(() => undefined))?.remove())
     for (const exchange of exchanges) {
       for (const binary of ['ours', 'reference'] as const) {
         const title = `with ${exchange.name} exchanges messages with ${nsqdBinaries[binary]}`
         void test(title, { skip: why(exchange, binary) ?? false }, async (t) => {
           const command = await prepareOrSkip(t, () => client.prepareExchange(exchange))
           if (command === undefined) return
-          const certificate = await prepareOrSkip(t, makeCertificate)
+          const certificate = await prepareOrSkip(t, () => (shared ??= makeCertificate()))
           if (certificate === undefined) return
-          t.after(() => certificate.remove())
           const { cert, key } = certificate
           const flags = [`--tls-cert=${cert}`, `--tls-key=${key}`, '--https-address=']
           if (exchange.isAuthorized === true) {

@@ -12,7 +12,8 @@ import { prepareOrSkip } from '../skip.ts'
 const TIMEOUT_MS = 5 * 60_000
 const NAMES = ['to-nsq', 'nsq-to-file', 'nsq-tail', 'nsq-stat', 'nsq-to-http', 'nsq-to-nsq']
 
-void suite("our utilities with NSQ's nsqd", () => {
+// Most of the time goes to waiting for NSQ's queue scan, so the files overlap.
+void suite("our utilities with NSQ's nsqd", { concurrency: 3 }, () => {
   for (const name of NAMES) {
     void test(name, { timeout: TIMEOUT_MS }, async (t) => {
       const nsqd = await prepareOrSkip(t, () => buildReference('nsqd'))
@@ -21,7 +22,7 @@ void suite("our utilities with NSQ's nsqd", () => {
       // A runner inside a runner would report to the outer one, in its own format.
       const { NODE_TEST_CONTEXT: _outer, ...environment } = process.env
       const child = spawn(process.execPath, ['--test', file], {
-        env: { ...environment, TSQ_E2E_NSQD: nsqd },
+        env: { ...environment, TSQ_E2E_NSQD: nsqd, NODE_EXTRA_CA_CERTS: undefined },
         stdio: ['ignore', 'pipe', 'inherit'],
         signal: t.signal,
       })
