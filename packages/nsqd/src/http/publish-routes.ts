@@ -16,6 +16,7 @@ import { MOST_PUBLISHED_AT_ONCE, skipMessages } from '../session/mpub-walk.ts'
 import { HeadedBatch, headedMessage, headersFor } from './headers.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, topicChannelParams, topicOf, topicParam } from './params.ts'
+import { PublishWarnings } from './publish-warnings.ts'
 
 const SIZE_BYTES = 4
 const DECIMAL = /^[+-]?\d+$/
@@ -24,6 +25,7 @@ const SHORT_BYTES = 64 * 1024
 
 export function publishRoutes(nsqd: Nsqd): Route[] {
   const { options } = nsqd
+  const warnings = new PublishWarnings(nsqd.logger)
   return [
     {
       method: 'POST',
@@ -35,6 +37,7 @@ export function publishRoutes(nsqd: Nsqd): Route[] {
         const { body } = request
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = topicParam(request)
+        warnings.checkTtl(request, name)
         const delayMs = readDelay(request.query.get('defer'), options)
         const headers = headersFor(request, ['key', 'id', 'ttl'], nsqd.broker.keepsTraces(name))
         const headed = headers && headedMessage(headers, body, options)
@@ -62,6 +65,8 @@ export function publishRoutes(nsqd: Nsqd): Route[] {
       bodyTooBig: { status: 413, message: 'BODY_TOO_BIG' },
       handle: (request) => {
         const name = topicParam(request)
+        warnings.checkTtl(request, name)
+        warnings.checkBatch(request, name)
         const binary = request.query.get('binary')
         const isText = binary === undefined || binary === 'false' || binary === '0'
         const headers = headersFor(request, ['ttl'], nsqd.broker.keepsTraces(name))

@@ -201,3 +201,18 @@ void test('/pub with a channel is for that one alone', async (t) => {
     0,
   )
 })
+
+test('a ttl without a unit and the parameters that /mpub ignores are logged once', async (t) => {
+  const lines: string[] = []
+  const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
+  for (const target of ['/pub?ttl=1h', '/pub?ttl=3600', '/mpub?ttl=60&key=k', '/mpub?key=k']) {
+    assert.equal((await call(nsqd.httpAddress, 'POST', `${target}&topic=t`, 'x')).body, 'OK')
+  }
+  assert.deepEqual(
+    lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once\)/.exec(line)?.[1] ?? []),
+    [
+      'ttl=3600 has no unit and is read as milliseconds: 3.6s',
+      '/mpub ignores the parameter key; use /pub',
+    ],
+  )
+})

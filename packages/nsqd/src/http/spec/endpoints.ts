@@ -158,7 +158,8 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'POST /mpub': {
       summary: 'Publish a batch',
-      notes: 'The body has one message per line. Empty lines are skipped.',
+      notes:
+        'The body has one message per line. Empty lines are skipped. The other parameters of `/pub` are ignored, with a warning in the log.',
       isBodyOptional: true,
       permission: 'publish',
       required: { topic },
@@ -182,7 +183,11 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       required: { topic },
       optional: {
         channel: text('Channel name. Required if the topic has channels.'),
-        state: { ...text('Which messages.'), enum: PEEK_STATES, default: 'waiting' },
+        state: {
+          ...text('Which messages. Empty means the default.'),
+          enum: [...PEEK_STATES, ''],
+          default: 'waiting',
+        },
         ...listing,
       },
       returns: ['Peeked'],

@@ -89,7 +89,10 @@ function fieldTable(
 function typeOf({ $ref, type = [], items, enum: choices, minimum, maximum }: Schema): string {
   if ($ref !== undefined) return link($ref.split('/').at(-1) as Content)
   if (choices !== undefined && choices.length <= MAX_CHOICES_SHOWN)
-    return choices.map((choice) => `\`${choice}\``).join(', ')
+    return choices
+      .filter((choice) => choice !== '')
+      .map((choice) => `\`${choice}\``)
+      .join(', ')
   if (maximum !== undefined) return `${minimum} to ${maximum}`
   return [type]
     .flat()
