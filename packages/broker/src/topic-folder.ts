@@ -15,6 +15,7 @@ import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicCopy } from './copies.ts'
+import type { LastRetention } from './history/last-retention.ts'
 import type { LogFiles } from './log/files.ts'
 import { refuseNewer } from './newer-format.ts'
 import { SETTINGS_FILE } from './settings/topic-settings.ts'
@@ -52,6 +53,8 @@ export interface TopicState {
   readonly channels: readonly string[]
   /** The version of the topic's catalog entry that was last applied. Older versions ignore and drop it. */
   readonly catalogVersion?: number | undefined
+  /** Likewise optional. */
+  readonly retention?: LastRetention | undefined
 }
 
 export const FRESH_STATE: TopicState = {
@@ -430,6 +433,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     idPrefixes: idPrefixes ?? [],
     channels: channels ?? [],
     ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
+    ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
   }
 }
 

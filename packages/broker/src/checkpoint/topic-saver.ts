@@ -1,6 +1,7 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
+import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
@@ -10,6 +11,7 @@ import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder
 
 interface SavedPart extends PartState {
   readonly isCopied: boolean
+  readonly lastRetention: LastRetention | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: Channel): void
   channelAwaitsSave(channel: Channel): void
@@ -265,6 +267,7 @@ export class TopicSaver {
       idPrefixes,
       channels: [...channels.keys()].filter((name) => !isEphemeralName(name)),
       ...(catalogVersion === undefined ? {} : { catalogVersion }),
+      ...(this.#topic.lastRetention && { retention: this.#topic.lastRetention }),
     }
   }
 

@@ -15,6 +15,7 @@ import type { ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import type { DeadLetterTopic, Hold } from '../dead/dead-letters.ts'
 import { deadTopicName } from '../dead/letter.ts'
+import { keepLostRetention, type LastRetention, retentionOf } from '../history/last-retention.ts'
 import { moveTo, type Start } from '../history/places.ts'
 import { Past } from '../history/past.ts'
 import { Retention } from '../history/retention.ts'
@@ -70,6 +71,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Undefined unless it is in a shard. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
+  /** Only the node's own part records it. */
+  lastRetention: LastRetention | undefined
   readonly #host: PartHost
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
@@ -110,6 +113,12 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
     this.settings.tellOfFile((level, text) => this.note(level, text))
     this.saver = new TopicSaver(this, folder, host.logContext)
+    this.lastRetention = owner && folder?.state.retention
+    const warning = keepLostRetention(name, this.settings, this.lastRetention)
+    if (warning !== undefined) {
+      this.note('warn', warning)
+      this.saver.saveSettings()
+    }
     const events = {
       ...outcomes,
       onReadBack: (): void => this.#readBack(),
@@ -331,6 +340,11 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.keepsTraces = values.traceHeaders
     this.retention.apply(values)
     this.intake.apply(values)
+    if (this.#owner === undefined || this.settings.isDamaged) return
+    const retention = values.retainForMs === 0 ? undefined : retentionOf(this.settings)
+    if (JSON.stringify(retention) === JSON.stringify(this.lastRetention)) return
+    this.lastRetention = retention
+    this.saver.saveState()
   }
 
   empty(): void {
