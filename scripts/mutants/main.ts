@@ -16,7 +16,8 @@ import {
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 
-import { type Mutant, MUTANTS, mutate } from './mutants.ts'
+import type { Mutant } from './mutant.ts'
+import { MUTANTS, mutate } from './mutants.ts'
 
 const root = path.resolve(import.meta.dirname, '../../..')
 const PACKAGES = [
@@ -41,6 +42,9 @@ const TESTS = {
   'crash states': 'broker/dist/test/crash-states/crash-states.test.js',
   'scores over two days': 'feeds/dist/test/rank/time.test.js',
   'pages of a ranked feed': 'feeds/dist/test/rank/pages.test.js',
+  'partition simulation': 'nsqd/dist/test/cluster/simulation/simulation.test.js',
+  'partition scenarios': 'nsqd/dist/test/cluster/partitions.test.js',
+  'ordered checkpoints': 'broker/dist/test/checkpoint/ordered.test.js',
 } as const
 type TestName = keyof typeof TESTS
 const NAMES = Object.keys(TESTS) as TestName[]
@@ -68,7 +72,8 @@ function copyTo(folder: string): void {
 
 function passes(folder: string, test: TestName): Promise<boolean> {
   const file = path.join(folder, 'packages', TESTS[test])
-  const options = { stdio: 'ignore', timeout: TEST_TIMEOUT_MS } as const
+  const env = { TSQ_SCENARIOS: '400', ...process.env }
+  const options = { stdio: 'ignore', timeout: TEST_TIMEOUT_MS, env } as const
   const child = spawn(process.execPath, ['--test', file], options)
   return new Promise((resolve) => child.on('exit', (code) => resolve(code === 0)))
 }
@@ -78,8 +83,13 @@ function isOfFeeds(file: string): boolean {
 }
 
 /** Returns the first test that fails. Those of feeds know nothing of nsqd, and the other way round. */
-async function findFailing(folder: string, { file }: Mutant): Promise<TestName | undefined> {
-  const names = NAMES.filter((name) => isOfFeeds(TESTS[name]) === isOfFeeds(file))
+async function findFailing(
+  folder: string,
+  { file, caughtBy }: Mutant,
+): Promise<TestName | undefined> {
+  const names = caughtBy
+    ? [caughtBy]
+    : NAMES.filter((name) => isOfFeeds(TESTS[name]) === isOfFeeds(file))
   for (const test of names) if (!(await passes(folder, test))) return test
   return undefined
 }
@@ -106,7 +116,7 @@ async function run(folder: string): Promise<void> {
 }
 
 function rowOf(mutant: string, test: string, seconds: string): string {
-  return `${mutant.padEnd(42)}${test.padEnd(24)}${seconds.padStart(7)}\n`
+  return `${mutant.padEnd(56)}${test.padEnd(24)}${seconds.padStart(7)}\n`
 }
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tsq-mutants-'))

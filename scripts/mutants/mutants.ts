@@ -1,18 +1,11 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-/** A small mistake in what was built, which some test must notice. */
-export interface Mutant {
-  /** What nsqd or feeds does then. */
-  readonly name: string
-  /** Under `packages`. */
-  readonly file: string
-  /** Is there once. */
-  readonly text: string
-  readonly replacement: string
-}
+import type { Mutant } from './mutant.ts'
+import { PARTITION_MUTANTS } from './partitions.ts'
 
 export const MUTANTS: readonly Mutant[] = [
+  ...PARTITION_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',

@@ -1,3 +1,4 @@
+import { crc32c } from '@node-rs/crc32'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { encodeChecked } from '../checked-json.ts'
@@ -130,6 +131,18 @@ export class TopicSettings {
       ...this.#channels.values(),
     ]
     return said.some((each) => Object.hasOwn(each, name))
+  }
+
+  /** Equal for nodes with the same settings. Undefined if nothing is set. */
+  get fingerprint(): string | undefined {
+    const rows = [
+      ...Object.entries(merge(this.#layersOf(undefined).filter((one) => one !== OF_DEAD_LETTERS))),
+      ...[...this.#channels]
+        .filter(([name]) => !isEphemeralName(name))
+        .flatMap(([name, said]) => Object.entries(said).map((entry) => [name, ...entry])),
+    ]
+    if (rows.length === 0) return undefined
+    return crc32c(rows.map(String).toSorted().join('\n')).toString(16).padStart(8, '0')
   }
 
   view(channel?: ChannelName): SettingsView {

@@ -101,6 +101,7 @@ function topicSnapshot(
   if (filter.channel !== undefined && named.length === 0) return undefined
   const stats = topic.stats()
   const partitions = topic.router && partitionSnapshots(replication?.coordinator, topic, lags)
+  const { fingerprint } = topic.settings
   const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
     topic_name: topic.name,
@@ -143,6 +144,7 @@ function topicSnapshot(
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
+    ...(fingerprint === undefined ? {} : { settings_fingerprint: fingerprint }),
     ...(partitions === undefined ? {} : { partitions }),
   }
 }
@@ -287,6 +289,7 @@ export interface TopicSnapshot {
   readonly e2e_processing_latency: LatencySnapshot
   readonly lag: LagSnapshot
   readonly replicated?: boolean
+  readonly settings_fingerprint?: string
   readonly partitions?: readonly PartitionSnapshot[]
 }
 

@@ -109,6 +109,9 @@ export const SCHEMAS = {
       duplicate_count: integer('Removed by deduplication.'),
       missing_id_count: integer('Published without the id that deduplication uses.'),
       replicated: boolean(),
+      settings_fingerprint: text(
+        'Equal on nodes with the same settings for the topic and its channels.',
+      ),
       partitions: list(ref('PartitionStats')),
     },
   ),

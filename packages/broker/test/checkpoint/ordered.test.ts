@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
+import { MemoryBroker } from '../support/memory-broker.ts'
+
+test("an ordered channel's checkpoint has no gap, whatever is finished while it is written", () => {
+  const broker = new MemoryBroker()
+  broker.t.changeSettings({ order_by: 'json:/k' })
+  const consumer = broker.consume()
+  // The first key has a message at each end, so they are encoded in different steps.
+  const others = Array.from({ length: 10_000 }, (_, i) => `{"k":${i}}`)
+  broker.mpub(['{"k":"a"}', ...others, '{"k":"a"}', '{"k":"a"}'])
+  const steps = broker.c.checkpoint()
+  let step = steps.next()
+  const window = broker.c.view().window
+  const visit = window.forEachStillUnsettled.bind(window)
+  let visits = 0
+  window.forEachStillUnsettled = (...args) => {
+    if (++visits === 2) {
+      consumer.finish(consumer.deliveries[0]!)
+      broker.run()
+      consumer.finish(consumer.newest)
+    }
+    visit(...args)
+  }
+  while (step.done !== true) step = steps.next()
+  assert.ok(visits >= 2)
+  const { unsettled } = decodeCheckpoint(Buffer.concat(step.value))!
+  const listed = new Set(unsettled.sequence.slice(0, unsettled.length))
+  assert.deepEqual(
+    [1, 10_002, 10_003].map((one) => listed.has(one)),
+    [true, true, true],
+  )
+})

@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Partitioner } from '../src/publishing/partitioner.ts'
+
+function partitionOf(body: string, headers = '') {
+  const bytes = Buffer.from(headers + body)
+  const partitioner = new Partitioner(12, 'json:/key', 'json:/id')
+  return partitioner.partitionOf(bytes, 0, Buffer.byteLength(headers), bytes.length)
+}
+
+// The expected values come from the reference implementation of MurmurHash3.
+test('the partition is the documented hash of the key, however it is spelled', () => {
+  assert.equal(partitionOf('{"key":"c7","id":7}'), 9)
+  assert.equal(partitionOf('{"key":"other"}', '{"##key":"c7"}'), 9)
+  assert.equal(partitionOf('{"key":"José"}'), 7)
+  assert.equal(partitionOf('{"key":"Jos\\u00e9"}'), 7)
+  assert.equal(partitionOf('{"key":"a-rather-long-customer-key"}'), 10)
+})
+
+test('without a key the id decides, and without either nothing does', () => {
+  assert.equal(partitionOf('{"key":"","id":7.0}'), 1)
+  assert.equal(partitionOf('not JSON'), -1)
+})

@@ -1,0 +1,232 @@
+// Single situations of a partitioned topic, on the simulated cluster.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { MemoryBroker } from '@tsq/broker/testing'
+import type { ChannelName } from '@tsq/protocol'
+import { SEED } from '@tsq/testing'
+
+import { ChangeRefused } from '../../src/cluster/catalog/changes.ts'
+import { TestNode } from '../replication/nodes.ts'
+import { TOPIC } from './simulation/clients.ts'
+import { SimulatedCluster } from './simulation/cluster.ts'
+import { MemoryCatalog } from './simulation/nats.ts'
+import type { SimulatedNode } from './simulation/node.ts'
+
+const channel = 'c' as ChannelName
+const SETTINGS = { order_by: 'json:/key', dedupe_by: 'json:/id', dedupe_count: 1_000 }
+
+async function partitioned(partitions: number, values = {}) {
+  const cluster = await SimulatedCluster.start(SEED)
+  await cluster.change({ kind: 'set', values: { partitions, ...SETTINGS, ...values } })
+  await cluster.change({ kind: 'create', channel })
+  return cluster
+}
+
+/** Resolves to whether it was acknowledged. */
+function send(node: SimulatedNode, id: number, command = `PUB ${TOPIC}`) {
+  return new Promise<boolean>((resolve) => {
+    const connection = node.connect({
+      onOk: () => {
+        resolve(true)
+        connection.destroy()
+      },
+      onClosed: () => resolve(false),
+    })
+    connection.send(`${command}\n`, JSON.stringify({ id, key: id % 5 }))
+  })
+}
+
+async function publish(cluster: SimulatedCluster, from: number, to: number) {
+  for (let id = from; id < to; id++) {
+    assert.ok(await cluster.timeline.wait(send(cluster.random.pick(cluster.listening), id)))
+  }
+}
+
+/** Finishes everything that arrives within the time, and returns the ids. */
+async function consume({ listening, timeline }: SimulatedCluster, ms = 2_500) {
+  const ids: number[] = []
+  const connections = listening.map((node) => {
+    const connection = node.connect({
+      onMessage: (id, body) => {
+        ids.push(JSON.parse(body).id)
+        connection.send(`FIN ${id}\n`)
+      },
+      onClosed: () => undefined,
+    })
+    connection.send(`SUB ${TOPIC} ${channel}\nRDY 10\n`)
+    return connection
+  })
+  await timeline.pass(ms)
+  for (const connection of connections) connection.destroy()
+  return ids.toSorted((a, b) => a - b)
+}
+
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
+const loads = ({ listening }: SimulatedCluster) =>
+  listening.map(({ coordinator }) => coordinator.shards.led.size)
+const leaderOf = ({ listening }: SimulatedCluster) =>
+  listening.find(({ coordinator }) => coordinator.leads(0))!
+
+test('a publish waits out the death of the leader, for less than 10 s', async () => {
+  const cluster = await partitioned(1)
+  await publish(cluster, 0, 3)
+  leaderOf(cluster).kill()
+  const startMs = cluster.timeline.now
+  await publish(cluster, 0, 6)
+  assert.ok(cluster.timeline.now - startMs < 10_000)
+  assert.deepEqual(await consume(cluster), range(0, 6))
+})
+
+test('a graceful stop fails no publish elsewhere, and repeats no finished message', async () => {
+  const cluster = await partitioned(3)
+  const { timeline } = cluster
+  await publish(cluster, 0, 10)
+  assert.deepEqual(await consume(cluster, 500), range(0, 10))
+  const [leaving, other] = cluster.listening
+  const stopped = leaving!.stop()
+  const waits = range(10, 60).map(async (id) => {
+    await new Promise<void>((resolve) => timeline.after(20 * (id - 10), resolve))
+    const startMs = timeline.now
+    return (await send(other!, id)) ? timeline.now - startMs : Infinity
+  })
+  assert.ok(Math.max(...(await timeline.wait(Promise.all(waits)))) < 1_000)
+  await timeline.wait(stopped)
+  assert.deepEqual(await consume(cluster), range(10, 60))
+})
+
+test('shards move to a new node after its first minute, and away from a draining one', async () => {
+  const cluster = await partitioned(12)
+  await publish(cluster, 0, 10)
+  assert.deepEqual(loads(cluster), [4, 4, 4])
+  cluster.add()
+  await cluster.timeline.pass(55_000)
+  assert.deepEqual(loads(cluster), [4, 4, 4, 0])
+  await cluster.timeline.pass(25_000)
+  assert.deepEqual(loads(cluster), [3, 3, 3, 3])
+  cluster.listening[0]!.broker.isDraining = true
+  await cluster.timeline.pass(5_000)
+  assert.deepEqual(loads(cluster), [0, 4, 4, 4])
+  assert.deepEqual(await consume(cluster), range(0, 10))
+  assert.deepEqual(cluster.history.violations, [])
+})
+
+test('the stream keeps finished messages for deduplication and replay, and purges them afterwards', async () => {
+  const cluster = await partitioned(1, { dedupe_for: '60s' })
+  await publish(cluster, 0, 40)
+  assert.deepEqual(await consume(cluster, 25_000), range(0, 40))
+  leaderOf(cluster).kill()
+  await publish(cluster, 0, 41)
+  assert.deepEqual(await consume(cluster), [40])
+  await cluster.change({ kind: 'seek', channel, place: { kind: 'beginning' }, keepsUnread: false })
+  assert.deepEqual(await consume(cluster, 90_000), range(0, 41))
+  const { records } = cluster.nats.shards.homes.get('0')!
+  assert.ok(![...records.values()].some((record) => record.includes('{"id":')))
+  const idOf = (node: SimulatedNode) => node.coordinator.shards.led.get(0)!.find(TOPIC)!.endSequence
+  const next = idOf(leaderOf(cluster))
+  leaderOf(cluster).kill()
+  await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 20_000)
+  assert.equal(idOf(leaderOf(cluster)), next)
+})
+
+test('an empty waits for a partition without a leader, and is applied once', async () => {
+  const cluster = await partitioned(1)
+  await publish(cluster, 0, 5)
+  const first = leaderOf(cluster)
+  first.kill()
+  await cluster.change({ kind: 'empty', channel })
+  await publish(cluster, 5, 8)
+  cluster.restart(first)
+  leaderOf(cluster).kill()
+  await publish(cluster, 8, 9)
+  assert.deepEqual(await consume(cluster), range(5, 9))
+})
+
+test('a deferred message keeps its delay across a failover, and a full partition refuses', async () => {
+  const cluster = await partitioned(1, { max_depth: 2 })
+  const { timeline } = cluster
+  assert.ok(await timeline.wait(send(cluster.listening[0]!, 1, `DPUB ${TOPIC} 30000`)))
+  await publish(cluster, 2, 3)
+  for (const node of cluster.listening) assert.equal(await timeline.wait(send(node, 3)), false)
+  leaderOf(cluster).kill()
+  assert.deepEqual(await consume(cluster, 25_000), [2])
+  assert.deepEqual(await consume(cluster, 10_000), [1])
+})
+
+test('nothing is accepted or delivered without a quorum', async () => {
+  const cluster = await partitioned(1)
+  const { timeline, nats } = cluster
+  await publish(cluster, 0, 1)
+  nats.noQuorumUntilMs = timeline.now + 40_000
+  await timeline.pass(5_000)
+  assert.equal(await timeline.wait(send(cluster.listening[0]!, 1)), false)
+  assert.deepEqual(await consume(cluster, 5_000), [])
+  assert.deepEqual(await consume(cluster, 30_000), [0])
+})
+
+test('the nodes restore a catalog that NATS has lost', async () => {
+  const cluster = await partitioned(2)
+  await publish(cluster, 0, 5)
+  cluster.nats.catalog = new MemoryCatalog()
+  await cluster.timeline.pass(5_000)
+  const late = cluster.add()
+  await cluster.timeline.until(() => late.isListening, 5_000)
+  assert.ok(await cluster.timeline.wait(send(late, 4)))
+  assert.deepEqual(await consume(cluster), range(0, 5))
+})
+
+test('a leader keeps its local copy of a shard whose stream was deleted, and says where', async () => {
+  const cluster = await partitioned(1)
+  await publish(cluster, 0, 3)
+  const leader = leaderOf(cluster)
+  cluster.nats.shards.homes.delete('0')
+  await cluster.timeline.pass(30_000)
+  const [, folder] = /Its messages remain in (\S+):/.exec(leader.notes.join('\n'))!
+  const rescue = new MemoryBroker({ dataPath: folder! }, leader.files.afterKill())
+  assert.equal(rescue.channel(TOPIC, channel).stats().depth, 3)
+  await publish(cluster, 3, 4)
+})
+
+test('partitions are refused while a node runs a version without them', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 1)
+  const old = new TestNode(9, cluster.nats.nodes)
+  await cluster.timeline.pass(100)
+  assert.equal(old.replication.state, 'open')
+  await assert.rejects(cluster.change({ kind: 'set', values: { partitions: 2 } }), (error) => {
+    assert.ok(error instanceof ChangeRefused)
+    assert.match(error.message, /too old: b9:4150$/)
+    return true
+  })
+})
+
+test('a tombstone spares a topic that took publishes while replication was off', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 2)
+  const away = cluster.listening[1]!
+  await cluster.change({ kind: 'create', channel })
+  await cluster.timeline.pass(1_000)
+  await cluster.timeline.wait(away.stop())
+  await cluster.change({ kind: 'delete' })
+  const alone = new MemoryBroker({ nodeId: away.nodeId }, away.files.afterKill())
+  alone.clock.setWall(away.clock.wallMs() + 1_000)
+  alone.publish(TOPIC, '{"id":7}')
+  await alone.close()
+  cluster.add(away.nodeId, alone.files.afterKill())
+  await cluster.timeline.pass(2_000)
+  assert.deepEqual(await consume(cluster), [7])
+})
+
+test('an adopter does not bring back a channel that was deleted while its node was down', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 2)
+  const [adopter, dead] = cluster.listening
+  for (const name of [channel, 'old' as ChannelName]) {
+    await cluster.change({ kind: 'create', channel: name })
+  }
+  await cluster.timeline.pass(1_000)
+  assert.ok(await cluster.timeline.wait(send(dead!, 1)))
+  dead!.kill()
+  await cluster.timeline.pass(1_000)
+  await cluster.change({ kind: 'delete', channel: 'old' as ChannelName })
+  assert.deepEqual(await consume(cluster, 30_000), [1])
+  assert.deepEqual([...adopter!.broker.find(TOPIC)!.channels.keys()], [channel])
+})

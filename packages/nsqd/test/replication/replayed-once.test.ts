@@ -1,0 +1,58 @@
+// A seek replays each message once, although the adopter and the node that has returned both have it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Admin } from '@tsq/clusterinfo/admin'
+import { TRANSPORT, type Transport } from '@tsq/clusterinfo'
+import { TimeSlicer } from '@tsq/broker'
+
+import { adminRoutes } from '../../src/http/admin-routes.ts'
+import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from './nodes.ts'
+
+function adminOf(nodes: Readonly<Record<string, TestNode>>) {
+  const transport: Transport = {
+    lookupds: [],
+    discover: async () => ({ addresses: Object.keys(nodes), failed: [], warnings: [] }),
+    async request(address, { path, params }) {
+      const { broker, replication, clock } = nodes[address]!
+      if (path === '/info') return { features: ['replay', 'keep_unread'] }
+      if (path === '/stats') return { replication: { adopted: replication.adopted } }
+      const routes = adminRoutes({ broker, slicer: new TimeSlicer(clock) })
+      const request = { query: new Map(Object.entries(params)) }
+      return (await routes.find((route) => route.path === path)!.handle(request as never)) as never
+    },
+    readAll: async (addresses, read) => ({
+      answers: await Promise.all(
+        addresses.map(async (source) => ({ source, value: await read(source) })),
+      ),
+      errors: [],
+    }),
+    close() {},
+  }
+  const options = { allowPartial: false, [TRANSPORT]: transport }
+  return new Admin(options)
+}
+
+for (const keepUnread of [false, true]) {
+  for (const isHistoryKept of [true, false]) {
+    test(`keepUnread=${keepUnread}, the node returns ${isHistoryKept ? 'with' : 'without'} its disk`, async () => {
+      const { first, second, homes } = await twoNodes()
+      first.broker.t.changeSettings({ retain_for: '1h' })
+      await pass([first, second], 3_000)
+      first.way.isCut = true
+      await pass([second], ADOPTED_MS)
+      const back = isHistoryKept ? first.afterKill() : new TestNode(3, homes)
+      await pass([back, second], 5_000)
+      back.broker.channel('t', 'c')
+      back.broker.publish('t', 'four')
+      await pass([back, second], 1_000)
+      const admin = adminOf({ adopter: second, back })
+      const { messages, skipped } = await admin.seek('t', 'c', 'beginning', { keepUnread })
+      assert.deepEqual([messages, skipped], [4, 0])
+      const readers = [back, second].map(({ broker }) => broker.subscribe('t', 'c'))
+      await pass([back, second], 2_000)
+      assert.deepEqual(readers.flatMap(bodies).toSorted(), ['four', 'one', 'three', 'two'])
+    })
+  }
+}

@@ -1,0 +1,110 @@
+import type { Mutant } from './mutant.ts'
+
+const CLUSTER = 'nsqd/dist/src/cluster'
+const STREAM = 'nsqd/dist/src/replication/home'
+
+function simulated(name: string, file: string, text: string, replacement: string): Mutant {
+  return { name: `partitions: ${name}`, file, text, replacement, caughtBy: 'partition simulation' }
+}
+
+/** One for each safety rule of partitioned topics. */
+export const PARTITION_MUTANTS: readonly Mutant[] = [
+  simulated(
+    'writes on after the fence',
+    `${STREAM}/chain.js`,
+    'this.#isLost = true;',
+    "this.#last = found.number; return 'unknown';",
+  ),
+  simulated(
+    'has two records in flight',
+    `${STREAM}/home.js`,
+    'if (this.#writingSinceMs === undefined)\n            void this.#write();',
+    'void this.#write();',
+  ),
+  simulated(
+    'confirms a duplicate before its original',
+    `${CLUSTER}/forwarding/append.js`,
+    'if (from < (awaited.get(part) ?? Infinity))',
+    'if (from >= next && from < (awaited.get(part) ?? Infinity))',
+  ),
+  simulated(
+    'continues from an outdated copy',
+    `${CLUSTER}/shards/local-copy.js`,
+    'readInto(this.folder, number)',
+    'readInto(this.folder, Math.max(1, number - 3))',
+  ),
+  simulated(
+    'confirms a channel before the streams',
+    `${CLUSTER}/operations.js`,
+    'await Promise.all(shards.map(',
+    'await Promise.all([].map(',
+  ),
+  simulated(
+    'does not rebuild the dedupe window',
+    'broker/dist/src/joined/shard-topics.js',
+    'yield* part.restoreIds();',
+    '',
+  ),
+  simulated(
+    'forgets the ids of timed-out publishes',
+    'broker/dist/src/topic/part.js',
+    'this.intake.failed(from, to);',
+    'this.intake.failed(from, to); return;',
+  ),
+  simulated(
+    'delivers before the quorum',
+    'broker/dist/src/topic/part.js',
+    'this.fanout.committed(log.countBetween(before, log.committedSequence), deferred);',
+    'this.fanout.committed(log.countBetween(before, log.committedSequence), deferred); this.fanout.releaseTo(log.committedSequence); Object.defineProperty(this.fanout, "endSequence", { configurable: true, get: () => log.committedSequence });',
+  ),
+  simulated(
+    'delivers without a lease',
+    `${CLUSTER}/shards/led-shard.js`,
+    "this.state === 'serving' && this.#hasLease",
+    "this.state === 'serving'",
+  ),
+  simulated(
+    'times the lease from the response',
+    `${STREAM}/home.js`,
+    'this.lastConfirmedMs = this.#writingSinceMs;',
+    'this.lastConfirmedMs = now;',
+  ),
+  simulated(
+    'forwards two batches at once',
+    `${CLUSTER}/forwarding/forwarder.js`,
+    'if (this.#isSending)\n            return;',
+    '',
+  ),
+  simulated(
+    'forwards on after a failure',
+    `${CLUSTER}/forwarding/forwarder.js`,
+    'writer.withdraw(offsets[i]);',
+    ';',
+  ),
+  simulated(
+    'resends a batch of unknown outcome',
+    `${CLUSTER}/forwarding/forwarder.js`,
+    'if (!(error instanceof NotDelivered))',
+    'if (false)',
+  ),
+  simulated(
+    'redelivers what has a dead letter',
+    'broker/dist/src/joined/shard-topics.js',
+    "settleBuried(this.parts, 'write');",
+    '',
+  ),
+  {
+    name: 'partitions: purges the dedupe window',
+    file: 'broker/dist/src/history/past.js',
+    text: 'return retention.isOn &&',
+    replacement: 'return false &&',
+    caughtBy: 'partition scenarios',
+  },
+  {
+    name: 'partitions: leaves a gap in a checkpoint',
+    file: 'broker/dist/src/checkpoint/checkpoint-steps.js',
+    text: 'window.order && droppedIn(window)',
+    replacement: 'undefined',
+    caughtBy: 'ordered checkpoints',
+  },
+]
