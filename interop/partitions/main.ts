@@ -9,7 +9,7 @@ import { runFaults } from './run-faults.ts'
 
 const CONTROL = 'unpartitioned'
 const SCENARIOS = [...Object.keys(FAULTS), CONTROL]
-const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=30] [--keep-logs] [scenario]...
+const USAGE = `Usage: node interop/dist/partitions/main.js [--rounds=5] [--per-second=20] [--keep-logs] [scenario]...
 
 Scenarios (default: all): ${SCENARIOS.join(', ')}
 "${CONTROL}" is one round of "network" on a topic without partitions, where the checker must find violations.
@@ -26,7 +26,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rounds: { type: 'string', default: '5' },
-    'per-second': { type: 'string', default: '30' },
+    'per-second': { type: 'string', default: '20' },
     'keep-logs': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
