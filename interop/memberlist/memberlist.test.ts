@@ -243,3 +243,15 @@ void test(
     for (const { told } of others) assert.ok(!told.some(([what]) => what === 'leave'))
   },
 )
+
+for (const version of ['0.6.0', '0.1.5'] as const) {
+  void test(`a join reads the member list of Go's ${version} to confirm a name conflict`, async (t) => {
+    const theirs = await startTheirs(t, version, {})
+    if (theirs === undefined) return
+    const original = await startOurs(t, { name: 'twin' })
+    await original.join([theirs.address])
+    await theirs.tells('join', 'twin')
+    const moved = await startOurs(t, { name: 'twin' })
+    await assert.rejects(moved.join([theirs.address]), /"twin" belongs to the alive member/)
+  })
+}

@@ -1,6 +1,6 @@
 // A chat without a server. Start one, then more with the address that it prints:
-//   node chat.js ann
-//   node chat.js bob 127.0.0.1:41234
+//   node chat.mjs ann
+//   node chat.mjs bob 127.0.0.1:41234
 import { createInterface } from 'node:readline'
 import { lan, Memberlist } from '@tsq/memberlist'
 
@@ -17,13 +17,13 @@ chat.on('message', (text, from, kind) => {
 })
 
 if (friends.length > 0) await chat.join(friends)
-console.log(`* friends join with: node chat.js <name> ${chat.address}`)
+console.log(`* friends join with: node chat.mjs <name> ${chat.address}`)
 
 const lines = createInterface({ input: process.stdin })
 lines.on('line', (line) => {
-  const [, friend, secret] = /^@(\S+) (.+)/.exec(line) ?? []
+  const [, friend, secret = ''] = /^@(\S+) (.+)/.exec(line) ?? []
   if (friend === undefined) chat.broadcast(Buffer.from(line))
-  else if (chat.member(friend) !== undefined) chat.sendBestEffort(friend, Buffer.from(secret!))
+  else if (chat.member(friend) !== undefined) chat.sendBestEffort(friend, Buffer.from(secret))
   else console.log(`* nobody is called ${friend}`)
 })
 lines.on('close', () => void chat[Symbol.asyncDispose]())

@@ -17,7 +17,7 @@ export type MemberlistErrorCode =
   | 'ERR_TIMEOUT'
   /** A connection to a member failed, or was refused by it. */
   | 'ERR_CONNECTION'
-  /** This member was closed. */
+  /** This member was closed, or has left and cannot join again. */
   | 'ERR_CLOSED'
 
 /** Every error that a caller gets. Match on `code`: texts may change, codes do not. */

@@ -166,10 +166,17 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
    * `false`.
    *
    * @param targets `host`, `host:port` or `[IPv6]:port`; every address of a host name is joined
-   * @throws {MemberlistError} `ERR_JOIN` when none could be joined, apart from this member itself
+   * @throws {MemberlistError} `ERR_JOIN` when none could be joined, apart from this member itself, or when they know
+   * this member's name at another address; `ERR_CLOSED` after `leave`
    */
   async join(targets: readonly string[]): Promise<JoinResult> {
     this.#checkOpen()
+    if (this.#core.self.state === 'left') {
+      throw new MemberlistError(
+        'ERR_CLOSED',
+        'this member has left; create a new one to join again',
+      )
+    }
     if (!Array.isArray(targets)) {
       throw new MemberlistError('ERR_ARGUMENT', 'join takes a list, such as ["10.0.0.6:7946"]')
     }

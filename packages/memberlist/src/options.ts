@@ -41,9 +41,15 @@ export interface MemberlistOptions extends Partial<Timing> {
   readonly maxMembers?: number
   /**
    * Lost members, these seeds and whatever was given to `join` are tried again this often, so that a partition heals.
-   * `false` for never, as in Go.
+   * An address that a member once had is rejoined only if the cluster there has a known member. `false` for never, as
+   * in Go.
    */
   readonly rejoin?: { readonly seeds?: readonly string[]; readonly everyMs?: number } | false
+  /**
+   * Whether `found`, which a rejoin met, is the member `known` after a restart under another name. Without this
+   * function, a seed that has no other members is assumed to have restarted.
+   */
+  readonly isRestartOf?: (known: Member, found: Member) => boolean
   /** Versions of what the program puts into meta, messages and state. Who doesn't understand the others can't join. */
   readonly applicationVersion?: {
     readonly min: number
@@ -94,6 +100,7 @@ const OTHERS: { readonly [Name in Exclude<keyof MemberlistOptions, keyof typeof 
     applicationVersion: 'object',
     acceptsMember: 'function',
     acceptsMerge: 'function',
+    isRestartOf: 'function',
     ackPayload: 'function',
     tcpPings: 'boolean',
   }

@@ -103,6 +103,14 @@ export class Program implements Application {
     )
   }
 
+  get isRestartOf(): Application['isRestartOf'] {
+    const { isRestartOf } = this.#options
+    return (
+      isRestartOf &&
+      ((known, found) => this.#ask('isRestartOf', () => isRestartOf(known, found), false))
+    )
+  }
+
   onJoin(member: Member): void {
     this.#tell('join', member)
   }

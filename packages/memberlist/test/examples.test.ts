@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -47,4 +47,14 @@ void test('the chat in the README is the one that is tested, and short', () => {
   const readme = readFileSync(path.join(folder, 'README.md'), 'utf8')
   assert.ok(readme.includes(chat), 'copy examples/chat.ts into the README')
   assert.ok(chat.trimEnd().split('\n').length <= 32)
+})
+
+void test('every example in the README is valid JavaScript', () => {
+  const readme = readFileSync(path.join(folder, 'README.md'), 'utf8')
+  const examples = [...readme.matchAll(/^```[jt]s\n([^]*?)^```/gm)]
+  assert.equal(examples.length, 2)
+  for (const [, input] of examples) {
+    const check = spawnSync(process.execPath, ['--input-type=module', '--check'], { input })
+    assert.equal(check.status, 0, check.stderr.toString())
+  }
 })

@@ -220,3 +220,47 @@ void test('options are checked together', async (t) => {
   await assert.rejects(start(t, { meta: () => Buffer.alloc(513) }), hasCode('ERR_TOO_BIG'))
   await assert.rejects(start(t, { keys: [Buffer.alloc(3)] }), hasCode('ERR_KEY'))
 })
+
+void test('a member that has left cannot join', async (t) => {
+  const [first, second] = await startCluster(t, 2)
+  await second!.leave()
+  await assert.rejects(second!.join([first!.address]), hasCode('ERR_CLOSED'))
+})
+
+void test('a known name on a new address joins only once the others accept it', async (t) => {
+  const first = await start(t)
+  const original = await start(t, { name: 'twin' })
+  await original.join([first.address])
+  const moved = await start(t, { name: 'twin' })
+  await assert.rejects(moved.join([first.address]), {
+    code: 'ERR_JOIN',
+    message: new RegExp(`"twin" belongs to the alive member at ${original.address};`),
+  })
+  await moved.close()
+  await original.leave()
+  await until('the name is released', () => first.member('twin')?.state === 'left')
+  const next = await start(t, { name: 'twin' })
+  assert.equal((await next.join([first.address])).contacted, 1)
+  assert.equal(first.member('twin')?.port, next.self.port)
+})
+
+void test('isRestartOf decides whether the new node at the address of a seed is rejoined', async (t) => {
+  const seed = await start(t, { meta: () => Buffer.from('production') })
+  const bind = { address: '127.0.0.1', port: seed.self.port }
+  const list = await start(t, {
+    rejoin: { everyMs: 20 },
+    isRestartOf: (known, found) => Buffer.from(known.meta).equals(found.meta),
+  })
+  const warnings: string[] = []
+  list.on('warn', (text) => warnings.push(text))
+  await list.join([seed.address])
+  await seed[Symbol.asyncDispose]()
+
+  const stranger = await start(t, { bind, meta: () => Buffer.from('staging') })
+  await until('it is refused', () => warnings.some((text) => text.startsWith('not rejoining')))
+  assert.deepEqual([list.members().length, stranger.members().length], [1, 1])
+  await stranger.close()
+
+  const restarted = await start(t, { bind, meta: () => Buffer.from('production') })
+  await until('it is rejoined', () => list.member(restarted.self.name) !== undefined)
+})

@@ -39,6 +39,8 @@ export interface Application {
   accepts(member: Member): boolean
   /** Whether two clusters may become one. Asked when either side joins. */
   acceptsMerge(members: readonly Member[]): boolean
+  /** Whether `found` is `known` after a restart under another name. Undefined if the program cannot tell. */
+  readonly isRestartOf?: ((known: Member, found: Member) => boolean) | undefined
 
   /** Events tell of others, never of this node. */
   onJoin(member: Member): void

@@ -143,7 +143,9 @@ export class Core {
       ),
       ...every(
         () => settings.rejoinIntervalMs,
-        () => this.#joiner.rejoin(),
+        () => {
+          if (!this.#membership.hasLeft) this.#joiner.rejoin()
+        },
       ),
     ]
   }
@@ -170,7 +172,11 @@ export class Core {
     this.counters.packetsIn++
     this.counters.packetBytesIn += packet.length
     try {
-      for (const message of this.#codec.open(packet)) this.#receive(message, from)
+      for (const message of this.#codec.open(packet)) {
+        if (message[0] !== MessageType.ping) this.#receive(message, from)
+        // The gossip that accompanies a ping for another member is not meant for this one either.
+        else if (!this.#responder.answer(pingBody.decode(message), from)) return
+      }
     } catch (error) {
       if (!(error instanceof WireError)) throw error
       this.counters.rejected++
@@ -186,8 +192,6 @@ export class Core {
   #receive(message: Buffer, from: Endpoint): void {
     const type = message[0]!
     switch (type) {
-      case MessageType.ping:
-        return this.#responder.answer(pingBody.decode(message), from)
       case MessageType.indirectPing:
         return this.#responder.relay(indirectPingBody.decode(message), from)
       case MessageType.ack: {

@@ -158,7 +158,8 @@ void test('who is dead in the table of another is only suspected, and who left i
     const { core } = knowing('alive')
     const addr = Buffer.of(10, 0, 9, 9)
     const record = { addr, incarnation: KNOWN, meta: Buffer.alloc(0), name: 'x', port: OTHER.port }
-    const table = { join: false, records: [{ ...record, state, vsn: VERSIONS }], userState: addr }
+    const records = [core.self.toPushPull(), { ...record, state, vsn: VERSIONS }]
+    const table = { join: false, records, userState: addr }
     const stream = { write: () => {}, end: () => {}, abort: () => {} }
     core.accept(stream, OTHER).onBytes(encodePushPull(table))
     assert.equal(core.members.get('x')!.state, expected[name])

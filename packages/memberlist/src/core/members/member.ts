@@ -75,6 +75,13 @@ export class MemberRecord implements Endpoint {
   }
 }
 
+/** The members in another node's table. */
+export function membersIn(records: readonly PushPullRecord[]): Member[] {
+  return records.map(({ name, state, ...record }) =>
+    asMember({ node: name, ...record }, STATES[state] ?? 'dead'),
+  )
+}
+
 /** What a record of a table or an `alive` says of a member we may not know. */
 export function asMember(alive: Alive, state: MemberState): Member {
   const { node, port, meta, incarnation } = alive

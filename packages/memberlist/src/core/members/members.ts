@@ -2,15 +2,15 @@ import { formatEndpoint } from '../address.ts'
 import type { Endpoint, Random } from '../environment.ts'
 import type { MemberRecord } from './member.ts'
 
-const MAX_LOST = 128
+const MAX_FORMER = 128
 
 /** All that this node knows of, by name, by address, and in the order in which they are probed. */
 export class Members {
   readonly #random: Random
   readonly #byName = new Map<string, MemberRecord>()
   readonly #byEndpoint = new Map<string, MemberRecord>()
-  /** Where members were that died and were forgotten, the latest last. They may be behind a cut that heals. */
-  readonly #lost = new Map<string, Endpoint>()
+  /** Members that were removed from the table, by address, the latest last. The dead ones may be behind a partition. */
+  readonly #former = new Map<string, MemberRecord>()
   /** All but this node. */
   #others: MemberRecord[] = []
   #next = 0
@@ -28,8 +28,14 @@ export class Members {
     return this.#others
   }
 
-  get lost(): Iterable<Endpoint> {
-    return this.#lost.values()
+  get former(): Iterable<MemberRecord> {
+    return this.#former.values()
+  }
+
+  /** Whether a member has this address, or is remembered to have had it. */
+  hasKnown({ address, port }: Endpoint): boolean {
+    const endpoint = formatEndpoint(address, port)
+    return this.#byEndpoint.has(endpoint) || this.#former.has(endpoint)
   }
 
   all(): IterableIterator<MemberRecord> {
@@ -69,7 +75,7 @@ export class Members {
   #setEndpoint(record: MemberRecord): void {
     const endpoint = formatEndpoint(record.address, record.port)
     this.#byEndpoint.set(endpoint, record)
-    this.#lost.delete(endpoint)
+    this.#former.delete(endpoint)
   }
 
   /**
@@ -91,7 +97,7 @@ export class Members {
     for (const record of forgotten) {
       this.#byName.delete(record.name)
       this.#forgetEndpoint(record)
-      if (record.state === 'dead') this.#rememberLost(record)
+      this.#rememberFormer(record)
     }
     if (forgotten.length > 0) {
       this.#others = this.#others.filter((record) => this.#byName.has(record.name))
@@ -100,12 +106,15 @@ export class Members {
     this.#next = 0
   }
 
-  #rememberLost({ address, port }: Endpoint): void {
-    const endpoint = formatEndpoint(address, port)
+  #rememberFormer(record: MemberRecord): void {
+    const endpoint = formatEndpoint(record.address, record.port)
     if (this.#byEndpoint.has(endpoint)) return
-    this.#lost.set(endpoint, { address, port })
-    const [oldest] = this.#lost.keys()
-    if (this.#lost.size > MAX_LOST && oldest !== undefined) this.#lost.delete(oldest)
+    this.#former.set(endpoint, record)
+    if (this.#former.size <= MAX_FORMER) return
+    // Members that left go first: only the dead are searched for.
+    const entries = [...this.#former]
+    const [oldest] = entries.find(([, { state }]) => state === 'left') ?? entries[0]!
+    this.#former.delete(oldest)
   }
 
   #forgetEndpoint(record: MemberRecord): void {

@@ -29,11 +29,13 @@ export class Responder {
     this.#prober = prober
   }
 
-  answer(ping: Ping, from: Endpoint): void {
+  /** Returns false if the ping is for another member. */
+  answer(ping: Ping, from: Endpoint): boolean {
     const { settings, application } = this.#parts
-    if (ping.node !== '' && ping.node !== settings.name) return
+    if (ping.node !== '' && ping.node !== settings.name) return false
     const payload = application.ackPayload()
     this.#reply(ackBody.encode({ payload, seqNo: ping.seqNo }), this.#addressee(ping, from))
+    return true
   }
 
   /** Pings only members, so that nobody can aim our packets at others. */

@@ -1,3 +1,4 @@
+import { deadBody } from '../../wire/messages/bodies.ts'
 import type { Clock } from '../environment.ts'
 import type { MemberRecord } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
@@ -24,9 +25,16 @@ export class Gossip {
 
   spread(): void {
     for (const member of this.#nextTargets()) {
-      if (!this.#sender.gossipTo(member)) return
+      if (member.state === 'dead') this.#reportDeathTo(member)
+      else if (!this.#sender.gossipTo(member)) return
       member.toldInRound = this.#round
     }
+  }
+
+  /** It can refute that. Other news is withheld, because another cluster may have the address by now. */
+  #reportDeathTo(member: MemberRecord): void {
+    const { name: node, incarnation } = member
+    this.#sender.sendTo(member, [deadBody.encode({ from: this.#settings.name, incarnation, node })])
   }
 
   #nextTargets(): MemberRecord[] {

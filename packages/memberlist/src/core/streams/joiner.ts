@@ -1,13 +1,16 @@
 // Compares tables with other members: to join, now and then to catch what gossip missed, and to find again who was lost.
 
 import { MemberlistError } from '../../errors.ts'
+import { encodePushPull, type PushPull } from '../../wire/messages/stream-messages.ts'
 import { formatAddress, formatEndpoint, parseAddress } from '../address.ts'
 import type { Application } from '../application.ts'
 import type { Counters } from '../counters.ts'
 import type { Clock, Endpoint, Network, Random } from '../environment.ts'
+import { type Member, membersIn } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 import type { Settings } from '../settings.ts'
 import type { Dialer, StreamResult } from './dialer.ts'
+import { isOwnCluster } from './recognition.ts'
 import type { Tables } from './tables.ts'
 import { parseTarget } from './target.ts'
 
@@ -39,6 +42,9 @@ interface Failure {
   readonly error: MemberlistError
 }
 
+/** The members that another node knows. */
+type Found = readonly Member[] | MemberlistError
+
 export class Joiner {
   readonly #parts: JoinerParts
   /** What the program wants to be joined, now and whenever it is lost. */
@@ -62,7 +68,7 @@ export class Joiner {
         while (open < MAX_AT_ONCE && waiting.length > 0) {
           const endpoint = waiting.shift()!
           open++
-          this.pushPull(endpoint, true, (error) => {
+          this.#joinOne(endpoint, (error) => {
             const target = formatEndpoint(endpoint.address, endpoint.port)
             if (error === undefined) contacted++
             else failed.push({ target, error })
@@ -118,34 +124,72 @@ export class Joiner {
     return port === ownPort && address === formatAddress(addr)
   }
 
-  /** Compares tables with one member. */
-  pushPull(to: Endpoint, join: boolean, onDone: (error?: MemberlistError) => void): void {
+  /** Fails if the other node keeps this node's name for another address, since it then ignores this node. */
+  #joinOne(to: Endpoint, onDone: (error?: MemberlistError) => void): void {
+    this.#pushPull(to, undefined, (result) => {
+      if (result instanceof MemberlistError) return onDone(result)
+      if (this.#nameConflict(to, result) === undefined) return onDone()
+      // That list was sent before the merge, which may have released the name of a dead member.
+      this.#readMembers(to, (after) =>
+        onDone(after instanceof MemberlistError ? after : this.#nameConflict(to, after)),
+      )
+    })
+  }
+
+  #nameConflict(to: Endpoint, found: readonly Member[]): MemberlistError | undefined {
+    const { name } = this.#parts.settings
+    const other = found.find((member) => member.name === name && member.state !== 'left')
+    if (other === undefined || this.#isSelf(other)) return undefined
+    const holder = `${other.state} member at ${formatEndpoint(other.address, other.port)}`
+    const text = `the name ${JSON.stringify(name)} belongs to the ${holder}; use another name, or wait until that member is forgotten`
+    return cannotJoin(to, text)
+  }
+
+  /**
+   * Exchanges tables with one node.
+   *
+   * @param expected the name of the member at that address; undefined to join whoever responds.
+   */
+  #pushPull(to: Endpoint, expected: string | undefined, onDone: (result: Found) => void): void {
     const { clock, dialer, tables, settings, counters } = this.#parts
     const startedAtMs = clock.now()
-    const finish = (error?: MemberlistError): void => {
-      if (error === undefined) {
-        counters.pushPulls++
-        counters.lastPushPullMs = clock.now() - startedAtMs
-      } else {
-        counters.failedPushPulls++
-      }
-      onDone(error)
-    }
-    dialer.call(to, tables.encode(join), true, settings.tcpTimeoutMs, (result) =>
-      finish(this.#merge(to, join, result)),
+    dialer.call(
+      to,
+      tables.encode(expected === undefined),
+      true,
+      settings.tcpTimeoutMs,
+      (answer) => {
+        const result = this.#merge(to, expected, answer)
+        if (result instanceof MemberlistError) {
+          counters.failedPushPulls++
+        } else {
+          counters.pushPulls++
+          counters.lastPushPullMs = clock.now() - startedAtMs
+        }
+        onDone(result)
+      },
     )
   }
 
-  #merge(to: Endpoint, join: boolean, result: StreamResult): MemberlistError | undefined {
-    if (result instanceof MemberlistError) return result
-    const where = formatEndpoint(to.address, to.port)
-    if (result?.kind !== 'pushPull') {
-      const text = `${where} answered with ${result?.kind ?? 'nothing'} instead of its member list`
-      return new MemberlistError('ERR_CONNECTION', text)
-    }
-    const problem = this.#parts.tables.merge({ ...result.pushPull, join })
-    if (problem === undefined) return undefined
-    return new MemberlistError('ERR_CONNECTION', `cannot join ${where}: ${problem}`)
+  #merge(to: Endpoint, expected: string | undefined, answer: StreamResult): Found {
+    const table = tableIn(to, answer)
+    if (table instanceof MemberlistError) return table
+    const join = expected === undefined
+    const problem =
+      join || table.records.some(({ name }) => name === expected)
+        ? this.#parts.tables.merge({ ...table, join })
+        : `the address no longer belongs to ${expected}`
+    return problem === undefined ? membersIn(table.records) : cannotJoin(to, problem)
+  }
+
+  /** Reads another node's member list by offering an empty one, so that neither side merges anything. */
+  #readMembers(to: Endpoint, onDone: (result: Found) => void): void {
+    const { dialer, settings } = this.#parts
+    const empty = encodePushPull({ join: false, records: [], userState: Buffer.alloc(0) })
+    dialer.call(to, empty, true, settings.tcpTimeoutMs, (answer) => {
+      const table = tableIn(to, answer)
+      onDone(table instanceof MemberlistError ? table : membersIn(table.records))
+    })
   }
 
   /** The time between two comparisons. It grows with the cluster, since a table does too. */
@@ -160,8 +204,8 @@ export class Joiner {
     const { members, application } = this.#parts
     const [member] = members.pick(1, ({ state }) => state === 'alive')
     if (member === undefined) return
-    this.pushPull(member, false, (error) => {
-      if (error !== undefined) application.onWarning('PUSH_PULL', error.message)
+    this.#pushPull(member, member.name, (result) => {
+      if (result instanceof MemberlistError) application.onWarning('PUSH_PULL', result.message)
     })
   }
 
@@ -171,19 +215,33 @@ export class Joiner {
    */
   rejoin(): void {
     const { members } = this.#parts
-    const dead = members.others.filter(({ state }) => state === 'dead')
-    for (const endpoint of this.#some([...dead, ...members.lost])) this.#tryAgain(endpoint)
+    const dead = [...members.others, ...members.former].filter(({ state }) => state === 'dead')
+    for (const endpoint of this.#some(dead)) this.#tryAgain(endpoint, false)
     for (const seed of this.#some([...this.#seeds])) {
       this.#resolve(seed, (result) => {
         if (result instanceof MemberlistError) return
-        for (const endpoint of this.#some(result)) this.#tryAgain(endpoint)
+        for (const endpoint of this.#some(result)) this.#tryAgain(endpoint, true)
       })
     }
   }
 
-  #tryAgain(endpoint: Endpoint): void {
-    const member = this.#parts.members.at(endpoint)
-    if (member === undefined || member.isGone) this.pushPull(endpoint, true, () => {})
+  #tryAgain(endpoint: Endpoint, isSeed: boolean): void {
+    const { members, application } = this.#parts
+    if (members.at(endpoint)?.isGone === false) return
+    const join = (): void => this.#pushPull(endpoint, undefined, () => {})
+    // The first contact with a seed is what the program asked for.
+    if (!members.hasKnown(endpoint)) return join()
+    this.#readMembers(endpoint, (found) => {
+      if (found instanceof MemberlistError) return
+      if (isOwnCluster(this.#parts, found, endpoint, isSeed)) return join()
+      if (!isSeed) return
+      const seed = formatEndpoint(endpoint.address, endpoint.port)
+      const advice = 'If it belongs to this cluster, let it join a member'
+      application.onWarning(
+        'REFUSED',
+        `not rejoining ${seed}: an unknown node has that address now. ${advice}`,
+      )
+    })
   }
 
   #some<T>(items: readonly T[]): T[] {
@@ -194,4 +252,17 @@ export class Joiner {
     }
     return some
   }
+}
+
+function tableIn(from: Endpoint, answer: StreamResult): PushPull | MemberlistError {
+  if (answer instanceof MemberlistError) return answer
+  if (answer?.kind === 'pushPull') return answer.pushPull
+  const where = formatEndpoint(from.address, from.port)
+  const text = `${where} answered with ${answer?.kind ?? 'nothing'} instead of its member list`
+  return new MemberlistError('ERR_CONNECTION', text)
+}
+
+function cannotJoin({ address, port }: Endpoint, reason: string): MemberlistError {
+  const text = `cannot join ${formatEndpoint(address, port)}: ${reason}`
+  return new MemberlistError('ERR_CONNECTION', text)
 }

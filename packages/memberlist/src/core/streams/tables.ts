@@ -1,7 +1,7 @@
 import type { PushPull } from '../../wire/messages/stream-messages.ts'
 import { encodePushPull } from '../../wire/messages/stream-messages.ts'
 import type { Application } from '../application.ts'
-import { asMember, STATES } from '../members/member.ts'
+import { membersIn } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 import type { Membership } from '../members/membership.ts'
 import { whyIncompatible } from './compatibility.ts'
@@ -27,11 +27,8 @@ export class Tables {
   merge({ join, records, userState }: PushPull): string | undefined {
     const problem = whyIncompatible(records, this.#members.all())
     if (problem !== undefined) return problem
-    if (join) {
-      const members = records.map(({ name, state, ...record }) =>
-        asMember({ node: name, ...record }, STATES[state] ?? 'dead'),
-      )
-      if (!this.#application.acceptsMerge(members)) return 'the application rejected the merge'
+    if (join && !this.#application.acceptsMerge(membersIn(records))) {
+      return 'the application rejected the merge'
     }
     this.#membership.merge(records)
     if (userState.length > 0) this.#application.mergeState(Buffer.from(userState), join)

@@ -1,0 +1,32 @@
+// Addresses are reused, so whoever responds at the address of a lost member may belong to another cluster.
+
+import type { Application } from '../application.ts'
+import type { Endpoint } from '../environment.ts'
+import type { Member } from '../members/member.ts'
+import type { Members } from '../members/members.ts'
+
+/**
+ * Whether a member list that was read from `endpoint` belongs to the cluster of this node.
+ *
+ * @param isSeed whether the program named the address, rather than gossip.
+ */
+export function isOwnCluster(
+  { members, application }: { readonly members: Members; readonly application: Application },
+  found: readonly Member[],
+  endpoint: Endpoint,
+  isSeed: boolean,
+): boolean {
+  const known = [...members.all(), ...members.former]
+  // Two clusters may use the same names, but not at the same addresses.
+  const keys = new Set(known.map(keyOf))
+  if (found.some((member) => keys.has(keyOf(member)))) return true
+  const { isRestartOf } = application
+  if (isRestartOf === undefined) return isSeed && found.length === 1
+  return found
+    .filter(({ address, port }) => address === endpoint.address && port === endpoint.port)
+    .some((member) => known.some((record) => isRestartOf(record.toMember(), member)))
+}
+
+function keyOf({ name, address, port }: Pick<Member, 'name' | 'address' | 'port'>): string {
+  return `${address} ${port} ${name}`
+}

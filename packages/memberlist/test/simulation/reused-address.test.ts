@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { JoinResult } from '../../src/core/streams/joiner.ts'
+import { Cluster } from './cluster.ts'
+import type { SimulatedMember } from './simulated-member.ts'
+
+const SECOND = 1_000
+const MINUTE = 60 * SECOND
+
+/** Three members that joined the first, of which the one at `index` is killed. */
+function clusterWithout(index: number): { cluster: Cluster; addr: Buffer } {
+  const cluster = new Cluster({ seed: 7, size: 3, settings: { rejoinIntervalMs: 30 * SECOND } })
+  cluster.gather()
+  cluster.time.pass(10 * SECOND)
+  const victim = cluster.members[index]!
+  victim.kill()
+  return { cluster, addr: victim.core.self.addr }
+}
+
+function clustersSeenBy(member: SimulatedMember): string[] {
+  const names = [member.name, ...member.events.map(({ name }) => name)]
+  return [...new Set(names.map((name) => name.split('-')[0]!))]
+}
+
+for (const afterMs of [0, 15 * SECOND, 75 * SECOND, 10 * MINUTE]) {
+  for (const [role, index, strangers] of [
+    ['member', 2, 1],
+    ['member', 2, 2],
+    ['seed', 0, 2],
+  ] as const) {
+    void test(`${strangers} of another cluster stay apart at the address of a ${role} that died ${afterMs} ms ago`, () => {
+      const { cluster, addr } = clusterWithout(index)
+      cluster.time.pass(afterMs)
+      const staging = cluster.start({ name: 'staging-1', addr })
+      if (strangers === 2) cluster.join(cluster.start({ name: 'staging-2' }), staging)
+      // News to spread, while the dead member still gets gossip.
+      if (afterMs > 0) cluster.join(cluster.start(), cluster.members[1])
+      cluster.time.pass(5 * MINUTE)
+      for (const member of cluster.running)
+        assert.equal(clustersSeenBy(member).length, 1, member.name)
+      assert.equal(staging.sees().length, strangers)
+      const isReported = cluster.members[1]!.warnings.some((text) => text.includes('not rejoining'))
+      assert.equal(isReported, role === 'seed')
+    })
+  }
+}
+
+void test('a seed that restarts alone under a new name is rejoined', () => {
+  const { cluster, addr } = clusterWithout(0)
+  cluster.time.pass(5 * MINUTE)
+  cluster.start({ addr })
+  cluster.waitForAll(35 * SECOND)
+})
+
+void test('a member that restarts under its name, and has no seed, is rejoined', () => {
+  const { cluster, addr } = clusterWithout(2)
+  cluster.time.pass(5 * MINUTE)
+  cluster.start({ name: 'node-3', addr, firstIncarnation: 1_000 })
+  cluster.waitForAll(35 * SECOND)
+})
+
+void test("joining with a dead member's name succeeds exactly if the others release it", () => {
+  for (const deadNodeReclaimMs of [0, SECOND]) {
+    const cluster = new Cluster({ seed: 3, size: 3, timing: { deadNodeReclaimMs } })
+    cluster.gather()
+    cluster.members[2]!.kill()
+    cluster.time.pass(15 * SECOND)
+    let result: JoinResult | undefined
+    const moved = cluster.start({ name: 'node-3', firstIncarnation: 1_000 })
+    moved.core.join(['10.0.0.1'], (joined) => (result = joined))
+    cluster.time.pass(SECOND)
+    const isReleased = deadNodeReclaimMs > 0
+    assert.equal(cluster.members[0]!.sees().includes('node-3'), isReleased)
+    assert.equal(result?.contacted, Number(isReleased))
+  }
+})
