@@ -1,4 +1,5 @@
-import type { AddressInfo, Server } from 'node:net'
+import { lstatSync, unlinkSync } from 'node:fs'
+import { type AddressInfo, connect, type Server } from 'node:net'
 import { StartupError } from './startup-error.ts'
 
 /** Where a daemon listens. An empty host means every interface. */
@@ -68,13 +69,14 @@ export function isHostPort(text: string): boolean {
 }
 
 /**
- * Opens a listener and waits until it is bound.
+ * Opens a listener and waits until it is bound. Replaces a Unix socket that a dead process left behind.
  *
  * @returns the address it is bound to, with the port that the system chose for 0.
  * @throws {ListenError}
  */
-export function listen(server: Server, text: string): Promise<ListenAddress> {
+export async function listen(server: Server, text: string): Promise<ListenAddress> {
   const address = parseListenAddress(text)
+  if (address.kind === 'unix') await removeStaleSocket(address.path)
   return new Promise((resolve, reject) => {
     const onError = (error: NodeJS.ErrnoException): void => {
       server.off('listening', onListening)
@@ -91,6 +93,28 @@ export function listen(server: Server, text: string): Promise<ListenAddress> {
     if (address.kind === 'unix') server.listen({ path: address.path })
     else if (address.host === '' || address.host === WILDCARD) server.listen({ port: address.port })
     else server.listen({ host: address.host, port: address.port })
+  })
+}
+
+/** Leaves everything else in place, for `listen` to report: a socket in use, another kind of file. */
+async function removeStaleSocket(path: string): Promise<void> {
+  try {
+    const before = lstatSync(path)
+    if (!before.isSocket() || !(await refusesConnections(path))) return
+    // Another process may have replaced it in the meantime.
+    if (lstatSync(path).ctimeMs === before.ctimeMs) unlinkSync(path)
+  } catch {
+    // There is none, or it cannot be removed.
+  }
+}
+
+function refusesConnections(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ path }, () => {
+      socket.destroy()
+      resolve(false)
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'ECONNREFUSED'))
   })
 }
 

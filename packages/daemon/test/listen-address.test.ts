@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { lstatSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { test } from 'node:test'
+import { TempFolder } from '@tsq/testing'
 import {
   formatListenAddress,
   listen,
@@ -58,4 +61,20 @@ test('0.0.0.0 accepts connections on every loopback address, IPv6 included', asy
     .some((one) => one?.address === '::1')
   for (const host of hasIpv6 ? ['127.0.0.1', '::1'] : ['127.0.0.1'])
     await once(connect(bound.port, host), 'connect')
+})
+
+test('a stale Unix socket is replaced, but not a live one or another file', async (t) => {
+  using folder = new TempFolder('socket')
+  const [socket, file] = [folder.at('s'), folder.at('f')]
+  const crash = `net.createServer().listen(process.argv[1], () => process.kill(process.pid, 'SIGKILL'))`
+  spawnSync(process.execPath, ['--eval', crash, socket])
+  assert.ok(lstatSync(socket).isSocket())
+  const server = createServer((peer) => peer.destroy())
+  t.after(() => server.close())
+  assert.deepEqual(await listen(server, socket), { kind: 'unix', path: socket })
+  await assert.rejects(listen(createServer(), socket), /address already in use/)
+  await once(connect(socket), 'close')
+  writeFileSync(file, 'kept')
+  await assert.rejects(listen(createServer(), file), /address already in use/)
+  assert.equal(readFileSync(file, 'utf8'), 'kept')
 })

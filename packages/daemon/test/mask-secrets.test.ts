@@ -10,6 +10,12 @@ test('logins and tokens are masked, and nothing else', () => {
     ['http://host/@scope', 'http://host/@scope'],
     ['http://user:p@ss@host/a', 'http://xxx:xxx@host/a'],
     ['https://token@host', 'https://xxx:xxx@host'],
+    ['http://user:pa/ss#1@host/a', 'http://xxx:xxx@host/a'],
+    ['nats://u:p@a:1, tls://t@b,nats://c', 'nats://xxx:xxx@a:1, tls://xxx:xxx@b,nats://c'],
+    ['--replicate-to=nats://u:1/2,3@a', '--replicate-to=nats://xxx:xxx@a'],
+    ['--consumer-opt=auth_secret,a,b', '--consumer-opt=auth_secret,xxx'],
+    ['Authorization: Bearer t', 'Authorization:xxx'],
+    ['authorization:8080', 'authorization:8080'],
     ['user:pass@host:80', 'xxx:xxx@host:80'],
     [
       'http://h/?a=1&Access_Token=t&b=2&apikey=k#f',

@@ -10,6 +10,7 @@ import {
   plainHttpGate,
   silentLogger,
   TlsAcceptor,
+  TlsReloader,
   tlsRequiredBy,
   type TlsSettings,
   withDefaults,
@@ -49,6 +50,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
   readonly #limits: SessionLimits
   readonly #memory: ConnectionMemory
   readonly #tls: TlsSettings | undefined
+  readonly #certificates: TlsReloader
   readonly #shared: SharedDirectory | undefined
   #tcp: TcpServer | undefined
   #http: HttpServer | undefined
@@ -89,6 +91,9 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     this.#limits = { ...DEFAULT_LIMITS, ...parts.limits }
     this.#memory = new ConnectionMemory(options.connectionBytes)
     this.#tls = loadTls(options)
+    this.#certificates = new TlsReloader(logger)
+    const files = [options.tlsCert, options.tlsKey, options.tlsRootCaFile]
+    this.#certificates.watch(this.#tls?.server, files, () => loadTls(options)?.server)
     this.registry = new Registry(options, parts.clock ?? new SystemClock(), (topic, channel) =>
       this.#shared?.add(topic, channel),
     )
@@ -209,6 +214,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
   }
 
   async #shutDown(): Promise<void> {
+    this.#certificates.close()
     const left = this.gossip?.close()
     // 1. The connections of all nsqds close, and none can come back to this listener.
     if (this.#tcp !== undefined) {

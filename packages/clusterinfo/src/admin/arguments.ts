@@ -1,5 +1,6 @@
 // Checks arguments at run time: in plain JavaScript, a misspelled `dryRun` must not delete anything.
 
+import { maskSecrets } from '@tsq/daemon'
 import { isValidName, parseTime } from '@tsq/protocol'
 
 import { AdminError } from './error.ts'
@@ -121,7 +122,7 @@ function addressesOf(given: string | readonly string[] = []): string[] {
         .replace(/\/$/, '')
       if (/[/?#@]/.test(address) || !URL.canParse(`http://${address}`)) {
         invalid(
-          `invalid address ${JSON.stringify(text)}: must be the host:port of an HTTP listener`,
+          `invalid address ${JSON.stringify(maskSecrets(text))}: must be the host:port of an HTTP listener`,
         )
       }
       return address

@@ -5,6 +5,7 @@ import type { RequestListener } from 'node:http'
 import https from 'node:https'
 import type { ServerOptions as TlsOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
+import { followReloads } from '../tls/reloader.ts'
 import { answerPlainHttp } from './plain-on-tls.ts'
 import { rawReply } from './reply.ts'
 
@@ -34,7 +35,10 @@ export function createServer(
     options.tls === undefined
       ? http.createServer(limits, answer)
       : https.createServer({ ...limits, ...options.tls }, answer)
-  if (server instanceof https.Server) answerPlainHttp(server)
+  if (server instanceof https.Server) {
+    answerPlainHttp(server)
+    followReloads(server, options.tls!)
+  }
   server.setTimeout(options.idleTimeoutMs ?? 300_000)
   // A client may close its side as soon as it has asked. Without this, Node would close the other side too, with the
   // answer still to come. Its types don't have it.

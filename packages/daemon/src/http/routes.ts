@@ -17,6 +17,8 @@ export interface Route {
   readonly bodyTooBig?: { readonly status: number; readonly message: string }
   /** Keeps its requests out of the log. */
   readonly quiet?: boolean
+  /** Bypasses the server's gate: an orchestrator's probe has no client certificate. */
+  readonly isProbe?: boolean
   /** Answers without NSQ's header, and with bare text for errors. */
   readonly plain?: boolean
   /** Looks at a request before its body is read; throws an HttpError, or rejects with one, to refuse it. */

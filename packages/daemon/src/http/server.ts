@@ -42,7 +42,7 @@ export interface HttpServerOptions extends HttpTimeouts {
   /** Makes it HTTPS. */
   readonly tls?: TlsOptions
   /**
-   * Sees every request before routing, unknown paths included; what it returns is the answer. nsqd refuses plain
+   * Sees every request but probes, unknown paths included; what it returns is the answer. nsqd refuses plain
    * HTTP here when TLS is required.
    */
   readonly gate?: (request: HttpRequest) => HttpReply | undefined
@@ -159,7 +159,7 @@ export class HttpServer implements AsyncDisposable {
 
   #serve({ route, params }: FoundRoute, raw: IncomingMessage, response: ServerResponse): void {
     const exchange = this.#begin(raw, response, route)
-    if (this.#refuses(exchange, params)) return
+    if (route.isProbe !== true && this.#refuses(exchange, params)) return
     try {
       const looking = route.guard?.(new HttpRequest(raw, params))
       if (looking instanceof Promise) {

@@ -1,8 +1,29 @@
-const LOGIN = /^([a-z][a-z\d+.-]*:\/\/)?[^/?#]*@/i
+const NEXT_URL = /(?=,\s*[a-z][a-z\d+.-]*:\/\/)/i
+/** The comma before a list item or the name of a flag, and then the scheme. */
+const PREFIX = /^(?:,\s*|--?[\w-]+=)?(?:([a-z][a-z\d+.-]*):\/\/)?/i
+/** An optional login, a host and an optional port. */
+const AUTHORITY = /^([^/?#]*@)?(?:\[[^\]]*\]|[^:/?#@]*)(?::\d*)?(?=$|[/?#])/
+const WITHOUT_PATH = /^(?:nats|tls)$/i
 const SECRET_PARAM =
   /([?&][^=&#]*(?:secret|token|key|pass|pwd|auth|credential|signature)[^=&#]*=)[^&#]*/gi
+/** A client option or a header. The rest of the text is the secret. */
+const SECRET_REST = /(\bauth[_-]sec\w*[,=]|\bauthorization(?::(?!\d)| ))[^]+/i
 
-/** An address or URL without its login and the secrets in its query, for logs and pages. */
-export function maskSecrets(address: string): string {
-  return address.replace(LOGIN, '$1xxx:xxx@').replace(SECRET_PARAM, '$1xxx')
+/** Masks logins and secret query parameters in an address, a list of URLs or a word of a command line. */
+export function maskSecrets(text: string): string {
+  return text
+    .split(NEXT_URL)
+    .map(maskLogin)
+    .join('')
+    .replace(SECRET_PARAM, '$1xxx')
+    .replace(SECRET_REST, '$1xxx')
+}
+
+function maskLogin(address: string): string {
+  const [prefix, scheme = ''] = PREFIX.exec(address)!
+  const rest = address.slice(prefix.length)
+  const authority = WITHOUT_PATH.test(scheme) ? null : AUTHORITY.exec(rest)
+  // Without a valid authority, the password may contain an unescaped "/", "?" or "#".
+  const loginLength = authority === null ? rest.lastIndexOf('@') + 1 : (authority[1]?.length ?? 0)
+  return loginLength === 0 ? address : `${prefix}xxx:xxx@${rest.slice(loginLength)}`
 }

@@ -1,6 +1,7 @@
 // Command lines in the manner of Go's flag package: one dash or two, `-x=v` or `-x v`, a bare boolean. Flags end at
 // `--` or at the first word that isn't one.
 
+import { maskSecrets } from '../log/mask-secrets.ts'
 import { parseBoolean } from '@tsq/protocol'
 
 import { goQuote } from '../go/scalars.ts'
@@ -98,7 +99,7 @@ export function parseFlags(
 function splitFlag(word: string): { name: string; given: string | undefined } {
   const body = word.slice(word.startsWith('--') ? 2 : 1)
   if (body === '' || body.startsWith('-') || body.startsWith('=')) {
-    throw new FlagError(`bad flag syntax: ${word}`)
+    throw new FlagError(`bad flag syntax: ${maskSecrets(word)}`)
   }
   const equals = body.indexOf('=')
   return equals === -1
@@ -116,7 +117,7 @@ function readValue(option: Option<unknown>, text: string): unknown {
     const reason = error instanceof Error ? error.message : String(error)
     const value = option.isBooleanFlag ? 'boolean value' : 'value'
     throw new FlagError(
-      `invalid ${value} ${goQuote(text)} for ${option.isBooleanFlag ? '' : 'flag '}-${option.flag}: ${reason}`,
+      `invalid ${value} ${goQuote(maskSecrets(text))} for ${option.isBooleanFlag ? '' : 'flag '}-${option.flag}: ${maskSecrets(reason)}`,
     )
   }
 }

@@ -101,5 +101,6 @@ export function showValue(value: unknown): string {
 }
 
 function jsonSafe(_key: string, value: unknown): unknown {
+  if (typeof value === 'string') return maskSecrets(value)
   return typeof value === 'bigint' ? Number(value) : value
 }

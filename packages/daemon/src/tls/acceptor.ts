@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 
+import { followReloads } from './reloader.ts'
 import type { TlsSettings } from './settings.ts'
 
 const HANDSHAKE_MS = 5_000
@@ -28,6 +29,7 @@ export class TlsAcceptor {
   constructor(settings: TlsSettings, onSecret?: (line: Buffer) => void) {
     this.#settings = settings
     this.#server = createServer(settings.server)
+    followReloads(this.#server, settings.server)
     if (onSecret !== undefined) this.#server.on('keylog', onSecret)
     this.#server.on('secureConnection', (socket) => this.#secured(socket))
     this.#server.on('tlsClientError', (error, socket) => this.#failed(error, socket))

@@ -28,6 +28,11 @@ function read(flag: string, file: string, check: (pem: Buffer) => unknown): Buff
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
     const why = code === 'ENOENT' ? 'no such file' : message
-    throw new Error(`--${flag}=${file}: ${why}`, { cause })
+    throw new Error(`--${flag}=${withoutKey(file)}: ${withoutKey(why)}`, { cause })
   }
+}
+
+/** A key may have been given instead of its file name. */
+export function withoutKey(text: string): string {
+  return text.replace(/-----BEGIN [^]*/, '(PEM text instead of a file name)')
 }

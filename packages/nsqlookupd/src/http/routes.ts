@@ -1,4 +1,4 @@
-import { HttpError, type HttpRequest, type Logger, type Route } from '@tsq/daemon'
+import { HttpError, type HttpRequest, type Logger, probeRoutes, type Route } from '@tsq/daemon'
 
 import type { SharedDirectory } from '../gossip/shared-directory.ts'
 import { bump, type Counters } from '../stats/counters.ts'
@@ -15,7 +15,11 @@ export function nsqlookupdRoutes(
   const { registry, counters } = source
   const note = (text: string): void => logger.info(text)
   const routes = [...queryRoutes(registry, shared), ...writeRoutes(registry, note, shared)]
-  return [...routes.map((route) => counting(route, counters)), metricsRoute(source)]
+  return [
+    ...routes.map((route) => counting(route, counters)),
+    metricsRoute(source),
+    ...probeRoutes(),
+  ]
 }
 
 /** Counts a route's answers by status. */

@@ -8,6 +8,7 @@ import {
   type OptionsOf,
   text,
   textList,
+  maskSecrets,
 } from '@tsq/daemon'
 
 import { addressProblem, sourceOptions } from '../common/sources.ts'
@@ -125,7 +126,7 @@ export function nsqToHttpProblem(values: NsqToHttpOptions): string | undefined {
   const { post, get, contentType, sample } = values
   const badHeader = values.headers.find((given) => parseHeader(given) === undefined)
   if (badHeader !== undefined) {
-    return `--header value format should be 'key: value', not ${JSON.stringify(badHeader)}`
+    return `--header value format should be 'key: value', not ${JSON.stringify(maskSecrets(badHeader))}`
   }
   if (values.topic === '' || values.channel === '') return '--topic and --channel are required'
   if (contentType !== DEFAULT_CONTENT_TYPE) {
