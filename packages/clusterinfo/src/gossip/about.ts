@@ -12,6 +12,8 @@ export interface NodeAbout {
   readonly version: string
   readonly topologyZone: string
   readonly topologyRegion: string
+  /** Identifies an nsqd's data path across restarts. Missing for nsqlookupd and older versions. */
+  readonly identity?: string | undefined
 }
 
 /** Of what is below and of all messages. A new one must still be understood by older nodes while a cluster is upgraded. */
@@ -19,7 +21,8 @@ export const LAYOUT = 1
 const MAX_BYTES = 512
 
 // about => layout(uint8)  started at(uint48, ms)  tcp port(uint16)  http port(uint16)
-//          broadcast address, hostname, version, zone, region(length(uint8) utf8 each)  whatever later versions add
+//          broadcast address, hostname, version, zone, region(length(uint8) utf8 each)
+//          identity(length(uint8) utf8)?  whatever later versions add
 /** @throws {RangeError} when it needs more than 512 bytes */
 export function encodeAbout(about: NodeAbout): Uint8Array {
   const writer = new ByteWriter()
@@ -32,6 +35,9 @@ export function encodeAbout(about: NodeAbout): Uint8Array {
     .text(about.version)
     .text(about.topologyZone)
     .text(about.topologyRegion)
+  if (about.identity !== undefined && writer.length + 1 + about.identity.length <= MAX_BYTES) {
+    writer.text(about.identity)
+  }
   if (writer.length <= MAX_BYTES) return writer.bytes
   const text = 'the broadcast address, host name, zone and region are too long in total'
   throw new RangeError(`${text}: ${writer.length} bytes > ${MAX_BYTES}`)
@@ -42,7 +48,7 @@ export function decodeAbout(bytes: Uint8Array): NodeAbout | undefined {
   try {
     const reader = new ByteReader(bytes)
     if (reader.number(1) !== LAYOUT) return undefined
-    return {
+    const about = {
       startedAt: reader.number(6),
       tcpPort: reader.number(2),
       httpPort: reader.number(2),
@@ -52,7 +58,28 @@ export function decodeAbout(bytes: Uint8Array): NodeAbout | undefined {
       topologyZone: reader.text(),
       topologyRegion: reader.text(),
     }
+    const identity = identityIn(reader)
+    return identity === undefined ? about : { ...about, identity }
   } catch {
     return undefined
   }
+}
+
+function identityIn(reader: ByteReader): string | undefined {
+  try {
+    return reader.text()
+  } catch {
+    return undefined
+  }
+}
+
+/** Whether two members are runs of the same node. */
+export function isSameNode(oneMeta: Uint8Array, otherMeta: Uint8Array): boolean {
+  const [one, other] = [decodeAbout(oneMeta), decodeAbout(otherMeta)]
+  if (one === undefined || other === undefined) return false
+  if (one.identity !== undefined && other.identity !== undefined) {
+    return one.identity === other.identity
+  }
+  const keys = ['hostname', 'broadcastAddress', 'tcpPort', 'httpPort'] as const
+  return keys.every((key) => one[key] === other[key])
 }

@@ -5,7 +5,7 @@ import { hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import type { GossipView } from '../gossip-in.ts'
-import { decodeAbout, encodeAbout, LAYOUT, type NodeAbout } from './about.ts'
+import { decodeAbout, encodeAbout, isSameNode, LAYOUT, type NodeAbout } from './about.ts'
 import { absentNodes } from './absent.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
@@ -108,6 +108,7 @@ export class GossipMember {
         keys: this.#keys,
         label: gossipLabel,
         rejoin: { seeds },
+        isRestartOf: (known, found) => isSameNode(known.meta, found.meta),
         applicationVersion: { min: LAYOUT, max: LAYOUT, current: LAYOUT },
       })
       this.#list = list
@@ -236,7 +237,11 @@ export class GossipMember {
     // Gossip takes up to a second. Who subscribes here and publishes elsewhere right after must not miss the message.
     const others = [...this.directory.nodes.keys()].filter((name) => name !== list.self.name)
     if (others.length > MAX_TOLD_DIRECTLY) return
-    for (const name of others) if (list.member(name) !== undefined) list.sendBestEffort(name, bytes)
+    for (const name of others) {
+      // Another cluster may have the address of a dead node.
+      const state = list.member(name)?.state
+      if (state === 'alive' || state === 'suspect') list.sendBestEffort(name, bytes)
+    }
   }
 
   async #tell(node: string, bytes: Uint8Array): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { decodeAbout, encodeAbout } from '../../src/gossip/about.ts'
+import { decodeAbout, encodeAbout, isSameNode, type NodeAbout } from '../../src/gossip/about.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
 
 void test('what a node says about itself comes out as it went in', () => {
@@ -25,4 +25,16 @@ void test('members that are no nodes of ours are recognised', () => {
 void test('names that are too long for a member are refused with their size', () => {
   const long = { hostname: 'h'.repeat(250), topologyZone: 'z'.repeat(250) }
   assert.throws(() => encodeAbout(aboutNode(long)), /too long in total: 529 bytes > 512/)
+})
+
+function isSame(one: Partial<NodeAbout>, other: Partial<NodeAbout>): boolean {
+  return isSameNode(encodeAbout(aboutNode(one)), encodeAbout(aboutNode(other)))
+}
+
+void test('a restart is recognised by its identity, or without one by host name and ports', () => {
+  assert.equal(isSame({ identity: 'a' }, { identity: 'a', hostname: 'renamed' }), true)
+  assert.equal(isSame({ identity: 'a' }, { identity: 'b' }), false)
+  assert.equal(isSame({}, { identity: 'a', startedAt: 5 }), true, 'upgraded')
+  assert.equal(isSame({}, { hostname: 'staging' }), false)
+  assert.equal(isSameNode(encodeAbout(aboutNode()), Buffer.from('worker')), false)
 })
