@@ -15,6 +15,9 @@ export {
   WHERE,
 } from '@tsq/broker'
 export { NSQ_VERSION, VERSION_TEXT } from './version.ts'
+export { backUp } from './backup/backup.ts'
+export type { BackupReport } from './backup/report.ts'
+export { checkEmpty, restoreBackup, verifyBackup } from './backup/restore.ts'
 export { checkDataPath, describeDataPath } from './check/data-path.ts'
 export type {
   ChannelReport,

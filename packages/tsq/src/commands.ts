@@ -14,6 +14,7 @@ const position = from(() => import('./cluster/position.ts'))
 const dead = from(() => import('./cluster/dead.ts'))
 const cancel = from(() => import('./cluster/cancel.ts'))
 const dataPath = from(() => import('./data-path.ts'))
+const backup = from(() => import('./backup.ts'))
 const nsqImport = from(() => import('./import.ts'))
 const tools = from(() => import('./drop-ins/tools.ts'))
 const sniffer = from(() => import('@tsq/sniffer'))
@@ -61,6 +62,8 @@ export const commands: readonly CommandEntry[] = [
 
   row('tsq info', 'summarize a data path without reading all of it', dataPath('info')),
   row('tsq check', 'verify a data path; exit code 1 if it is damaged', dataPath('check')),
+  row('tsq backup', 'back up the data path of a running or stopped nsqd', backup('backup')),
+  row('tsq restore', 'verify a backup and restore it into an empty data path', backup('restore')),
   row('tsq import', 'import the data path of NSQ 1.x', nsqImport('importNsq')),
 
   row('tsq sniff', 'decode NSQ traffic, live or from a capture', sniffer('sniff')),

@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { test } from 'node:test'
+
+import { TempFolder } from '@tsq/testing'
+
+import { backUpUnderLoad, startNsqd, TSQ } from './under-load.ts'
+
+void test('a backup taken under load has every message that was acknowledged and pending', async (t) => {
+  const verified = await backUpUnderLoad(1)
+  t.diagnostic(`${verified} messages`)
+  assert.ok(verified > 2_000)
+})
+
+void test('the commands overwrite nothing and refuse a damaged backup', async () => {
+  using folder = new TempFolder('backup')
+  const tsq = (args: string, input: Buffer | string = ''): string => {
+    const options = { cwd: folder.path, input, encoding: 'utf8' } as const
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      [TSQ, ...args.split(' ')],
+      options,
+    )
+    return `${status} ${stdout}${stderr}`
+  }
+  await using nsqd = await startNsqd(folder.at('live'))
+  await nsqd.post('/pub?topic=orders', 'one')
+  assert.match(tsq('backup live b'), /^0 backed up 1 topic, /)
+  assert.equal(statSync(folder.at('b')).mode & 0o777, 0o600)
+  assert.match(tsq('backup live b'), /^1 .*b already exists/)
+  assert.match(tsq('restore --dry-run b'), /^0 verified 1 topic, /)
+  assert.match(
+    tsq('restore - new', readFileSync(folder.at('b')).subarray(0, -1)),
+    /^1 .*the backup is damaged: it is truncated/,
+  )
+  assert.equal(existsSync(folder.at('new/topics')), false)
+  assert.deepEqual(readdirSync(folder.path).toSorted(), ['b', 'live', 'new'])
+})

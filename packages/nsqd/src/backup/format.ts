@@ -1,0 +1,139 @@
+// backup   => magic("TSQBACKP") version(uint32) manifest-bytes(uint32) manifest checksum content* checksum
+// manifest => JSON, see `Manifest`
+// content  => the bytes of one file of the manifest, in its order
+// checksum => SHA-256 of everything before it
+//
+// The first checksum lets a reader trust the manifest before it writes a file.
+
+import { createHash } from 'node:crypto'
+
+const MAGIC = 'TSQBACKP'
+const VERSION = 1
+const HEADER_BYTES = 16
+const CHECKSUM_BYTES = 32
+const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
+/** Keeps a manifest from naming anything outside the data path. */
+const FILE_PATH = /^(?:topics|adopted)(?:\/(?!\.\.?(?:\/|$))[\w%.#-]{1,255}){1,4}$/
+
+export interface Manifest {
+  /** When the backup began, in ISO 8601. */
+  readonly createdAt: string
+  /** Paths are relative to the data path, with forward slashes. */
+  readonly files: readonly { readonly path: string; readonly bytes: number }[]
+}
+
+/** A backup cannot be taken or restored. The message is for the operator. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError'
+}
+
+/** @param contents the files of the manifest, in chunks. */
+export async function* encodeBackup(
+  manifest: Manifest,
+  contents: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer> {
+  const json = Buffer.from(JSON.stringify(manifest))
+  // Fails now rather than at the restore.
+  parseManifest(json)
+  const header = Buffer.alloc(HEADER_BYTES, MAGIC)
+  header.writeUInt32BE(VERSION, 8)
+  header.writeUInt32BE(json.length, 12)
+  const hash = createHash('sha256')
+  const hashed = (chunk: Buffer): Buffer => {
+    hash.update(chunk)
+    return chunk
+  }
+  yield hashed(Buffer.concat([header, json]))
+  yield hashed(hash.copy().digest())
+  for await (const chunk of contents) yield hashed(chunk)
+  yield hash.digest()
+}
+
+/** Reads a backup from start to end: `manifest`, `content` for each file, then `end`. All throw {@link BackupError}. */
+export class BackupReader {
+  readonly #source: AsyncIterator<Buffer>
+  readonly #hash = createHash('sha256')
+  #rest: Buffer = Buffer.alloc(0)
+
+  constructor(source: AsyncIterable<Buffer>) {
+    this.#source = source[Symbol.asyncIterator]()
+  }
+
+  async manifest(): Promise<Manifest> {
+    const header = await this.#whole(HEADER_BYTES)
+    if (header.toString('latin1', 0, 8) !== MAGIC) throw new BackupError('this is not a tsq backup')
+    const [version, bytes] = [header.readUInt32BE(8), header.readUInt32BE(12)]
+    if (version !== VERSION) {
+      throw new BackupError(`the backup has format ${version}: it is damaged or needs a newer tsq`)
+    }
+    if (bytes > MAX_MANIFEST_BYTES) damaged('its list of files is too long')
+    const json = await this.#whole(bytes)
+    await this.#verify()
+    return parseManifest(json)
+  }
+
+  /** The next `bytes` bytes. They are unverified until {@link end} returns. */
+  async *content(bytes: number): AsyncGenerator<Buffer> {
+    for (let left = bytes; left > 0;) {
+      if (!(await this.#fill())) damaged('it is truncated')
+      const chunk = this.#rest.subarray(0, left)
+      this.#rest = this.#rest.subarray(chunk.length)
+      this.#hash.update(chunk)
+      left -= chunk.length
+      yield chunk
+    }
+  }
+
+  async end(): Promise<void> {
+    await this.#verify()
+    if (await this.#fill()) damaged('it has data after its end')
+  }
+
+  async #verify(): Promise<void> {
+    const expected = this.#hash.copy().digest()
+    if (!expected.equals(await this.#whole(CHECKSUM_BYTES))) damaged('its checksum does not match')
+  }
+
+  async #whole(bytes: number): Promise<Buffer> {
+    const chunks: Buffer[] = []
+    for await (const chunk of this.content(bytes)) chunks.push(chunk)
+    return Buffer.concat(chunks)
+  }
+
+  /** Returns false at the end of the source. */
+  async #fill(): Promise<boolean> {
+    while (this.#rest.length === 0) {
+      const next = await this.#source.next()
+      if (next.done === true) return false
+      this.#rest = next.value
+    }
+    return true
+  }
+}
+
+function parseManifest(json: Buffer): Manifest {
+  let manifest: Partial<Manifest> | null
+  try {
+    manifest = JSON.parse(json.toString()) as typeof manifest
+  } catch {
+    return damaged('its list of files is not JSON')
+  }
+  const { createdAt, files } = manifest ?? {}
+  if (typeof createdAt !== 'string' || !/^[\d:.TZ-]+$/.test(createdAt) || !Array.isArray(files)) {
+    return damaged('its list of files is invalid')
+  }
+  const seen = new Set<string>()
+  for (const file of files as readonly (Partial<Manifest['files'][number]> | null)[]) {
+    const { path, bytes = -1 } = file ?? {}
+    const isValid = typeof path === 'string' && FILE_PATH.test(path) && !seen.has(path)
+    if (!isValid || !Number.isSafeInteger(bytes) || bytes < 0) {
+      throw new BackupError(`invalid file in the backup: ${JSON.stringify(file)}`)
+    }
+    seen.add(path)
+  }
+  return { createdAt, files }
+}
+
+function damaged(reason: string): never {
+  throw new BackupError(`the backup is damaged: ${reason}`)
+}

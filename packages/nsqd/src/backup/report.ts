@@ -1,0 +1,43 @@
+import { decodeName } from '@tsq/broker'
+
+import type { Progress } from '../check/report.ts'
+import type { Manifest } from './format.ts'
+
+/** What a backup holds. */
+export interface BackupReport {
+  /** When the backup began, in ISO 8601. */
+  readonly createdAt: string
+  readonly topics: number
+  readonly bytes: number
+  /** Sentences about what is left out or needs attention. */
+  readonly notes: readonly string[]
+}
+
+export type OnProgress = (progress: Progress) => void
+
+export function reportOf({ createdAt, files }: Manifest, notes: readonly string[]): BackupReport {
+  const topics = new Set(files.map(({ path }) => topicOf(path)).filter((name) => name !== ''))
+  return { createdAt, topics: topics.size, bytes: totalOf(files), notes }
+}
+
+/** Returns a function that counts the copied bytes of a file. */
+export function progressOf(
+  { files }: Manifest,
+  onProgress: OnProgress | undefined,
+): (file: string, bytes: number) => void {
+  const totalBytes = totalOf(files)
+  let doneBytes = 0
+  return (file, bytes) => {
+    doneBytes += bytes
+    onProgress?.({ topic: topicOf(file), doneBytes, totalBytes })
+  }
+}
+
+function totalOf(files: Manifest['files']): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
+/** Empty for a file that belongs to no topic. */
+function topicOf(file: string): string {
+  return decodeName(/^(?:adopted\/[^/]+\/)?topics\/([^/]+)\//.exec(file)?.[1] ?? '')
+}
