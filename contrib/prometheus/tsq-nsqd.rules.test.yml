@@ -60,6 +60,7 @@ tests:
       - { eval_time: 45m, alertname: NsqdDeadConsumer }
       - { eval_time: 45m, alertname: NsqdDeadLetters }
       - { eval_time: 45m, alertname: NsqdNoQuorum }
+      - { eval_time: 45m, alertname: NsqdReplicaMissing }
       - { eval_time: 45m, alertname: NsqdWithoutCopy }
       - { eval_time: 45m, alertname: NsqdNotTakenOver }
       - { eval_time: 45m, alertname: NsqdCopiesLost }
@@ -184,6 +185,10 @@ tests:
     input_series:
       - series: nsqd_replication_up{instance="a"}
         values: 0x20
+      - series: nsqd_replication_available_replicas{instance="a"}
+        values: 3x20
+      - series: nsqd_replication_available_replicas{instance="b"}
+        values: 2x20
       - series: nsqd_replication_without_copy_bytes{instance="a"}
         values: 2048x20
       - series: nsqd_replication_silent_homes{instance="a",job="nsqd"}
@@ -201,6 +206,12 @@ tests:
               summary: >-
                 nsqd a refuses publishes to replicated topics, since NATS does not acknowledge copies: are two of its three
                 servers up?
+      - eval_time: 6m
+        alertname: NsqdReplicaMissing
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: 'only two of three NATS servers hold the messages of nsqd b: the next failure stops publishing'
       - eval_time: 17m
         alertname: NsqdWithoutCopy
         exp_alerts:

@@ -105,6 +105,15 @@ groups:
             nsqd {{ $labels.instance }} refuses publishes to replicated topics, since NATS does not acknowledge copies: are
             two of its three servers up?
 
+      - alert: NsqdReplicaMissing
+        expr: nsqd_replication_available_replicas == 2
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            only two of three NATS servers hold the messages of nsqd {{ $labels.instance }}: the next failure stops
+            publishing
+
       - alert: NsqdWithoutCopy
         expr: nsqd_replication_without_copy_bytes > 0 and delta(nsqd_replication_without_copy_bytes[10m]) >= 0
         for: 5m

@@ -1,4 +1,4 @@
-import { runDaemon } from '@tsq/daemon'
+import { maskSecrets, runDaemon } from '@tsq/daemon'
 
 import { Nsqd } from './nsqd.ts'
 import { nsqdOptions, nsqdRules } from './options/options.ts'
@@ -15,7 +15,9 @@ export function main(argv: readonly string[]): Promise<void> {
     start: async (values, logger, { positional, stop }) => {
       if (positional.length > 0) {
         // As in Go, flags end at the first argument that is not one. The operator should know what was ignored.
-        logger.warn(`ignored: ${positional.join(' ')} (values are written --flag=value)`)
+        logger.warn(
+          `ignored: ${positional.map(maskSecrets).join(' ')} (values are written --flag=value)`,
+        )
       }
       const nsqd = await Nsqd.start(values, logger)
       void nsqd.drained.then(stop)

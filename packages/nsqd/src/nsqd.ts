@@ -10,7 +10,6 @@ import {
   hostPort,
   HttpClient,
   HttpServer,
-  loadTls,
   lockDataPath,
   type Logger,
   openFilesLimit,
@@ -19,6 +18,7 @@ import {
   silentLogger,
   StartupError,
   TlsAcceptor,
+  type TlsReloader,
   tlsRequiredBy,
   type TlsSettings,
   withDefaults,
@@ -29,6 +29,7 @@ import { HttpAuth } from './auth/http-auth.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { type DescriptorShares, shareDescriptors } from './system/descriptors.ts'
 import { Drain } from './drain.ts'
+import { gossipIdentity } from './gossip/identity.ts'
 import { asDirectory, openRoutes } from './gossip/routes.ts'
 import { ToldTopics } from './gossip/told-topics.ts'
 import { importAtStart } from './import/at-start.ts'
@@ -37,7 +38,6 @@ import { guarded } from './http/guarded.ts'
 import { nsqdRoutes } from './http/routes.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { Lookupds } from './lookup/lookupds.ts'
-import { loadLookupTls } from './lookup/options.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './replication/for-nsqd.ts'
 import type { Replication } from './replication/replication.ts'
@@ -49,7 +49,7 @@ import { Statsd } from './stats/statsd.ts'
 import { expandPrefix } from './stats/statsd-lines.ts'
 import { Sessions } from './session/sessions.ts'
 import { TcpServer } from './tcp/tcp-server.ts'
-import { loadAskingTls } from './tls/asking.ts'
+import { type Certificates, loadCertificates, watchCertificates } from './tls/certificates.ts'
 import { openKeyLog } from './tls/key-log.ts'
 import { prefersNear } from './topology.ts'
 import { NSQ_VERSION, VERSION_TEXT } from './version.ts'
@@ -92,6 +92,7 @@ export class Nsqd implements AsyncDisposable {
   #statsd: Statsd | undefined
   #https: HttpServer | undefined
   readonly #tls: TlsSettings | undefined
+  readonly #certificates: TlsReloader
   #closing: Promise<void> | undefined
 
   /**
@@ -101,11 +102,7 @@ export class Nsqd implements AsyncDisposable {
    */
   static async start(given: Partial<NsqdOptions> = {}, logger = silentLogger()): Promise<Nsqd> {
     const options = withDefaults(nsqdOptions, given, nsqdRules)
-    const tls = {
-      server: loadTls(options),
-      asking: loadAskingTls(options),
-      lookup: loadLookupTls(options),
-    }
+    const tls = loadCertificates(options)
     const gossip = await gossipFor(options, logger)
     const dataPath = options.dataPath === '' ? process.cwd() : options.dataPath
     const lock = await lockDataPath(dataPath)
@@ -114,7 +111,7 @@ export class Nsqd implements AsyncDisposable {
       await importAtStart(lock, options, logger)
       const settled = { ...options, dataPath }
       const identity = (): NodeAddresses => nsqd.addresses
-      const replication = await replicationFor(settled, tls.asking, identity, logger)
+      const replication = await replicationFor(settled, tls.nats, identity, logger)
       nsqd = new Nsqd(settled, logger, lock, tls, { replication, gossip })
     } catch (error) {
       await lock.release()
@@ -137,11 +134,7 @@ export class Nsqd implements AsyncDisposable {
     options: NsqdOptions,
     logger: Logger,
     lock: DataPathLock,
-    tls: {
-      readonly server: TlsSettings | undefined
-      readonly asking: SecureContextOptions
-      readonly lookup: SecureContextOptions | undefined
-    },
+    tls: Certificates,
     { replication, gossip }: Pick<Nsqd, 'gossip' | 'replication'>,
   ) {
     this.options = options
@@ -185,6 +178,7 @@ export class Nsqd implements AsyncDisposable {
     this.broker.watcher = gossip ? new ToldTopics(gossip, this.lookupds) : this.lookupds
     this.#auth = this.#makeAuth()
     this.#sessions = this.#makeSessions()
+    this.#certificates = watchCertificates(options, tls, logger)
   }
 
   #makeLookupds(tls: SecureContextOptions | undefined): Lookupds {
@@ -263,6 +257,7 @@ export class Nsqd implements AsyncDisposable {
         version: NSQ_VERSION,
         topologyZone: options.topologyZone,
         topologyRegion: options.topologyRegion,
+        identity: gossipIdentity(options.dataPath, this.logger),
       },
       () => new Map(broker.list().map(({ name, channels }) => [name, new Set(channels.keys())])),
     )
@@ -467,6 +462,7 @@ export class Nsqd implements AsyncDisposable {
     ])
     this.#lookupClient.close()
     this.#authClient.close()
+    this.#certificates.close()
     // 3. Consumers are gone, and their messages in flight are back on their channels: write logs and checkpoints.
     await this.broker.close()
     // 4. The copy has all of that too, and other nodes know that this one stops in order.

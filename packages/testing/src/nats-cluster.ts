@@ -16,6 +16,8 @@ interface NatsClusterOptions {
   /** Each server's `max_file_store`, such as `24MB`. */
   readonly maxFileStore?: string
   readonly syncInterval?: string
+  /** The JetStream domain. */
+  readonly domain?: string
 }
 
 /**
@@ -55,6 +57,7 @@ export class NatsCluster implements AsyncDisposable {
     const routes = ports.map(({ route }) => `nats://127.0.0.1:${route}`)
     const { config = '', syncInterval = 'always', maxFileStore } = options
     const limit = maxFileStore === undefined ? '' : `, max_file_store: ${maxFileStore}`
+    const domain = options.domain === undefined ? '' : `, domain: ${options.domain}`
     this.servers = ports.map(({ client, route, monitor }, i) => {
       const name = `nats-${i + 1}`
       const file = this.#folder.at(`${name}.conf`)
@@ -62,7 +65,7 @@ export class NatsCluster implements AsyncDisposable {
       const text = `server_name: ${name}
 listen: "127.0.0.1:${client}"
 http: "127.0.0.1:${monitor}"
-jetstream { store_dir: ${JSON.stringify(folder)}, sync_interval: ${syncInterval}${limit} }
+jetstream { store_dir: ${JSON.stringify(folder)}, sync_interval: ${syncInterval}${limit}${domain} }
 cluster { name: test, listen: "127.0.0.1:${route}", routes: ${JSON.stringify(routes)} }
 ${config}
 `
@@ -213,6 +216,11 @@ export class NatsServer {
     const gone = once(child, 'exit')
     child.kill('SIGTERM')
     await gone
+  }
+
+  /** Tells its clients that it is about to shut down. */
+  enterLameDuckMode(): void {
+    this.#child?.kill('SIGUSR2')
   }
 
   /** Stops its threads. Its connections stay open and silent. */

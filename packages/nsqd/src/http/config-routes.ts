@@ -32,6 +32,9 @@ function currentValue(nsqd: Nsqd, name: string): unknown {
       return nsqd.lookupds.addresses
     case 'authHttpAddresses':
       return nsqd.options.authHttpAddresses.map(maskSecrets)
+    case 'replicateTo':
+    case 'replicateMonitor':
+      return maskSecrets(nsqd.options[name])
     case 'broadcastTcpPort':
       return nsqd.broadcastTcpPort
     case 'broadcastHttpPort':

@@ -30,7 +30,7 @@ export function debugRoutes(): Route[] {
       '/debug/pprof/',
       () => new HttpReply({ contentType: 'text/html; charset=utf-8', body: INDEX }),
     ),
-    page('/debug/pprof/cmdline', () => process.argv.map(maskWord).join('\0')),
+    page('/debug/pprof/cmdline', () => process.argv.map(maskSecrets).join('\0')),
     page('/debug/pprof/goroutine', waitingFor),
     page('/debug/pprof/block', () => describe(stalls)),
     ...profileRoutes(),
@@ -53,12 +53,6 @@ const INDEX = [
   ...PAGES.map(([path, what]) => `<li><a href="${path}">${path}</a>: ${what}\n`),
   '</ul>\n',
 ].join('')
-
-/** @param word `--flag=value`, or a value alone. */
-function maskWord(word: string): string {
-  const start = /^--?[\w-]+=/.exec(word)?.[0] ?? ''
-  return start + maskSecrets(word.slice(start.length))
-}
 
 function page(path: string, handle: Route['handle']): Route {
   return { method: 'GET', path, plain: true, handle }

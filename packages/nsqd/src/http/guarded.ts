@@ -3,7 +3,7 @@ import type { Route } from '@tsq/daemon'
 import type { HttpAuth } from '../auth/http-auth.ts'
 import { endpointOf } from './spec/endpoints.ts'
 
-/** The routes with `--http-auth`: all but `/ping` require a secret, which is checked before a body is read. */
+/** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */
 export function guarded(routes: readonly Route[], auth: HttpAuth): Route[] {
   return routes.map((route) => {
     const { permission } = endpointOf(route)

@@ -122,12 +122,7 @@ function refusal({ broker, replication }: Nsqd, topic: TopicName): HttpError {
   const isWell = broker.refusal === undefined && broker.failure() === undefined
   const isCopyMissing = isWell && replication?.isReplicated(topic) === true
   if (!isCopyMissing) return new HttpError(503, 'EXITING')
-  return new HttpError(
-    503,
-    'NOT_REPLICATED',
-    {},
-    replication.state === 'full' ? replication.error : undefined,
-  )
+  return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }
 
 /** Publishes the messages in the body, and returns the answer. */

@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { HttpError, HttpReply, JSON_TYPE, type Route, TEXT_TYPE } from '@tsq/daemon'
+import { HttpError, HttpReply, JSON_TYPE, probeRoutes, type Route, TEXT_TYPE } from '@tsq/daemon'
 
 import type { Nsqd } from '../nsqd.ts'
 import { jsonInSteps } from '../stats/long-text.ts'
@@ -28,6 +28,7 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
         return health
       },
     },
+    ...probeRoutes(() => whyNotReady(nsqd)),
     {
       method: 'GET',
       path: '/info',
@@ -50,6 +51,17 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
     },
     statsRoute(nsqd),
   ]
+}
+
+/** Why publishers should use another node. The details are in `/stats`, which may need a secret. */
+function whyNotReady({ broker, replication }: Nsqd): string | undefined {
+  if (broker.isStopping) return 'stopping'
+  if (broker.isDraining) return 'draining'
+  if (broker.failure() !== undefined) return 'disk not writable'
+  if (replication === undefined) return undefined
+  const { state } = replication
+  if (state !== 'open' && state !== 'stating') return `replication: ${state}`
+  return replication.isRefusing ? 'replication: catching up' : undefined
 }
 
 export function statsRoute(

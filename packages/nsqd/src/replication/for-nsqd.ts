@@ -10,6 +10,8 @@ import { listOf } from './options.ts'
 import type { Replication } from './replication.ts'
 
 const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
+const RESERVED_SHARE = 0.1
+const MAX_RESERVED_BYTES = 1024 ** 3
 
 /** Where a node is reached, `host:port`. */
 export interface NodeAddresses {
@@ -40,19 +42,37 @@ export async function replicationFor(
     node: { nodeId, dataPath, identity },
     files: new NodeFiles(),
     logger,
-    freeBytes: () => disk.free,
-    connect: (signal) =>
+    freeBytes: () => roomForAdoptions(disk),
+    connect: (signal, onFailure) =>
       connectHomes({
         servers: listOf(options.replicateTo),
         credentials: options.replicateCredentials,
+        user: options.replicateUser,
+        passwordFile: options.replicatePasswordFile,
+        tokenFile: options.replicateTokenFile,
+        nkeyFile: options.replicateNkeyFile,
         tls,
+        isTlsRequired: options.replicateTlsCert !== '' || options.replicateTlsRootCaFile !== '',
+        isTlsFirst: options.replicateTlsFirst,
+        domain: options.replicateDomain,
+        maxBytes: options.replicateMaxBytes,
         clusterName: options.clusterName,
         monitor: listOf(options.replicateMonitor),
         name: `nsqd ${addresses().tcp}`,
         logger,
         signal,
+        onFailure,
       }),
   })
+}
+
+/** The free space, less a reserve for the node's own topics. Undefined if the system does not say. */
+export function roomForAdoptions({
+  free,
+  size,
+}: Pick<DiskSpace, 'free' | 'size'>): number | undefined {
+  if (free === undefined || size === undefined) return undefined
+  return free - Math.min(size * RESERVED_SHARE, MAX_RESERVED_BYTES)
 }
 
 function explainMissingLibrary(cause: NodeJS.ErrnoException): never {

@@ -1,9 +1,28 @@
-import { duration, type Option, text } from '@tsq/daemon'
+import {
+  boolean,
+  duration,
+  maskSecrets,
+  type Option,
+  type OptionsOf,
+  size,
+  text,
+} from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
+const MIN_STREAM_BYTES = 16 * 1024 * 1024
 const SERVER = /^(?:nats|tls):\/\/[^\s,/]+$/
+const PAIRS = [
+  ['--replicate-user', '--replicate-password-file'],
+  ['--replicate-tls-cert', '--replicate-tls-key'],
+] as const
+const LOGINS = new Set([
+  '--replicate-credentials',
+  '--replicate-user',
+  '--replicate-token-file',
+  '--replicate-nkey-file',
+])
 
 /** A comma-separated list, kept as text. A repeated flag adds to it, and an empty one clears it. */
 function commaList(spec: Parameters<typeof text>[0]): Option<string> {
@@ -19,6 +38,10 @@ function commaList(spec: Parameters<typeof text>[0]): Option<string> {
   }
 }
 
+function file(flag: string, doc: string): Option<string> {
+  return text({ flag, default: '', group: GROUP, doc })
+}
+
 /** The options for copying topics to a NATS JetStream cluster. */
 export const replicationOptions = {
   replicateTo: commaList({
@@ -27,9 +50,12 @@ export const replicationOptions = {
     group: GROUP,
     check: (servers) => {
       const bad = listOf(servers).find((server) => !SERVER.test(server))
-      return bad === undefined
-        ? undefined
-        : `must be like nats://a:4222,nats://b:4222, not ${JSON.stringify(bad)}`
+      if (bad === undefined) return undefined
+      // One item may be part of a password that has a comma.
+      const shown = servers.includes('@')
+        ? `${JSON.stringify(maskSecrets(servers))} (percent-encode special characters in a password)`
+        : JSON.stringify(bad)
+      return `must be like nats://a:4222,nats://b:4222, not ${shown}`
     },
     doc: 'copy topics to the JetStream cluster of these NATS servers, with commas between them, so that they survive this machine; nothing is copied if empty',
   }),
@@ -38,6 +64,53 @@ export const replicationOptions = {
     default: '',
     group: GROUP,
     doc: 'file with the credentials for NATS (.creds)',
+  }),
+  replicateUser: text({
+    flag: 'replicate-user',
+    default: '',
+    group: GROUP,
+    doc: 'NATS user name, for --replicate-password-file',
+  }),
+  replicatePasswordFile: file(
+    'replicate-password-file',
+    'file with the password of --replicate-user',
+  ),
+  replicateTokenFile: file('replicate-token-file', 'file with a NATS token'),
+  replicateNkeyFile: file('replicate-nkey-file', "file with the seed of a NATS user's nkey"),
+  replicateTlsRootCaFile: file(
+    'replicate-tls-root-ca-file',
+    'PEM file of CA certificates for verifying NATS; empty for those of --tls-root-ca-file',
+  ),
+  replicateTlsCert: file(
+    'replicate-tls-cert',
+    'PEM file of the client certificate presented to NATS',
+  ),
+  replicateTlsKey: file(
+    'replicate-tls-key',
+    'PEM file of the private key for --replicate-tls-cert',
+  ),
+  replicateTlsFirst: boolean({
+    flag: 'replicate-tls-first',
+    default: false,
+    group: GROUP,
+    doc: 'start TLS before the NATS protocol, for servers with handshake_first',
+  }),
+  replicateDomain: text({
+    flag: 'replicate-domain',
+    default: '',
+    group: GROUP,
+    check: (domain) =>
+      /^[^\s.*>]*$/.test(domain) ? undefined : 'must not contain spaces, ".", "*" or ">"',
+    doc: 'JetStream domain to use, for example from a leaf node; empty for that of the connected server',
+  }),
+  replicateMaxBytes: size({
+    flag: 'replicate-max-bytes',
+    default: 0,
+    min: 0,
+    group: GROUP,
+    check: (bytes) =>
+      bytes === 0 || bytes >= MIN_STREAM_BYTES ? undefined : 'must be at least 16MiB, or 0',
+    doc: "max_bytes of this node's replica stream, for NATS accounts that require a limit; 0 for unlimited",
   }),
   replicateMonitor: commaList({
     flag: 'replicate-monitor',
@@ -120,11 +193,20 @@ export function topicFilter(patterns: string): (name: string) => boolean {
 }
 
 /** Rules across these options; each problem is a sentence. */
-export function replicationRules(options: ReplicationOptions): string[] {
-  if (options.replicateTo !== '') return []
-  const given = [
-    ['--replicate-credentials', options.replicateCredentials],
-    ['--replicate-monitor', options.replicateMonitor],
-  ].filter(([, value]) => value !== '')
-  return given.map(([flag]) => `${flag} needs --replicate-to`)
+export function replicationRules(options: OptionsOf<typeof replicationOptions>): string[] {
+  const given = Object.entries(replicationOptions)
+    .filter(([name, option]) => options[name as keyof typeof options] !== option.default)
+    .map(([, { flag }]) => `--${flag}`)
+  if (options.replicateTo === '') {
+    const idle = given.filter((flag) => flag.startsWith('--replicate-'))
+    return idle.map((flag) => `${flag} needs --replicate-to`)
+  }
+  const problems = PAIRS.filter(
+    ([one, other]) => given.includes(one) !== given.includes(other),
+  ).map((pair) => `${pair.join(' and ')} must be given together`)
+  const logins = given.filter((flag) => LOGINS.has(flag))
+  if (options.replicateTo.includes('@')) logins.push('a login in --replicate-to')
+  if (logins.length > 1)
+    problems.push(`only one NATS login can be used, not ${logins.join(' and ')}`)
+  return problems
 }

@@ -30,7 +30,7 @@ export interface ReplicationWorld {
   readonly files: LogFiles
   readonly logger: Logger
   /** Resolves once a server is there. @throws {StartupError} if homes cannot be kept on it. */
-  connect(signal: AbortSignal): Promise<Cluster>
+  connect(signal: AbortSignal, onFailure: (reason: string) => void): Promise<Cluster>
   /** Undefined if the system does not say. */
   freeBytes(): number | undefined
 }
@@ -84,7 +84,7 @@ export class Replication implements ReplicationView {
 
   async #open(broker: Broker): Promise<void> {
     const { signal } = this.#stopping
-    const cluster = await this.#world.connect(signal)
+    const cluster = await this.#world.connect(signal, (reason) => this.#own.failedToOpen(reason))
     this.#cluster = cluster
     cluster.enableReserve?.(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
@@ -174,7 +174,17 @@ export class Replication implements ReplicationView {
     return owned.withoutCopyBytes > 0 ? 'stating' : 'open'
   }
 
+  /** Whether publishes to replicated topics are refused now. */
+  get isRefusing(): boolean {
+    return (this.#own.closedBecause ?? this.#own.owned?.home.refusal) !== undefined
+  }
+
+  get replicas(): ReplicationView['replicas'] {
+    return this.home === undefined ? undefined : this.#cluster?.homes.replicasOf?.(this.home)
+  }
+
   get error(): string {
+    if (this.state === 'connecting') return this.#own.openError
     return this.state === 'no quorum'
       ? (this.#cluster?.error ?? '')
       : (this.#cluster?.homes.fullBecause ?? '')

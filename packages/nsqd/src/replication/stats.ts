@@ -3,6 +3,8 @@
 import type { Topic } from '@tsq/broker'
 import type { Durations } from '@tsq/daemon'
 
+import { REPLICAS, type Replicas } from './home/homes.ts'
+
 /**
  * How the node's own home is: not reached since the start; written, while older messages still wait for their first copy;
  * written, with nothing behind; not acknowledged for so long that publishes wait or are refused; out of storage.
@@ -19,6 +21,8 @@ export interface ReplicationView {
   readonly term: number
   /** Whether every NATS server syncs what it acknowledges; undefined where nobody could ask them. */
   readonly isSynced: boolean | undefined
+  /** Of this node's replica stream; undefined while NATS does not say. */
+  readonly replicas?: Replicas | undefined
   /** How much the home takes in the stream. */
   readonly homeBytes: number
   /** Written here and not acknowledged yet. */
@@ -102,6 +106,8 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
     waiting_bytes: view.waitingBytes,
     without_copy_bytes: view.withoutCopyBytes,
     last_ok_ms: view.sinceOkMs ?? null,
+    available_replicas: view.replicas?.available ?? null,
+    unavailable_servers: view.replicas?.unavailable ?? [],
     adopted: view.adopted.map(
       ({ home, from, state, messageCount, depth, bytes, readBytes }): AdoptedSnapshot => ({
         home,
@@ -133,6 +139,8 @@ export interface ReplicationSnapshot {
   readonly waiting_bytes: number
   readonly without_copy_bytes: number
   readonly last_ok_ms: number | null
+  readonly available_replicas: number | null
+  readonly unavailable_servers: readonly string[]
   readonly adopted: readonly AdoptedSnapshot[]
   readonly silent: readonly SilentSnapshot[]
 }
@@ -164,6 +172,7 @@ export function replicationLines(replication: ReplicationSnapshot): string[] {
       `without copy: ${replication.without_copy_bytes}`,
       `last ok: ${lastOkMs === null ? 'never' : `${Math.round(lastOkMs)}ms ago`}`,
     ].join(' '),
+    ...replicaLines(replication),
     ...replication.adopted.map((one) =>
       [
         `   adopted [${one.home.padEnd(15)}]`,
@@ -177,4 +186,10 @@ export function replicationLines(replication: ReplicationSnapshot): string[] {
         `   silent  [${name.padEnd(15)}] from: ${from} bytes: ${bytes} not taken: ${why}`,
     ),
   ]
+}
+
+function replicaLines(replication: ReplicationSnapshot): string[] {
+  const { available_replicas: available, unavailable_servers: names } = replication
+  if (available === null || available >= REPLICAS) return []
+  return [`   replicas: ${available} of ${REPLICAS} unavailable: ${names.join(' ') || 'unknown'}`]
 }

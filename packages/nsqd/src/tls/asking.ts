@@ -18,3 +18,19 @@ export function loadAskingTls({ tlsRootCaFile, tlsMinVersion }: NsqdOptions): Se
     minVersion: tlsMinVersion === 'tls1.3' ? 'TLSv1.3' : OLDEST_ASKED,
   }
 }
+
+/**
+ * The TLS settings for NATS.
+ *
+ * @throws {StartupError} when a file can't be read or is invalid.
+ */
+export function loadNatsTls(options: NsqdOptions): SecureContextOptions {
+  return {
+    ...loadAskingTls(options),
+    ...loadClientTls({
+      rootCa: { flag: 'replicate-tls-root-ca-file', file: options.replicateTlsRootCaFile },
+      cert: { flag: 'replicate-tls-cert', file: options.replicateTlsCert },
+      key: { flag: 'replicate-tls-key', file: options.replicateTlsKey },
+    }),
+  }
+}

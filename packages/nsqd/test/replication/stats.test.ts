@@ -42,6 +42,8 @@ describe('/stats of replicated topics', () => {
       waiting_bytes: 300,
       without_copy_bytes: 0,
       last_ok_ms: 12,
+      available_replicas: null,
+      unavailable_servers: [],
       adopted: [
         {
           home: '18_abcdefgh',

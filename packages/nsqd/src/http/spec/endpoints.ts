@@ -280,6 +280,20 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       ...plainText,
       errors: { 500: 'NOK', 503: 'NOK' },
     },
+    'GET /ready': {
+      summary: 'Check that publishes are accepted',
+      notes:
+        'For load balancers. Responds with 503 while draining or stopping, after a disk error, and while replication delays or refuses publishes.',
+      permission: 'none',
+      ...plainText,
+      errors: { 503: 'NOK' },
+    },
+    'GET /live': {
+      summary: 'Check that the process responds',
+      notes: 'For restarts. It stays 200 during problems that a restart does not fix.',
+      permission: 'none',
+      ...plainText,
+    },
     'GET /info': { summary: 'Show version, addresses and features', returns: ['Info'] },
     'GET /stats': {
       summary: 'Show depths, counters and clients',

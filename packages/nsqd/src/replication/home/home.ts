@@ -59,7 +59,7 @@ export class Home implements Outgoing, Pumper {
   /** When the last record was acknowledged, on the broker's clock. */
   lastAckedMs: number
   readonly #clock: Clock
-  readonly #homes: Pick<Homes, 'fullBecause'> | undefined
+  readonly #homes: Pick<Homes, 'fullBecause' | 'error'> | undefined
   readonly #turn: Turn
   readonly #figures: ReplicationFigures
   readonly #recordBytes: number
@@ -97,7 +97,7 @@ export class Home implements Outgoing, Pumper {
     world: {
       clock: Clock
       turn: Turn
-      homes?: Pick<Homes, 'fullBecause'>
+      homes?: Pick<Homes, 'fullBecause' | 'error'>
       recordBytes: number
       /** Longer entries are cut into parts of this size. */
       partBytes?: number
@@ -334,7 +334,8 @@ export class Home implements Outgoing, Pumper {
       this.#events.onNote('warn', this.#isAdopted ? text : `${text}: publishes wait`)
     }
     if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
-    this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s`
+    const reason = this.#homes?.error ? ` (${this.#homes.error})` : ''
+    this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
     if (!this.#isAdopted) {
       this.#events.onNote('error', `${this.#noQuorum}. Publishes are refused until it does`)
     }

@@ -1,5 +1,8 @@
 import type { HomeStream } from './chain.ts'
 
+/** How many NATS servers hold each stream. */
+export const REPLICAS = 3
+
 /** There is no such home: somebody has deleted it. */
 export class HomeGone extends Error {
   override readonly name = 'HomeGone'
@@ -27,6 +30,14 @@ export interface StoredRecord {
   readonly record: Buffer
 }
 
+/** The NATS servers that hold a stream. */
+export interface Replicas {
+  /** How many of the three can acknowledge a write. Two are needed. */
+  readonly available: number
+  /** The names of the others, where NATS still knows them. */
+  readonly unavailable: readonly string[]
+}
+
 /** Detects at once that a process is gone, so that a restart need not wait for missing heartbeats. */
 export interface Presence {
   /** Identifies this process while it is connected. Undefined if others cannot check that. */
@@ -40,6 +51,10 @@ export interface Homes {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
   readonly fullBecause?: string | undefined
+  /** Why the last record was not taken, in NATS's words; empty if it was. */
+  readonly error?: string
+  /** As of the last `list`; undefined if that did not show the stream. */
+  replicasOf?(home: string): Replicas | undefined
   /** Sets storage aside for the records that precede a purge of this node's own stream. */
   reserveStorage?(home: string): void
   list(): Promise<HomeView[]>

@@ -42,6 +42,8 @@ export const ERROR = {
   noStream: 10059,
   wrongLastSequence: 10071,
   notClustered: 10074,
+  maxBytesRequired: 10113,
+  maxBytesTooLarge: 10122,
   /** The same as `wrongLastSequence`, while another record is in flight. */
   wrongLastSequenceSoon: 10164,
 } as const
@@ -57,4 +59,14 @@ export function parseResponse(response: Buffer): unknown {
   const { error } = parsed
   if (error === undefined) return parsed
   throw FULL.has(error.err_code) ? new StorageFull(error.description) : new JetStreamApiError(error)
+}
+
+/** The reason in an error of the library, of NATS or of TLS, on one line. */
+export function reasonOf(error: unknown): string {
+  // The library rejects with nothing when a server closes the connection early.
+  if (!(error instanceof Error)) return 'the server closed the connection'
+  const { reason, code, message, cause } = error as NodeJS.ErrnoException & { reason?: string }
+  if (reason !== undefined && String(code).startsWith('ERR_SSL')) return `TLS: ${reason}`
+  if (message !== '') return message.trim().split('\n', 1)[0]!
+  return cause === undefined ? (code ?? error.name) : reasonOf(cause)
 }

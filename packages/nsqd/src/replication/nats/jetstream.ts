@@ -1,4 +1,6 @@
-import type { MsgRequest, StreamInfo } from '@nats-io/jetstream'
+import type { ClusterInfo, MsgRequest, StreamInfo } from '@nats-io/jetstream'
+import type { Note } from '@tsq/broker'
+import { StartupError } from '@tsq/daemon'
 
 import type { HomeStream } from '../home/chain.ts'
 import {
@@ -6,12 +8,16 @@ import {
   type Homes,
   type HomeView,
   type Presence,
+  REPLICAS,
+  type Replicas,
   type StoredRecord,
 } from '../home/homes.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
-import { codeOf, ERROR, type NatsRequests, parseResponse } from './api.ts'
+import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
 import { Names } from './names.ts'
+import { ReplicaHealth } from './replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
+import { StreamLimit } from './stream-limit.ts'
 
 const ANY_SUBJECT = '>'
 /** A server that took a record this lately is not cut off. Each node writes one every 3 s. */
@@ -42,7 +48,25 @@ export class JetStreamHomes implements Homes {
   /** When a record was last taken, of any home. */
   #takenMs = -Infinity
 
-  constructor(nats: NatsRequests, now = () => performance.now(), clusterName = '') {
+  readonly #replicas = new ReplicaHealth()
+  readonly #maxBytes: number
+  readonly #note: Note
+  readonly #limit: StreamLimit
+  /** This node's replica stream. */
+  #own: string | undefined
+  #hasComparedLimit = false
+
+  /** @param maxBytes `--replicate-max-bytes` */
+  constructor(
+    nats: NatsRequests,
+    now = () => performance.now(),
+    clusterName = '',
+    maxBytes = 0,
+    note: Note = () => undefined,
+  ) {
+    this.#maxBytes = maxBytes
+    this.#note = note
+    this.#limit = new StreamLimit(note)
     this.#names = new Names(clusterName)
     this.#nats = nats
     this.#now = now
@@ -53,14 +77,61 @@ export class JetStreamHomes implements Homes {
   }
 
   get fullBecause(): string | undefined {
-    return this.reserve?.refusal
+    return this.reserve?.refusal ?? this.#limit.refusal
   }
 
   reserveStorage(home: string): void {
+    this.#own = home
+    this.#hasComparedLimit = false
+    this.#limit.measured(0, this.#maxBytes)
     this.reserve?.hold(home)
   }
 
+  replicasOf(home: string): Replicas | undefined {
+    return this.#replicas.of(home)
+  }
+
   async list(): Promise<HomeView[]> {
+    const clusters = new Map<string, ClusterInfo | undefined>()
+    try {
+      return await this.#list((home, stream) => {
+        clusters.set(home, stream.cluster)
+        if (home === this.#own) this.#measure(stream)
+      })
+    } finally {
+      this.#replicas.update(clusters)
+    }
+  }
+
+  #measure({ config, state }: StreamInfo): void {
+    this.#limit.measured(state.bytes, config.max_bytes)
+    if (this.#hasComparedLimit) return
+    this.#hasComparedLimit = true
+    const wanted = this.#maxBytes === 0 ? Infinity : this.#maxBytes
+    const actual = config.max_bytes > 0 ? config.max_bytes : Infinity
+    if (wanted > actual) void this.#raiseLimit(config)
+    // NATS would enforce a lower limit by deleting the oldest records.
+    else if (wanted < actual)
+      this.#note(
+        'warn',
+        `--replicate-max-bytes is not applied to ${config.name}, since lowering a limit can delete messages; it applies to new streams`,
+      )
+  }
+
+  async #raiseLimit(config: StreamInfo['config']): Promise<void> {
+    const raised = JSON.stringify({ ...config, max_bytes: this.#maxBytes || -1 })
+    try {
+      parseResponse(await this.#nats.request(`$JS.API.STREAM.UPDATE.${config.name}`, raised))
+    } catch (error) {
+      this.#note(
+        'error',
+        `cannot raise max_bytes of ${config.name}; restart nsqd to retry - ${reasonOf(error)}`,
+      )
+    }
+  }
+
+  /** @param onLed gets each stream that has a leader. */
+  async #list(onLed: (home: string, stream: StreamInfo) => void): Promise<HomeView[]> {
     const views: HomeView[] = []
     let total: number | undefined
     for (let offset = 0; offset < (total ?? 1);) {
@@ -74,10 +145,12 @@ export class JetStreamHomes implements Homes {
       total = page.total
       offset += page.limit
       const leaderless = new Set(page.missing ?? [])
-      for (const { config, state } of page.streams ?? []) {
+      for (const stream of page.streams ?? []) {
+        const { config, state } = stream
         const home = this.#names.homeOf(config.name)
-        if (home !== undefined && !leaderless.has(config.name))
-          views.push(viewOf(home, config, state))
+        if (home === undefined || leaderless.has(config.name)) continue
+        views.push(viewOf(home, config, state))
+        onLed(home, stream)
       }
       for (const name of leaderless) {
         const home = this.#names.homeOf(name)
@@ -96,17 +169,23 @@ export class JetStreamHomes implements Homes {
         retention: 'limits',
         discard: 'new',
         storage: 'file',
-        num_replicas: 3,
+        num_replicas: REPLICAS,
         allow_direct: true,
         deny_delete: true,
         max_age: 0,
-        max_bytes: -1,
+        max_bytes: this.#maxBytes || -1,
         max_msgs: -1,
         max_consumers: -1,
         metadata: { tsq: '1', node_id: String(nodeId), key },
       })
     } catch (error) {
       const code = codeOf(error)
+      if (code === ERROR.maxBytesRequired || code === ERROR.maxBytesTooLarge) {
+        const remedy = code === ERROR.maxBytesRequired ? 'set' : 'lower'
+        throw new StartupError(`NATS: ${reasonOf(error)}: ${remedy} --replicate-max-bytes`, {
+          cause: error,
+        })
+      }
       if (code !== ERROR.tooFewServers && code !== ERROR.notClustered) throw error
       const hint = 'three NATS servers with JetStream must be up and form a cluster'
       throw new Error(`NATS: ${(error as Error).message}: ${hint}`, { cause: error })
@@ -169,10 +248,11 @@ export class JetStreamHomes implements Homes {
       const answer = parseResponse(await this.#nats.request(subject, record, headers))
       number = (answer as { readonly seq: number }).seq
       this.#takenMs = this.#now()
+      if (home === this.#own) this.#limit.appended(record.length)
     } catch (error) {
       const code = codeOf(error)
       if (code !== ERROR.wrongLastSequence && code !== ERROR.wrongLastSequenceSoon) {
-        this.error = (error as Error).message
+        this.error = reasonOf(error)
         if (error instanceof StorageFull) this.reserve?.release(home, error)
         throw error
       }

@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import type { SecureContextOptions } from 'node:tls'
+import { connect as connectTls, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 import { addAbortSignal } from 'node:stream'
 
 import { hostPort, HttpClient, type Logger, StartupError } from '@tsq/daemon'
@@ -21,20 +21,37 @@ export interface NatsAddress {
   readonly host: string
   readonly port: number
   readonly wantsTls: boolean
-  /** As it is shown. */
+  /** As it is shown: without the login. */
   readonly url: string
+  /** A name without a password is a token. */
+  readonly login?: { readonly name: string; readonly password: string | undefined }
 }
 
-/** Reads `nats://host:port`, `tls://host:port` or `host:port`; undefined for anything else. */
+/** Reads `[nats://|tls://][user:password@|token@]host[:port]`; undefined for anything else. */
 export function parseNatsAddress(text: string): NatsAddress | undefined {
-  const match = /^(?:(nats|tls):\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?\/?$/i.exec(text)
+  const match =
+    /^(?:(nats|tls):\/\/)?(?:([^/]+)@)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?\/?$/i.exec(
+      text,
+    )
   if (match === null) return undefined
-  const [, scheme = 'nats', bracketed, plain, portText] = match
+  const [, scheme = 'nats', loginText, bracketed, plain, portText] = match
   const host = (bracketed ?? plain)!
   const port = portText === undefined ? DEFAULT_PORT : Number(portText)
   if (port === 0 || port > MAX_PORT) return undefined
   const wantsTls = scheme.toLowerCase() === 'tls'
-  return { host, port, wantsTls, url: `${wantsTls ? 'tls' : 'nats'}://${hostPort(host, port)}` }
+  const address = {
+    host,
+    port,
+    wantsTls,
+    url: `${wantsTls ? 'tls' : 'nats'}://${hostPort(host, port)}`,
+  }
+  if (loginText === undefined) return address
+  try {
+    const [name = '', ...rest] = loginText.split(':').map(decodeURIComponent)
+    return { ...address, login: { name, password: rest.length === 0 ? undefined : rest.join(':') } }
+  } catch {
+    return undefined
+  }
 }
 
 /** What a NATS server says of itself as soon as it is reached. */
@@ -48,12 +65,20 @@ export interface Greeting {
 /**
  * Reads a server's greeting and hangs up.
  *
+ * @param tls for a server that expects the TLS handshake first.
  * @throws {Error} when there is none in time. That is why it is read first: the library never closes a socket to a server that
  * is paused and keeps silent.
  */
-export async function readGreeting(address: NatsAddress, signal: AbortSignal): Promise<Greeting> {
+export async function readGreeting(
+  address: NatsAddress,
+  signal: AbortSignal,
+  tls?: ConnectionOptions,
+): Promise<Greeting> {
   const late = AbortSignal.timeout(GREETING_MS)
-  const socket = connect({ host: address.host, port: address.port })
+  const to = { host: address.host, port: address.port }
+  const socket = tls === undefined ? connect(to) : connectTls({ ...tls, ...to })
+  let isOpen = false
+  socket.once('connect', () => (isOpen = true))
   let read = ''
   try {
     for await (const chunk of addAbortSignal(AbortSignal.any([signal, late]), socket)) {
@@ -61,8 +86,10 @@ export async function readGreeting(address: NatsAddress, signal: AbortSignal): P
       if (read.includes('\n') || read.length > MAX_GREETING_BYTES) break
     }
   } catch (error) {
-    if (late.aborted) throw new Error('no answer', { cause: error })
-    throw error
+    if (!late.aborted) throw error
+    const hint =
+      isOpen && tls === undefined ? '; if it has handshake_first, set --replicate-tls-first' : ''
+    throw new Error(`no answer${hint}`, { cause: error })
   }
   const [, info] = /^INFO (.+)\r\n/.exec(read) ?? []
   if (info === undefined) throw new Error('this is not a NATS server')
@@ -73,19 +100,27 @@ export async function readGreeting(address: NatsAddress, signal: AbortSignal): P
  * Makes sure that a home can be kept on this server.
  *
  * @param payloadBytes how large a message must be allowed to be.
+ * @param hasDomain whether JetStream may run elsewhere, behind a leaf node.
  * @throws {StartupError} with what to do about it.
  */
-export function checkServer({ url }: NatsAddress, greeting: Greeting, payloadBytes: number): void {
+export function checkServer(
+  { url }: NatsAddress,
+  greeting: Greeting,
+  payloadBytes: number,
+  hasDomain = false,
+): void {
   const { version, max_payload: maxPayload, jetstream = false } = greeting
   if (isTooOld(version)) {
     const wanted = `replicated topics need ${OLDEST_NATS_SERVER} or later: https://nats.io/download`
     throw new StartupError(`${url} is nats-server ${version}; ${wanted}`)
   }
-  if (!jetstream) {
-    throw new StartupError(`${url} has no JetStream: add a jetstream block to its configuration`)
+  if (!jetstream && !hasDomain) {
+    throw new StartupError(
+      `${url} has no JetStream: add a jetstream block to its configuration, or set --replicate-domain for a leaf node`,
+    )
   }
   if (maxPayload < payloadBytes) {
-    const wanted = `set max_payload to ${payloadBytes} or more, the same on each server`
+    const wanted = `set max_payload to ${payloadBytes} or more, the same on each server and for the account`
     throw new StartupError(`${url} takes no more than ${maxPayload} bytes at once: ${wanted}`)
   }
 }

@@ -1,26 +1,27 @@
-import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { SecureContextOptions } from 'node:tls'
+import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 
-import { hostPort, type Logger, StartupError } from '@tsq/daemon'
-import type { Clock } from '@tsq/broker'
+import { hostPort, type Logger, maskSecrets, StartupError } from '@tsq/daemon'
+import type { Clock, Note } from '@tsq/broker'
 import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream'
 import {
   connect,
-  credsAuthenticator,
   headers as createHeaders,
   type Msg,
   type NatsConnection,
   type NodeConnectionOptions,
+  RequestError,
 } from '@nats-io/transport-node'
 import { withTrust } from '@tsq/protocol/tls'
 
-import type { NatsAnswer, NatsRequests } from './api.ts'
+import { type NatsAnswer, type NatsRequests, reasonOf } from './api.ts'
 import { JetStreamHomes } from './jetstream.ts'
+import { authenticatorsFor, type LoginOptions } from './login.ts'
 import {
   checkServer,
   checkSyncing,
+  type Greeting,
   LEAST_PAYLOAD_BYTES,
   type NatsAddress,
   parseNatsAddress,
@@ -37,6 +38,8 @@ const MAX_RECORD_BYTES = 1024 * 1024
 /** Room for headers. */
 const SPARE_BYTES = 1024
 
+const API_PREFIX = '$JS.API.'
+
 const CONNECT_MS = 2_000
 const RETRY_MS = 500
 const PING_MS = 3_000
@@ -48,13 +51,19 @@ const UNKNOWN_SYNCING =
 const REQUEST_MS = 6_000
 const MANY_MS = 15_000
 
-export interface NatsOptions {
+export interface NatsOptions extends LoginOptions {
   /** `nats://host:port`, or `tls://host:port`. */
   readonly servers: readonly string[]
-  /** A file with NATS credentials; empty for none. */
-  readonly credentials: string
-  /** What `tls://` servers are verified with. */
+  /** The authorities and the client certificate. Read for each connection. */
   readonly tls: SecureContextOptions
+  /** Whether `nats://` servers must use TLS too. */
+  readonly isTlsRequired?: boolean
+  /** Whether the servers have `handshake_first`. */
+  readonly isTlsFirst?: boolean
+  /** The JetStream domain; empty for the server's own. */
+  readonly domain?: string
+  /** `max_bytes` of new replica streams; 0 for unlimited. */
+  readonly maxBytes?: number
   /** Monitoring addresses of the same servers, to make sure that they sync. */
   readonly monitor: readonly string[]
   /** `--cluster-name`; empty by default. */
@@ -64,6 +73,8 @@ export interface NatsOptions {
   readonly logger: Logger
   /** Gives up connecting. Once it is connected, only `close` ends that. */
   readonly signal?: AbortSignal
+  /** Told why each attempt to connect failed. */
+  readonly onFailure?: (reason: string) => void
 }
 
 /**
@@ -91,14 +102,26 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
   #isSynced: boolean | undefined
   #staying: Promise<void> = Promise.resolve()
   #isLeaving = false
+  /** Why there is no connection. */
+  #failure = ''
+
+  readonly #note: Note = (level, text) => this.#options.logger[level](`REPLICATION: ${text}`)
 
   private constructor(options: NatsOptions) {
     this.#options = options
-    this.homes = new JetStreamHomes(this, undefined, options.clusterName)
+    this.homes = new JetStreamHomes(
+      this,
+      undefined,
+      options.clusterName,
+      options.maxBytes,
+      this.#note,
+    )
     this.#servers = options.servers.map((text) => {
       const address = parseNatsAddress(text)
       if (address !== undefined) return address
-      throw new StartupError(`${JSON.stringify(text)} is no NATS server: write nats://host:4222`)
+      throw new StartupError(
+        `${JSON.stringify(maskSecrets(text))} is not a NATS server: write nats://host:4222`,
+      )
     })
     this.#next = Math.floor(Math.random() * this.#servers.length)
   }
@@ -148,10 +171,8 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
   }
 
   enableReserve(clock: Clock): void {
-    const padding = new StreamPadding(this, this.maxRecordBytes)
-    this.homes.reserve = new Reserve(padding, clock, (level, text) =>
-      this.#options.logger[level](`REPLICATION: ${text}`),
-    )
+    const padding = new StreamPadding(this, this.maxRecordBytes, Boolean(this.#options.maxBytes))
+    this.homes.reserve = new Reserve(padding, clock, this.#note)
   }
 
   async request(
@@ -162,14 +183,31 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     const sent = createHeaders()
     for (const [name, value] of Object.entries(headers)) sent.set(name, value)
     const options = { timeout: REQUEST_MS, headers: sent }
-    const { data } = await this.#connected().request(subject, body, options)
-    return bufferOf(data)
+    const routed = this.#routed(subject)
+    try {
+      return bufferOf((await this.#connected().request(routed, body, options)).data)
+    } catch (error) {
+      if (routed === subject || !(error instanceof RequestError && error.isNoResponders()))
+        throw error
+      throw new Error(`${error.message}; check --replicate-domain`, { cause: error })
+    }
+  }
+
+  /** Sends requests to the JetStream API to the configured domain. */
+  #routed(subject: string): string {
+    const { domain } = this.#options
+    if (!domain || !subject.startsWith(API_PREFIX)) return subject
+    return `$JS.${domain}.API.${subject.slice(API_PREFIX.length)}`
   }
 
   async requestMany(subject: string, body: string): Promise<NatsAnswer[]> {
     const options = { strategy: 'sentinel', maxWait: MANY_MS } as const
     const answers: NatsAnswer[] = []
-    for await (const message of await this.#connected().requestMany(subject, body, options)) {
+    for await (const message of await this.#connected().requestMany(
+      this.#routed(subject),
+      body,
+      options,
+    )) {
       answers.push(answerOf(message))
     }
     if (answers.length === 0) throw new Error('NATS does not answer')
@@ -198,11 +236,20 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   async #isNextThere(): Promise<boolean> {
     try {
-      await readGreeting(this.#servers[this.#next]!, this.#closing.signal)
+      await this.#greetingOf(this.#servers[this.#next]!)
       return true
     } catch {
       return false
     }
+  }
+
+  #greetingOf(address: NatsAddress): Promise<Greeting> {
+    const { isTlsFirst, tls } = this.#options
+    return readGreeting(
+      address,
+      this.#closing.signal,
+      isTlsFirst ? tlsFor(address.host, tls) : undefined,
+    )
   }
 
   /** Disconnects for good. */
@@ -218,17 +265,19 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
   }
 
   #connected(): NatsConnection {
-    if (this.#connection === undefined) throw new Error('no NATS server is connected')
+    if (this.#connection === undefined)
+      throw new Error(`no NATS server is connected - ${this.#failure}`)
     return this.#connection
   }
 
   async #stayConnected(first: NatsConnection): Promise<void> {
     const { logger } = this.#options
     for (let connection = first; ;) {
-      await connection.closed()
+      const error = await connection.closed()
       this.#connection = undefined
       if (this.#closing.signal.aborted) return
-      logger.warn(`REPLICATION: lost the connection to ${this.#server}`)
+      this.#failure = `lost the connection to ${this.#server}${error ? `: ${reasonOf(error)}` : ''}`
+      logger.warn(`REPLICATION: ${this.#failure}`)
       try {
         connection = await this.#connect()
       } catch {
@@ -253,7 +302,8 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
   async #connect(): Promise<NatsConnection> {
     const { logger } = this.#options
     const { signal } = this.#closing
-    for (let tries = 1; ; tries++) {
+    const logged = new Map<string, string>()
+    for (;;) {
       const address = this.#servers[this.#next]!
       this.#next = (this.#next + 1) % this.#servers.length
       try {
@@ -262,10 +312,11 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
         signal.throwIfAborted()
         const isFirst = this.#maxPayload === 0
         if (isFirst && error instanceof StartupError) throw error
-        // Once a server is enough; the others come in turn again and again.
-        if (tries <= this.#servers.length) {
-          logger.warn(`REPLICATION: ${address.url} is not available`, { err: error })
-        }
+        const failure = `${address.url} is not available: ${reasonOf(error)}`
+        this.#failure = failure
+        this.#options.onFailure?.(failure)
+        if (logged.get(address.url) !== failure) logger.warn(`REPLICATION: ${failure}`)
+        logged.set(address.url, failure)
       }
       await sleep(RETRY_MS, undefined, { signal })
     }
@@ -273,14 +324,22 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   async #connectTo(address: NatsAddress): Promise<NatsConnection> {
     const { signal } = this.#closing
-    const greeting = await readGreeting(address, signal)
-    checkServer(address, greeting, this.#maxPayload || LEAST_PAYLOAD_BYTES)
-    const wantsTls = address.wantsTls || greeting.tls_required === true
+    const { domain = '', isTlsFirst = false, isTlsRequired, name, tls } = this.#options
+    const authenticator = authenticatorsFor(address, this.#options)
+    const greeting = await this.#greetingOf(address)
+    const check = (maxPayload: number): void => {
+      const wanted = this.#maxPayload || LEAST_PAYLOAD_BYTES
+      checkServer(address, { ...greeting, max_payload: maxPayload }, wanted, domain !== '')
+    }
+    check(greeting.max_payload)
+    const wantsTls = address.wantsTls || isTlsFirst || isTlsRequired || greeting.tls_required
     const connection = await connect({
       servers: hostPort(address.host, address.port),
-      ...(await this.#credentials()),
-      name: this.#options.name,
-      tls: wantsTls ? tlsFor(address.host, this.#options.tls) : null,
+      authenticator,
+      name,
+      tls: wantsTls
+        ? ({ ...tlsFor(address.host, tls), handshakeFirst: isTlsFirst } as NatsTls)
+        : null,
       timeout: CONNECT_MS,
       pingInterval: PING_MS,
       maxPingOut: MAX_UNANSWERED_PINGS,
@@ -289,42 +348,47 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
       ignoreClusterUpdates: true,
       noAsyncTraces: true,
     })
-    this.#streams = (
-      await jetstreamManager(connection, { checkAPI: false, timeout: REQUEST_MS })
-    ).streams
-    if (signal.aborted) await connection.close()
-    signal.throwIfAborted()
-    void closeWhenSilent(connection)
+    void this.#watch(connection)
+    try {
+      const maxPayload = await accountPayload(connection)
+      check(maxPayload)
+      const api = { checkAPI: false, timeout: REQUEST_MS, ...(domain === '' ? {} : { domain }) }
+      this.#streams = (await jetstreamManager(connection, api)).streams
+      signal.throwIfAborted()
+      this.#maxPayload ||= Math.min(maxPayload, MAX_RECORD_BYTES)
+    } catch (error) {
+      await connection.close()
+      throw error
+    }
     this.presence.attach(connection)
     this.#connection = connection
     this.#server = address.url
-    this.#maxPayload ||= greeting.max_payload
     return connection
   }
 
-  /** Reads the file at each connect, since credentials are replaced now and then. */
-  async #credentials(): Promise<Pick<NodeConnectionOptions, 'authenticator'>> {
-    const { credentials } = this.#options
-    if (credentials === '') return {}
-    try {
-      return { authenticator: credsAuthenticator(await readFile(credentials)) }
-    } catch (cause) {
-      const reason = (cause as Error).message
-      throw new StartupError(`failed to read --replicate-credentials - ${reason}`, { cause })
+  async #watch(connection: NatsConnection): Promise<void> {
+    for await (const { type } of connection.status()) {
+      // The library would wait until all was sent before it hangs up, and a paused server takes nothing.
+      if (type === 'staleConnection') void connection.close()
+      if (type !== 'ldm' || connection !== this.#connection) continue
+      this.#note('info', `${this.#server} is in lame duck mode: moving to another server`)
+      this.reconnect()
     }
   }
 }
 
-/** When pings stay unanswered, the library waits until all was sent before it hangs up. A server that is paused takes nothing. */
-async function closeWhenSilent(connection: NatsConnection): Promise<void> {
-  for await (const { type } of connection.status()) {
-    if (type === 'staleConnection') void connection.close()
-  }
+/** The payload limit of the account and the user. A server sends it only after its first response to a ping. */
+async function accountPayload(connection: NatsConnection): Promise<number> {
+  const closed = connection
+    .closed()
+    .then((error) => Promise.reject(error ?? new Error('no answer')))
+  await Promise.race([connection.flush(), closed])
+  return connection.info!.max_payload
 }
 
 /** Node verifies a certificate for `host` where there is no server name, and an IP address cannot be one. */
-function tlsFor(host: string, tls: SecureContextOptions): NatsTls {
-  return { ...withTrust(tls), host, servername: isIP(host) === 0 ? host : '' } as NatsTls
+function tlsFor(host: string, tls: SecureContextOptions): ConnectionOptions {
+  return { ...withTrust(tls), host, servername: isIP(host) === 0 ? host : '' }
 }
 
 function answerOf({ headers, data }: Msg): NatsAnswer {

@@ -13,8 +13,11 @@ const RESUME_BYTES = 6 * 1024 * 1024
 export class StreamPadding implements Padding {
   readonly #nats: NatsRequests
   readonly #messageBytes: number
+  readonly #needsLimit: boolean
 
-  constructor(nats: NatsRequests, messageBytes: number) {
+  /** @param needsLimit whether the account may require `max_bytes`. */
+  constructor(nats: NatsRequests, messageBytes: number, needsLimit = false) {
+    this.#needsLimit = needsLimit
     this.#nats = nats
     this.#messageBytes = messageBytes
   }
@@ -32,7 +35,7 @@ export class StreamPadding implements Padding {
           subjects: [subject],
           storage: 'file',
           num_replicas: 3,
-          max_bytes: wasFull ? RESUME_BYTES : -1,
+          max_bytes: wasFull || this.#needsLimit ? RESUME_BYTES : -1,
         })
         .catch((error: unknown) => {
           if (codeOf(error) !== ERROR.nameInUse) throw error
@@ -62,6 +65,7 @@ function classify(error: Error): Error {
   const isUnavailable =
     error.cause instanceof PermissionViolationError ||
     code === ERROR.tooManyStreams ||
+    code === ERROR.maxBytesRequired ||
     code === ERROR.tooFewServers
   return isUnavailable ? new PaddingUnavailable(error.message, { cause: error }) : error
 }

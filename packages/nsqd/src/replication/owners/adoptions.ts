@@ -16,8 +16,6 @@ import type { SilentHome } from '../stats.ts'
 
 /** Between two looks. One takes 4 s while any home has no leader, as each that was just made. */
 const LEAST_PAUSE_MS = 1_000
-/** What stays free on the disk when a home is read into it. */
-const SPARE_BYTES = 1024 ** 3
 /** Each home that a node has adopted makes it wait this much longer for the next, so that several spread. */
 const WAIT_A_HOME_MS = 500
 
@@ -35,7 +33,7 @@ export interface AdoptionOptions {
   readonly folder: string
   /** 0 if no home is to be adopted. */
   readonly adoptAfterMs: number
-  /** Undefined if the system does not say. */
+  /** What adoptions may use. Undefined if the system does not say. */
   freeBytes(): number | undefined
 }
 
@@ -228,7 +226,7 @@ export class Adoptions {
     if (leftMs > 0) return { why: 'quiet', dueMs: leftMs }
     if (statement.format > FORMAT) return { why: 'needs a newer tsq', dueMs: undefined }
     const free = this.#options.freeBytes() ?? Infinity
-    if (view.bytes + SPARE_BYTES > free) return { why: 'no room', dueMs: undefined }
+    if (view.bytes > free) return { why: 'no room', dueMs: undefined }
     return { why: 'due', dueMs: 0 }
   }
 

@@ -30,6 +30,7 @@ import { checkNodeId, isOwnerRunning } from '../restart/liveness.ts'
 
 /** A look may come between a purge and the news of it, so two in a row must see the same. */
 const HARMED_LOOKS = 2
+const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz234567'
 const RANDOM_LETTERS = 8
 
@@ -43,7 +44,7 @@ export interface Node {
 
 /** The topics of this node, and their copy. */
 export class OwnTopics implements Copies {
-  closedBecause: string | undefined = 'there was no quorum of NATS servers since nsqd started'
+  closedBecause: string | undefined = NEVER_OPENED
   readonly isCopied: (name: string) => boolean
   readonly #node: Node
   readonly #patterns: string
@@ -61,6 +62,8 @@ export class OwnTopics implements Copies {
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
   #harmedLooks = 0
+  /** The last reason why the topics could not be opened at the start. */
+  openError = ''
 
   /** @param patterns as in `--replicated-topics`. */
   constructor(node: Node, patterns: string, signal: AbortSignal) {
@@ -164,7 +167,15 @@ export class OwnTopics implements Copies {
   #persist(attempt: () => Promise<void>): Promise<void> {
     return persist(this.#world.clock, this.#signal, attempt, (error) => {
       this.#world.note('warn', `the topics stay closed for now - ${error.message}`)
+      this.failedToOpen(error.message)
     })
+  }
+
+  /** Passes NATS's reason on to operators and to refused clients. */
+  failedToOpen(reason: string): void {
+    if (this.#owned !== undefined) return
+    this.openError = reason
+    this.closedBecause = `${NEVER_OPENED} (${reason})`
   }
 
   get #file(): string {
@@ -186,7 +197,9 @@ export class OwnTopics implements Copies {
       if (files.readWhole(this.#file) !== undefined) {
         note('error', `${this.#file} is damaged; beginning a new home with everything that is here`)
       }
-      await this.#beginHome()
+      // In a restored backup, the topics have the epochs of a stream that another node may deliver.
+      const owners = await allOwners(homes)
+      await this.#beginHome(owners.some(({ statement }) => this.#node.nodeId in statement.epochs))
     } else if (owner !== undefined || (await this.isSettled(known.home))) {
       const what =
         owner === undefined

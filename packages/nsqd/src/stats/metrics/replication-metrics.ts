@@ -28,6 +28,11 @@ function homeMetrics(metrics: Metrics, view: ReplicationView): void {
     help: '1 while the quorum takes copies; else publishes to replicated topics are refused',
     read: () => Number(view.state === 'open' || view.state === 'stating'),
   })
+  metrics.gauge({
+    name: 'nsqd_replication_available_replicas',
+    help: "NATS servers that can acknowledge this node's writes: 3 when healthy, 2 if the next failure stops publishing, 0 if unknown",
+    read: () => view.replicas?.available ?? 0,
+  })
   metrics.counter({
     name: 'nsqd_replication_records_total',
     help: 'records that the quorum acknowledged, each with what came in a turn or more',

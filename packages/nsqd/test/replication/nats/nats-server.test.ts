@@ -75,7 +75,7 @@ test('addresses are read as NATS writes them', () => {
   ] as const) {
     assert.equal(parseNatsAddress(text)?.url, url)
   }
-  for (const bad of ['', 'http://a:4222', 'nats://me:secret@a:4222', 'a:0', 'a:70000', 'a b']) {
+  for (const bad of ['', 'http://a:4222', 'nats://@a:4222', 'a:0', 'a:70000', 'a b']) {
     assert.equal(parseNatsAddress(bad), undefined, bad)
   }
 })

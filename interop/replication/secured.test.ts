@@ -1,0 +1,307 @@
+// NATS as companies run it: logins, mutual TLS, account limits, leaf nodes and maintenance.
+
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { suite, test, type TestContext } from 'node:test'
+
+import { nkeys } from '@nats-io/transport-node'
+import { Consumer } from '@tsq/client'
+import { createLogger, silentLogger } from '@tsq/daemon'
+import { backUp, Nsqd, type NsqdOptions, restoreBackup } from '@tsq/nsqd'
+import { connectHomes, type NatsOptions } from '@tsq/nsqd/nats'
+import { makeCertificates, NatsCluster, TempFolder, until } from '@tsq/testing'
+
+import { buildNatsServer } from '../build.ts'
+import { prepareOrSkip } from '../skip.ts'
+import { startSingleServer } from './single-server.ts'
+
+const WAIT = { timeoutMs: 120_000, everyMs: 100 }
+const MIB = 1024 * 1024
+const certificates = makeCertificates()
+const mutualTls = (more = ''): string =>
+  `tls { cert_file: "${certificates.cert}", key_file: "${certificates.key}", ca_file: "${certificates.ca}", verify: true, timeout: 30 ${more} }`
+
+interface Node extends AsyncDisposable {
+  readonly nsqd: Nsqd
+  readonly log: readonly string[]
+  /** The status and the body. */
+  ask(path: string, body?: string): Promise<string>
+}
+
+async function startNode(options: Partial<NsqdOptions>): Promise<Node> {
+  const folder = new TempFolder('secured')
+  const log: string[] = []
+  const logger = createLogger({ destination: { write: (line) => void log.push(line) } })
+  const local = {
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+    broadcastAddress: '127.0.0.1',
+  }
+  const nsqd = await Nsqd.start(
+    { ...local, dataPath: folder.path, quorumTimeoutMs: 10_000, ...options },
+    logger,
+  )
+  return {
+    nsqd,
+    log,
+    async ask(path, body) {
+      const response = await fetch(
+        `http://${nsqd.httpAddress}${path}`,
+        body === undefined ? {} : { method: 'POST', body },
+      )
+      return `${response.status} ${await response.text()}`
+    },
+    async [Symbol.asyncDispose]() {
+      await nsqd.close()
+      folder[Symbol.dispose]()
+    },
+  }
+}
+
+async function startReady(options: Partial<NsqdOptions>): Promise<Node> {
+  const node = await startNode(options)
+  await until('it is ready', async () => (await node.ask('/ready')) === '200 OK', WAIT)
+  return node
+}
+
+function secretFile(t: TestContext, content: string | Uint8Array): string {
+  const folder = new TempFolder('secret')
+  t.after(() => folder[Symbol.dispose]())
+  writeFileSync(folder.at('secret'), content)
+  return folder.at('secret')
+}
+
+/** Returns `connected`, or the reason for the first failure. */
+async function tryToConnect(server: string, options: Partial<NatsOptions> = {}): Promise<string> {
+  const failed = new AbortController()
+  const base = {
+    servers: [server],
+    credentials: '',
+    tls: {},
+    monitor: [],
+    name: 'test',
+    logger: silentLogger(),
+  }
+  const onFailure = (reason: string): void => failed.abort(reason)
+  try {
+    await (await connectHomes({ ...base, signal: failed.signal, onFailure, ...options })).close()
+    return 'connected'
+  } catch (error) {
+    return String(failed.signal.reason ?? error)
+  }
+}
+
+suite('secured NATS', { concurrency: true }, () => {
+  test("tokens and mutual TLS work, and a failure has NATS's reason", async (t) => {
+    const program = await prepareOrSkip(t, buildNatsServer)
+    if (program === undefined) return
+    const common =
+      'jetstream { store_dir: $STORE }\nauthorization { token: "t0k/en", timeout: 30 }\n'
+    await using server = await startSingleServer(program, common + mutualTls())
+    await using first = await startSingleServer(
+      program,
+      common + mutualTls(', handshake_first: true'),
+    )
+    const ca = readFileSync(certificates.ca)
+    const tls = {
+      ca,
+      cert: readFileSync(certificates.clientCert),
+      key: readFileSync(certificates.clientKey),
+    }
+    const tokenFile = secretFile(t, 't0k/en\n')
+    const { address } = server
+    assert.equal(await tryToConnect(address, { tls, tokenFile }), 'connected')
+    assert.equal(await tryToConnect(`tls://t0k%2Fen@${address}`, { tls }), 'connected')
+    assert.match(await tryToConnect(`tls://wrong@${address}`, { tls }), /Authorization Violation/)
+    assert.match(await tryToConnect(address, { tls: { ca }, tokenFile }), /certificate required/)
+    assert.match(await tryToConnect(address, { tokenFile }), /unable to|self.signed/)
+    assert.equal(
+      await tryToConnect(first.address, { tls, tokenFile, isTlsFirst: true }),
+      'connected',
+    )
+    assert.match(await tryToConnect(first.address, { tls, tokenFile }), /set --replicate-tls-first/)
+    assert.match(
+      await tryToConnect(first.address, { tls: { ca }, isTlsFirst: true }),
+      /certificate required/,
+    )
+  })
+
+  test('accounts behind mutual TLS with handshake_first', { concurrency: true }, async (t) => {
+    const program = await prepareOrSkip(t, buildNatsServer)
+    if (program === undefined) return
+    const nkey = nkeys.createUser()
+    const config = `${mutualTls(', handshake_first: true')}
+accounts {
+  SMALL { jetstream: enabled, limits { max_payload: 128KB }, users [{ user: small, password: "p@ss,word" }] }
+  BOUNDED { jetstream { max_bytes_required: true }, users [{ nkey: ${nkey.getPublicKey()} }] }
+}`
+    await using nats = await NatsCluster.start(program, { config })
+    const secured = {
+      replicateTo: nats.urls.join(),
+      replicateTlsFirst: true,
+      replicateTlsRootCaFile: certificates.ca,
+      replicateTlsCert: certificates.clientCert,
+      replicateTlsKey: certificates.clientKey,
+    }
+    const login = (password: string) => ({
+      ...secured,
+      replicateUser: 'small',
+      replicatePasswordFile: secretFile(t, password),
+    })
+
+    const payloadLimit = async (): Promise<void> => {
+      await using node = await startReady({ ...login('p@ss,word'), nodeId: 1 })
+      for (const bytes of [200_000, 1, MIB, 1]) {
+        assert.equal(await node.ask('/pub?topic=orders', 'x'.repeat(bytes)), '200 OK')
+      }
+    }
+
+    const wrongPassword = async (): Promise<void> => {
+      const options = { ...login('wrong'), nodeId: 2 }
+      await using node = await startNode(options)
+      assert.equal(await node.ask('/ready'), '503 NOK - replication: connecting')
+      assert.deepEqual([await node.ask('/ping'), await node.ask('/live')], ['200 OK', '200 OK'])
+      assert.match(await node.ask('/stats'), /state: connecting \(.*Authorization Violation/)
+      assert.match(await node.ask('/pub?topic=orders', 'x'), /^503 .*Authorization Violation/)
+      writeFileSync(options.replicatePasswordFile, 'p@ss,word')
+      await until(
+        'the new password is used',
+        async () => (await node.ask('/ready')) === '200 OK',
+        WAIT,
+      )
+    }
+
+    const requiredLimit = async (): Promise<void> => {
+      using folder = new TempFolder('bounded')
+      const options = {
+        ...secured,
+        dataPath: folder.path,
+        replicateNkeyFile: secretFile(t, nkey.getSeed()),
+      }
+      await assert.rejects(
+        startNode(options),
+        /requires a stream config to have max bytes set: set --replicate-max-bytes/,
+      )
+      const body = 'x'.repeat(MIB / 2)
+      const fill = async (node: Node): Promise<number> => {
+        for (let count = 0; ; count++) {
+          const answer = await node.ask('/pub?topic=orders', body)
+          if (answer === '200 OK') continue
+          assert.match(answer, /^503 .*near its max_bytes/)
+          return count
+        }
+      }
+      {
+        await using small = await startReady({ ...options, replicateMaxBytes: 16 * MIB })
+        assert.ok([23, 24, 25].includes(await fill(small)))
+        assert.equal(await small.ask('/ready'), '503 NOK - replication: full')
+      }
+      await using node = await startReady({ ...options, replicateMaxBytes: 24 * MIB })
+      const wanted = `"max_bytes":${24 * MIB}`
+      const isRaised = async (): Promise<boolean> =>
+        JSON.stringify(await nats.servers[0]!.get('/jsz?streams=true&config=true')).includes(wanted)
+      await until('the limit is raised', isRaised, WAIT)
+      await until('it is full again', async () => (await fill(node)) > 0, WAIT)
+      await using consumer = new Consumer({
+        nsqd: node.nsqd.tcpAddress,
+        topic: 'orders',
+        channel: 'c',
+      })
+      consumer.run(() => undefined)
+      await until(
+        'publishes resume',
+        async () => (await node.ask('/pub?topic=orders', body)) === '200 OK',
+        WAIT,
+      )
+    }
+
+    await Promise.all([
+      t.test("messages above the account's payload limit are split", payloadLimit),
+      t.test(
+        'a wrong password is reported everywhere, and can be corrected without a restart',
+        wrongPassword,
+      ),
+      t.test(
+        'a required max_bytes is set, can be raised, and never blocks for good',
+        requiredLimit,
+      ),
+    ])
+  })
+
+  test('a cluster with a domain', async (t) => {
+    const program = await prepareOrSkip(t, buildNatsServer)
+    if (program === undefined) return
+    await using nats = await NatsCluster.start(program, {
+      domain: 'hub',
+      config: 'leafnodes { listen: "127.0.0.1:-1" }',
+    })
+
+    await t.test('is reached through a leaf node without JetStream', async () => {
+      const { leaf: hub } = (await nats.servers[0]!.get('/varz')) as { leaf: { port: number } }
+      await using leaf = await startSingleServer(
+        program,
+        `leafnodes { remotes [{ url: "nats://127.0.0.1:${hub.port}" }] }`,
+      )
+      assert.match(await tryToConnect(leaf.address), /set --replicate-domain/)
+      const options = {
+        servers: [leaf.address],
+        credentials: '',
+        tls: {},
+        monitor: [],
+        name: 'test',
+        logger: silentLogger(),
+      }
+      await using wrong = await connectHomes({ ...options, domain: 'typo' })
+      await assert.rejects(wrong.homes.list(), /check --replicate-domain/)
+      await using node = await startReady({
+        replicateTo: `nats://${leaf.address}`,
+        replicateDomain: 'hub',
+        clusterName: 'leaf',
+      })
+      assert.equal(await node.ask('/pub?topic=orders', 'through the leaf'), '200 OK')
+      await using reader = await connectHomes({ ...options, domain: 'hub', clusterName: 'leaf' })
+      const isReadable = async (): Promise<boolean> =>
+        (await reader.homes.read(node.nsqd.replication!.home!, 1)).some(({ record }) =>
+          record.includes('through the leaf'),
+        )
+      await until('the message can be read', isReadable, WAIT)
+    })
+
+    const replicated = { replicateTo: nats.urls.join(), nodeId: 7 }
+    await using node = await startReady(replicated)
+
+    await t.test("is not disturbed by a running node's restored backup", async () => {
+      assert.equal(await node.ask('/pub?topic=orders', 'before'), '200 OK')
+      const { home, term } = node.nsqd.replication!
+      using folder = new TempFolder('restored')
+      await backUp(
+        node.nsqd.options.dataPath,
+        async (chunks) => void (await restoreBackup(chunks, folder.path)),
+      )
+      await using copy = await startReady({ ...replicated, nodeId: 8, dataPath: folder.path })
+      assert.equal(copy.nsqd.broker.find('orders')?.stats().depth, 1)
+      assert.notEqual(copy.nsqd.replication!.home, home)
+      assert.equal(await node.ask('/pub?topic=orders', 'after'), '200 OK')
+      assert.deepEqual([node.nsqd.replication!.home, node.nsqd.replication!.term], [home, term])
+    })
+
+    await t.test('is left by way of another server in lame duck mode', async () => {
+      const connections = async (server: (typeof nats.servers)[number]): Promise<number> =>
+        ((await server.get('/connz')) as { num_connections: number }).num_connections
+      const counts = await Promise.all(nats.servers.map(connections))
+      const server = nats.servers[counts.findIndex((count) => count > 0)]!
+      server.enterLameDuckMode()
+      await until(
+        'nsqd reacts',
+        () => node.log.some((line) => line.includes(`${server.url} is in lame duck mode`)),
+        WAIT,
+      )
+      await until(
+        'it has moved',
+        () => node.log.some((line) => line.includes('REPLICATION: connected to')),
+        WAIT,
+      )
+      assert.equal(await node.ask('/pub?topic=orders', 'moved'), '200 OK')
+    })
+  })
+})

@@ -1,0 +1,49 @@
+// A stream at its `max_bytes` refuses every record, also the checkpoints that must precede a purge. So publishes stop
+// before the limit, and the rest of the stream is left to those records.
+
+import type { Note } from '@tsq/broker'
+import { formatSize } from '@tsq/protocol'
+
+/** Twice what may wait for the quorum. */
+const MAX_HEADROOM_BYTES = 128 * 1024 * 1024
+/** NATS stores the subject and the headers with each record. */
+const OVERHEAD_BYTES = 192
+
+/** Follows the size of this node's replica stream. */
+export class StreamLimit {
+  /** Why publishes are refused; undefined while there is room. */
+  refusal: string | undefined
+  readonly #note: Note
+  #maxBytes = Infinity
+  #bytes = 0
+
+  constructor(note: Note) {
+    this.#note = note
+  }
+
+  /** @param maxBytes as NATS reports it: negative for unlimited. */
+  measured(bytes: number, maxBytes: number): void {
+    this.#bytes = bytes
+    this.#maxBytes = maxBytes > 0 ? maxBytes : Infinity
+    this.#check()
+  }
+
+  appended(recordBytes: number): void {
+    this.#bytes += recordBytes + OVERHEAD_BYTES
+    this.#check()
+  }
+
+  #check(): void {
+    const headroom = Math.min(this.#maxBytes / 4, MAX_HEADROOM_BYTES)
+    const free = this.#maxBytes - this.#bytes
+    if (this.refusal === undefined && free < headroom) {
+      const limit = formatSize(this.#maxBytes)
+      this.refusal = `NATS storage is full (the replica stream is near its max_bytes of ${limit})`
+      const remedy = 'consumers catch up or --replicate-max-bytes is raised'
+      this.#note('error', `${this.refusal}. Publishes are refused until ${remedy}`)
+    } else if (this.refusal !== undefined && free > 1.25 * headroom) {
+      this.refusal = undefined
+      this.#note('info', 'the replica stream has room, accepting publishes again')
+    }
+  }
+}
