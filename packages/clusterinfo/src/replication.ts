@@ -4,6 +4,7 @@ import { type Json, listIn, numberIn, objectIn, textIn } from './shapes.ts'
 
 /** More homes than this are not shown. */
 const MAX_HOMES = 100
+const MAX_SERVERS = 5
 
 /** The copy of a node's replicated topics, its "home", and what it took over from dead nodes. */
 export interface Replication {
@@ -21,6 +22,9 @@ export interface Replication {
   readonly without_copy_bytes: number
   /** How long ago a copy was acknowledged; null before the first one. */
   readonly last_ok_ms: number | null
+  /** How many of three NATS servers can acknowledge a write; null where the node does not know. */
+  readonly available_replicas: number | null
+  readonly unavailable_servers: readonly string[]
   readonly adopted: readonly AdoptedHome[]
   readonly silent: readonly SilentHome[]
 }
@@ -63,6 +67,10 @@ export function replicationIn(stats: Json): Replication | undefined {
     waiting_bytes: numberIn(json, 'waiting_bytes'),
     without_copy_bytes: numberIn(json, 'without_copy_bytes'),
     last_ok_ms: numberOrNullIn(json, 'last_ok_ms'),
+    available_replicas: numberOrNullIn(json, 'available_replicas'),
+    unavailable_servers: listIn(json, 'unavailable_servers')
+      .filter((name) => typeof name === 'string')
+      .slice(0, MAX_SERVERS),
     adopted: homesIn(json, 'adopted').map((home) => ({
       home: textIn(home, 'home'),
       from: textIn(home, 'from'),

@@ -5,6 +5,7 @@ import {
   type Logger,
   silentLogger,
   StartupError,
+  type TlsReloader,
   withDefaults,
 } from '@tsq/daemon'
 
@@ -19,7 +20,7 @@ import { Graphite } from './http/graphite-routes.ts'
 import { nsqadminRoutes } from './http/routes.ts'
 import { type NsqadminOptions, nsqadminOptions, nsqadminRules } from './options.ts'
 import { Sampler } from './sampler/sampler.ts'
-import { prepare, type Settings } from './startup.ts'
+import { prepare, type Settings, watchCertificates } from './startup.ts'
 import { VERSION_TEXT } from './version.ts'
 
 /** How many pages may listen at a time; each costs a connection. */
@@ -49,6 +50,7 @@ export class Nsqadmin implements AsyncDisposable {
   readonly graphite: Graphite
   readonly streams = new EventStreams(MAX_VIEWERS)
   readonly tails = new EventStreams(MAX_TAILS)
+  readonly #certificates: TlsReloader
   #http: HttpServer | undefined
   #closing: Promise<void> | undefined
 
@@ -63,7 +65,7 @@ export class Nsqadmin implements AsyncDisposable {
     logger = silentLogger(),
   ): Promise<Nsqadmin> {
     const options = withDefaults(nsqadminOptions, given, nsqadminRules)
-    const admin = new Nsqadmin(options, await prepare(options), logger)
+    const admin = new Nsqadmin(options, await prepare(options, logger), logger)
     try {
       await admin.#begin()
     } catch (error) {
@@ -103,6 +105,7 @@ export class Nsqadmin implements AsyncDisposable {
       intervalSeconds: Math.floor(options.statsdIntervalMs / 1_000),
       gatekeeper: this.gatekeeper,
     })
+    this.#certificates = watchCertificates(options, settings, logger)
     logger.info(VERSION_TEXT)
   }
 
@@ -146,6 +149,7 @@ export class Nsqadmin implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
+    this.#certificates.close()
     // 1. Open streams would keep the listener from closing.
     this.streams.close()
     this.tails.close()

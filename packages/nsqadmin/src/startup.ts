@@ -6,7 +6,15 @@ import { isIP } from 'node:net'
 import { createSecureContext, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
 import { readNsqdSecret } from '@tsq/clusterinfo'
-import { maskSecrets, parseListenAddress, readTextFile, StartupError } from '@tsq/daemon'
+import {
+  type Logger,
+  maskSecrets,
+  parseListenAddress,
+  readTextFile,
+  StartupError,
+  TlsReloader,
+  withoutKey,
+} from '@tsq/daemon'
 
 import { parseUser, type User } from './auth/users.ts'
 import { Cidr } from './cidr.ts'
@@ -30,12 +38,14 @@ export interface Settings {
 }
 
 /** @throws {StartupError} */
-export async function prepare(options: NsqadminOptions): Promise<Settings> {
+export async function prepare(options: NsqadminOptions, logger: Logger): Promise<Settings> {
   const upstreamTls = upstreamTlsOf(options)
   const serverTls = options.tlsCert === '' ? undefined : loadPair(options.tlsCert, options.tlsKey)
   await Promise.all([
-    ...options.lookupdHttpAddresses.map((address) => resolve('lookupd-http-address', address)),
-    ...options.nsqdHttpAddresses.map((address) => resolve('nsqd-http-address', address)),
+    ...options.lookupdHttpAddresses.map((address) =>
+      resolve('lookupd-http-address', address, logger),
+    ),
+    ...options.nsqdHttpAddresses.map((address) => resolve('nsqd-http-address', address, logger)),
   ])
   return {
     basePath: normalBasePath(options.basePath),
@@ -47,6 +57,20 @@ export async function prepare(options: NsqadminOptions): Promise<Settings> {
     graphite: graphiteOf(options),
     users: usersOf(options.users),
   }
+}
+
+/** Keeps the certificates in `settings` up to date, until the result is closed. */
+export function watchCertificates(
+  options: NsqadminOptions,
+  settings: Settings,
+  logger: Logger,
+): TlsReloader {
+  const reloader = new TlsReloader(logger)
+  const { tlsCert, tlsKey, httpClientTlsCert, httpClientTlsKey, httpClientTlsRootCaFile } = options
+  reloader.watch(settings.serverTls, [tlsCert, tlsKey], () => loadPair(tlsCert, tlsKey))
+  const upstreamFiles = [httpClientTlsCert, httpClientTlsKey, httpClientTlsRootCaFile]
+  reloader.watch(settings.upstreamTls, upstreamFiles, () => upstreamTlsOf(options))
+  return reloader
 }
 
 /** `adm/` becomes `/adm`, `/` becomes nothing. */
@@ -84,7 +108,9 @@ function loadPair(certFile: string, keyFile: string): SecureContextOptions {
     createSecureContext(pair)
     return pair
   } catch (cause) {
-    const text = `failed to LoadX509KeyPair ${certFile}, ${keyFile} - ${reasonOf(cause)}`
+    const text = withoutKey(
+      `failed to LoadX509KeyPair ${certFile}, ${keyFile} - ${reasonOf(cause)}`,
+    )
     throw new StartupError(text, { cause })
   }
 }
@@ -110,10 +136,12 @@ function parseCertificate(pem: Buffer): X509Certificate {
   return new X509Certificate(pem)
 }
 
-/** Finds misspelt host names early. The hosts need not be up. */
-async function resolve(flag: string, address: string): Promise<void> {
+/** Refuses a malformed address. A name that does not resolve gets only a warning, because its host may be down. */
+async function resolve(flag: string, address: string, logger: Logger): Promise<void> {
   const fail = (reason: string, cause?: unknown): never => {
-    throw new StartupError(`failed to resolve --${flag} (${address}) - ${reason}`, { cause })
+    throw new StartupError(`failed to resolve --${flag} (${maskSecrets(address)}) - ${reason}`, {
+      cause,
+    })
   }
   let host = ''
   try {
@@ -125,7 +153,9 @@ async function resolve(flag: string, address: string): Promise<void> {
   }
   if (host === '') return fail('must be host:port')
   if (isIP(host) !== 0) return
-  await lookup(host).catch((error: unknown) => fail(`lookup ${host}: no such host`, error))
+  await lookup(host).catch((error: unknown) => {
+    logger.warn(`failed to resolve --${flag} (${address}), will retry - ${reasonOf(error)}`)
+  })
 }
 
 function cidrOf(text: string): Cidr | undefined {

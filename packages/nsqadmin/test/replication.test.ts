@@ -93,6 +93,19 @@ describe('the overview says of replicated topics', () => {
     }
   })
 
+  it('that the next failure stops publishing, instead of that nothing is left to do', () => {
+    const degraded = { available_replicas: 2, unavailable_servers: ['nats-a'] }
+    const over = [adopted({ state: 'settled', depth: 0 })]
+    assert.deepEqual(
+      told(node('b2:4151', { ...degraded, adopted: over }), node('b3:4151', degraded)),
+      [
+        'warning: Only two of three NATS servers hold the messages of b2 and b3. The next NATS failure stops publishing to replicated topics. Restart or replace nats-a.',
+        'done: b1 is gone. b2 has delivered all 120,431 messages that it left behind.',
+      ],
+    )
+    assert.deepEqual(told(node('b2:4151', { available_replicas: 3 })), [])
+  })
+
   it('that a node is there again, though another took over what it had', () => {
     const [text] = told(node('b1:4151'), node('b2:4151', { adopted: [adopted()] }))
     assert.match(text!, /^warning: b1 was silent for a while\. b2 has taken over/)

@@ -290,10 +290,6 @@ void suite('starting', () => {
     ],
     [{ lookupdHttpAddresses: ['nope'] }, /^failed to resolve --lookupd-http-address \(nope\) - /],
     [
-      { nsqdHttpAddresses: ['no.such.host.invalid:1'] },
-      /^failed to resolve --nsqd-http-address \(no\.such\.host\.invalid:1\) - lookup no\.such\.host\.invalid: no such host$/,
-    ],
-    [
       { ...NOBODY, allowConfigFromCidr: '1.2.3.4' },
       /^failed to parse --allow-config-from-cidr \(1\.2\.3\.4\) - invalid CIDR address: 1\.2\.3\.4$/,
     ],
@@ -332,3 +328,14 @@ async function graphite(t: TestContext, answer: string): Promise<{ url: string; 
   const { port } = server.address() as AddressInfo
   return { url: `http://u:p@127.0.0.1:${port}/ignored`, asked }
 }
+
+void test('a name that does not resolve is logged, and nsqadmin starts', async (t) => {
+  const admin = await TestAdmin.start(t, {
+    lookupdHttpAddresses: ['no.such.host.invalid:1', '127.0.0.1:1'],
+  })
+  assert.match(
+    admin.lines.join(''),
+    /failed to resolve --lookupd-http-address \(no\.such\.host\.invalid:1\), will retry/,
+  )
+  assert.equal((await admin.ask('GET /ready')).text, 'OK')
+})

@@ -1,4 +1,4 @@
-import type { Route } from '@tsq/daemon'
+import { probeRoutes, type Route } from '@tsq/daemon'
 
 import { clusterAdmin } from '../actions/cluster-admin.ts'
 import type { Nsqadmin } from '../nsqadmin.ts'
@@ -26,6 +26,7 @@ export function nsqadminRoutes(admin: Nsqadmin): Route[] {
   const writes = { cluster, admin: clusterAdmin(cluster), gatekeeper, actions }
   const routes: Route[] = [
     { method: 'GET', path: '/ping', plain: true, quiet: true, handle: () => 'OK' },
+    ...probeRoutes(),
     ...pageRoutes({
       basePath,
       devStaticDir: options.devStaticDir,
@@ -69,13 +70,14 @@ export function nsqadminRoutes(admin: Nsqadmin): Route[] {
   return routes.map((route) => ({ ...route, path: below(basePath, route.path) }))
 }
 
-/** For the page, where everyone could read a password. */
+/** For the page, where everyone could read a password or a key in the query. */
 function withoutLogin(text: string): string {
   if (!URL.canParse(text)) return text
   const url = new URL(text)
-  if (url.username === '' && url.password === '') return text
+  if (url.username === '' && url.password === '' && url.search === '') return text
   url.username = ''
   url.password = ''
+  url.search = ''
   return url.href
 }
 

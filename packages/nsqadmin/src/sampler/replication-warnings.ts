@@ -9,6 +9,8 @@ import type { Warning } from '../api.ts'
 const MAX_NAMED = 5
 /** Reaching NATS may take a moment after the start. */
 const STARTING_MS = 20_000
+/** Of a stream's three NATS servers. */
+const QUORUM = 2
 
 /** A node that answered. */
 export interface ReplicatingNode {
@@ -34,14 +36,18 @@ export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[
   const isThere = (address: string): boolean => nodes.some((node) => node.address === address)
   const whatHappened = (address: string): string =>
     isThere(address) ? `${nameOf(address)} was silent for a while.` : `${nameOf(address)} is gone.`
+  const degraded = told.filter(({ available_replicas: available }) => available === QUORUM)
+  const isWhole =
+    told.every(({ state }) => state === 'open' || state === 'stating') && degraded.length === 0
   return [
     ...quorumWarnings(told, nameOf),
+    ...replicaWarnings(degraded, nameOf),
     ...silentWarnings(told, nameOf, whatHappened),
     ...copyWarnings(told, nameOf),
     ...told.flatMap(({ address, adopted }) =>
       [...groupBy(adopted, ({ from }) => from)].map(([from, homes]): Warning => {
         const { level, text } = takeOver(nameOf(address), homes)
-        const isOver = level === 'done' && !isThere(from)
+        const isOver = level === 'done' && !isThere(from) && isWhole
         const next = isOver
           ? ` Nothing is left to do; ${nameOf(from)} may come back at any time, also with an empty disk.`
           : ''
@@ -116,6 +122,17 @@ function quorumWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
     })
   }
   return found
+}
+
+/** @param nodes those with no replica to spare. */
+function replicaWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+  if (nodes.length === 0) return []
+  const names = [...new Set(nodes.flatMap((node) => node.unavailable_servers))].slice(0, MAX_NAMED)
+  const servers = names.length === 0 ? 'the missing server' : names.join(', ')
+  const text =
+    `Only two of three NATS servers hold the messages of ${listed(nodes, nameOf)}. ` +
+    `The next NATS failure stops publishing to replicated topics. Restart or replace ${servers}.`
+  return [{ level: 'warning', text, link: linkToAll(nodes) }]
 }
 
 function whatToDo(nodes: readonly Told[]): string {

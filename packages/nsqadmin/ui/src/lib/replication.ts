@@ -11,7 +11,15 @@ interface Told {
 }
 
 /** How a node's copies are, as a label and a sentence. */
-export function copyState({ state, error, last_ok_ms: lastOk }: Replication): Told {
+export function copyState(replication: Replication): Told {
+  const { state, error, last_ok_ms: lastOk, unavailable_servers: unavailable } = replication
+  if (state === 'open' && replication.available_replicas === 2) {
+    return {
+      tone: 'warn',
+      label: '2 of 3 replicas',
+      sentence: `The next NATS failure stops publishing to replicated topics. Restart or replace ${unavailable.join(', ') || 'the missing server'}.`,
+    }
+  }
   const reason = error === '' ? '' : ` The last error: ${error}`
   switch (state) {
     case 'open':
