@@ -1,0 +1,121 @@
+# Three nsqd nodes, three NATS servers and the web UI: docker compose -f replicated.yaml up --wait
+# Clients on this network use nsqd-1:4151, nsqd-2:4151 and nsqd-3:4151 as their nsqlookupd addresses.
+# On one host this survives the loss of a container and its volume, but not of the host.
+# Build the image first: docker build --tag tsq ../..
+
+name: tsq-replicated
+
+x-nsqd: &nsqd
+  image: ${TSQ_IMAGE:-tsq}
+  command: [nsqd]
+  depends_on: [nats-1, nats-2, nats-3]
+  restart: unless-stopped
+  stop_grace_period: 40s
+  healthcheck:
+    test:
+      [
+        CMD,
+        node,
+        -e,
+        "fetch('http://127.0.0.1:4151/ready').then((r) => process.exit(r.ok ? 0 : 1))",
+      ]
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
+
+x-nsqd-environment: &nsqd-environment
+  TSQ_NSQD_DATA_PATH: /data
+  TSQ_NSQD_GOSSIP_ADDRESS: 0.0.0.0:7946
+  TSQ_NSQD_GOSSIP_JOIN: nsqd-1:7946,nsqd-2:7946,nsqd-3:7946
+  TSQ_NSQD_REPLICATE_TO: nats://nats-1:4222,nats://nats-2:4222,nats://nats-3:4222
+  TSQ_NSQD_REPLICATE_MONITOR: nats-1:8222,nats-2:8222,nats-3:8222
+  # How long the backlog of a stopped container waits for it before another takes it over.
+  TSQ_NSQD_ADOPT_STOPPED_AFTER: 30s
+
+x-nats: &nats
+  image: nats:2.15.3-alpine
+  command: [nats-server, --config, /etc/nats/nats.conf]
+  restart: unless-stopped
+  healthcheck:
+    test: [CMD, wget, -q, -O, /dev/null, 'http://127.0.0.1:8222/healthz']
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
+
+services:
+  nsqd-1:
+    <<: *nsqd
+    environment:
+      <<: *nsqd-environment
+      TSQ_NSQD_NODE_ID: '1'
+      TSQ_NSQD_BROADCAST_ADDRESS: nsqd-1
+    volumes: ['nsqd-1:/data']
+    ports: ['127.0.0.1:4150:4150', '127.0.0.1:4151:4151']
+
+  nsqd-2:
+    <<: *nsqd
+    environment:
+      <<: *nsqd-environment
+      TSQ_NSQD_NODE_ID: '2'
+      TSQ_NSQD_BROADCAST_ADDRESS: nsqd-2
+    volumes: ['nsqd-2:/data']
+    ports: ['127.0.0.1:4250:4150', '127.0.0.1:4251:4151']
+
+  nsqd-3:
+    <<: *nsqd
+    environment:
+      <<: *nsqd-environment
+      TSQ_NSQD_NODE_ID: '3'
+      TSQ_NSQD_BROADCAST_ADDRESS: nsqd-3
+    volumes: ['nsqd-3:/data']
+    ports: ['127.0.0.1:4350:4150', '127.0.0.1:4351:4151']
+
+  nats-1:
+    <<: *nats
+    environment: { SERVER_NAME: nats-1 }
+    volumes: ['nats-1:/data', './nats.conf:/etc/nats/nats.conf:ro']
+
+  nats-2:
+    <<: *nats
+    environment: { SERVER_NAME: nats-2 }
+    volumes: ['nats-2:/data', './nats.conf:/etc/nats/nats.conf:ro']
+
+  nats-3:
+    <<: *nats
+    environment: { SERVER_NAME: nats-3 }
+    volumes: ['nats-3:/data', './nats.conf:/etc/nats/nats.conf:ro']
+
+  nsqadmin:
+    image: ${TSQ_IMAGE:-tsq}
+    depends_on: [nsqd-1]
+    command:
+      - nsqadmin
+      - --lookupd-http-address=nsqd-1:4151
+      - --lookupd-http-address=nsqd-2:4151
+      - --lookupd-http-address=nsqd-3:4151
+    ports: ['127.0.0.1:4171:4171']
+    restart: unless-stopped
+
+  # Evaluates the alert rules. Start it with --profile monitoring.
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    profiles: [monitoring]
+    restart: unless-stopped
+    ports: ['127.0.0.1:9090:9090']
+    volumes:
+      - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ../../contrib/prometheus/tsq-nsqd.rules.yml:/etc/prometheus/tsq-nsqd.rules.yml:ro
+    configs:
+      - { source: targets, target: /etc/prometheus/targets.yml }
+
+configs:
+  targets:
+    content: "[{ targets: ['nsqd-1:4151', 'nsqd-2:4151', 'nsqd-3:4151'] }]"
+
+volumes:
+  nsqd-1:
+  nsqd-2:
+  nsqd-3:
+  nats-1:
+  nats-2:
+  nats-3:

@@ -1,0 +1,56 @@
+# One nsqd and the web UI: docker compose -f single.yaml up --wait
+# Clients on this network use nsqd-1:4151 as their nsqlookupd address.
+# Build the image first: docker build --tag tsq ../..
+
+name: tsq
+
+services:
+  nsqd-1:
+    image: ${TSQ_IMAGE:-tsq}
+    command: [nsqd]
+    environment:
+      TSQ_NSQD_DATA_PATH: /data
+      TSQ_NSQD_NODE_ID: '1'
+      TSQ_NSQD_BROADCAST_ADDRESS: nsqd-1
+      TSQ_NSQD_GOSSIP_ADDRESS: 0.0.0.0:7946
+    volumes: ['nsqd-1:/data']
+    ports: ['127.0.0.1:4150:4150', '127.0.0.1:4151:4151']
+    restart: unless-stopped
+    stop_grace_period: 40s
+    healthcheck:
+      test:
+        [
+          CMD,
+          node,
+          -e,
+          "fetch('http://127.0.0.1:4151/ready').then((r) => process.exit(r.ok ? 0 : 1))",
+        ]
+      interval: 5s
+      timeout: 5s
+      start_period: 60s
+
+  nsqadmin:
+    image: ${TSQ_IMAGE:-tsq}
+    depends_on: [nsqd-1]
+    command: [nsqadmin, '--lookupd-http-address=nsqd-1:4151']
+    ports: ['127.0.0.1:4171:4171']
+    restart: unless-stopped
+
+  # Evaluates the alert rules. Start it with --profile monitoring.
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    profiles: [monitoring]
+    restart: unless-stopped
+    ports: ['127.0.0.1:9090:9090']
+    volumes:
+      - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ../../contrib/prometheus/tsq-nsqd.rules.yml:/etc/prometheus/tsq-nsqd.rules.yml:ro
+    configs:
+      - { source: targets, target: /etc/prometheus/targets.yml }
+
+configs:
+  targets:
+    content: "[{ targets: ['nsqd-1:4151'] }]"
+
+volumes:
+  nsqd-1:

@@ -1,0 +1,23 @@
+{{- if .Values.monitoring.enabled -}}
+{{- $nsqd := list . "nsqd" -}}
+{{- $job := printf "%s/%s" .Release.Namespace (include "tsq.name" $nsqd) -}}
+{{- $metadata := merge (include "tsq.metadata" $nsqd | fromYaml) (dict "labels" .Values.monitoring.labels) -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata: {{ toJson $metadata }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "tsq.selector" $nsqd | nindent 6 }}
+  podMetricsEndpoints:
+    - port: http
+      relabelings:
+        - { targetLabel: job, replacement: {{ quote $job }} }
+        - { targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {{ toJson $metadata }}
+spec:
+  {{- .Files.Get "files/tsq-nsqd.rules.yml" | replace "job=\"nsqd\"" (printf "job=%q" $job) | fromYaml | toYaml | nindent 2 }}
+{{- end }}

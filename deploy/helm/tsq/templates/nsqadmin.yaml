@@ -1,0 +1,54 @@
+{{- if .Values.nsqadmin.enabled -}}
+{{- $nsqadmin := list . "nsqadmin" -}}
+{{- $nsqd := list . "nsqd" -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "tsq.metadata" $nsqadmin | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "tsq.selector" $nsqadmin | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "tsq.labels" $nsqadmin | nindent 8 }}
+    spec:
+      {{- include "tsq.pod" . | nindent 6 }}
+      containers:
+        - name: nsqadmin
+          {{- include "tsq.image" . | nindent 10 }}
+          {{- include "tsq.container" .Values.nsqadmin | nindent 10 }}
+          command: [nsqadmin]
+          args:
+            {{- range $i := until (int (max 1 (min 3 .Values.nsqd.replicas))) }}
+            - --lookupd-http-address={{ include "tsq.name" $nsqd }}-{{ $i }}.{{ include "tsq.domain" $nsqd }}:4151
+            {{- end }}
+            {{- range .Values.nsqadmin.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - { name: http, containerPort: 4171 }
+          # TCP, because extraArgs may enable HTTPS or a base path.
+          readinessProbe:
+            tcpSocket: { port: http }
+          {{- if .Values.nsqadmin.secrets }}
+          volumeMounts:
+            {{- include "tsq.secretMounts" .Values.nsqadmin | nindent 12 }}
+      volumes:
+        {{- include "tsq.secretVolumes" .Values.nsqadmin | nindent 8 }}
+          {{- end }}
+---
+# The web UI.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "tsq.name" $nsqadmin }}
+  labels:
+    {{- include "tsq.labels" $nsqadmin | nindent 4 }}
+spec:
+  selector:
+    {{- include "tsq.selector" $nsqadmin | nindent 4 }}
+  ports:
+    - { name: http, port: 4171 }
+{{- end }}

@@ -1,0 +1,108 @@
+{{- $nsqd := list . "nsqd" -}}
+{{- $name := include "tsq.name" $nsqd -}}
+{{- $domain := include "tsq.domain" $nsqd -}}
+{{- if and .Values.replication.servers (not .Values.replication.enabled) }}
+{{- fail "replication.servers needs replication.enabled=true" }}
+{{- end -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "tsq.metadata" $nsqd | nindent 2 }}
+data:
+  nsqd.toml: {{ toJson .Values.nsqd.config }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "tsq.metadata" $nsqd | nindent 2 }}
+spec:
+  serviceName: {{ include "tsq.name" $nsqd }}-pods
+  replicas: {{ .Values.nsqd.replicas }}
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      {{- include "tsq.selector" $nsqd | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "tsq.labels" $nsqd | nindent 8 }}
+      annotations:
+        checksum/config: {{ sha256sum .Values.nsqd.config | quote }}
+    spec:
+      {{- include "tsq.pod" . | nindent 6 }}
+      {{- include "tsq.placement" $nsqd | nindent 6 }}
+      # 5 s of preStop, and up to 30 s for nsqd to save and hand over its state.
+      terminationGracePeriodSeconds: 45
+      containers:
+        - name: nsqd
+          {{- include "tsq.image" . | nindent 10 }}
+          {{- include "tsq.container" .Values.nsqd | nindent 10 }}
+          command: [nsqd]
+          args:
+            - --config=/etc/tsq/config/nsqd.toml
+            - --data-path=/data
+            - --node-id=$(POD_INDEX)
+            - --broadcast-address=$(POD_NAME).{{ $domain }}
+            - --gossip-address=[$(POD_IP)]:7946
+            - --gossip-join={{ $domain }}:7946
+            # Pod addresses pass from one release to another.
+            - --gossip-label={{ .Release.Namespace }}/{{ .Release.Name }}
+            {{- if .Values.replication.enabled }}
+            - --adopt-stopped-after={{ .Values.replication.handoverAfter }}
+            {{- if .Values.replication.servers }}
+            - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
+            # Other releases may use the same account.
+            - --cluster-name={{ printf "%s_%s" .Release.Namespace .Release.Name | include "tsq.clusterName" }}
+            {{- else }}
+            - --replicate-to={{ include "tsq.natsServers" (list . "nats://" 4222) }}
+            - --replicate-monitor={{ include "tsq.natsServers" (list . "" 8222) }}
+            {{- end }}
+            {{- end }}
+            {{- range .Values.nsqd.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_INDEX
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
+          ports:
+            - { name: tcp, containerPort: 4150 }
+            - { name: http, containerPort: 4151 }
+            - { name: https, containerPort: 4152 }
+            - { name: gossip-tcp, containerPort: 7946 }
+            - { name: gossip-udp, containerPort: 7946, protocol: UDP }
+          # nsqd listens only after it has recovered or imported its data.
+          startupProbe:
+            httpGet: { path: /live, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: { path: /live, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Outlasts a NATS election.
+          readinessProbe:
+            httpGet: { path: /ready, port: http }
+            periodSeconds: 3
+            timeoutSeconds: 3
+            failureThreshold: 3
+          lifecycle:
+            # Services stop sending new connections before nsqd stops listening.
+            preStop: { exec: { command: [sleep, '5'] } }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: config, mountPath: /etc/tsq/config, readOnly: true }
+            {{- include "tsq.secretMounts" .Values.nsqd | nindent 12 }}
+      volumes:
+        - { name: config, configMap: { name: {{ $name }} } }
+        {{- include "tsq.secretVolumes" .Values.nsqd | nindent 8 }}
+  volumeClaimTemplates:
+    - {{- include "tsq.volumeClaim" .Values.nsqd | nindent 6 }}
+---
+{{ include "tsq.disruptionBudget" $nsqd }}

@@ -1,0 +1,64 @@
+# One nsqd and the web UI. For three replicated nodes, add --values replicated.yaml.
+
+image:
+  # Build it from the repository's Dockerfile and push it to your registry.
+  repository: tsq
+  # The chart's appVersion if empty.
+  tag: ''
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+clusterDomain: cluster.local
+
+# Keeps the pods of nsqd, and those of NATS, on different machines: required or preferred.
+antiAffinity: required
+topologyKey: kubernetes.io/hostname
+
+nsqd:
+  replicas: 1
+  storage: 10Gi
+  # The cluster's default if empty.
+  storageClass: ''
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+  nodeSelector: {}
+  tolerations: []
+  # The contents of nsqd's TOML configuration file. A change restarts the pods.
+  config: ''
+  # More flags, which override the chart's.
+  extraArgs: []
+  # Secrets to mount, each at /etc/tsq/secrets/<name>. Refer to their files in config or extraArgs.
+  secrets: []
+
+replication:
+  enabled: false
+  # How long the backlog of a terminated pod waits for it before another pod takes it over.
+  handoverAfter: 30s
+  # URLs of an existing NATS cluster. If empty, the chart runs three servers.
+  servers: []
+
+nats:
+  image: nats:2.15.3-alpine
+  storage: 20Gi
+  storageClass: ''
+  # JetStream's limit. Keep it below the size of the volume.
+  maxFileStore: 16GB
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+  nodeSelector: {}
+  tolerations: []
+  # The servers have no login, so a NetworkPolicy admits only this release's pods.
+  networkPolicy: true
+
+nsqadmin:
+  enabled: true
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+  extraArgs: []
+  secrets: []
+
+# A PodMonitor and the alert rules. Needs the Prometheus Operator.
+monitoring:
+  enabled: false
+  # Labels by which your Prometheus selects them.
+  labels: {}

@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+
+import { resolveOptions } from '@tsq/daemon'
+import { nsqdOptions, nsqdRules } from '@tsq/nsqd'
+import { VERSION } from '@tsq/protocol'
+
+import { repositoryFolder } from '../folders.ts'
+import { composeMissing, composeServices } from './compose.ts'
+import { CHART, containersOf, helm, helmMissing, render, renderYaml, REPLICATED } from './helm.ts'
+
+const withHelm = { skip: helmMissing() }
+
+function rules(folder: string): string {
+  return readFileSync(join(folder, 'tsq-nsqd.rules.yml'), 'utf8')
+}
+
+test("the chart has this release's version and alert rules", () => {
+  const original = rules(join(repositoryFolder, 'contrib/prometheus'))
+  assert.equal(rules(join(CHART, 'files')), original, 'copy the rules from contrib/prometheus')
+  assert.ok(readFileSync(join(CHART, 'Chart.yaml'), 'utf8').includes(`appVersion: ${VERSION}\n`))
+})
+
+test('the chart passes helm lint, and refuses mistaken values', withHelm, () => {
+  for (const values of [[], [REPLICATED, '--set=monitoring.enabled=true']]) {
+    assert.match(
+      helm('lint', '--strict', '--kube-version=1.28.0', CHART, ...values),
+      /0 chart\(s\) failed/,
+    )
+  }
+  assert.throws(() => renderYaml('tsq', '--set=nsqd.replica=3'), /replica/)
+  assert.throws(
+    () => renderYaml('tsq', '--set=replication.servers={nats://a}'),
+    /needs replication.enabled/,
+  )
+})
+
+test('the replicated chart has budgets, anti-affinity and alerts for its own job', withHelm, () => {
+  const resources = render('tsq', REPLICATED, '--set=monitoring.enabled=true')
+  const of = (kind: string): string[] =>
+    resources.filter((one) => one.kind === kind).map((one) => JSON.stringify(one))
+  assert.equal(
+    of('PodDisruptionBudget').filter((text) => text.includes('"maxUnavailable":1')).length,
+    2,
+  )
+  assert.equal(
+    of('StatefulSet').filter((text) => text.includes('"podAntiAffinity":{"required')).length,
+    2,
+  )
+  assert.equal(
+    of('Service').filter((text) => text.includes('"publishNotReadyAddresses":true')).length,
+    2,
+  )
+  assert.match(of('PodMonitor')[0]!, /"replacement":"shop\/tsq-nsqd"/)
+  assert.match(of('PrometheusRule')[0]!, /up\{job=\\"shop\/tsq-nsqd\\"\}.*NsqdReplicaMissing/)
+})
+
+test(
+  'with an existing NATS, the chart runs no servers and nsqd accepts its flags',
+  withHelm,
+  () => {
+    const login = '--replicate-credentials=/etc/tsq/secrets/nats/user.creds'
+    const values = `--set=replication.servers={tls://a:4222,tls://b:4222},nsqd.secrets={nats},nsqd.extraArgs={${login}}`
+    const resources = render('tsq', REPLICATED, values)
+    assert.match(JSON.stringify(resources), /"mountPath":"\/etc\/tsq\/secrets\/nats"/)
+    const containers = containersOf(resources)
+    assert.deepEqual(containers.map(({ command }) => command[0]!).toSorted(), [
+      'nsqadmin',
+      'nsqd',
+      'nsqd',
+      'nsqd',
+    ])
+    const { command, files } = containers.find(({ name }) => name === 'tsq-nsqd-2')!
+    const argv = command.slice(1).map((word) => word.replace('$(POD_IP)', 'fd00::5'))
+    const readFile = (file: string): string => files[file]!
+    const resolved = resolveOptions(nsqdOptions, {
+      program: 'nsqd',
+      argv,
+      rules: nsqdRules,
+      readFile,
+    })
+    assert.ok(resolved.kind === 'options', JSON.stringify(resolved))
+    const { nodeId, replicateTo, clusterName, broadcastAddress } = resolved.values
+    assert.deepEqual(
+      [nodeId, replicateTo, clusterName, broadcastAddress],
+      [
+        2,
+        'tls://a:4222,tls://b:4222',
+        'shop_tsq',
+        'tsq-nsqd-2.tsq-nsqd-pods.shop.svc.cluster.local',
+      ],
+    )
+  },
+)
+
+test('Compose accepts both files, and what they mount exists', { skip: composeMissing() }, () => {
+  for (const file of ['single.yaml', 'replicated.yaml']) {
+    const services = composeServices(file, '--profile=monitoring')
+    assert.ok('prometheus' in services)
+    const binds = Object.values(services).flatMap(({ volumes = [] }) =>
+      volumes.filter(({ type }) => type === 'bind'),
+    )
+    assert.deepEqual(
+      binds.filter(({ source }) => !existsSync(source)),
+      [],
+    )
+  }
+})
