@@ -19,8 +19,10 @@ interface Service {
 
 /** Docker's plugin or the standalone program. Compose 1 cannot read the files. */
 const COMPOSE = [['docker', 'compose'], ['docker-compose']].find(([program = '', ...args]) => {
-  const { stdout } = spawnSync(program, [...args, 'version', '--short'], { encoding: 'utf8' })
-  return /^v?[2-9]/.test(stdout ?? '')
+  const { status, stdout } = spawnSync(program, [...args, 'version', '--short'], {
+    encoding: 'utf8',
+  })
+  return status === 0 && !stdout.startsWith('1.')
 })
 
 export function composeMissing(): string | false {

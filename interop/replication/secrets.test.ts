@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { after, suite, test } from 'node:test'
 
 import { nkeys } from '@nats-io/transport-node'
-import type { OptionTable } from '@tsq/daemon'
-import { nsqadminOptions } from '@tsq/nsqadmin'
-import { nsqdOptions } from '@tsq/nsqd'
+import { type OptionsOf, type OptionTable, resolveOptions } from '@tsq/daemon'
+import { Nsqadmin, nsqadminOptions } from '@tsq/nsqadmin'
+import { Nsqd, nsqdOptions } from '@tsq/nsqd'
 import { nsqlookupdOptions } from '@tsq/nsqlookupd'
 import { Client, DaemonProcess, makeCertificates, TempFolder, until } from '@tsq/testing'
 
@@ -150,6 +150,27 @@ function commandOf([program = '', ...flags]: readonly string[]): string[] {
   ]
 }
 
+/** The message that the daemon would exit with. */
+async function fatalErrorOf(words: readonly string[]): Promise<string> {
+  const [, , program = '', ...argv] = commandOf(words)
+  const startWith = async <T extends OptionTable>(
+    table: T,
+    start: (values: OptionsOf<T>) => Promise<AsyncDisposable>,
+  ): Promise<void> => {
+    const resolved = resolveOptions(table, { program, argv })
+    if (resolved.kind === 'error') throw new Error(resolved.message)
+    if (resolved.kind === 'options') await (await start(resolved.values))[Symbol.asyncDispose]()
+  }
+  const started =
+    program === 'nsqd'
+      ? startWith(nsqdOptions, (values) => Nsqd.start(values))
+      : startWith(nsqadminOptions, (values) => Nsqadmin.start(values))
+  return started.then(
+    () => assert.fail(`${words.join(' ')} is accepted`),
+    (error: Error) => error.message,
+  )
+}
+
 async function search(
   daemon: DaemonProcess,
   table: OptionTable,
@@ -179,10 +200,10 @@ suite('secrets', { concurrency: true }, () => {
   })
 
   test('no error about an option shows one', async () => {
-    const others = OTHER_COMMANDS.map((words) => [process.execPath, TSQ, ...words])
-    for (const [program = '', ...args] of [...MISTAKES.map(commandOf), ...others]) {
+    for (const mistake of MISTAKES) assertClean(mistake.join(' '), await fatalErrorOf(mistake))
+    for (const args of OTHER_COMMANDS) {
       const [code, output] = await new Promise<[unknown, string]>((resolve) => {
-        execFile(program, args, { timeout: 60_000 }, (error, out, err) =>
+        execFile(process.execPath, [TSQ, ...args], { timeout: 60_000 }, (error, out, err) =>
           resolve([error?.code, out + err]),
         )
       })

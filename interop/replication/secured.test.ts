@@ -71,8 +71,12 @@ function secretFile(t: TestContext, content: string | Uint8Array): string {
   return folder.at('secret')
 }
 
-/** Returns `connected`, or the reason for the first failure. */
-async function tryToConnect(server: string, options: Partial<NatsOptions> = {}): Promise<string> {
+/** Returns `connected`, or the reason for the first failure. On a busy machine, timeouts come before either. */
+async function tryToConnect(
+  server: string,
+  options: Partial<NatsOptions> = {},
+  isSilent = false,
+): Promise<string> {
   const failed = new AbortController()
   const base = {
     servers: [server],
@@ -82,7 +86,9 @@ async function tryToConnect(server: string, options: Partial<NatsOptions> = {}):
     name: 'test',
     logger: silentLogger(),
   }
-  const onFailure = (reason: string): void => failed.abort(reason)
+  const onFailure = (reason: string): void => {
+    if (isSilent || !/timeout|no answer/.test(reason)) failed.abort(reason)
+  }
   try {
     await (await connectHomes({ ...base, signal: failed.signal, onFailure, ...options })).close()
     return 'connected'
@@ -113,13 +119,19 @@ suite('secured NATS', { concurrency: true }, () => {
     assert.equal(await tryToConnect(address, { tls, tokenFile }), 'connected')
     assert.equal(await tryToConnect(`tls://t0k%2Fen@${address}`, { tls }), 'connected')
     assert.match(await tryToConnect(`tls://wrong@${address}`, { tls }), /Authorization Violation/)
-    assert.match(await tryToConnect(address, { tls: { ca }, tokenFile }), /certificate required/)
+    assert.match(
+      await tryToConnect(address, { tls: { ca }, tokenFile }),
+      /requires a valid client certificate/,
+    )
     assert.match(await tryToConnect(address, { tokenFile }), /unable to|self.signed/)
     assert.equal(
       await tryToConnect(first.address, { tls, tokenFile, isTlsFirst: true }),
       'connected',
     )
-    assert.match(await tryToConnect(first.address, { tls, tokenFile }), /set --replicate-tls-first/)
+    assert.match(
+      await tryToConnect(first.address, { tls, tokenFile }, true),
+      /set --replicate-tls-first/,
+    )
     assert.match(
       await tryToConnect(first.address, { tls: { ca }, isTlsFirst: true }),
       /certificate required/,

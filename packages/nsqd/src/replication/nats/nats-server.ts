@@ -60,6 +60,8 @@ export interface Greeting {
   readonly max_payload: number
   readonly jetstream?: boolean
   readonly tls_required?: boolean
+  /** Whether it requires a client certificate. */
+  readonly tls_verify?: boolean
 }
 
 /**

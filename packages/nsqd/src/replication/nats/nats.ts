@@ -347,6 +347,8 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
       resolve: false,
       ignoreClusterUpdates: true,
       noAsyncTraces: true,
+    }).catch((error: unknown) => {
+      throw greeting.tls_verify === true ? withCertificateHint(error) : error
     })
     void this.#watch(connection)
     try {
@@ -375,6 +377,14 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
       this.reconnect()
     }
   }
+}
+
+/** A server that refuses a certificate hangs up at once, and the reset often overtakes its TLS alert. */
+function withCertificateHint(cause: unknown): unknown {
+  const reason = reasonOf(cause)
+  if (!/^TLS: .*alert|ECONNRESET|EPIPE|closed/.test(reason)) return cause
+  const hint = 'the server requires a valid client certificate: check --replicate-tls-cert'
+  return new Error(`${reason}; ${hint}`, { cause })
 }
 
 /** The payload limit of the account and the user. A server sends it only after its first response to a ping. */
