@@ -152,7 +152,7 @@ export class OwnedHome {
    */
   get isStuckFull(): boolean {
     if (
-      this.#world.homes.fullBecause === undefined ||
+      this.#world.homes.fullBecause?.(this.name) === undefined ||
       !this.home.isWaitingLong ||
       this.#kept === undefined
     )
@@ -201,7 +201,7 @@ export class OwnedHome {
       limits,
     )
     this.#lettingGo.start()
-    if (role !== 'shard' && this.#statement().from === undefined) homes.reserveStorage?.(this.name)
+    if (role === 'shard' || this.#statement().from === undefined) homes.reserveStorage?.(this.name)
     this.#whole = this.#state(this.#stating)
     void this.#catchUp()
   }

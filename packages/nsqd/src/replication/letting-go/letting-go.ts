@@ -66,7 +66,7 @@ export class LettingGo {
   }
 
   get #isFull(): boolean {
-    return this.#parts.homes.fullBecause !== undefined
+    return this.#parts.homes.fullBecause?.(this.#parts.home) !== undefined
   }
 
   get #limits(): Limits {
