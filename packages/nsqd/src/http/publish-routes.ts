@@ -133,12 +133,7 @@ function refusal(
   if (!isCopyMissing) return new HttpError(503, 'EXITING')
   const isPartitioned = broker.find(topic)?.router !== undefined
   if (isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
-  return new HttpError(
-    503,
-    'NOT_REPLICATED',
-    {},
-    replication.state === 'full' ? replication.error : undefined,
-  )
+  return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }
 
 /** Publishes the messages in the body, and returns the answer. */

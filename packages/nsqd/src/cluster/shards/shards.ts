@@ -24,6 +24,8 @@ const POLLS = {
   announced: 12,
   /** More for a node that leads more shards than another. */
   notAssigned: 3,
+  /** More again for a new shard: the assigned node may still be creating other streams. */
+  newNotAssigned: 3,
 }
 /** How long successors may read ahead when this node stops, and otherwise. */
 const STOP_PREPARE_MS = 10_000
@@ -137,10 +139,13 @@ export class Shards {
       const view = views.find(({ home }) => home === String(shard))
       const silent = this.#silence.observe(shard, view, now)
       this.#checkStream(shard, view)
+      const isNew = (view?.last ?? 0) === 0
       let polls = silent.polls
       if (isAnnounced(shard)) polls -= POLLS.announced - POLLS.silent
-      else if (assigned.get(shard) !== this.#peers.self.id) polls -= POLLS.notAssigned
-      if (polls < ((view?.last ?? 0) === 0 ? POLLS.unused : POLLS.released)) continue
+      else if (assigned.get(shard) !== this.#peers.self.id) {
+        polls -= POLLS.notAssigned + (isNew ? POLLS.newNotAssigned : 0)
+      }
+      if (polls < (isNew ? POLLS.unused : POLLS.released)) continue
       if (this.isAvailable) this.#startClaim(shard, () => this.#vacancy(shard, view, polls, silent))
     }
   }

@@ -63,7 +63,8 @@ export class Home implements Outgoing, Pumper {
   lastConfirmedMs = -Infinity
   readonly #heartbeatMs: number
   readonly #clock: Clock
-  readonly #homes: Pick<Homes, 'fullBecause'> | undefined
+  readonly #homes: Pick<Homes, 'fullBecause' | 'error'> | undefined
+  readonly #name: string
   readonly #turn: Turn
   readonly #figures: ReplicationFigures
   readonly #recordBytes: number
@@ -101,7 +102,7 @@ export class Home implements Outgoing, Pumper {
     world: {
       clock: Clock
       turn: Turn
-      homes?: Pick<Homes, 'fullBecause'>
+      homes?: Pick<Homes, 'fullBecause' | 'error'>
       role?: 'shard'
       recordBytes: number
       /** Longer entries are cut into parts of this size. */
@@ -109,13 +110,14 @@ export class Home implements Outgoing, Pumper {
       quorumTimeoutMs: number
       figures: ReplicationFigures
     },
-    owner: { chain: Chain; term: Term; statement: () => OwnerStatement },
+    owner: { home: string; chain: Chain; term: Term; statement: () => OwnerStatement },
     events: HomeEvents,
   ) {
     this.#clock = world.clock
     this.#heartbeatMs = world.role === 'shard' ? SHARD_HEARTBEAT_MS : SIGN_OF_LIFE_MS
     this.spacing = new CheckpointSpacing(world.clock)
     this.#homes = world.homes
+    this.#name = owner.home
     this.#turn = world.turn
     this.#figures = world.figures
     this.#recordBytes = world.recordBytes
@@ -157,7 +159,7 @@ export class Home implements Outgoing, Pumper {
 
   /** Why publishes are refused now. */
   get refusal(): string | undefined {
-    const reason = this.#homes?.fullBecause ?? this.#noQuorum
+    const reason = this.#homes?.fullBecause?.(this.#name) ?? this.#noQuorum
     if (reason !== undefined) return reason
     return this.waitingBytes > MAX_WAITING_BYTES
       ? 'too much waits for the quorum of NATS servers'
@@ -341,7 +343,8 @@ export class Home implements Outgoing, Pumper {
       this.#events.onNote('warn', this.#isAdopted ? text : `${text}: publishes wait`)
     }
     if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
-    this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s`
+    const reason = this.#homes?.error ? ` (${this.#homes.error})` : ''
+    this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
     if (!this.#isAdopted) {
       this.#events.onNote('error', `${this.#noQuorum}. Publishes are refused until it does`)
     }
