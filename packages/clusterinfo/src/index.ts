@@ -19,6 +19,8 @@ export { compareText, httpAddressOf, tcpAddressOf } from './node-info.ts'
 export type { NodeInfo } from './node-info.ts'
 export { nearestDirectory } from './nearest.ts'
 export { nsqdSecretOption, readNsqdSecret } from './nsqd-secret.ts'
+export type { PartitionSummary } from './admin/types.ts'
+export { mergePartitions, partitionsIn, partitionWarnings } from './partitions.ts'
 export { replicationIn } from './replication.ts'
 export type { AdoptedHome, Replication, SilentHome } from './replication.ts'
 export {

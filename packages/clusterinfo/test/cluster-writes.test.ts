@@ -26,7 +26,10 @@ const STATS = {
   ],
 }
 
-const writesTo = ({ asked }: Upstream): string[] => asked.filter((line) => !line.startsWith('GET'))
+const writesTo = ({ asked }: Upstream): string[] =>
+  asked
+    .filter((line) => !line.startsWith('GET'))
+    .map((line) => line.replace(/(request_id)=[^&]+/, '$1'))
 
 interface Small {
   readonly admin: Admin
@@ -80,13 +83,16 @@ void suite('writes', () => {
     await admin.pauseTopic('t')
     await admin.emptyChannel('t', 'c')
     assert.deepEqual(writesTo(nsqd), [
-      'POST /topic/pause?topic=t',
-      'POST /channel/empty?topic=t&channel=c',
+      'POST /topic/pause?topic=t&cluster=true&request_id',
+      'POST /channel/empty?topic=t&channel=c&cluster=true&request_id',
     ])
     assert.deepEqual(writesTo(lookupd), [])
     await admin.deleteChannel('t', 'c')
     assert.deepEqual(writesTo(lookupd), ['POST /channel/delete?topic=t&channel=c'])
-    assert.equal(nsqd.asked.at(-1), 'POST /channel/delete?topic=t&channel=c')
+    assert.equal(
+      writesTo(nsqd).at(-1),
+      'POST /channel/delete?topic=t&channel=c&cluster=true&request_id',
+    )
   })
 
   void test('a refusal names its node and its code', async (t) => {
@@ -168,6 +174,6 @@ void suite('writes', () => {
     await tombstone(cluster, nsqd.address, 't')
     const node = encodeURIComponent(nsqd.address)
     assert.deepEqual(lookupd.asked, [`POST /topic/tombstone?topic=t&node=${node}`])
-    assert.deepEqual(nsqd.asked, ['POST /topic/delete?topic=t'])
+    assert.deepEqual(nsqd.asked, ['POST /topic/delete?topic=t&cluster=false'])
   })
 })

@@ -85,7 +85,7 @@ function numberNamed<Context>({
   form,
 }: Term<Context> & { readonly kind: 'name' }): Run<Context, number> {
   if (name.type === 'number') return name.read
-  if (name.type === 'text') throw new TypeError('a text is no number')
+  if (name.type === 'text') throw new TypeError('a string is not a number')
   const { read, otherwise } = name
   const convert = form === 'moment' ? toMoment : toNumber
   if (otherwise === undefined) return (at) => convert(read(at))

@@ -84,7 +84,18 @@ export interface TopicSummaries {
 export interface TopicDetail {
   readonly topic: TopicSummary
   readonly channels: readonly ChannelSummary[]
+  /** Empty unless the topic is partitioned. */
+  readonly partitions: readonly Partition[]
   readonly sampled_at: number
+}
+
+export interface Partition {
+  readonly partition: number
+  /** `broadcast_address:http_port`; null while no node serves it. */
+  readonly leader: string | null
+  /** Waiting messages, counted once per channel; null unless the leader answered. */
+  readonly depth: number | null
+  readonly oldest_ms: number | null
 }
 
 /** `GET /api/summary/nodes`: every nsqd at the last sample. What a node doesn't report is null. */

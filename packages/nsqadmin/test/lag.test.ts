@@ -62,7 +62,10 @@ class Watched {
   }
 
   get lags(): Lag[] {
-    const detail = topicDetail(this, 'orders')!
+    const detail = topicDetail(
+      { state: this.state, sampledAt: 0, nodes: [], problems: [] },
+      'orders',
+    )!
     return [detail.topic, ...detail.channels].map(({ lag }) => lag)
   }
 }

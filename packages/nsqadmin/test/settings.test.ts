@@ -75,7 +75,9 @@ void suite('settings', () => {
     const { admin, writes, audit } = await ours(t)
     const { json } = await admin.ask(`PUT ${SETTINGS}`, { max_attempts: '5', ttl: null })
     assert.deepEqual([json['message'], (json['results'] as unknown[]).length], ['', 2])
-    assert.deepEqual(writes(), Array(2).fill(`PUT /topic/settings?topic=${TOPIC}`))
+    const [first, ...others] = writes()
+    assert.ok(first!.startsWith(`PUT /topic/settings?topic=${TOPIC}&cluster=true&request_id=`))
+    assert.deepEqual(others, [first])
     const { action, topic, ok, message } = await audit()
     assert.deepEqual(
       [action, topic, ok, message],

@@ -5,6 +5,8 @@ import {
   gossipIn,
   type GossipView,
   type Json,
+  partitionsIn,
+  type PartitionSummary,
   type Replication,
   replicationIn,
   ShapeError,
@@ -62,9 +64,17 @@ export class NodeTopics {
   replication: Replication | undefined
   /** Undefined where it does not gossip. */
   gossip: GossipView | undefined
+  /** For each topic that has settings. */
+  readonly fingerprints = new Map<string, string>()
+  /** For each partitioned topic. */
+  partitions: ReadonlyMap<string, readonly PartitionSummary[]> = new Map()
 
   constructor(cluster: ClusterState) {
     this.#cluster = cluster
+  }
+
+  has(topic: string): boolean {
+    return this.#topics.has(topic)
   }
 
   /**
@@ -76,6 +86,11 @@ export class NodeTopics {
   take(json: Json, now: number): void {
     const topics = listOf(json['topics'])
     for (const topic of topics) checkTopic(topic)
+    this.partitions = new Map(
+      (topics as readonly Json[])
+        .filter((topic) => topic['partitions'] !== undefined)
+        .map((topic) => [topic['topic_name'] as string, partitionsIn(topic)]),
+    )
     this.replication = replicationIn(json)
     this.gossip = gossipIn(json)
     const startTime = typeof json['start_time'] === 'number' ? json['start_time'] : undefined
@@ -87,6 +102,7 @@ export class NodeTopics {
     this.#startTime = startTime
     if (this.#isCounting) this.#answeredAt = now
     const figures = new Figures()
+    this.fingerprints.clear()
     for (const topic of topics) this.#takeTopic(topic as TopicJson, perMessage, figures)
     this.#forgetGone()
     if (!this.#isCounting) figures.keepRates(this.figures)
@@ -105,6 +121,8 @@ export class NodeTopics {
       topic.state = this.#cluster.topic(name)
     }
     topic.round = round
+    const fingerprint = json.settings_fingerprint
+    if (typeof fingerprint === 'string') this.fingerprints.set(name, fingerprint)
     const publish = growth(json.message_count, topic.messages) * perMessage
     if (this.#isCounting) topic.messages = json.message_count
     const { state } = topic
@@ -215,6 +233,7 @@ interface TopicJson {
   readonly message_count: number
   readonly paused: boolean
   readonly replicated?: unknown
+  readonly settings_fingerprint?: unknown
   readonly channels?: readonly ChannelJson[] | null
   readonly e2e_processing_latency?: LatencyJson | null
   readonly lag?: LagJson | null

@@ -16,7 +16,8 @@ import type { Figures } from './figures.ts'
 import type { Sampler } from './sampler.ts'
 import { TopicState } from './cluster-state.ts'
 import { gossipWarnings, nodeGossip } from './gossip-views.ts'
-import { copyWarnings, gossipingNodes, warnings } from './warnings.ts'
+import { partitionsOf } from './topic-agreement.ts'
+import { answeringNodes, copyWarnings, gossipingNodes, warnings } from './warnings.ts'
 
 const TOP_TOPICS = 10
 
@@ -94,9 +95,10 @@ function lagOf({ depth, oldestMs }: Figures, { perSecond }: DepthTrend): Lag {
 
 /** Undefined if no node had the topic at the last sample. */
 export function topicDetail(
-  { state, sampledAt }: Pick<Sampler, 'state' | 'sampledAt'>,
+  sampler: Pick<Sampler, 'state' | 'sampledAt' | 'nodes' | 'problems'>,
   name: string,
 ): TopicDetail | undefined {
+  const { state, sampledAt } = sampler
   const topic = state.topics.get(name)
   if (topic === undefined) return undefined
   const channels = [...topic.channels.values()]
@@ -106,6 +108,14 @@ export function topicDetail(
       channel: channel.name,
       ...queueSummary(channel.shown, channel.trend),
     })),
+    partitions: partitionsOf(answeringNodes(sampler), name).map(
+      ({ partition, leader, depth, oldestMs }) => ({
+        partition,
+        leader,
+        depth,
+        oldest_ms: oldestMs,
+      }),
+    ),
     sampled_at: sampledAt,
   }
 }

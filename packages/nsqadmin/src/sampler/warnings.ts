@@ -6,6 +6,7 @@ import type { Warning } from '../api.ts'
 import { gossipWarnings, type GossipingNode } from './gossip-views.ts'
 import { replicationWarnings } from './replication-warnings.ts'
 import type { Sampler } from './sampler.ts'
+import { partitionProblems, settingsWarnings } from './topic-agreement.ts'
 
 const MAX_WARNINGS = 50
 /** How many channels with the same problem are named. */
@@ -22,35 +23,34 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
     found.push({ level: 'error', text: `${kind} ${node} can't be read: ${error}`, ...link })
   }
   found.push(...copyWarnings(sampler), ...gossipWarnings(gossipingNodes(sampler)))
+  const answering = answeringNodes(sampler)
+  found.push(...partitionProblems(answering).slice(0, MAX_ALIKE))
+  found.push(...settingsWarnings(answering).slice(0, MAX_ALIKE))
   found.push(...nodeWarnings(sampler), ...queueWarnings(sampler))
   return found.slice(0, MAX_WARNINGS)
 }
 
-/** What to know of replicated topics, and of dead nodes that had some. */
-export function copyWarnings({
+/** The nodes that answered the last sample. */
+export function answeringNodes({
   nodes,
   problems,
-  state,
-}: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
+}: Pick<Sampler, 'nodes' | 'problems'>): Sampler['nodes'] {
   const silent = new Set(problems.map(({ node }) => node))
-  const answering = nodes
-    .filter(({ address }) => !silent.has(address))
-    .map(({ address, topics: { replication, vitals } }) => {
-      const upMs = state.endedAt - (vitals.startTime ?? 0) * 1_000
-      return { address, replication, upMs }
-    })
+  return nodes.filter(({ address }) => !silent.has(address))
+}
+
+/** What to know of replicated topics, and of dead nodes that had some. */
+export function copyWarnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
+  const answering = answeringNodes(sampler).map(({ address, topics: { replication, vitals } }) => {
+    const upMs = sampler.state.endedAt - (vitals.startTime ?? 0) * 1_000
+    return { address, replication, upMs }
+  })
   return replicationWarnings(answering).slice(0, MAX_WARNINGS)
 }
 
 /** The nodes that answered the last sample, with what they think of the others. */
-export function gossipingNodes({
-  nodes,
-  problems,
-}: Pick<Sampler, 'nodes' | 'problems'>): GossipingNode[] {
-  const silent = new Set(problems.map(({ node }) => node))
-  return nodes
-    .filter(({ address }) => !silent.has(address))
-    .map(({ address, topics }) => ({ address, gossip: topics.gossip }))
+export function gossipingNodes(sampler: Pick<Sampler, 'nodes' | 'problems'>): GossipingNode[] {
+  return answeringNodes(sampler).map(({ address, topics }) => ({ address, gossip: topics.gossip }))
 }
 
 function nodeWarnings({ nodes }: Pick<Sampler, 'nodes'>): Warning[] {

@@ -81,7 +81,7 @@ export function Shell({ children }: { readonly children: ReactNode }) {
 
 function RefreshChoice() {
   const { seconds, choose, isConnected } = useRefresh()
-  const state = isConnected ? 'Live: the server tells of new samples' : 'Asks by itself'
+  const state = isConnected ? 'Live: the server pushes updates' : 'Polling'
   return (
     <>
       <span

@@ -11,7 +11,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   NODE_NOT_FOUND: 'There is no such node.',
   NOT_SUPPORTED: "No nsqd of this topic can do that: they are NSQ's own.",
   INVALID_ARG_WHERE: 'Write where the value is and what it must be, such as json:/customer/id=c7.',
-  INVALID_PLACE: 'That is no place to begin. Write a span such as 90m, 2h or 7d.',
+  INVALID_PLACE: 'Invalid position. Write a duration such as 90m, 2h or 7d.',
   INVALID_SETTING: 'It refuses the value: perhaps retry waits longer than its --max-req-timeout.',
   CHANNEL_FULL: "That is more than the channel's max_depth allows. Set max_depth=0 for it first.",
   MESSAGE_EMPTY: 'A message must have a body.',

@@ -22,6 +22,7 @@ import {
 import { useFeatures } from '../components/features.tsx'
 import { hostColumn } from '../components/host-column.tsx'
 import { Page, Section } from '../components/page.tsx'
+import { Partitions } from '../components/partitions.tsx'
 import { Peek, useHasPeek } from '../components/peek.tsx'
 import { PublishForm } from '../components/publish-form.tsx'
 import { QueueActions } from '../components/queue-actions.tsx'
@@ -141,6 +142,7 @@ function TopicTables({ topic, answer, at }: TopicTablesProps) {
         summary={detail?.topic}
       />
       <Charts of={{ topic }} />
+      <Partitions partitions={detail?.partitions} />
       <Section title="Topic Message Queue">
         {nodes.length === 0 ? (
           <Notice>
