@@ -254,7 +254,9 @@ void test('isRestartOf decides whether the new node at the address of a seed is 
   const warnings: string[] = []
   list.on('warn', (text) => warnings.push(text))
   await list.join([seed.address])
+  await until('the seed has merged', () => seed.members().length === 2)
   await seed[Symbol.asyncDispose]()
+  await until('the seed has left', () => list.members().length === 1)
 
   const stranger = await start(t, { bind, meta: () => Buffer.from('staging') })
   await until('it is refused', () => warnings.some((text) => text.startsWith('not rejoining')))
