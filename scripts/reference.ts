@@ -40,7 +40,12 @@ function settingsText(): string {
         '`*` matches any characters, and a pattern must match the whole name. The last matching entry wins, and an override on the topic ' +
         'or channel wins over all entries. Names that end in `.dead` match only patterns that end in `.dead`.',
       '```toml\n[[topics]]\nmatch = "orders.*"\nmax_depth = "20GB"\n```',
-      'Entries are read at every start. If nsqd starts without the entry that set `retain_for`, it deletes that history.',
+      'Entries are read at every start. If the entry that set `retain_for` is gone, nsqd keeps it as an override and logs how to delete the history.',
+      '## In a cluster',
+      'With `--replicate-to`, `tsq` and the web UI write the settings, channels and pauses of replicated topics to the **catalog** in NATS. ' +
+        'It reaches every node, also one that is down or joins later, and replaces earlier overrides of the same setting. ' +
+        'The HTTP routes, and `tsq` with `--nsqd-http-address`, change single nodes unless given `cluster=true` or `--whole-cluster`. ' +
+        'Without replication, nsqadmin warns when nodes disagree.',
       '## Over HTTP',
       '`GET /topic/settings?topic=orders` returns the effective settings (`settings`), the overrides of the topic (`own`) and of its ' +
         'channels (`channels`), and the source of the other values (`from`). Add `&channel=billing` for one channel. `PUT` takes a JSON object such as ' +

@@ -191,6 +191,12 @@ tests:
         values: 2x20
       - series: nsqd_replication_without_copy_bytes{instance="a"}
         values: 2048x20
+      - series: nsqd_partition_has_leader{instance="a",job="nsqd",topic="t",partition="0"}
+        values: 0x20
+      - series: nsqd_partition_has_leader{instance="a",job="nsqd",topic="t",partition="1"}
+        values: 0x20
+      - series: nsqd_partition_has_leader{instance="b",job="nsqd",topic="t",partition="1"}
+        values: 1x20
       - series: nsqd_replication_silent_homes{instance="a",job="nsqd"}
         values: 1x20
       - series: nsqd_replication_silent_homes{instance="b",job="nsqd"}
@@ -212,6 +218,12 @@ tests:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations:
               summary: 'only two of three NATS servers hold the messages of nsqd b: the next failure stops publishing'
+      - eval_time: 3m
+        alertname: NsqdPartitionWithoutLeader
+        exp_alerts:
+          - exp_labels: { severity: critical, job: nsqd, topic: t, partition: '0' }
+            exp_annotations:
+              summary: 'partition 0 of t has no leader: it takes no publishes and delivers nothing'
       - eval_time: 17m
         alertname: NsqdWithoutCopy
         exp_alerts:

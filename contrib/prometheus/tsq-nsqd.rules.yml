@@ -114,6 +114,15 @@ groups:
             only two of three NATS servers hold the messages of nsqd {{ $labels.instance }}: the next failure stops
             publishing
 
+      - alert: NsqdPartitionWithoutLeader
+        expr: max by (job, topic, partition) (nsqd_partition_has_leader) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            partition {{ $labels.partition }} of {{ $labels.topic }} has no leader: it takes no publishes and delivers
+            nothing
+
       - alert: NsqdWithoutCopy
         expr: nsqd_replication_without_copy_bytes > 0 and delta(nsqd_replication_without_copy_bytes[10m]) >= 0
         for: 5m

@@ -60,6 +60,10 @@ export class ReplicatedCluster implements AsyncDisposable {
     return this.#side!.homes
   }
 
+  get lookupdAddress(): string {
+    return this.#lookupd!.httpAddress
+  }
+
   get addresses(): string[] {
     return this.nodes.map(({ address }) => address)
   }

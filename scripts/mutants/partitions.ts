@@ -21,12 +21,13 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     'if (this.#writingSinceMs === undefined)\n            void this.#write();',
     'void this.#write();',
   ),
-  simulated(
-    'confirms a duplicate before its original',
-    `${CLUSTER}/forwarding/append.js`,
-    'if (from < (awaited.get(part) ?? Infinity))',
-    'if (from >= next && from < (awaited.get(part) ?? Infinity))',
-  ),
+  {
+    name: 'partitions: confirms a duplicate before its original',
+    file: `${CLUSTER}/forwarding/append.js`,
+    text: 'if (from < (awaited.get(part) ?? Infinity))',
+    replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
+    caughtBy: 'partition scenarios',
+  },
   simulated(
     'continues from an outdated copy',
     `${CLUSTER}/shards/local-copy.js`,

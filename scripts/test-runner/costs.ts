@@ -21,6 +21,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/clients/dead-letters': 20,
   'interop/clients/order': 25,
   'interop/clients/upgrades': 80,
+  'interop/deploy/running': 55,
   'interop/differential/differential': 110,
   'interop/install/node-versions': 10,
   'interop/memberlist/memberlist': 60,
@@ -32,7 +33,11 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/replication/full': 40,
   'interop/replication/nats': 35,
   'interop/replication/page': 30,
+  'interop/replication/partitions': 20,
+  'interop/replication/partitions-guide': 25,
   'interop/replication/rows': 75,
+  'interop/replication/secrets': 20,
+  'interop/replication/secured': 20,
   'interop/sniffer/recording': 30,
   'interop/tools/our-tools': 60,
   'interop/tools/tools-beside': 35,
@@ -88,7 +93,7 @@ export const SLOW: Readonly<Record<string, number>> = {
 const BUSY = /^interop\/(differential|replication\/rows)/
 /** These mostly wait for timeouts and elections. */
 const WAITING =
-  /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup|replication\/(drill|nats|page))/
+  /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup|replication\/(drill|nats|page|partitions|secrets|secured))/
 
 export function costOf(name: string): Cost {
   const seconds = SLOW[name] ?? 1

@@ -165,6 +165,15 @@ test('nothing is accepted or delivered without a quorum', async () => {
   assert.deepEqual(await consume(cluster, 30_000), [0])
 })
 
+test('a duplicate is not acknowledged before its original has a quorum', async () => {
+  const cluster = await partitioned(1)
+  const { timeline, nats } = cluster
+  await publish(cluster, 0, 1)
+  nats.noQuorumUntilMs = timeline.now + 40_000
+  const answers = cluster.listening.map((node) => send(node, 1))
+  assert.deepEqual(await timeline.wait(Promise.all(answers)), [false, false, false])
+})
+
 test('the nodes restore a catalog that NATS has lost', async () => {
   const cluster = await partitioned(2)
   await publish(cluster, 0, 5)
