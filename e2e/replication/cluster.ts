@@ -1,5 +1,5 @@
 import { silentLogger } from '@tsq/daemon'
-import { connectHomes, type NatsHomes } from '@tsq/nsqd/nats'
+import { connectNats, type NatsLink } from '@tsq/nsqd/nats'
 import { NatsCluster, TempFolder } from '@tsq/testing'
 
 import { ClusterDaemon } from '../cluster/cluster-daemon.ts'
@@ -15,7 +15,7 @@ export class ReplicatedCluster implements AsyncDisposable {
   readonly nodes: ReplicatedNode[] = []
   readonly #folder = new TempFolder('replication')
   #lookupd: ClusterDaemon | undefined
-  #side: NatsHomes | undefined
+  #side: NatsLink | undefined
 
   static async start(adoptAfterS: number): Promise<ReplicatedCluster> {
     const cluster = new ReplicatedCluster(await NatsCluster.start(await natsProgram()))
@@ -36,7 +36,7 @@ export class ReplicatedCluster implements AsyncDisposable {
         if (outcome.status === 'rejected') throw outcome.reason
         cluster.nodes.push(outcome.value)
       }
-      cluster.#side = await connectHomes({
+      cluster.#side = await connectNats({
         servers: cluster.nats.urls,
         credentials: '',
         tls: {},
@@ -56,8 +56,8 @@ export class ReplicatedCluster implements AsyncDisposable {
   }
 
   /** The homes of all nodes, for what is done to them behind the nodes' backs. */
-  get homes(): NatsHomes['homes'] {
-    return this.#side!.homes
+  get replicaStreams(): NatsLink['replicaStreams'] {
+    return this.#side!.replicaStreams
   }
 
   get lookupdAddress(): string {

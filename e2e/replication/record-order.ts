@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { NatsHomes } from '@tsq/nsqd/nats'
+import type { NatsLink } from '@tsq/nsqd/nats'
 import { batchesIn } from '@tsq/nsqd/testing'
 
 const LOOK_MS = 500
@@ -14,7 +14,7 @@ export class RecordOrder {
   readonly home: string
   /** Records read so far. */
   count = 0
-  readonly #homes: NatsHomes['homes']
+  readonly #replicaStreams: NatsLink['replicaStreams']
   #next = 1
   /** The end of each topic, by its epoch. */
   readonly #ends = new Map<number, number>()
@@ -22,8 +22,8 @@ export class RecordOrder {
   readonly #stop = new AbortController()
   readonly #reading: Promise<void>
 
-  constructor(homes: NatsHomes['homes'], home: string) {
-    this.#homes = homes
+  constructor(replicaStreams: NatsLink['replicaStreams'], home: string) {
+    this.#replicaStreams = replicaStreams
     this.home = home
     this.#reading = this.#run()
   }
@@ -50,7 +50,7 @@ export class RecordOrder {
   }
 
   async #readOn(): Promise<void> {
-    const records = await this.#homes.read(this.home, this.#next)
+    const records = await this.#replicaStreams.read(this.home, this.#next)
     const first = records[0]?.number ?? this.#next
     if (first > this.#next) {
       if (!(await this.#isPurged(first)))
@@ -62,7 +62,7 @@ export class RecordOrder {
   }
 
   async #isPurged(end: number): Promise<boolean> {
-    const view = (await this.#homes.list()).find(({ home }) => home === this.home)
+    const view = (await this.#replicaStreams.list()).find(({ home }) => home === this.home)
     return view !== undefined && view.first >= end
   }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { silentLogger } from '@tsq/daemon'
-import { connectHomes, type NatsHomes, type NatsOptions } from '@tsq/nsqd/nats'
+import { connectNats, type NatsLink, type NatsOptions } from '@tsq/nsqd/nats'
 import { makeCertificates, NatsCluster, TempFolder, until } from '@tsq/testing'
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
@@ -19,8 +19,8 @@ function record(kind: number, bytes = 100): Buffer {
   return Buffer.alloc(bytes, kind)
 }
 
-function connect(nats: NatsCluster, options: Partial<NatsOptions> = {}): Promise<NatsHomes> {
-  return connectHomes({
+function connect(nats: NatsCluster, options: Partial<NatsOptions> = {}): Promise<NatsLink> {
+  return connectNats({
     servers: nats.urls,
     credentials: '',
     tls: {},
@@ -32,7 +32,7 @@ function connect(nats: NatsCluster, options: Partial<NatsOptions> = {}): Promise
 }
 
 /** Makes a home with one copy in memory, which is faster. */
-function createSmall(connection: NatsHomes, home: string): Promise<Buffer> {
+function createSmall(connection: NatsLink, home: string): Promise<Buffer> {
   const config = { name: `TSQ_${home}`, subjects: [`tsq.home.${home}`], storage: 'memory' }
   return connection.request(`$JS.API.STREAM.CREATE.TSQ_${home}`, JSON.stringify(config))
 }
@@ -42,24 +42,24 @@ test('homes on a NATS cluster', async (t) => {
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
   await using connection = await connect(nats)
-  const { homes } = connection
+  const { replicaStreams } = connection
 
   await t.test('a home is made once, and belongs to the data path that made it', async () => {
-    assert.deepEqual(await homes.list(), [])
-    await homes.create('17_made', 17, 'key')
-    await homes.create('17_made', 17, 'key')
-    await assert.rejects(homes.create('17_made', 17, 'another'), /already in use/)
+    assert.deepEqual(await replicaStreams.list(), [])
+    await replicaStreams.create('17_made', 17, 'key')
+    await replicaStreams.create('17_made', 17, 'key')
+    await assert.rejects(replicaStreams.create('17_made', 17, 'another'), /already in use/)
     const view = { home: '17_made', nodeId: 17, key: 'key', first: 1, last: 0, bytes: 0 }
-    assert.deepEqual(await homes.list(), [{ ...view, isWhole: true, isLed: true }])
-    await homes.delete('17_made')
-    await homes.delete('17_made')
-    assert.deepEqual(await homes.list(), [])
+    assert.deepEqual(await replicaStreams.list(), [{ ...view, isWhole: true, isLed: true }])
+    await replicaStreams.delete('17_made')
+    await replicaStreams.delete('17_made')
+    assert.deepEqual(await replicaStreams.list(), [])
   })
 
   await t.test('clusters with different names do not see each other', async () => {
     await using eu = await connect(nats, { clusterName: 'eu' })
     await using euTest = await connect(nats, { clusterName: 'eu_1' })
-    const clusters = [homes, eu.homes, euTest.homes]
+    const clusters = [replicaStreams, eu.replicaStreams, euTest.replicaStreams]
     for (const [i, cluster] of clusters.entries()) {
       await cluster.create('1_same', 1, `key${i}`)
       assert.equal(await cluster.stream('1_same').append(record(OWNER, 100 + i), 0), 1)
@@ -75,8 +75,8 @@ test('homes on a NATS cluster', async (t) => {
   })
 
   await t.test('a record is taken only right behind the last one', async () => {
-    await homes.create('1_place', 1, 'key')
-    const stream = homes.stream('1_place')
+    await replicaStreams.create('1_place', 1, 'key')
+    const stream = replicaStreams.stream('1_place')
     assert.equal(await stream.append(record(OWNER), 0), 1)
     assert.equal(await stream.append(record(BATCH), 0), undefined)
     assert.equal(await stream.append(record(BATCH), 2), undefined)
@@ -86,28 +86,31 @@ test('homes on a NATS cluster', async (t) => {
   })
 
   await t.test('the last owner is found, whatever came since', async () => {
-    await homes.create('1_owner', 1, 'key')
-    assert.equal(await homes.lastOwner('1_owner'), undefined)
-    const stream = homes.stream('1_owner')
+    await replicaStreams.create('1_owner', 1, 'key')
+    assert.equal(await replicaStreams.lastOwner('1_owner'), undefined)
+    const stream = replicaStreams.stream('1_owner')
     await stream.append(record(OWNER), 0)
     await stream.append(record(OWNER, 200), 1)
     await stream.append(record(BATCH), 2)
     await stream.append(Buffer.alloc(HEADER_BYTES), 3)
-    assert.deepEqual(await homes.lastOwner('1_owner'), { number: 2, record: record(OWNER, 200) })
+    assert.deepEqual(await replicaStreams.lastOwner('1_owner'), {
+      number: 2,
+      record: record(OWNER, 200),
+    })
   })
 
   await t.test(
     'records of the largest size are read in pieces, until they are purged',
     async () => {
-      await homes.create('1_large', 1, 'key')
-      const stream = homes.stream('1_large')
+      await replicaStreams.create('1_large', 1, 'key')
+      const stream = replicaStreams.stream('1_large')
       const bytes = connection.maxRecordBytes
       assert.equal(bytes, MIB - 1024)
       for (let last = 0; last < 40; last++) await stream.append(record(last, bytes), last)
       assert.deepEqual(await stream.firstFrom(7), { number: 7, record: record(6, bytes) })
       const read = []
       for (let pieces = 1; read.length < 40; pieces++) {
-        const piece = await homes.read('1_large', read.length + 1)
+        const piece = await replicaStreams.read('1_large', read.length + 1)
         assert.ok(piece.length > 0 && piece.length < 20, `${piece.length} records`)
         assert.ok(pieces <= 3)
         read.push(...piece)
@@ -116,29 +119,29 @@ test('homes on a NATS cluster', async (t) => {
         assert.equal(number, i + 1)
         assert.ok(found.equals(record(i, bytes)))
       })
-      assert.deepEqual(await homes.read('1_large', 41), [])
-      await homes.purge('1_large', 40)
+      assert.deepEqual(await replicaStreams.read('1_large', 41), [])
+      await replicaStreams.purge('1_large', 40)
       assert.deepEqual(
-        (await homes.read('1_large', 1)).map(({ number }) => number),
+        (await replicaStreams.read('1_large', 1)).map(({ number }) => number),
         [40],
       )
       assert.equal((await stream.firstFrom(7))?.number, 40)
-      const view = (await homes.list()).find(({ home }) => home === '1_large')
+      const view = (await replicaStreams.list()).find(({ home }) => home === '1_large')
       assert.ok(view !== undefined && view.first === 40 && view.last === 40 && view.bytes < 2 * MIB)
     },
   )
 
   await t.test('a home that was deleted takes nothing, and has no records', async () => {
-    await homes.create('1_deleted', 1, 'key')
-    await homes.delete('1_deleted')
-    await assert.rejects(homes.stream('1_deleted').append(record(OWNER), 0))
-    await assert.rejects(homes.read('1_deleted', 1))
-    await assert.rejects(homes.lastOwner('1_deleted'), /stream not found/)
+    await replicaStreams.create('1_deleted', 1, 'key')
+    await replicaStreams.delete('1_deleted')
+    await assert.rejects(replicaStreams.stream('1_deleted').append(record(OWNER), 0))
+    await assert.rejects(replicaStreams.read('1_deleted', 1))
+    await assert.rejects(replicaStreams.lastOwner('1_deleted'), /stream not found/)
   })
 
   await t.test('a home is written again once another server leads it', async () => {
-    await homes.create('1_killed', 1, 'key')
-    const stream = homes.stream('1_killed')
+    await replicaStreams.create('1_killed', 1, 'key')
+    const stream = replicaStreams.stream('1_killed')
     await stream.append(record(OWNER), 0)
     const leader = await nats.leaderOf('TSQ_1_killed')
     assert.ok(leader)
@@ -154,18 +157,18 @@ test('homes on a NATS cluster', async (t) => {
     }
     await until('the record is taken', isWritten, { everyMs: 100 })
     await nats.start()
-    assert.equal((await homes.read('1_killed', 1)).length, 2)
+    assert.equal((await replicaStreams.read('1_killed', 1)).length, 2)
   })
 
   await t.test('a server that is paused is left, even if it takes no bytes', async () => {
     // The others take a while to notice that the one before is back.
     const isMade = (): Promise<boolean> =>
-      homes.create('1_paused', 1, 'key').then(
+      replicaStreams.create('1_paused', 1, 'key').then(
         () => true,
         () => false,
       )
     await until('a home can be made', isMade, { everyMs: 100 })
-    const stream = homes.stream('1_paused')
+    const stream = replicaStreams.stream('1_paused')
     const left = nats.servers.find(({ url }) => url === connection.server)
     assert.ok(left)
     left.pause()
@@ -184,23 +187,23 @@ test('homes on a NATS cluster', async (t) => {
   })
 
   await t.test('all homes are listed, however many there are', async () => {
-    const before = (await homes.list()).length
+    const before = (await replicaStreams.list()).length
     const made = Array.from({ length: 300 }, (_, i) => `${i}_many`)
     await Promise.all(made.map((home) => createSmall(connection, home)))
-    const listed = await homes.list()
+    const listed = await replicaStreams.list()
     assert.equal(listed.length, before + made.length)
     assert.equal(new Set(listed.map(({ home }) => home)).size, listed.length)
-    await Promise.all(made.map((home) => homes.delete(home)))
+    await Promise.all(made.map((home) => replicaStreams.delete(home)))
   })
 
   await t.test('without a quorum nothing is written, and all is there again after it', async () => {
-    await homes.create('23_alone', 23, 'key')
+    await replicaStreams.create('23_alone', 23, 'key')
     const [, second, third] = nats.servers
     await second!.kill()
     await third!.kill()
-    await assert.rejects(homes.stream('23_alone').append(record(OWNER), 0))
+    await assert.rejects(replicaStreams.stream('23_alone').append(record(OWNER), 0))
     const isLed = async (): Promise<boolean> => {
-      const views = await homes.list().catch(() => [])
+      const views = await replicaStreams.list().catch(() => [])
       return views.some((view) => view.home === '23_alone' && view.isLed)
     }
     // A leader needs some seconds to notice that it is alone.
@@ -217,9 +220,9 @@ test('a server that returns with an empty disk gets its copies back', async (t) 
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
   await using connection = await connect(nats)
-  const { homes } = connection
-  await homes.create('1_replaced', 1, 'key')
-  const stream = homes.stream('1_replaced')
+  const { replicaStreams } = connection
+  await replicaStreams.create('1_replaced', 1, 'key')
+  const stream = replicaStreams.stream('1_replaced')
   for (let last = 0; last < 20; last++) await stream.append(record(last, MIB / 2), last)
   const lost = nats.servers.find(({ url }) => url !== connection.server)!
   await lost.lose()
@@ -242,14 +245,14 @@ test('with TLS, and credentials that allow no more than tsq needs', async (t) =>
   const trusted = { ca: readFileSync(ca) }
 
   await using connection = await connect(nats, { servers, credentials: file, tls: trusted })
-  const { homes } = connection
-  await homes.create('1_secret', 1, 'key')
-  assert.equal(await homes.stream('1_secret').append(record(OWNER), 0), 1)
-  assert.equal((await homes.read('1_secret', 1)).length, 1)
-  assert.equal((await homes.lastOwner('1_secret'))?.number, 1)
-  await homes.purge('1_secret', 1)
-  assert.equal((await homes.list()).length, 1)
-  await homes.delete('1_secret')
+  const { replicaStreams } = connection
+  await replicaStreams.create('1_secret', 1, 'key')
+  assert.equal(await replicaStreams.stream('1_secret').append(record(OWNER), 0), 1)
+  assert.equal((await replicaStreams.read('1_secret', 1)).length, 1)
+  assert.equal((await replicaStreams.lastOwner('1_secret'))?.number, 1)
+  await replicaStreams.purge('1_secret', 1)
+  assert.equal((await replicaStreams.list()).length, 1)
+  await replicaStreams.delete('1_secret')
 })
 
 test('servers that sync now and then are refused, if they can be asked', async (t) => {

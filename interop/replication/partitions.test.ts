@@ -70,8 +70,12 @@ test('the catalog and partitioned topics', async (t) => {
     return JSON.parse(text).settings?.[name]
   }
 
+  const setAttempts = (value: number | null) =>
+    http(2, 'PUT', '/topic/settings?topic=orders', JSON.stringify({ max_attempts: value }))
+  const attempts = () => Promise.all([1, 2].map((id) => settingOf(id, 'orders', 'max_attempts')))
+
   /** Connects to every node, and finishes what `isGood`. */
-  async function consume(channel: string, isGood = (_: Frame) => true) {
+  async function consume(channel: string, isGood: (frame: Frame) => boolean = () => true) {
     const got: Frame[] = []
     const own: Client[] = []
     for (const { tcpAddress } of nodes.values()) {
@@ -132,17 +136,14 @@ test('the catalog and partitioned topics', async (t) => {
   await t.test(
     "a node's own setting wins until it is removed or the cluster sets it again",
     async () => {
-      const set = (value: number | null) =>
-        http(2, 'PUT', '/topic/settings?topic=orders', JSON.stringify({ max_attempts: value }))
-      const values = () => Promise.all([1, 2].map((id) => settingOf(id, 'orders', 'max_attempts')))
-      await set(1)
+      await setAttempts(1)
       await withAdmin((admin) => admin.setTopicSettings('orders', { retain_for: '1h' }))
-      assert.deepEqual(await values(), [3, 1])
-      await set(null)
-      assert.deepEqual(await values(), [3, 3])
-      await set(1)
+      assert.deepEqual(await attempts(), [3, 1])
+      await setAttempts(null)
+      assert.deepEqual(await attempts(), [3, 3])
+      await setAttempts(1)
       await withAdmin((admin) => admin.setTopicSettings('orders', { max_attempts: 3 }))
-      assert.deepEqual(await values(), [3, 3])
+      assert.deepEqual(await attempts(), [3, 3])
     },
   )
 

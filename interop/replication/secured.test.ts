@@ -8,7 +8,7 @@ import { nkeys } from '@nats-io/transport-node'
 import { Consumer } from '@tsq/client'
 import { createLogger, silentLogger } from '@tsq/daemon'
 import { backUp, Nsqd, type NsqdOptions, restoreBackup } from '@tsq/nsqd'
-import { connectHomes, type NatsOptions } from '@tsq/nsqd/nats'
+import { connectNats, type NatsOptions } from '@tsq/nsqd/nats'
 import { makeCertificates, NatsCluster, TempFolder, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'
@@ -90,7 +90,7 @@ async function tryToConnect(
     if (isSilent || !/timeout|no answer/.test(reason)) failed.abort(reason)
   }
   try {
-    await (await connectHomes({ ...base, signal: failed.signal, onFailure, ...options })).close()
+    await (await connectNats({ ...base, signal: failed.signal, onFailure, ...options })).close()
     return 'connected'
   } catch (error) {
     return String(failed.signal.reason ?? error)
@@ -263,17 +263,17 @@ accounts {
         name: 'test',
         logger: silentLogger(),
       }
-      await using wrong = await connectHomes({ ...options, domain: 'typo' })
-      await assert.rejects(wrong.homes.list(), /check --replicate-domain/)
+      await using wrong = await connectNats({ ...options, domain: 'typo' })
+      await assert.rejects(wrong.replicaStreams.list(), /check --replicate-domain/)
       await using node = await startReady({
         replicateTo: `nats://${leaf.address}`,
         replicateDomain: 'hub',
         clusterName: 'leaf',
       })
       assert.equal(await node.ask('/pub?topic=orders', 'through the leaf'), '200 OK')
-      await using reader = await connectHomes({ ...options, domain: 'hub', clusterName: 'leaf' })
+      await using reader = await connectNats({ ...options, domain: 'hub', clusterName: 'leaf' })
       const isReadable = async (): Promise<boolean> =>
-        (await reader.homes.read(node.nsqd.replication!.home!, 1)).some(({ record }) =>
+        (await reader.replicaStreams.read(node.nsqd.replication!.home!, 1)).some(({ record }) =>
           record.includes('through the leaf'),
         )
       await until('the message can be read', isReadable, WAIT)

@@ -105,7 +105,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lets two nodes own one home',
-    file: 'nsqd/dist/src/replication/home/chain.js',
+    file: 'nsqd/dist/src/replication/stream/chain.js',
     text: 'if (found.number !== place || !isSameRecord(found.record, record))',
     replacement: 'if (false)',
   },

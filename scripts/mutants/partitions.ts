@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CLUSTER = 'nsqd/dist/src/cluster'
-const STREAM = 'nsqd/dist/src/replication/home'
+const STREAM = 'nsqd/dist/src/replication/stream'
 
 function simulated(name: string, file: string, text: string, replacement: string): Mutant {
   return { name: `partitions: ${name}`, file, text, replacement, caughtBy: 'partition simulation' }
@@ -17,7 +17,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   simulated(
     'has two records in flight',
-    `${STREAM}/home.js`,
+    `${STREAM}/writer.js`,
     'if (this.#writingSinceMs === undefined)\n            void this.#write();',
     'void this.#write();',
   ),
@@ -66,7 +66,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   simulated(
     'times the lease from the response',
-    `${STREAM}/home.js`,
+    `${STREAM}/writer.js`,
     'this.lastConfirmedMs = this.#writingSinceMs;',
     'this.lastConfirmedMs = now;',
   ),

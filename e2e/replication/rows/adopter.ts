@@ -76,7 +76,7 @@ async function isAt(
   step: (typeof STEPS)[number],
 ): Promise<boolean> {
   const { output } = node.daemon
-  if (step === 'given up') return output.includes(`adopting its home ${home}`)
+  if (step === 'given up') return output.includes(`adopting its replica stream ${home}`)
   if (step === 'served') return output.includes(`adopted ${home}:`)
   return (await node.replication())?.adopted.some((one) => one.home === home) ?? false
 }

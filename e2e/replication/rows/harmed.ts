@@ -21,10 +21,10 @@ async function run({ rounds, megabytes, adoptAfterS, random, note }: RowOptions)
     for (let round = 1; round <= rounds; round++) {
       const home = (await node!.replication())?.home ?? ''
       const isDeleted = round % 2 === 1
-      if (isDeleted) await cluster.homes.delete(home)
+      if (isDeleted) await cluster.replicaStreams.delete(home)
       else {
-        const view = (await cluster.homes.list()).find((one) => one.home === home)
-        await cluster.homes.purge(home, random.between(view!.first + 1, view!.last))
+        const view = (await cluster.replicaStreams.list()).find((one) => one.home === home)
+        await cluster.replicaStreams.purge(home, random.between(view!.first + 1, view!.last))
       }
       const statedMs = await timeUntil('all has a copy again', PATIENCE_MS, async () => {
         const now = await node!.replication()

@@ -23,9 +23,11 @@ const WAYS: readonly {
 async function run(options: RowOptions): Promise<Result> {
   const { rounds, random } = options
   return onStage(options, async (stage) => {
-    const { nats, nodes, homes } = stage.cluster
+    const { nats, nodes, replicaStreams } = stage.cluster
     const orders = await Promise.all(
-      nodes.map(async (node) => new RecordOrder(homes, (await node.replication())?.home ?? '')),
+      nodes.map(
+        async (node) => new RecordOrder(replicaStreams, (await node.replication())?.home ?? ''),
+      ),
     )
     let slowestMs = 0
     let late = 0

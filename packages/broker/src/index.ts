@@ -81,7 +81,7 @@ export {
   writeBatchHeader,
 } from './log/batch.ts'
 export type { Batched, BatchHeader } from './log/batch.ts'
-export { GatheredLog } from './gathered/gathered-log.ts'
+export { RestoredLog } from './restored/restored-log.ts'
 export { TimeSlicer } from './time-slicer.ts'
 export { batchesBetween, cutBatch } from './log/cut-batches.ts'
 export { draftContext, openDraftLog } from './log/draft-log.ts'

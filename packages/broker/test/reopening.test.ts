@@ -182,10 +182,10 @@ test('the numbers that are skipped after a kill are owed to nobody', () => {
   first.advance(2_000)
   const { t } = first.afterKill()
   assert.ok(t.endSequence > 1_000)
-  assert.equal(t.own.owes(1, t.endSequence), false)
+  assert.equal(t.own.hasPending(1, t.endSequence), false)
   t.intake.publish(Buffer.from('m4'), 0, 2, 0)
   t.own.commit()
-  assert.equal(t.own.owes(1, t.endSequence), true)
+  assert.equal(t.own.hasPending(1, t.endSequence), true)
 })
 
 test('what was finished shortly before a kill is not told as lost, though nothing else is in the log', () => {

@@ -28,10 +28,12 @@ export function partitionsIn(topic: Json): PartitionSummary[] {
   })
 }
 
+function weight({ depth, leader }: PartitionSummary): number {
+  return Number(depth !== null) + Number(leader !== null)
+}
+
 /** Prefers what each partition's leader reports. */
 export function mergePartitions(reports: readonly PartitionSummary[]): PartitionSummary[] {
-  const weight = ({ depth, leader }: PartitionSummary): number =>
-    Number(depth !== null) + Number(leader !== null)
   const best = new Map<number, PartitionSummary>()
   for (const report of reports.toSorted((a, b) => weight(a) - weight(b))) {
     best.set(report.partition, report)

@@ -103,7 +103,7 @@ export class Past {
   }
 
   /** Whether a message of the range, end exclusive, is owed to a lasting channel, or to the first one to come. */
-  owes(from: number, to: number): boolean {
+  hasPending(from: number, to: number): boolean {
     const { channels, log } = this.#topic
     const past = this.#end
     // Not just whether `to` is above: after an unclean stop millions of numbers are skipped.

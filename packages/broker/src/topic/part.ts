@@ -395,9 +395,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. A shard also owes its history. */
-  owes(from: number, to: number): boolean {
+  hasPending(from: number, to: number): boolean {
     return (
-      (this.leadership !== undefined && this.past.retains(from, to)) || this.past.owes(from, to)
+      (this.leadership !== undefined && this.past.retains(from, to)) ||
+      this.past.hasPending(from, to)
     )
   }
 

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { type Broker, type Place, PublishFailure } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { HomeWorld } from '../replication/home/owned-home.ts'
+import type { StreamWorld } from '../replication/stream/owned-stream.ts'
 import type { OwnTopics } from '../replication/owners/own-topics.ts'
 import { NO_LEGACY } from '../replication/owners/owner.ts'
 import { pause, persist } from '../replication/persistence.ts'
@@ -30,7 +30,7 @@ export interface CoordinatorWorld {
   readonly broker: Broker
   readonly transport: ClusterTransport
   /** That of the nodes' own replica streams. */
-  readonly streams: HomeWorld
+  readonly streams: StreamWorld
   readonly own: OwnTopics
   readonly dataPath: string
 }
@@ -72,7 +72,7 @@ export class Coordinator implements RouterHost {
     })
     const shardWorld = {
       ...streams,
-      homes: transport.shards,
+      replicaStreams: transport.shards,
       role: 'shard',
       broker,
       catalog,
@@ -205,7 +205,7 @@ export class Coordinator implements RouterHost {
           })
         }
         own.catalogRevision = position
-        if (isUnrecorded) own.owned?.home.stateOwner()
+        if (isUnrecorded) own.owned?.writer.stateOwner()
       } while (this.#isUnrecorded)
     } catch {
       // Tried again in a second.

@@ -1,7 +1,7 @@
 import { type Clock, hasLetters } from '@tsq/broker'
 import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
 
-import type { Homes } from '../replication/home/homes.ts'
+import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
 import type { OwnerStatement } from '../replication/owners/owner.ts'
 import { allOwners } from '../replication/owners/owners.ts'
 import type { Catalog } from './catalog/catalog.ts'
@@ -33,7 +33,7 @@ export interface OperationsWorld {
   readonly peers: Peers
   readonly requests: Requests
   /** The nodes' own replica streams. */
-  readonly homes: Homes
+  readonly replicaStreams: ReplicaStreams
 }
 
 /** Changes a topic in the whole cluster. */
@@ -75,11 +75,11 @@ export class Operations {
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    const { catalog, homes, topics } = this.#world
+    const { catalog, replicaStreams, topics } = this.#world
     if (hasLetters(name)) {
       throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
     }
-    const statements = (await allOwners(homes)).map(({ statement }) => statement)
+    const statements = (await allOwners(replicaStreams)).map(({ statement }) => statement)
     const old = statements.filter((one) => takesPublishes(one) && one.catalog === undefined)
     if (old.length > 0) {
       const nodes = old.map(({ node }) => node).join(', ')
@@ -122,7 +122,7 @@ export class Operations {
 
   /** A node that does not know of the partitions would store publishes in its own log. */
   async #checkNodesHave(revision: number): Promise<void> {
-    const behind = (await allOwners(this.#world.homes))
+    const behind = (await allOwners(this.#world.replicaStreams))
       .map(({ statement }) => statement)
       .filter((one) => takesPublishes(one) && (one.catalog ?? 0) < revision)
     if (behind.length === 0) return

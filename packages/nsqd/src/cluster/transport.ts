@@ -1,10 +1,10 @@
 // What the catalog and partitioned topics need of NATS. Tests substitute a simulated cluster.
 
-import type { Homes } from '../replication/home/homes.ts'
+import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
 
 export interface ClusterTransport {
   /** The shards' replica streams, named by their numbers. */
-  readonly shards: Homes
+  readonly shards: ReplicaStreams
   readonly catalog: CatalogStore
   readonly bus: Bus
 }

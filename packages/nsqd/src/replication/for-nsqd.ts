@@ -31,7 +31,7 @@ export async function replicationFor(
   logger: Logger,
 ): Promise<Replication | undefined> {
   if (options.replicateTo === '') return undefined
-  const [{ Replication: Started }, { connectHomes }] = await Promise.all([
+  const [{ Replication: Started }, { connectNats }] = await Promise.all([
     import('./replication.ts'),
     import('./nats/nats.ts').catch(explainMissingLibrary),
   ])
@@ -44,7 +44,7 @@ export async function replicationFor(
     logger,
     freeBytes: () => roomForAdoptions(disk),
     connect: (signal, onFailure) =>
-      connectHomes({
+      connectNats({
         servers: listOf(options.replicateTo),
         credentials: options.replicateCredentials,
         user: options.replicateUser,

@@ -5,19 +5,19 @@ import type { Logger } from '@tsq/daemon'
 
 import { Coordinator } from '../cluster/coordinator.ts'
 import type { ClusterTransport } from '../cluster/transport.ts'
-import type { AdoptedHome } from './owners/adopted-home.ts'
+import type { AdoptedStream } from './owners/adopted-stream.ts'
 import { Adoptions } from './owners/adoptions.ts'
-import { ReplicationFigures } from './figures.ts'
-import type { Homes } from './home/homes.ts'
+import { ReplicationMetrics } from './metrics.ts'
+import type { ReplicaStreams } from './stream/replica-streams.ts'
 import { type Node, OwnTopics } from './owners/own-topics.ts'
-import type { HomeWorld } from './home/owned-home.ts'
-import { LIMITS, type Limits } from './letting-go/due.ts'
+import type { StreamWorld } from './stream/owned-stream.ts'
+import { LIMITS, type Limits } from './compaction/due.ts'
 import type { ReplicationOptions } from './options.ts'
-import type { HomeState, ReplicationView } from './stats.ts'
+import type { StreamState, ReplicationView } from './stats.ts'
 
-/** A connection to the servers that keep the homes. */
+/** A connection to the servers that keep the streams. */
 export interface Cluster {
-  readonly homes: Homes
+  readonly replicaStreams: ReplicaStreams
   /** For the catalog and partitioned topics. */
   readonly transport?: ClusterTransport
   readonly maxRecordBytes: number
@@ -25,7 +25,7 @@ export interface Cluster {
   readonly isSynced: boolean | undefined
   /** Why the last request failed, in the servers' words; empty if it did not. */
   readonly error: string
-  /** Turns on `Homes.reserveStorage` and `Homes.fullBecause`, until `close`. */
+  /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
   enableReserve?(clock: Clock): void
   close(): Promise<void>
 }
@@ -36,7 +36,7 @@ export interface ReplicationWorld {
   readonly logger: Logger
   /** Smaller ones for tests. */
   readonly limits?: Limits
-  /** Resolves once a server is there. @throws {StartupError} if homes cannot be kept on it. */
+  /** Resolves once a server is there. @throws {StartupError} if streams cannot be kept on it. */
   connect(signal: AbortSignal, onFailure: (reason: string) => void): Promise<Cluster>
   /** Undefined if the system does not say. */
   freeBytes(): number | undefined
@@ -50,7 +50,7 @@ export class Replication implements ReplicationView {
   readonly #world: ReplicationWorld
   readonly #stopping = new AbortController()
   readonly #own: OwnTopics
-  readonly totals = new ReplicationFigures()
+  readonly totals = new ReplicationMetrics()
   /** Undefined until the replicated topics have been opened. */
   coordinator: Coordinator | undefined
   #cluster: Cluster | undefined
@@ -97,8 +97,8 @@ export class Replication implements ReplicationView {
     this.#cluster = cluster
     cluster.enableReserve?.(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
-    const world: HomeWorld = {
-      homes: cluster.homes,
+    const world: StreamWorld = {
+      replicaStreams: cluster.replicaStreams,
       clock: broker.clock,
       turn: broker.turn,
       files: this.#world.files,
@@ -106,7 +106,7 @@ export class Replication implements ReplicationView {
       limits: this.#world.limits ?? LIMITS,
       quorumTimeoutMs,
       syncTimeoutMs,
-      figures: this.totals,
+      metrics: this.totals,
       note: (level, text) => this.#note(level, text),
     }
     const { transport } = cluster
@@ -130,12 +130,12 @@ export class Replication implements ReplicationView {
 
   /** The addresses of this node are known now, or have changed. */
   announce(): void {
-    this.#own.owned?.home.stateOwner()
+    this.#own.owned?.writer.stateOwner()
     this.coordinator?.peers.announce()
   }
 
   /** The adopted streams and the shards that have a topic too. What changes it here changes it there. */
-  adoptedWith(topic: string): Pick<AdoptedHome, 'written'>[] {
+  adoptedWith(topic: string): Pick<AdoptedStream, 'written'>[] {
     const adopted = [...(this.#adoptions?.adopted.values() ?? [])]
     const shards = [...(this.coordinator?.shards.led.values() ?? [])]
     return [
@@ -147,11 +147,11 @@ export class Replication implements ReplicationView {
   /**
    * Resolves once everything done so far is in the copy.
    *
-   * @param adopted other homes that must have it.
+   * @param adopted other streams that must have it.
    * @returns false if that takes longer than `--quorum-timeout`. It may still get there.
    */
-  async written(adopted: readonly Pick<AdoptedHome, 'written'>[] = []): Promise<boolean> {
-    const own = this.#own.owned?.home
+  async written(adopted: readonly Pick<AdoptedStream, 'written'>[] = []): Promise<boolean> {
+    const own = this.#own.owned?.writer
     if (own === undefined || this.#broker === undefined) return true
     let cancel: (() => void) | undefined
     const late = new Promise<boolean>((resolve) => {
@@ -191,24 +191,26 @@ export class Replication implements ReplicationView {
   }
 
   get #fullBecause(): string | undefined {
-    return this.#cluster?.homes.fullBecause?.(this.home ?? '')
+    return this.#cluster?.replicaStreams.fullBecause?.(this.home ?? '')
   }
 
-  get state(): HomeState {
+  get state(): StreamState {
     const owned = this.#own.owned
     if (this.#fullBecause !== undefined) return 'full'
     if (owned === undefined) return 'connecting'
-    if (owned.home.isWaitingLong) return 'no quorum'
+    if (owned.writer.isWaitingLong) return 'no quorum'
     return owned.withoutCopyBytes > 0 ? 'stating' : 'open'
   }
 
   /** Whether publishes to replicated topics are refused now. */
   get isRefusing(): boolean {
-    return (this.#own.closedBecause ?? this.#own.owned?.home.refusal) !== undefined
+    return (this.#own.closedBecause ?? this.#own.owned?.writer.refusal) !== undefined
   }
 
   get replicas(): ReplicationView['replicas'] {
-    return this.home === undefined ? undefined : this.#cluster?.homes.replicasOf?.(this.home)
+    return this.home === undefined
+      ? undefined
+      : this.#cluster?.replicaStreams.replicasOf?.(this.home)
   }
 
   get error(): string {
@@ -217,19 +219,19 @@ export class Replication implements ReplicationView {
   }
 
   get term(): number {
-    return this.#own.owned?.home.term ?? 0
+    return this.#own.owned?.writer.term ?? 0
   }
 
   get isSynced(): boolean | undefined {
     return this.#cluster?.isSynced
   }
 
-  get homeBytes(): number {
+  get streamBytes(): number {
     return this.#own.owned?.bytes ?? 0
   }
 
   get waitingBytes(): number {
-    return this.#own.owned?.home.waitingBytes ?? 0
+    return this.#own.owned?.writer.waitingBytes ?? 0
   }
 
   get withoutCopyBytes(): number {
@@ -237,7 +239,7 @@ export class Replication implements ReplicationView {
   }
 
   get sinceOkMs(): number | undefined {
-    const home = this.#own.owned?.home
+    const home = this.#own.owned?.writer
     return home && this.#broker!.clock.now() - home.lastAckedMs
   }
 

@@ -4,21 +4,21 @@ import type { Topic } from '@tsq/broker'
 import type { Durations } from '@tsq/daemon'
 
 import type { Coordinator } from '../cluster/coordinator.ts'
-import { REPLICAS, type Replicas } from './home/homes.ts'
+import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
 /**
- * How the node's own home is: not reached since the start; written, while older messages still wait for their first copy;
+ * How the node's own stream is: not reached since the start; written, while older messages still wait for their first copy;
  * written, with nothing behind; not acknowledged for so long that publishes wait or are refused; out of storage.
  */
-export type HomeState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'full'
+export type StreamState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'full'
 
-/** Replication as operators see it. Read at every look, so that nothing of it may take long. */
+/** Replication as operators see it. Read at every poll, so that nothing of it may take long. */
 export interface ReplicationView {
   /** For partitioned topics. */
   readonly coordinator?: Coordinator | undefined
-  /** The name of the own home; undefined until there is one. */
+  /** The name of the own stream; undefined until there is one. */
   readonly home: string | undefined
-  readonly state: HomeState
+  readonly state: StreamState
   /** Why records are not acknowledged, in NATS' words where it said something; empty while they are. */
   readonly error: string
   readonly term: number
@@ -26,30 +26,30 @@ export interface ReplicationView {
   readonly isSynced: boolean | undefined
   /** Of this node's replica stream; undefined while NATS does not say. */
   readonly replicas?: Replicas | undefined
-  /** How much the home takes in the stream. */
-  readonly homeBytes: number
+  /** How much the stream takes in the stream. */
+  readonly streamBytes: number
   /** Written here and not acknowledged yet. */
   readonly waitingBytes: number
-  /** What only this node's disk has, of messages that were answered `OK` all the same: published before there was a home. */
+  /** What only this node's disk has, of messages that were answered `OK` all the same: published before there was a stream. */
   readonly withoutCopyBytes: number
   /** How long ago the quorum acknowledged a record; undefined before the first one. */
   readonly sinceOkMs: number | undefined
   /** Those being read or served, and for an hour those that are settled. */
-  readonly adopted: readonly AdoptedHome[]
-  /** Homes whose owner says nothing and that nobody has taken yet, as this node sees it. */
-  readonly silent: readonly SilentHome[]
+  readonly adopted: readonly AdoptedStream[]
+  /** Streams whose owner says nothing and that nobody has taken yet, as this node sees it. */
+  readonly silent: readonly SilentStream[]
   readonly totals: ReplicationTotals
   isReplicated(topic: string): boolean
 }
 
-/** A home that this node took from a dead one. */
-export interface AdoptedHome {
+/** A stream that this node took from a dead one. */
+export interface AdoptedStream {
   readonly home: string
   /** Who owned it last: `broadcast-address:http-port`, by which nsqadmin knows a node. */
   readonly from: string
   /** Being copied to this disk; delivered from there; nothing is left of it. */
   readonly state: 'reading' | 'served' | 'settled'
-  /** The messages that it still owed when it was taken; undefined until it is read. */
+  /** The messages that it still pending when it was taken; undefined until it is read. */
   readonly messageCount: number | undefined
   /** Those that it still owes: see {@link messagesLeft}. */
   readonly depth: number | undefined
@@ -57,7 +57,7 @@ export interface AdoptedHome {
   readonly readBytes: number
 }
 
-export interface SilentHome {
+export interface SilentStream {
   readonly home: string
   readonly from: string
   readonly bytes: number
@@ -66,7 +66,7 @@ export interface SilentHome {
    * room on the disk; too new.
    */
   readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq'
-  /** When it will, if the owner stays away: so long after the last look. Undefined if it cannot. */
+  /** When it will, if the owner stays away: so long after the last poll. Undefined if it cannot. */
   readonly dueMs: number | undefined
 }
 
@@ -83,7 +83,7 @@ export interface ReplicationTotals {
   readonly lostRecords: number
 }
 
-/** Messages that an adopted home still owes: of each topic those that its slowest channel has not finished. */
+/** Messages that an adopted stream still owes: of each topic those that its slowest channel has not finished. */
 export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>): number {
   let left = 0
   for (const topic of topics) {
@@ -105,7 +105,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
     error: view.error,
     term: view.term,
     synced: view.isSynced ?? null,
-    bytes: view.homeBytes,
+    bytes: view.streamBytes,
     waiting_bytes: view.waitingBytes,
     without_copy_bytes: view.withoutCopyBytes,
     last_ok_ms: view.sinceOkMs ?? null,
@@ -134,7 +134,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
 
 export interface ReplicationSnapshot {
   readonly home: string | null
-  readonly state: HomeState
+  readonly state: StreamState
   readonly error: string
   readonly term: number
   readonly synced: boolean | null
@@ -148,14 +148,14 @@ export interface ReplicationSnapshot {
   readonly silent: readonly SilentSnapshot[]
 }
 
-interface SilentSnapshot extends Omit<SilentHome, 'dueMs'> {
+interface SilentSnapshot extends Omit<SilentStream, 'dueMs'> {
   readonly due_ms: number | null
 }
 
 interface AdoptedSnapshot {
   readonly home: string
   readonly from: string
-  readonly state: AdoptedHome['state']
+  readonly state: AdoptedStream['state']
   readonly message_count: number | null
   readonly depth: number | null
   readonly bytes: number
@@ -168,7 +168,7 @@ export function replicationLines(replication: ReplicationSnapshot): string[] {
   return [
     'Replication:',
     [
-      `   [${(home ?? 'no home yet').padEnd(15)}]`,
+      `   [${(home ?? 'no replica stream yet').padEnd(15)}]`,
       `state: ${state}${error === '' ? '' : ` (${error})`}`,
       `term: ${term}`,
       `waiting: ${replication.waiting_bytes}`,

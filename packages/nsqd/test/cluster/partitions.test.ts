@@ -66,6 +66,7 @@ async function consume({ listening, timeline }: SimulatedCluster, ms = 2_500) {
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
 const loads = ({ listening }: SimulatedCluster) =>
   listening.map(({ coordinator }) => coordinator.shards.led.size)
+const idOf = (node: SimulatedNode) => node.coordinator.shards.led.get(0)!.find(TOPIC)!.endSequence
 const leaderOf = ({ listening }: SimulatedCluster) =>
   listening.find(({ coordinator }) => coordinator.leads(0))!
 
@@ -121,9 +122,8 @@ test('the stream keeps finished messages for deduplication and replay, and purge
   assert.deepEqual(await consume(cluster), [40])
   await cluster.change({ kind: 'seek', channel, place: { kind: 'beginning' }, keepsUnread: false })
   assert.deepEqual(await consume(cluster, 90_000), range(0, 41))
-  const { records } = cluster.nats.shards.homes.get('0')!
+  const { records } = cluster.nats.shards.replicaStreams.get('0')!
   assert.ok(![...records.values()].some((record) => record.includes('{"id":')))
-  const idOf = (node: SimulatedNode) => node.coordinator.shards.led.get(0)!.find(TOPIC)!.endSequence
   const next = idOf(leaderOf(cluster))
   leaderOf(cluster).kill()
   await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 20_000)
@@ -189,7 +189,7 @@ test('a leader keeps its local copy of a shard whose stream was deleted, and say
   const cluster = await partitioned(1)
   await publish(cluster, 0, 3)
   const leader = leaderOf(cluster)
-  cluster.nats.shards.homes.delete('0')
+  cluster.nats.shards.replicaStreams.delete('0')
   await cluster.timeline.pass(30_000)
   const [, folder] = /Its messages remain in (\S+):/.exec(leader.notes.join('\n'))!
   const rescue = new MemoryBroker({ dataPath: folder! }, leader.files.afterKill())

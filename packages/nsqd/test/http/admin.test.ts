@@ -199,6 +199,6 @@ void test('/info tells addresses and limits, durations in nanoseconds', async (t
     max_deflate_level: 6,
     topology_zone: '',
     topology_region: '',
-    features: ['settings', 'headers', 'replay', 'dead', 'dry_run', 'keep_unread'],
+    features: ['settings', 'headers', 'replay', 'dead', 'dry_run', 'keep_unread', 'catalog'],
   })
 })

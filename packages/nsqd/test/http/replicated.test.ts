@@ -35,7 +35,13 @@ function keepsTraces(): boolean {
 
 /** @param failure of the disk. */
 function refusing(failure?: Error): Route {
-  const broker = { refusal: undefined, failure: () => failure, topic: refuse, keepsTraces }
+  const broker = {
+    refusal: undefined,
+    failure: () => failure,
+    find: () => undefined,
+    topic: refuse,
+    keepsTraces,
+  }
   return publishRoutes({ options: {}, broker, replication } as unknown as Nsqd)[0]!
 }
 

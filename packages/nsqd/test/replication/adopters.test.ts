@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { ENTRY, readRecord } from '../../src/replication/record/record.ts'
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
 import { recordBytes } from './reading/made-entries.ts'
 
@@ -19,7 +19,7 @@ test('what an adopter left on its disk is removed, however late, and nothing els
   const remove = files.removeFolderLater.bind(files)
   const doomed: string[] = []
   files.removeFolderLater = (folder) => doomed.push(folder)
-  const back = new TestNode(2, second.homes, files)
+  const back = new TestNode(2, second.replicaStreams, files)
   await pass([back], 5_000)
   assert.equal(back.replication.adopted[0]?.depth, 3, back.notes.join('\n'))
   for (const folder of doomed) remove(folder)
@@ -30,10 +30,10 @@ test('what an adopter left on its disk is removed, however late, and nothing els
 })
 
 test('an adopted home that somebody deletes does not cost the connection to NATS', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
-  await homes.delete(first.replication.home!)
+  await replicaStreams.delete(first.replication.home!)
   await pass([second], 30_000)
   assert.equal(second.way.reconnects, 0)
   const reader = second.broker.subscribe('t', 'c')
@@ -60,7 +60,7 @@ test('a channel counts as emptied once the home of the dead node knows it too', 
   way.refuses = () => false
   await pass([second], 2_000)
   assert.equal(isWritten, true)
-  // Nothing is left then, and so is no home.
+  // Nothing is left then, and so is no stream.
   for (const channel of topic.channels.values()) topic.emptyChannel(channel)
   void replication.written(adopted).then((outcome) => (isWritten = outcome))
   isWritten = undefined
@@ -70,33 +70,36 @@ test('a channel counts as emptied once the home of the dead node knows it too', 
 })
 
 test('a home whose node ended before it wrote anything is removed', async () => {
-  const { homes, first, second } = await twoNodes()
-  await homes.create('3_empty', 3, 'key')
+  const { replicaStreams, first, second } = await twoNodes()
+  await replicaStreams.create('3_empty', 3, 'key')
   await pass([first, second], 10_000)
-  assert.ok(homes.homes.has('3_empty'))
+  assert.ok(replicaStreams.replicaStreams.has('3_empty'))
   await pass([first, second], 15_000)
-  assert.deepEqual([...homes.homes.keys()], [first.replication.home, second.replication.home])
+  assert.deepEqual(
+    [...replicaStreams.replicaStreams.keys()],
+    [first.replication.home, second.replication.home],
+  )
 })
 
 test('a node whose new home is removed before it wrote anything makes another', async () => {
-  const homes = new MemoryHomes()
-  const node = new TestNode(1, homes)
+  const replicaStreams = new MemoryStreams()
+  const node = new TestNode(1, replicaStreams)
   const { create } = node.way
   node.way.create = async (home, ...rest) => {
     await create(home, ...rest)
     node.way.create = create
-    await homes.delete(home)
+    await replicaStreams.delete(home)
   }
   await pass([node], 5_000)
-  assert.deepEqual([...homes.homes.keys()], [node.replication.home])
+  assert.deepEqual([...replicaStreams.replicaStreams.keys()], [node.replication.home])
 })
 
 test('the log names the home without a quorum, and says only of the own one that publishes wait', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
   second.notes.length = 0
-  homes.isAway = true
+  replicaStreams.isAway = true
   await pass([second], 20_000)
   const told = second.notes.map((text) => text.replaceAll(/\d+ s/g, '# s')).toSorted()
   const [adopted, own] = [first, second].map(({ replication }) => `home ${replication.home}`)
@@ -108,15 +111,15 @@ test('the log names the home without a quorum, and says only of the own one that
 })
 
 test('an adopted home that somebody deletes is still served after a restart', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
-  await homes.delete(first.replication.home!)
+  await replicaStreams.delete(first.replication.home!)
   // The second one finds what the first one served from its disk.
   const again = second.afterKill()
   await pass([again], 5_000)
   await again.stop()
-  const back = new TestNode(2, homes, again.files)
+  const back = new TestNode(2, replicaStreams, again.files)
   await pass([back], 5_000)
   assert.equal(back.replication.adopted[0]?.from, 'b1:4151', back.notes.join('\n'))
   const reader = back.broker.subscribe('t', 'c')
@@ -129,7 +132,7 @@ test('an adopted home that somebody deletes is still served after a restart', as
 })
 
 test('a topic that an adopter could not open before it stopped is not lost', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const { files } = second
   const list = files.list.bind(files)
@@ -141,14 +144,14 @@ test('a topic that an adopter could not open before it stopped is not lost', asy
   assert.match(second.broker.notes.join('\n'), /not served yet/)
   await second.stop()
   files.list = list
-  const back = new TestNode(2, homes, files)
+  const back = new TestNode(2, replicaStreams, files)
   await pass([back], 2_000)
   const reader = back.broker.subscribe('t', 'c')
   await pass([back], 2_000)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
 })
 
-/** Nothing can be written for adopted homes. */
+/** Nothing can be written for adopted streams. */
 function fill({ files }: TestNode): void {
   const open = files.open.bind(files)
   files.open = (file, mode) => {
@@ -158,8 +161,8 @@ function fill({ files }: TestNode): void {
 }
 
 test('a home that one node has no room for goes to another', async () => {
-  const { homes, first, second } = await twoNodes()
-  const third = new TestNode(3, homes)
+  const { replicaStreams, first, second } = await twoNodes()
+  const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 2_000)
   first.way.isCut = true
   fill(second)
@@ -194,10 +197,10 @@ test('records are not given up because a server that led the stream before does 
 })
 
 test('a home that is deleted while it is read is let go', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   second.way.read = async (home) => {
-    await homes.delete(home)
+    await replicaStreams.delete(home)
     return []
   }
   await pass([second], ADOPTED_MS + 10_000)
@@ -205,11 +208,11 @@ test('a home that is deleted while it is read is let go', async () => {
 })
 
 test('a home that a newer version has written is left whole to a node that knows it', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const home = first.replication.home!
-  const stored = homes.homes.get(home)!
-  const { term, entries } = readRecord((await homes.lastOwner(home))!.record)!
+  const stored = replicaStreams.replicaStreams.get(home)!
+  const { term, entries } = readRecord((await replicaStreams.lastOwner(home))!.record)!
   const statement = JSON.parse(entries[0]!.body.toString()) as { format: number }
   const newer = Buffer.from(JSON.stringify({ ...statement, format: statement.format + 1 }))
   stored.last += 1
@@ -217,7 +220,7 @@ test('a home that a newer version has written is left whole to a node that knows
   stored.records.set(stored.last, record)
   const before = stored.last
   await pass([second], ADOPTED_MS)
-  assert.match(second.notes.join('\n'), /b1:4150's home \S+ \(.*\) needs a newer tsq/)
+  assert.match(second.notes.join('\n'), /b1:4150's replica stream \S+ \(.*\) needs a newer tsq/)
   assert.equal(second.replication.silent[0]?.why, 'needs a newer tsq')
   assert.equal(stored.last, before)
 })

@@ -1,4 +1,4 @@
-// A broker in memory whose topics are copied to a home in memory, in records that are cut anywhere.
+// A broker in memory whose topics are copied to a stream in memory, in records that are cut anywhere.
 
 import {
   BATCH_HEADER_BYTES,
@@ -16,14 +16,14 @@ import type { Random } from '@tsq/testing'
 import { channelHead } from '../../src/replication/record/entries.ts'
 import { ENTRY, type EntryKind } from '../../src/replication/record/record.ts'
 import { type MadeEntry, recordBytes } from './reading/made-entries.ts'
-import type { MemoryHomes } from './home/memory-homes.ts'
+import type { MemoryStreams } from './stream/memory-streams.ts'
 
 const SYNC_TIMEOUT_MS = 500
 
 export class CopiedBroker implements Copies {
   readonly closedBecause = undefined
   readonly broker: MemoryBroker
-  readonly #homes: MemoryHomes
+  readonly #replicaStreams: MemoryStreams
   readonly #home: string
   readonly #random: Random
   /** By topic, since only the entries of a topic keep their order. */
@@ -33,8 +33,8 @@ export class CopiedBroker implements Copies {
   #checkpointed = 0
   readonly #written: { readonly ms: number; readonly record: number }[] = []
 
-  constructor(homes: MemoryHomes, home: string, random: Random) {
-    this.#homes = homes
+  constructor(replicaStreams: MemoryStreams, home: string, random: Random) {
+    this.#replicaStreams = replicaStreams
     this.#home = home
     this.#random = random
     const maxBytesPerFile = random.pick([2_000, 100_000])
@@ -121,14 +121,14 @@ export class CopiedBroker implements Copies {
   }
 
   #append(entries: readonly MadeEntry[]): number {
-    const home = this.#homes.homes.get(this.#home)!
+    const home = this.#replicaStreams.replicaStreams.get(this.#home)!
     home.last += 1
     home.records.set(home.last, Buffer.from(recordBytes(entries)))
     return home.last
   }
 
   /**
-   * Sends messages that are owed again, in other batches than the first time.
+   * Sends messages that are pending again, in other batches than the first time.
    *
    * @param share of them, in pieces.
    */
@@ -137,7 +137,7 @@ export class CopiedBroker implements Copies {
       const { firstSequence, committedSequence } = topic.log
       for (let at = firstSequence; at < committedSequence;) {
         const end = Math.min(at + this.#random.between(1, 30), committedSequence)
-        if (topic.own.owes(at, end) && this.#random.chance(share)) {
+        if (topic.own.hasPending(at, end) && this.#random.chance(share)) {
           for (const batch of batchesBetween(topic.log, at, end)) {
             this.#add(ENTRY.batch, topic.own.epoch, [batch])
           }
@@ -147,7 +147,7 @@ export class CopiedBroker implements Copies {
     }
   }
 
-  /** States everything that is owed. Returns the first record that is needed then. */
+  /** States everything that is pending. Returns the first record that is needed then. */
   stateAll(): number {
     const needed = this.write() + 1
     for (const topic of this.broker.list()) {

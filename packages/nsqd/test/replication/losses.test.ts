@@ -1,13 +1,13 @@
-// What a power cut or the loss of a disk takes from a node, its home gives back.
+// What a power cut or the loss of a disk takes from a node, its stream gives back.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { BrokerOptions } from '@tsq/broker'
 
-import type { HomeStream } from '../../src/replication/home/chain.ts'
+import type { RecordStream } from '../../src/replication/stream/chain.ts'
 import { HARSHEST_CUT } from './disks.ts'
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, pass, TestNode } from './nodes.ts'
 
 function delivered(node: TestNode, topic: string): string[] {
@@ -16,14 +16,17 @@ function delivered(node: TestNode, topic: string): string[] {
   return reader.received.map(({ body }) => body)
 }
 
-async function startNode(homes: MemoryHomes, options?: Partial<BrokerOptions>): Promise<TestNode> {
-  const node = new TestNode(1, homes, undefined, options)
+async function startNode(
+  replicaStreams: MemoryStreams,
+  options?: Partial<BrokerOptions>,
+): Promise<TestNode> {
+  const node = new TestNode(1, replicaStreams, undefined, options)
   await pass([node], 1_000)
   return node
 }
 
 test('after a power cut a new channel is still there, and gets what was acknowledged', async () => {
-  const node = await startNode(new MemoryHomes())
+  const node = await startNode(new MemoryStreams())
   node.broker.channel('t', 'c')
   const ticket = node.broker.publish('t', 'one')
   await pass([node], 250)
@@ -35,7 +38,7 @@ test('after a power cut a new channel is still there, and gets what was acknowle
 })
 
 test('after a power cut finished messages stay finished, if the home knows it', async () => {
-  const node = await startNode(new MemoryHomes())
+  const node = await startNode(new MemoryStreams())
   const reader = node.broker.subscribe('t', 'c')
   node.broker.publishMany('t', ['one', 'two', 'three'])
   await pass([node], 250)
@@ -70,7 +73,7 @@ for (const [what, outcome] of [
   ['has not ended', undefined],
 ] as const) {
   test(`after a power cut messages are there whose sync ${what}`, async () => {
-    const node = await startNode(new MemoryHomes())
+    const node = await startNode(new MemoryStreams())
     node.broker.channel('t', 'c')
     await pass([node], 15_000)
     breakSyncs(node, outcome)
@@ -83,7 +86,7 @@ for (const [what, outcome] of [
 }
 
 test('after a kill and a power cut messages are there that were never synced', async () => {
-  const node = await startNode(new MemoryHomes())
+  const node = await startNode(new MemoryStreams())
   node.broker.channel('t', 'c')
   await pass([node], 1_000)
   node.broker.publish('t', 'one')
@@ -96,9 +99,9 @@ test('after a kill and a power cut messages are there that were never synced', a
 })
 
 test('messages that were emptied stay away after their segments are gone', async () => {
-  const homes = new MemoryHomes()
-  const node = await startNode(homes, { maxBytesPerFile: 1_000 })
-  const other = new TestNode(2, homes)
+  const replicaStreams = new MemoryStreams()
+  const node = await startNode(replicaStreams, { maxBytesPerFile: 1_000 })
+  const other = new TestNode(2, replicaStreams)
   node.broker.subscribe('t', 'c')
   await pass([node, other], 2_000)
   const topic = node.broker.topic('t')
@@ -122,24 +125,24 @@ test('messages that were emptied stay away after their segments are gone', async
 })
 
 test('no epoch is given twice after a home is delivered elsewhere, and then the disk is lost', async () => {
-  const homes = new MemoryHomes()
-  const node = await startNode(homes)
-  const other = new TestNode(2, homes)
+  const replicaStreams = new MemoryStreams()
+  const node = await startNode(replicaStreams)
+  const other = new TestNode(2, replicaStreams)
   await pass([node, other], 1_000)
   const { epoch } = node.broker.topic('t').own
   await pass([node, other], 1_000)
   node.way.isCut = true
   await pass([other], ADOPTED_MS + 5_000)
-  assert.equal(homes.homes.size, 1)
-  const fresh = new TestNode(1, homes)
+  assert.equal(replicaStreams.replicaStreams.size, 1)
+  const fresh = new TestNode(1, replicaStreams)
   await pass([fresh, other], 10_000)
   assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })
 
 test('topics that had no copy are still there when the others were taken over, though they have one now', async () => {
-  const homes = new MemoryHomes()
-  const node = new TestNode(1, homes, undefined, undefined, 'copied')
-  const other = new TestNode(2, homes)
+  const replicaStreams = new MemoryStreams()
+  const node = new TestNode(1, replicaStreams, undefined, undefined, 'copied')
+  const other = new TestNode(2, replicaStreams)
   await pass([node, other], 1_000)
   for (const topic of ['copied', 'plain']) {
     node.broker.channel(topic, 'c')
@@ -150,7 +153,7 @@ test('topics that had no copy are still there when the others were taken over, t
   await pass([other], ADOPTED_MS)
   assert.deepEqual(delivered(other, 'copied'), ['copied'])
   // Somebody has changed `--replicated-topics`.
-  const back = new TestNode(1, homes, node.files.afterKill())
+  const back = new TestNode(1, replicaStreams, node.files.afterKill())
   await pass([back, other], 10_000)
   assert.match(back.notes.join('\n'), /was taken over by b2/)
   assert.deepEqual(delivered(back, 'plain'), ['plain'])
@@ -158,7 +161,7 @@ test('topics that had no copy are still there when the others were taken over, t
 })
 
 test('a full disk is told once, not every five seconds', async () => {
-  const node = await startNode(new MemoryHomes())
+  const node = await startNode(new MemoryStreams())
   const replace = node.files.replace.bind(node.files)
   node.files.replace = (file, ...rest) => {
     if (file.includes('.home')) throw new Error('ENOSPC')
@@ -169,11 +172,11 @@ test('a full disk is told once, not every five seconds', async () => {
 })
 
 /** The first record is sent twice. */
-class RepeatingHomes extends MemoryHomes {
+class RepeatingHomes extends MemoryStreams {
   /** Lets it arrive again. */
   repeat: (() => Promise<unknown>) | undefined
 
-  override stream(home: string): HomeStream {
+  override stream(home: string): RecordStream {
     const stream = super.stream(home)
     const append = (record: Uint8Array, last: number): Promise<number | undefined> => {
       const copy = Buffer.from(record)
@@ -185,16 +188,16 @@ class RepeatingHomes extends MemoryHomes {
 }
 
 test('no epoch is given twice after an early reservation arrives late, and then the disk is lost', async () => {
-  const homes = new RepeatingHomes()
-  const node = await startNode(homes)
+  const replicaStreams = new RepeatingHomes()
+  const node = await startNode(replicaStreams)
   const { copies } = node.replication
   // Most of what was reserved at the start is used up.
   copies.nextEpoch(1_000)
   await pass([node], 1_000)
   const epoch = copies.nextEpoch(2_000)
   node.way.isCut = true
-  await homes.repeat!()
-  const fresh = new TestNode(1, homes)
+  await replicaStreams.repeat!()
+  const fresh = new TestNode(1, replicaStreams)
   await pass([fresh], 10_000)
   assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })

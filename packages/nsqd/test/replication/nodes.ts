@@ -1,4 +1,4 @@
-// Nodes that copy their topics to homes in memory. Time passes when a test says so.
+// Nodes that copy their topics to streams in memory. Time passes when a test says so.
 
 import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -9,7 +9,7 @@ import { silentLogger } from '@tsq/daemon'
 
 import type { Replication } from '../../src/replication/replication.ts'
 import { emptyDisk, HARSHEST_CUT } from './disks.ts'
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { replicationOver, Way } from './way.ts'
 
 const STEP_MS = 250
@@ -24,26 +24,26 @@ export class TestNode {
   readonly broker: MemoryBroker
   readonly replication: Replication
   readonly notes: string[] = []
-  readonly homes: MemoryHomes
+  readonly replicaStreams: MemoryStreams
   /** Rejects for what an operator must mend. */
   readonly started: Promise<void>
 
   constructor(
     nodeId: number,
-    homes: MemoryHomes,
+    replicaStreams: MemoryStreams,
     files = emptyDisk(),
     options: Partial<BrokerOptions> = {},
     replicatedTopics = '*',
   ) {
     this.nodeId = nodeId
     this.files = files
-    this.homes = homes
-    this.way = new Way(homes)
+    this.replicaStreams = replicaStreams
+    this.way = new Way(replicaStreams)
     const note = (text: string): void => {
       this.notes.push(text)
     }
     const logger = { ...silentLogger(), info: note, warn: note, error: note }
-    const { maxRecordBytes } = homes
+    const { maxRecordBytes } = replicaStreams
     const node = { nodeId, dataPath: '/data', files, logger, maxRecordBytes, replicatedTopics }
     this.replication = replicationOver(this.way, node)
     this.broker = new MemoryBroker(
@@ -59,13 +59,13 @@ export class TestNode {
   /** Another process on the same disk, after a kill: nothing was synced or told on the way. */
   afterKill(): TestNode {
     this.way.isCut = true
-    return new TestNode(this.nodeId, this.homes, this.files.afterKill())
+    return new TestNode(this.nodeId, this.replicaStreams, this.files.afterKill())
   }
 
   /** Another process on what was synced. */
   afterPowerCut(cut = HARSHEST_CUT): TestNode {
     this.way.isCut = true
-    return new TestNode(this.nodeId, this.homes, this.files.afterPowerCut(cut))
+    return new TestNode(this.nodeId, this.replicaStreams, this.files.afterPowerCut(cut))
   }
 
   async stop(): Promise<void> {
@@ -92,7 +92,7 @@ export async function pass(nodes: readonly TestNode[], ms: number): Promise<fals
 
 type Reader = ReturnType<MemoryBroker['subscribe']>
 
-/** Longer than it takes to adopt a home. */
+/** Longer than it takes to adopt a stream. */
 export const ADOPTED_MS = 25_000
 
 export function bodies({ received }: Reader): string[] {
@@ -105,16 +105,16 @@ export function finishAll({ broker }: TestNode, reader: Reader): void {
 
 /** Two nodes; the first has a channel `c` of `t` with three messages. */
 export async function twoNodes(): Promise<{
-  homes: MemoryHomes
+  replicaStreams: MemoryStreams
   first: TestNode
   second: TestNode
 }> {
-  const homes = new MemoryHomes()
-  const [first, second] = [new TestNode(1, homes), new TestNode(2, homes)]
+  const replicaStreams = new MemoryStreams()
+  const [first, second] = [new TestNode(1, replicaStreams), new TestNode(2, replicaStreams)]
   await pass([first, second], 1_000)
   first.broker.channel('t', 'c')
   const ticket = first.broker.publishMany('t', ['one', 'two', 'three'])
   await pass([first, second], 1_000)
   assert.equal(first.broker.outcome('t', ticket), 'acknowledged')
-  return { homes, first, second }
+  return { replicaStreams, first, second }
 }

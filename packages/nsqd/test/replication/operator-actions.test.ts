@@ -7,7 +7,7 @@ import { doAll, findStart, type MemoryFiles } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
 
 import { HARSHEST_CUT, importTopic } from './disks.ts'
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
 
 const FIRST = ['one', 'three', 'two']
@@ -50,7 +50,7 @@ function replay(broker: MemoryBroker) {
 for (const before of ['crash', 'shutdown']) {
   for (const after of ['crash', 'shutdown']) {
     test(`${before}, run without replication, ${after}, takeover: each message is delivered once`, async () => {
-      const { homes, first, second } = await twoNodes()
+      const { replicaStreams, first, second } = await twoNodes()
       const files = await runUnreplicated(
         await end(first, before),
         (broker) => {
@@ -62,7 +62,7 @@ for (const before of ['crash', 'shutdown']) {
       )
       await pass([second], before === 'crash' ? ADOPTED_MS : 320_000)
       assert.equal(second.replication.adopted.length, 1)
-      const nodes = [new TestNode(1, homes, files), second]
+      const nodes = [new TestNode(1, replicaStreams, files), second]
       assert.deepEqual(await delivered(nodes), ['one', 'plain', 'three', 'two'])
       assert.deepEqual(await delivered(nodes, 't', 'added'), ['plain'])
       assert.deepEqual(await delivered(nodes, 'u'), ['new topic'])
@@ -71,11 +71,11 @@ for (const before of ['crash', 'shutdown']) {
 }
 
 test('messages of a run without replication are replicated when the stream is resumed', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const files = await runUnreplicated(await end(first, 'shutdown'), (broker) =>
     broker.publish('t', 'plain'),
   )
-  const back = new TestNode(1, homes, files)
+  const back = new TestNode(1, replicaStreams, files)
   await pass([back, second], 2_000)
   assert.equal(back.replication.home, first.replication.home)
   await pass([second], ADOPTED_MS)
@@ -83,12 +83,12 @@ test('messages of a run without replication are replicated when the stream is re
 })
 
 test('messages that a power cut took survive a run without replication', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   first.way.isCut = true
   const files = await runUnreplicated(first.files.afterPowerCut(HARSHEST_CUT), (broker) =>
     broker.publish('t', 'plain'),
   )
-  assert.deepEqual(await delivered([new TestNode(1, homes, files)]), [
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, files)]), [
     'one',
     'plain',
     'three',
@@ -97,14 +97,14 @@ test('messages that a power cut took survive a run without replication', async (
 })
 
 test('messages published just before a crash are not duplicated, even after a start without NATS', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.broker.publish('t', 'last')
   await pass([first], 250)
   const offline = first.afterKill()
   offline.way.isCut = true
   await offline.stop()
   await pass([second], ADOPTED_MS)
-  assert.deepEqual(await delivered([new TestNode(1, homes, offline.files), second]), [
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, offline.files), second]), [
     'last',
     ...FIRST,
   ])
@@ -112,7 +112,7 @@ test('messages published just before a crash are not duplicated, even after a st
 
 for (const isReplicated of [true, false]) {
   test(`a replay of local history ${isReplicated ? 'with' : 'without'} replication survives a takeover`, async () => {
-    const { homes, first, second } = await twoNodes()
+    const { replicaStreams, first, second } = await twoNodes()
     first.broker.topic('t').changeSettings({ retain_for: '1d' })
     const reader = first.broker.subscribe('t', 'c')
     first.broker.publishMany('t', Array(3).fill('x'.repeat(500_000)))
@@ -120,36 +120,36 @@ for (const isReplicated of [true, false]) {
     finishAll(first, reader)
     first.broker.channel('t', 'c').unsubscribe(reader)
     await pass([first], 35_000)
-    assert.ok(first.replication.homeBytes < 500_000)
+    assert.ok(first.replication.streamBytes < 500_000)
     if (isReplicated) replay(first.broker)
     await pass([first], 1_000)
     const files = isReplicated ? await end(first) : await runUnreplicated(await end(first), replay)
     await pass([second], ADOPTED_MS)
-    assert.equal((await delivered([new TestNode(1, homes, files), second])).length, 6)
+    assert.equal((await delivered([new TestNode(1, replicaStreams, files), second])).length, 6)
   })
 }
 
 test('a topic that was imported while its node was down survives the takeover', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const files = importTopic(await end(first), 1, 'old', ['imported'])
   await pass([second], ADOPTED_MS)
-  const nodes = [new TestNode(1, homes, files), second]
+  const nodes = [new TestNode(1, replicaStreams, files), second]
   assert.deepEqual(await delivered(nodes, 'old'), ['imported'])
   assert.deepEqual(await delivered(nodes), FIRST)
 })
 
 test('a topic that is deselected and selected again is replicated again', async () => {
-  const { homes, first, second } = await twoNodes()
-  const without = new TestNode(1, homes, await end(first, 'shutdown'), {}, 'other')
+  const { replicaStreams, first, second } = await twoNodes()
+  const without = new TestNode(1, replicaStreams, await end(first, 'shutdown'), {}, 'other')
   await pass([without], 1_000)
-  await pass([new TestNode(1, homes, await end(without, 'shutdown'))], 2_000)
+  await pass([new TestNode(1, replicaStreams, await end(without, 'shutdown'))], 2_000)
   await pass([second], ADOPTED_MS)
   assert.deepEqual(await delivered([second]), FIRST)
 })
 
 test('a topic that was deselected while NATS was unreachable keeps its new messages', async () => {
-  const { homes, first, second } = await twoNodes()
-  const without = new TestNode(1, homes, await end(first), {}, 'other')
+  const { replicaStreams, first, second } = await twoNodes()
+  const without = new TestNode(1, replicaStreams, await end(first), {}, 'other')
   without.way.isCut = true
   without.broker.publish('t', 'plain')
   await pass([without, second], ADOPTED_MS)
@@ -157,41 +157,44 @@ test('a topic that was deselected while NATS was unreachable keeps its new messa
 })
 
 test('a backup keeps a topic that a later run removed from the stream', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const backup = await end(first, 'shutdown')
-  const without = new TestNode(1, homes, backup.afterKill(), {}, 'other')
+  const without = new TestNode(1, replicaStreams, backup.afterKill(), {}, 'other')
   await pass([without], 1_000)
   await end(without)
-  assert.deepEqual(await delivered([new TestNode(1, homes, backup)]), FIRST)
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, backup)]), FIRST)
 })
 
 test('a node that moves to another NATS cluster and back keeps everything', async () => {
-  const { homes, first, second } = await twoNodes()
-  const moved = new TestNode(1, new MemoryHomes(), await end(first))
+  const { replicaStreams, first, second } = await twoNodes()
+  const moved = new TestNode(1, new MemoryStreams(), await end(first))
   await pass([moved, second], ADOPTED_MS)
   moved.broker.publish('t', 'moved')
   await pass([moved], 500)
-  assert.deepEqual(await delivered([new TestNode(1, homes, await end(moved))]), ['moved', ...FIRST])
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, await end(moved))]), [
+    'moved',
+    ...FIRST,
+  ])
 })
 
 test('a node may change its id, but not to that of a running node', async () => {
-  const { homes, first, second } = await twoNodes()
-  const clash = new TestNode(2, homes, await end(first))
+  const { replicaStreams, first, second } = await twoNodes()
+  const clash = new TestNode(2, replicaStreams, await end(first))
   await pass([clash, second], 8_000)
   await assert.rejects(clash.started, /node id 2 is in use by b2/)
-  const renamed = new TestNode(3, homes, await end(clash))
+  const renamed = new TestNode(3, replicaStreams, await end(clash))
   assert.deepEqual(await delivered([renamed, second]), FIRST)
   assert.equal(renamed.replication.home, first.replication.home)
-  const twin = new TestNode(3, homes)
+  const twin = new TestNode(3, replicaStreams)
   await pass([twin, renamed], 8_000)
   await assert.rejects(twin.started, /node id 3 is in use/)
 })
 
 test('a node that takes the id of a dead one does not reuse its message ids', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   second.broker.channel('t', 'c')
   await end(first)
-  const renamed = new TestNode(1, homes, await end(second, 'shutdown'))
+  const renamed = new TestNode(1, replicaStreams, await end(second, 'shutdown'))
   await pass([renamed], ADOPTED_MS)
   const reader = renamed.broker.subscribe('t', 'c')
   renamed.broker.publish('t', 'new')
@@ -205,27 +208,30 @@ for (const [what, topic, channel] of [
   ['topic', 'u', 'c'],
 ] as const) {
   test(`restoring a snapshot keeps the ${what} added after it`, async () => {
-    const { homes, first } = await twoNodes()
+    const { replicaStreams, first } = await twoNodes()
     const snapshot = first.files.afterKill()
     first.broker.channel(topic, channel)
     first.broker.publish(topic, 'later')
     await pass([first], 500)
     await end(first)
     const expected = what === 'messages' ? ['later', ...FIRST] : ['later']
-    assert.deepEqual(await delivered([new TestNode(1, homes, snapshot)], topic, channel), expected)
+    assert.deepEqual(
+      await delivered([new TestNode(1, replicaStreams, snapshot)], topic, channel),
+      expected,
+    )
   })
 }
 
 test('a backup that ran without replication and the stream both keep their messages of the same number', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const backup = await end(first, 'shutdown')
-  const next = new TestNode(1, homes, backup.afterKill())
+  const next = new TestNode(1, replicaStreams, backup.afterKill())
   await pass([next], 1_000)
   next.broker.publish('t', 'later')
   await pass([next], 500)
   await end(next)
   const files = await runUnreplicated(backup, (broker) => broker.publish('t', 'plain'))
-  assert.deepEqual(await delivered([new TestNode(1, homes, files)]), [
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, files)]), [
     'later',
     'one',
     'plain',
@@ -235,17 +241,17 @@ test('a backup that ran without replication and the stream both keep their messa
 })
 
 test('a backup whose log is older than its .home gets the rest from the stream', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const backup = first.files.afterKill()
   first.broker.publish('t', 'later')
   await pass([first], 20_000)
   backup.put('/data/topics/.home', (await end(first)).readWhole('/data/topics/.home')!)
-  assert.deepEqual(await delivered([new TestNode(1, homes, backup)]), ['later', ...FIRST])
+  assert.deepEqual(await delivered([new TestNode(1, replicaStreams, backup)]), ['later', ...FIRST])
 })
 
 test('a node keeps its messages if its stream was adopted from an older backup of NATS', async () => {
-  const { homes, first, second } = await twoNodes()
-  const stream = homes.homes.get(first.replication.home!)!
+  const { replicaStreams, first, second } = await twoNodes()
+  const stream = replicaStreams.replicaStreams.get(first.replication.home!)!
   const backup = { last: stream.last, records: new Map(stream.records) }
   first.broker.publish('t', 'later')
   await pass([first], 6_000)
@@ -254,7 +260,7 @@ test('a node keeps its messages if its stream was adopted from an older backup o
   await pass([second], ADOPTED_MS)
   finishAll(second, reader)
   await pass([second], 3_000)
-  assert.equal(homes.homes.size, 1)
+  assert.equal(replicaStreams.replicaStreams.size, 1)
   assert.deepEqual(await delivered([first.afterKill()]), ['later', ...FIRST])
 })
 
@@ -264,27 +270,27 @@ for (const [what, nodeId, isOlder] of [
   ['an older version', 1, true],
 ] as const) {
   test(`a copy of a running node's data path refuses to start (${what})`, async () => {
-    const { homes, first } = await twoNodes()
-    if (isOlder) first.way.presence = homes.presence
+    const { replicaStreams, first } = await twoNodes()
+    if (isOlder) first.way.presence = replicaStreams.presence
     first.replication.announce()
     await pass([first], 500)
-    const copy = new TestNode(nodeId, homes, first.files.afterKill())
+    const copy = new TestNode(nodeId, replicaStreams, first.files.afterKill())
     await pass([first, copy], 10_000)
     await assert.rejects(copy.started, /is a copy of the one that b1:4150 is running on/)
     assert.deepEqual(await delivered([first]), FIRST)
-    assert.equal(homes.homes.size, 2)
+    assert.equal(replicaStreams.replicaStreams.size, 2)
   })
 }
 
 test('after a restore, a FIN for an adopted message does not finish a new one of the same number', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const backup = await end(first, 'shutdown')
-  const next = new TestNode(1, homes, backup.afterKill())
+  const next = new TestNode(1, replicaStreams, backup.afterKill())
   await pass([next], 1_000)
   next.broker.publish('t', 'later')
   await pass([next], 500)
   await end(next)
-  const restored = new TestNode(1, homes, backup)
+  const restored = new TestNode(1, replicaStreams, backup)
   await pass([restored], 2_000)
   const reader = restored.broker.subscribe('t', 'c')
   restored.broker.publish('t', 'new')

@@ -1,5 +1,5 @@
 // The power of a node with replicated topics fails at any change of a file, also while it takes over those of another. What is
-// left of its disk, and the homes, have all that was acknowledged. By command: node packages/nsqd/dist/test/replication/power-cuts.js
+// left of its disk, and the streams, have all that was acknowledged. By command: node packages/nsqd/dist/test/replication/power-cuts.js
 
 import assert from 'node:assert/strict'
 
@@ -7,7 +7,7 @@ import { ManualClock, type MemoryFiles } from '@tsq/broker'
 import { RecordingFiles } from '@tsq/broker/testing'
 import { Random, runInParts } from '@tsq/testing'
 
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { pass, TestNode } from './nodes.ts'
 
 const TOPIC = 't'
@@ -15,7 +15,7 @@ const CHANNELS = ['c', 'd']
 const CUTS = 8
 /** How many changes there are between two cuts, on average. */
 const CHANGES_A_CUT = 15
-/** The node may have to wait for its old home to be silent. */
+/** The node may have to wait for its old stream to be silent. */
 const OPEN_MS = 10_000
 const ADOPTED_MS = 40_000
 
@@ -23,24 +23,24 @@ const ADOPTED_MS = 40_000
 interface Left {
   readonly nodeId: number
   readonly files: RecordingFiles
-  readonly homes: MemoryHomes
-  /** What each channel is owed. */
-  readonly owed: ReadonlyMap<string, ReadonlySet<string>>
+  readonly replicaStreams: MemoryStreams
+  /** What each channel is pending. */
+  readonly pending: ReadonlyMap<string, ReadonlySet<string>>
 }
 
 type Reader = ReturnType<TestNode['broker']['subscribe']>
 
-function copyOf({ homes }: MemoryHomes): MemoryHomes {
-  const copy = new MemoryHomes()
-  for (const [name, home] of homes) {
-    copy.homes.set(name, { ...home, records: new Map(home.records) })
+function copyOf({ replicaStreams }: MemoryStreams): MemoryStreams {
+  const copy = new MemoryStreams()
+  for (const [name, home] of replicaStreams) {
+    copy.replicaStreams.set(name, { ...home, records: new Map(home.records) })
   }
   return copy
 }
 
-function nodeOn(nodeId: number, files: RecordingFiles, homes: MemoryHomes): TestNode {
+function nodeOn(nodeId: number, files: RecordingFiles, replicaStreams: MemoryStreams): TestNode {
   // It uses nothing that only the other files have.
-  return new TestNode(nodeId, homes, files as unknown as MemoryFiles)
+  return new TestNode(nodeId, replicaStreams, files as unknown as MemoryFiles)
 }
 
 function readersOf({ broker }: TestNode): ReadonlyMap<string, Reader> {
@@ -48,8 +48,8 @@ function readersOf({ broker }: TestNode): ReadonlyMap<string, Reader> {
 }
 
 class World {
-  readonly homes = new MemoryHomes()
-  readonly owed = new Map(CHANNELS.map((name) => [name, new Set<string>()]))
+  readonly replicaStreams = new MemoryStreams()
+  readonly pending = new Map(CHANNELS.map((name) => [name, new Set<string>()]))
   readonly left: Left[] = []
   readonly #random: Random
   #bodies = 0
@@ -74,11 +74,11 @@ class World {
     files.syncFolder('/')
     files.onChange = () => {
       if (this.isDone || !random.chance(1 / CHANGES_A_CUT)) return
-      const owed = new Map([...this.owed].map(([name, bodies]) => [name, new Set(bodies)]))
+      const pending = new Map([...this.pending].map(([name, bodies]) => [name, new Set(bodies)]))
       const cut = files.afterPowerCut(random, true)
-      this.left.push({ nodeId, files: cut, homes: copyOf(this.homes), owed })
+      this.left.push({ nodeId, files: cut, replicaStreams: copyOf(this.replicaStreams), pending })
     }
-    return nodeOn(nodeId, files, this.homes)
+    return nodeOn(nodeId, files, this.replicaStreams)
   }
 
   /** Publishes a message, and waits until it is acknowledged. */
@@ -87,12 +87,12 @@ class World {
     const ticket = node.broker.publish(TOPIC, body)
     while (node.broker.outcome(TOPIC, ticket) === 'pending') await pass([node], 250)
     assert.equal(node.broker.outcome(TOPIC, ticket), 'acknowledged')
-    for (const bodies of this.owed.values()) bodies.add(body)
+    for (const bodies of this.pending.values()) bodies.add(body)
   }
 
   finishSome({ broker }: TestNode, readers: ReadonlyMap<string, Reader>): void {
     for (const [name, reader] of readers) {
-      const bodies = this.owed.get(name)!
+      const bodies = this.pending.get(name)!
       for (const { id, body } of reader.received) {
         if (!this.#random.chance(0.2) || !bodies.has(body)) continue
         if (broker.finish(TOPIC, name, reader, id) === 'done') bodies.delete(body)
@@ -118,7 +118,7 @@ async function use(random: Random): Promise<readonly Left[]> {
 /** A node that takes over what a dead one has left. */
 async function adopt(random: Random): Promise<readonly Left[]> {
   const world = new World(random)
-  const dead = new TestNode(1, world.homes)
+  const dead = new TestNode(1, world.replicaStreams)
   await pass([dead], 1_000)
   for (const name of CHANNELS) dead.broker.channel(TOPIC, name)
   for (let i = random.between(5, 30); i > 0; i--) await world.publish(dead)
@@ -133,14 +133,14 @@ async function adopt(random: Random): Promise<readonly Left[]> {
   return world.left
 }
 
-async function check({ nodeId, files, homes, owed }: Left): Promise<void> {
-  const node = nodeOn(nodeId, files, homes)
+async function check({ nodeId, files, replicaStreams, pending }: Left): Promise<void> {
+  const node = nodeOn(nodeId, files, replicaStreams)
   await pass([node], OPEN_MS)
   const readers = readersOf(node)
   const missing = (): string[] =>
     [...readers].flatMap(([name, reader]) => {
       const received = new Set(reader.received.map(({ body }) => body))
-      return [...owed.get(name)!].filter((body) => !received.has(body))
+      return [...pending.get(name)!].filter((body) => !received.has(body))
     })
   await pass([node], 500)
   if (missing().length > 0) await pass([node], ADOPTED_MS)

@@ -3,7 +3,7 @@ import { Consumer, type MemoryBroker } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 import type { Random } from '@tsq/testing'
 
-import { LONGEST_DELAY_MS } from './owed.ts'
+import { LONGEST_DELAY_MS } from './pending.ts'
 
 /** A clock on which waiting takes no time. */
 export function impatientClock(): ManualClock {

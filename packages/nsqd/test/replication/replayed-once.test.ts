@@ -37,12 +37,12 @@ function adminOf(nodes: Readonly<Record<string, TestNode>>) {
 for (const keepUnread of [false, true]) {
   for (const isHistoryKept of [true, false]) {
     test(`keepUnread=${keepUnread}, the node returns ${isHistoryKept ? 'with' : 'without'} its disk`, async () => {
-      const { first, second, homes } = await twoNodes()
+      const { first, second, replicaStreams } = await twoNodes()
       first.broker.t.changeSettings({ retain_for: '1h' })
       await pass([first, second], 3_000)
       first.way.isCut = true
       await pass([second], ADOPTED_MS)
-      const back = isHistoryKept ? first.afterKill() : new TestNode(3, homes)
+      const back = isHistoryKept ? first.afterKill() : new TestNode(3, replicaStreams)
       await pass([back, second], 5_000)
       back.broker.channel('t', 'c')
       back.broker.publish('t', 'four')

@@ -1,27 +1,27 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
 
 test('a publish is acknowledged once the quorum has it', async () => {
-  const homes = new MemoryHomes()
-  const node = new TestNode(1, homes)
+  const replicaStreams = new MemoryStreams()
+  const node = new TestNode(1, replicaStreams)
   await pass([node], 1_000)
   node.broker.topic('t')
-  homes.isAway = true
+  replicaStreams.isAway = true
   const ticket = node.broker.publish('t', 'hello')
   await pass([node], 500)
   assert.equal(node.broker.outcome('t', ticket), 'pending')
-  homes.isAway = false
+  replicaStreams.isAway = false
   await pass([node], 2_000)
   assert.equal(node.broker.outcome('t', ticket), 'acknowledged')
 })
 
 test('without a quorum publishes fail after a while, then are refused, and later taken again', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const reader = first.broker.subscribe('t', 'c')
-  homes.isAway = true
+  replicaStreams.isAway = true
   const ticket = first.broker.publish('t', 'four')
   await pass([first], 17_000)
   assert.match(
@@ -31,7 +31,7 @@ test('without a quorum publishes fail after a while, then are refused, and later
   assert.throws(() => first.broker.publish('t', 'five'), { message: /^no quorum/ })
   assert.deepEqual(bodies(reader), ['one', 'two', 'three', 'four'])
   first.broker.channel('t', 'later')
-  homes.isAway = false
+  replicaStreams.isAway = false
   await pass([first], 3_000)
   const six = first.broker.publish('t', 'six')
   await pass([first], 500)
@@ -39,14 +39,14 @@ test('without a quorum publishes fail after a while, then are refused, and later
 })
 
 test('messages of a dead node are delivered by another one, and then its home is deleted', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], second.notes.join('\n'))
   finishAll(second, reader)
   await pass([second], 5_000)
-  assert.equal(homes.homes.size, 1, second.notes.join('\n'))
+  assert.equal(replicaStreams.replicaStreams.size, 1, second.notes.join('\n'))
   assert.equal(second.replication.adopted[0]?.state, 'settled')
 })
 
@@ -113,12 +113,12 @@ test('a node that was paused for too long loses its home, and goes on with a new
 })
 
 test('a node that was paused until all was delivered elsewhere does not deliver it again', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   finishAll(second, reader)
   await pass([second], 5_000)
-  assert.equal(homes.homes.size, 1, second.notes.join('\n'))
+  assert.equal(replicaStreams.replicaStreams.size, 1, second.notes.join('\n'))
   await pass([first, second], 15_000)
   const again = first.broker.subscribe('t', 'c')
   first.broker.publish('t', 'new')
@@ -127,14 +127,14 @@ test('a node that was paused until all was delivered elsewhere does not deliver 
 })
 
 test('a node that is back at once goes on with its own log', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const back = first.afterKill()
   await pass([back, second], 5_000)
   assert.equal(back.replication.home, first.replication.home)
   assert.equal(back.replication.term, 2)
   assert.deepEqual(bodies(back.broker.subscribe('t', 'c')), [])
   await pass([back, second], 30_000)
-  assert.equal(homes.homes.size, 2)
+  assert.equal(replicaStreams.replicaStreams.size, 2)
   assert.equal(second.replication.adopted.length, 0)
 })
 
@@ -145,7 +145,7 @@ test('a node that stopped in order is left alone for five minutes', async () => 
   const [silent] = second.replication.silent
   assert.equal(silent?.why, 'stopped', second.notes.join('\n'))
   assert.ok(silent.dueMs! > 240_000 && silent.dueMs! < 300_000)
-  const back = new TestNode(1, first.homes, first.files)
+  const back = new TestNode(1, first.replicaStreams, first.files)
   await pass([back, second], 2_000)
   const reader = back.broker.subscribe('t', 'c')
   await pass([back, second], 2_000)
@@ -158,7 +158,7 @@ test('a node that stopped in order is left alone for five minutes', async () => 
 test('a node whose disk is lost begins anew, and its old messages come from another', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
-  const fresh = new TestNode(1, first.homes)
+  const fresh = new TestNode(1, first.replicaStreams)
   await pass([fresh, second], ADOPTED_MS + 6_000)
   const ids = new Set<string>()
   const readers = [fresh, second].map(({ broker }) => broker.subscribe('t', 'c'))
@@ -178,7 +178,7 @@ test('a node whose disk is lost begins anew, and its old messages come from anot
 
 test('a second node with the same id refuses to start', async () => {
   const { first, second } = await twoNodes()
-  const twin = new TestNode(1, first.homes)
+  const twin = new TestNode(1, first.replicaStreams)
   await pass([first, second, twin], 10_000)
   await assert.rejects(twin.started, {
     message: 'node id 1 is in use by b1:4150; give each node its own --node-id',
@@ -186,8 +186,8 @@ test('a second node with the same id refuses to start', async () => {
 })
 
 test('a home that somebody deletes is begun anew, with all that is owed', async () => {
-  const { homes, first, second } = await twoNodes()
-  await homes.delete(first.replication.home!)
+  const { replicaStreams, first, second } = await twoNodes()
+  await replicaStreams.delete(first.replication.home!)
   await pass([first, second], 15_000)
   first.way.isCut = true
   const reader = second.broker.subscribe('t', 'c')
@@ -220,10 +220,10 @@ test('a node that loses its home while it reads it begins a new one', async () =
 for (const isKilled of [false, true]) {
   const how = isKilled ? 'killed' : 'cut off'
   test(`what a new home has not been given yet is not lost when its node is ${how}`, async () => {
-    const { homes, first, second } = await twoNodes()
+    const { replicaStreams, first, second } = await twoNodes()
     const before = first.replication.home!
-    await homes.delete(before)
-    // Only the record with which the new home begins.
+    await replicaStreams.delete(before)
+    // Only the record with which the new stream begins.
     first.way.refuses = (home, last) => home !== before && last > 0
     await pass([first, second], 15_000)
     assert.notEqual(first.replication.home, before)
@@ -238,7 +238,7 @@ for (const isKilled of [false, true]) {
 }
 
 test('a new home is given a message among many numbers without one', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const { broker, files } = first
   const writev = files.writev.bind(files)
   files.writev = () => {
@@ -250,7 +250,7 @@ test('a new home is given a message among many numbers without one', async () =>
   await pass([first, second], 5_000)
   broker.publish('t', 'four')
   await pass([first, second], 500)
-  await homes.delete(first.replication.home!)
+  await replicaStreams.delete(first.replication.home!)
   await pass([first, second], 15_000)
   first.way.isCut = true
   const reader = second.broker.subscribe('t', 'c')
@@ -259,7 +259,7 @@ test('a new home is given a message among many numbers without one', async () =>
 })
 
 test('a full disk only delays the new home of a node that lost its own', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   first.broker.channel('u', 'c')
   await pass([first, second], 1_000)
   await pass([second], ADOPTED_MS)
@@ -273,7 +273,7 @@ test('a full disk only delays the new home of a node that lost its own', async (
   }
   await pass([first, second], 12_000)
   assert.ok(epochs > 1, first.notes.join('\n'))
-  const names = [...homes.homes.keys()]
+  const names = [...replicaStreams.replicaStreams.keys()]
   assert.equal(names.filter((name) => name.startsWith('1_')).length, 1, names.join(' '))
   files.replace = replace
   await pass([first, second], 15_000)
@@ -285,8 +285,8 @@ test('a full disk only delays the new home of a node that lost its own', async (
 })
 
 test('what an operator did without a quorum counts as written once the home says so', async () => {
-  const { homes, first, second } = await twoNodes()
-  homes.isAway = true
+  const { replicaStreams, first, second } = await twoNodes()
+  replicaStreams.isAway = true
   await pass([first], 20_000)
   const topic = first.broker.topic('t')
   // These are written first.
@@ -298,7 +298,7 @@ test('what an operator did without a quorum counts as written once the home says
     first.way.isCut = true
   }
   void write()
-  homes.isAway = false
+  replicaStreams.isAway = false
   await pass([first], 5_000)
   assert.equal(isWritten, true)
   const reader = second.broker.subscribe('t', 'c')
@@ -308,9 +308,9 @@ test('what an operator did without a quorum counts as written once the home says
 })
 
 test('records may be shorter than a publish', async () => {
-  const homes = new MemoryHomes()
-  homes.maxRecordBytes = 63 * 1024
-  const node = new TestNode(1, homes)
+  const replicaStreams = new MemoryStreams()
+  replicaStreams.maxRecordBytes = 63 * 1024
+  const node = new TestNode(1, replicaStreams)
   await pass([node], 1_000)
   const ticket = node.broker.publish('t', 'x'.repeat(200_000))
   await pass([node], 1_000)
@@ -318,8 +318,8 @@ test('records may be shorter than a publish', async () => {
 })
 
 test('a node that drains adopts nothing', async () => {
-  const { homes, first, second } = await twoNodes()
-  const third = new TestNode(3, homes)
+  const { replicaStreams, first, second } = await twoNodes()
+  const third = new TestNode(3, replicaStreams)
   second.broker.isDraining = true
   first.way.isCut = true
   await pass([second, third], ADOPTED_MS)
@@ -328,10 +328,10 @@ test('a node that drains adopts nothing', async () => {
 })
 
 test('a home that lost its end in a power cut of all servers is begun anew', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 20_000)
   const back = first.afterKill()
-  const home = homes.homes.get(first.replication.home!)!
+  const home = replicaStreams.replicaStreams.get(first.replication.home!)!
   for (; home.last > 1; home.last--) home.records.delete(home.last)
   await pass([back, second], 20_000)
   back.way.isCut = true
@@ -341,9 +341,9 @@ test('a home that lost its end in a power cut of all servers is begun anew', asy
 })
 
 test('a publish that is committed after the others have failed fails too', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const { broker, clock } = first
-  homes.isAway = true
+  replicaStreams.isAway = true
   const before = broker.publish('t', 'before')
   let late = before
   // Each is committed after time has passed.
@@ -368,19 +368,19 @@ test('a node stops although a home that it takes back cannot be written', async 
 })
 
 test('a home that loses only its oldest records is begun anew, too', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 5_000)
   const harmed = first.replication.home!
-  await homes.purge(harmed, 3)
+  await replicaStreams.purge(harmed, 3)
   await pass([first, second], 15_000)
   assert.notEqual(first.replication.home, harmed)
-  assert.equal(homes.homes.has(harmed), false, first.notes.join('\n'))
+  assert.equal(replicaStreams.replicaStreams.has(harmed), false, first.notes.join('\n'))
 })
 
 test('nothing is written any more to a home that was deleted', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   const deleted = first.replication.home!
-  await homes.delete(deleted)
+  await replicaStreams.delete(deleted)
   await pass([first], 15_000)
   assert.notEqual(first.replication.home, deleted, first.notes.join('\n'))
   const { reconnects } = first.way
@@ -389,8 +389,8 @@ test('nothing is written any more to a home that was deleted', async () => {
 })
 
 test('when the adopter dies too, a third node takes both homes', async () => {
-  const { homes, first, second } = await twoNodes()
-  const third = new TestNode(3, homes)
+  const { replicaStreams, first, second } = await twoNodes()
+  const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 1_000)
   first.way.isCut = true
   third.way.isCut = true
@@ -411,15 +411,15 @@ test('when the adopter dies too, a third node takes both homes', async () => {
 })
 
 test('what was refused for want of a quorum is no duplicate when it is published again', async () => {
-  const { homes, first } = await twoNodes()
+  const { replicaStreams, first } = await twoNodes()
   first.broker.topic('t').changeSettings({ dedupe_by: 'body' })
-  homes.isAway = true
+  replicaStreams.isAway = true
   const refused = first.broker.publish('t', 'four')
   const again = first.broker.publish('t', 'four')
   await pass([first], 17_000)
   assert.match(first.broker.outcome('t', refused), /^no quorum/)
   assert.match(first.broker.outcome('t', again), /^no quorum/)
-  homes.isAway = false
+  replicaStreams.isAway = false
   await pass([first], 3_000)
   const reader = first.broker.subscribe('t', 'c')
   const tickets = [first.broker.publish('t', 'four'), first.broker.publish('t', 'four')]

@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { ADOPTED_MS, pass, TestNode, twoNodes } from './nodes.ts'
 
 void test('a restored node with the id of a dead one does not reuse its message ids', async () => {
-  const { homes, first, second } = await twoNodes()
+  const { replicaStreams, first, second } = await twoNodes()
   const original = first.broker.subscribe('t', 'c')
   await pass([first, second], 1_000)
   const backup = first.files.afterKill()
   backup.remove('/data/topics/.home')
   first.way.isCut = true
 
-  const restored = new TestNode(1, homes, backup)
+  const restored = new TestNode(1, replicaStreams, backup)
   await pass([restored, second], ADOPTED_MS)
   restored.broker.publishMany('t', ['new'])
   const reader = restored.broker.subscribe('t', 'c')

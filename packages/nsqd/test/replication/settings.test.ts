@@ -7,22 +7,22 @@ import { cancelMessage, doAll, findStart, parsePlace } from '@tsq/broker'
 import { Consumer } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 
-import { MemoryHomes } from './home/memory-homes.ts'
+import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, pass, TestNode } from './nodes.ts'
 
 const C = 'c' as ChannelName
 
 interface Pair {
-  readonly homes: MemoryHomes
+  readonly replicaStreams: MemoryStreams
   readonly first: TestNode
   readonly second: TestNode
 }
 
 async function pair(): Promise<Pair> {
-  const homes = new MemoryHomes()
-  const [first, second] = [new TestNode(1, homes), new TestNode(2, homes)]
+  const replicaStreams = new MemoryStreams()
+  const [first, second] = [new TestNode(1, replicaStreams), new TestNode(2, replicaStreams)]
   await pass([first, second], 1_000)
-  return { homes, first, second }
+  return { replicaStreams, first, second }
 }
 
 /** The first node dies with its disk, and the other one takes over its topics. */
@@ -114,7 +114,7 @@ test('a channel that was sent back gets again what the copy still has, and no mo
 
 test('a replay passes over what is on the lost disk alone', async () => {
   const nodes = await pair()
-  const { homes, first, second } = nodes
+  const { replicaStreams, first, second } = nodes
   first.broker.topic('t').changeSettings({ retain_for: '1h' })
   first.broker.channel('t', 'c')
   const body = 'x'.repeat(2_000)
@@ -126,7 +126,7 @@ test('a replay passes over what is on the lost disk alone', async () => {
     if (i % 100 === 0) await pass([first, second], 1_000)
   }
   await pass([first, second], 60_000)
-  const home = homes.homes.get(first.replication.home!)!
+  const home = replicaStreams.replicaStreams.get(first.replication.home!)!
   assert.ok(home.first > 10, 'the head of the home is gone')
   consumer.leave()
   seek(first, 'beginning')
@@ -226,12 +226,12 @@ test('a backlog that was taken over fills nobody’s max_depth', async () => {
 })
 
 test('a repeated publish is acknowledged with the first one, and stored again if that failed', async () => {
-  const { homes, first } = await pair()
+  const { replicaStreams, first } = await pair()
   const { broker } = first
   broker.topic('t').changeSettings({ dedupe_by: 'body' })
   broker.channel('t', 'c')
   await pass([first], 1_000)
-  homes.isAway = true
+  replicaStreams.isAway = true
   const tickets = [broker.publish('t', 'one'), broker.publish('t', 'one')]
   broker.run()
   tickets.push(broker.publish('t', 'one'))
@@ -239,7 +239,7 @@ test('a repeated publish is acknowledged with the first one, and stored again if
   for (const ticket of tickets) assert.equal(broker.outcome('t', ticket), 'pending')
   await pass([first], 20_000)
   for (const ticket of tickets) assert.match(broker.outcome('t', ticket), /^no quorum/)
-  homes.isAway = false
+  replicaStreams.isAway = false
   await pass([first], 3_000)
   const again = broker.publish('t', 'one')
   await pass([first], 1_000)
@@ -249,23 +249,23 @@ test('a repeated publish is acknowledged with the first one, and stored again if
 
 test('a publish that the copy never got is not taken for stored after a restart', async () => {
   const nodes = await pair()
-  const { homes, first, second } = nodes
+  const { replicaStreams, first, second } = nodes
   first.broker.topic('t').changeSettings({ dedupe_by: 'body' })
   first.broker.channel('t', 'c')
   await pass([first, second], 10_000)
-  homes.isAway = true
+  replicaStreams.isAway = true
   first.broker.publish('t', 'one')
   first.broker.run()
-  const { last } = homes.homes.get(first.replication.home!)!
+  const { last } = replicaStreams.replicaStreams.get(first.replication.home!)!
   const back = first.afterKill()
-  homes.isAway = false
+  replicaStreams.isAway = false
   // Only the record with which its term begins gets there.
   back.way.refuses = (home, before) => home === back.replication.home && before > last
   await pass([back], 250)
   const ticket = back.broker.publish('t', 'one')
   await pass([back], 1_000)
   const outcome = back.broker.outcome('t', ticket)
-  await lose({ homes, first: back, second })
+  await lose({ replicaStreams, first: back, second })
   const found = consume(second).takeBodies()
   assert.ok(outcome === 'pending' || found.includes('one'), `${outcome}, and then: ${found.join()}`)
 })

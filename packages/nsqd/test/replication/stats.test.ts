@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 
 import type { Nsqd } from '../../src/nsqd.ts'
-import { SettledHomes } from '../../src/replication/owners/settled.ts'
+import { SettledStreams } from '../../src/replication/owners/settled.ts'
 import { messagesLeft } from '../../src/replication/stats.ts'
 import type { StatsSnapshot } from '../../src/stats/snapshot.ts'
 import { get, post } from '../support/http.ts'
@@ -104,9 +104,9 @@ describe('/stats of replicated topics', () => {
 describe('/metrics of replicated topics', () => {
   it('says whether there is a quorum, and what has no copy', () => {
     assert.match(replicationMetricsText(), /^nsqd_replication_up 1$/m)
-    const stating = fakeReplication({ state: 'stating', withoutCopyBytes: 9 })
-    assert.match(replicationMetricsText(stating), /^nsqd_replication_up 1$/m)
-    assert.match(replicationMetricsText(stating), /^nsqd_replication_without_copy_bytes 9$/m)
+    const initialSync = fakeReplication({ state: 'stating', withoutCopyBytes: 9 })
+    assert.match(replicationMetricsText(initialSync), /^nsqd_replication_up 1$/m)
+    assert.match(replicationMetricsText(initialSync), /^nsqd_replication_without_copy_bytes 9$/m)
     for (const state of ['connecting', 'no quorum'] as const) {
       assert.match(replicationMetricsText(fakeReplication({ state })), /^nsqd_replication_up 0$/m)
     }
@@ -146,13 +146,13 @@ describe('an adopted home', () => {
   })
 
   it('is told of for an hour after it is settled, and only the last ones', () => {
-    const settled = new SettledHomes()
+    const settled = new SettledStreams()
     settled.add(adoptedHome({ depth: 3 }), 0)
     const [told] = settled.list(3_599_999)
     assert.deepEqual([told?.state, told?.depth, told?.messageCount], ['settled', 0, 120_431])
     assert.deepEqual(settled.list(3_600_000), [])
     for (let i = 0; i < 50; i++) settled.add(adoptedHome({ home: `${i}_x` }), i)
-    const homes = settled.list(100).map(({ home }) => home)
-    assert.deepEqual([homes.length, homes[0]], [20, '49_x'])
+    const replicaStreams = settled.list(100).map(({ home }) => home)
+    assert.deepEqual([replicaStreams.length, replicaStreams[0]], [20, '49_x'])
   })
 })

@@ -1,46 +1,48 @@
 import type { LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
-import type { HomeStream } from '../../src/replication/home/chain.ts'
-import type { Homes, Presence } from '../../src/replication/home/homes.ts'
+import type { RecordStream } from '../../src/replication/stream/chain.ts'
+import type { ReplicaStreams, Presence } from '../../src/replication/stream/replica-streams.ts'
 import { Replication } from '../../src/replication/replication.ts'
 
-const WAYS = new WeakMap<Homes, Way[]>()
+const WAYS = new WeakMap<ReplicaStreams, Way[]>()
 
-/** One node's way to the homes, which can be cut. */
-export class Way implements Homes {
+/** One node's way to the streams, which can be cut. */
+export class Way implements ReplicaStreams {
   isCut = false
   /** Whether a record that is to follow number `last` gets no answer. */
   refuses: (home: string, last: number) => boolean = () => false
   reconnects = 0
   presence: Presence
-  readonly #homes: Homes
+  readonly #replicaStreams: ReplicaStreams
 
-  constructor(homes: Homes) {
-    this.#homes = homes
-    const ways = WAYS.get(homes) ?? []
-    WAYS.set(homes, ways)
+  constructor(replicaStreams: ReplicaStreams) {
+    this.#replicaStreams = replicaStreams
+    const ways = WAYS.get(replicaStreams) ?? []
+    WAYS.set(replicaStreams, ways)
     this.presence = {
       id: String(ways.push(this) - 1),
       mayBeConnected: async (id) => id !== this.presence.id && ways[Number(id)]?.isCut === false,
     }
   }
 
-  get #open(): Homes {
+  get #open(): ReplicaStreams {
     if (this.isCut) throw new Error('no way to NATS')
-    return this.#homes
+    return this.#replicaStreams
   }
 
-  list = async (): ReturnType<Homes['list']> => this.#open.list()
-  create = async (...args: Parameters<Homes['create']>): Promise<void> => this.#open.create(...args)
+  list = async (): ReturnType<ReplicaStreams['list']> => this.#open.list()
+  create = async (...args: Parameters<ReplicaStreams['create']>): Promise<void> =>
+    this.#open.create(...args)
   delete = async (home: string): Promise<void> => this.#open.delete(home)
   purge = async (home: string, number: number): Promise<void> => this.#open.purge(home, number)
-  lastOwner = async (home: string): ReturnType<Homes['lastOwner']> => this.#open.lastOwner(home)
-  read = async (home: string, from: number): ReturnType<Homes['read']> =>
+  lastOwner = async (home: string): ReturnType<ReplicaStreams['lastOwner']> =>
+    this.#open.lastOwner(home)
+  read = async (home: string, from: number): ReturnType<ReplicaStreams['read']> =>
     this.#open.read(home, from)
 
-  stream(home: string): HomeStream {
-    const stream = this.#homes.stream(home)
+  stream(home: string): RecordStream {
+    const stream = this.#replicaStreams.stream(home)
     return {
       append: async (record, last) => {
         void this.#open
@@ -91,7 +93,7 @@ export function replicationOver(
     logger,
     freeBytes: () => undefined,
     connect: async () => ({
-      homes: way,
+      replicaStreams: way,
       maxRecordBytes,
       isSynced: true,
       error: '',

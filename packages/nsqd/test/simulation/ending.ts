@@ -45,12 +45,12 @@ async function mend(world: World): Promise<void> {
     machine.fate = KILLED
     if (machine.way !== undefined) machine.way.isCut = false
   }
-  if (world.homes !== undefined) {
-    world.homes.isAway = false
-    world.homes.leaderless.clear()
-    world.homes.lossRate = 0
+  if (world.replicaStreams !== undefined) {
+    world.replicaStreams.isAway = false
+    world.replicaStreams.leaderless.clear()
+    world.replicaStreams.lossRate = 0
   }
-  await world.pass(world.homes === undefined ? 31_000 : ADOPTED_MS)
+  await world.pass(world.replicaStreams === undefined ? 31_000 : ADOPTED_MS)
 }
 
 /** Makes a consumer for each channel of the topics that are not served yet, on every node. */

@@ -1,7 +1,7 @@
 import { Histogram } from '@tsq/broker'
 import { Metrics } from '@tsq/daemon'
 
-import type { AdoptedHome, ReplicationView } from '../../src/replication/stats.ts'
+import type { AdoptedStream, ReplicationView } from '../../src/replication/stats.ts'
 import { replicationMetrics } from '../../src/stats/metrics/replication-metrics.ts'
 
 /** A node that copies `orders` alone, and serves what b1 left. */
@@ -14,7 +14,7 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
     error: '',
     term: 4,
     isSynced: true,
-    homeBytes: 5_000,
+    streamBytes: 5_000,
     waitingBytes: 300,
     withoutCopyBytes: 0,
     sinceOkMs: 12,
@@ -34,7 +34,7 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
   }
 }
 
-export function adoptedHome(given: Partial<AdoptedHome> = {}): AdoptedHome {
+export function adoptedHome(given: Partial<AdoptedStream> = {}): AdoptedStream {
   return {
     home: '18_abcdefgh',
     from: 'b1:4151',

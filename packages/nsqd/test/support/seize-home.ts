@@ -1,7 +1,7 @@
 import { seededBytes } from '@tsq/testing'
 
-import type { Homes } from '../../src/replication/home/homes.ts'
-import { claimHome } from '../../src/replication/owners/claim.ts'
+import type { ReplicaStreams } from '../../src/replication/stream/replica-streams.ts'
+import { claimStream } from '../../src/replication/owners/claim.ts'
 import { lastOwnerOf } from '../../src/replication/owners/owners.ts'
 import { SystemClock } from '../../src/system/system-clock.ts'
 
@@ -10,12 +10,24 @@ import { SystemClock } from '../../src/system/system-clock.ts'
  *
  * @param last its last record. Returns false if there is another one meanwhile.
  */
-export async function seizeHome(homes: Homes, home: string, last: number): Promise<boolean> {
-  const owner = await lastOwnerOf(homes, home)
+export async function seizeHome(
+  replicaStreams: ReplicaStreams,
+  home: string,
+  last: number,
+): Promise<boolean> {
+  const owner = await lastOwnerOf(replicaStreams, home)
   if (owner === undefined) throw new Error(`nobody owns home ${home}`)
   const statement = { ...owner.statement, key: seededBytes(8).toString('hex') }
   const clock = new SystemClock()
   const { signal } = new AbortController()
-  const claim = await claimHome(homes, clock, home, last, owner.term + 1, statement, signal)
+  const claim = await claimStream(
+    replicaStreams,
+    clock,
+    home,
+    last,
+    owner.term + 1,
+    statement,
+    signal,
+  )
   return claim !== undefined
 }

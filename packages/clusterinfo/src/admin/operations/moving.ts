@@ -46,7 +46,6 @@ export async function moveOnNodes<T>(
   post: (node: string, params: Params) => Promise<Json>,
   parse: (json: Json, node: string) => T,
 ): Promise<OnNode<T>[]> {
-  const addressesOf = (some: readonly { node: string }[]): string[] => some.map(({ node }) => node)
   if (states.some(({ isPartitioned }) => isPartitioned)) {
     // Only its leader knows a message. The other partitions move to the time of that message.
     operation.absentCodes.add('MESSAGE_NOT_FOUND')
@@ -79,4 +78,8 @@ export async function moveOnNodes<T>(
     results.push(...moved)
   }
   return results.toSorted((a, b) => (a.node < b.node ? -1 : 1))
+}
+
+function addressesOf(some: readonly { node: string }[]): string[] {
+  return some.map(({ node }) => node)
 }

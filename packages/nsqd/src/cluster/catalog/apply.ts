@@ -73,7 +73,10 @@ function applySettings(target: Target, entry: TopicEntry, since: number): boolea
     // Channels that the catalog lacks so far keep their settings, and bring them along.
     const local = Object.entries(settings.view().channels)
       .filter(([name]) => channelIn(entry, name) === undefined)
-      .map(([name, { order_by: _, ...values }]) => [name, values] as const)
+      .map(([name, values]) => {
+        const allowed = Object.entries(values).filter(([setting]) => setting !== 'order_by')
+        return [name, Object.fromEntries(allowed)] as const
+      })
     const shared = channels.map((channel) => [channel.name, settingsOf(channel)] as const)
     const byChannel = Object.fromEntries([...local, ...shared])
     if (settings.replace(settingsOf(entry), byChannel)) target.settingsChanged()

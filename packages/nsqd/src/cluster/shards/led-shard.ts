@@ -1,8 +1,8 @@
 import { hasLetters, type Leadership, ShardTopics, TimeSlicer, type TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
-import { OwnedHome } from '../../replication/home/owned-home.ts'
-import { KeptTopics } from '../../replication/letting-go/kept-topics.ts'
+import { OwnedStream } from '../../replication/stream/owned-stream.ts'
+import { KeptTopics } from '../../replication/compaction/kept-topics.ts'
 import type { Claim } from '../../replication/owners/claim.ts'
 import { ALWAYS, applyEntry, isDeleted, NEVER, UNLESS_USED_SINCE } from '../catalog/apply.ts'
 import { appendBatch } from '../forwarding/append.ts'
@@ -35,7 +35,7 @@ export class LedShard implements Leadership {
   onChange: () => void = () => undefined
   readonly #world: ShardWorld
   readonly #claim: Claim
-  readonly #stream: OwnedHome
+  readonly #stream: OwnedStream
   readonly #slicer: TimeSlicer
   #topics: ShardTopics | undefined
   #hasFailed = false
@@ -48,7 +48,7 @@ export class LedShard implements Leadership {
     this.#world = world
     this.#claim = claim
     this.#slicer = new TimeSlicer(world.clock)
-    this.#stream = new OwnedHome(world, claim, () => world.statement())
+    this.#stream = new OwnedStream(world, claim, () => world.statement())
     this.#stream.onLost = () => this.end('another node has taken over')
     this.#stream.onRecord = () => {
       if (!this.#isDeliveryHeld) return
@@ -62,7 +62,7 @@ export class LedShard implements Leadership {
   }
 
   get lastRecord(): number {
-    return this.#stream.home.last
+    return this.#stream.writer.last
   }
 
   get takesPublishes(): boolean {
@@ -70,7 +70,7 @@ export class LedShard implements Leadership {
   }
 
   get #hasLease(): boolean {
-    const sinceMs = this.#world.clock.now() - this.#stream.home.lastConfirmedMs
+    const sinceMs = this.#world.clock.now() - this.#stream.writer.lastConfirmedMs
     return sinceMs < LEASE_MS && !this.#hasFailed
   }
 
@@ -83,7 +83,7 @@ export class LedShard implements Leadership {
   onStorageFailure(): void {
     if (this.#hasFailed) return
     this.#hasFailed = true
-    const reason = this.#stream.home.refusal ?? 'the local copy cannot be written'
+    const reason = this.#stream.writer.refusal ?? 'the local copy cannot be written'
     this.#world.clock.soon(() => this.end(reason))
   }
 
@@ -189,7 +189,7 @@ export class LedShard implements Leadership {
 
   /** Resolves once everything done so far is in the stream. */
   written(): Promise<void> {
-    return this.#stream.home.written()
+    return this.#stream.writer.written()
   }
 
   // ---- Publishing -----------------------------------------------------------------------------------------------

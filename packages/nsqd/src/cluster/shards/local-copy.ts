@@ -2,10 +2,10 @@ import path from 'node:path'
 
 import { HALF_MADE } from '@tsq/broker'
 
-import type { HomeView } from '../../replication/home/homes.ts'
-import { Ledger } from '../../replication/letting-go/ledger.ts'
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import { Ledger } from '../../replication/compaction/ledger.ts'
 import type { Claim } from '../../replication/owners/claim.ts'
-import { HomeReader } from '../../replication/reading/reader.ts'
+import { StreamReader } from '../../replication/reading/reader.ts'
 import type { ShardWorld } from './world.ts'
 
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
@@ -15,7 +15,7 @@ export class LocalCopy {
   readonly key: string
   readonly folder: string
   readonly #world: ShardWorld
-  readonly #reader: HomeReader
+  readonly #reader: StreamReader
   readonly #stopping = new AbortController()
   #ledger = new Ledger()
   /** Reads run one after the other. */
@@ -34,7 +34,7 @@ export class LocalCopy {
         this.#ledger = new Ledger()
       },
     }
-    this.#reader = new HomeReader(String(shard), world, watcher, this.#stopping.signal)
+    this.#reader = new StreamReader(String(shard), world, watcher, this.#stopping.signal)
   }
 
   /** Reads the records below `end` while another node still leads the shard. */
@@ -48,7 +48,7 @@ export class LocalCopy {
     await this.#reading
     await this.#reader.readInto(this.folder, number)
     for (const [from, to] of this.#reader.lost) {
-      this.#world.figures.lostRecords += to - from
+      this.#world.metrics.lostRecords += to - from
       this.#world.note('error', `records ${from}-${to - 1} of shard ${this.shard} are lost`)
     }
     this.#ledger.add(number, record)
@@ -84,7 +84,7 @@ export class FormerCopies {
   }
 
   /** @param views must have been requested after the terms ended. */
-  check(names: readonly string[], views: readonly HomeView[]): void {
+  check(names: readonly string[], views: readonly StreamView[]): void {
     for (const name of names) {
       const [shard, key] = name.split('-')
       const view = views.find(({ home }) => home === shard)

@@ -1,7 +1,7 @@
 import type { TopicName } from '@tsq/protocol'
 
-import type { HomeView } from '../../replication/home/homes.ts'
-import { claimHome } from '../../replication/owners/claim.ts'
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import { claimStream } from '../../replication/owners/claim.ts'
 import { FORMAT } from '../../replication/owners/owner.ts'
 import { lastOwnerOf } from '../../replication/owners/owners.ts'
 import type { Peers, ShardStatus } from '../peers/peers.ts'
@@ -115,7 +115,7 @@ export class Shards {
     this.#isPolling = true
     try {
       const former = this.#formerCopies.names
-      const views = await this.#world.homes.list()
+      const views = await this.#world.replicaStreams.list()
       this.#formerCopies.check(former, views)
       this.#claimSilent(used, views)
     } catch {
@@ -125,7 +125,7 @@ export class Shards {
     }
   }
 
-  #claimSilent(used: readonly number[], views: readonly HomeView[]): void {
+  #claimSilent(used: readonly number[], views: readonly StreamView[]): void {
     const now = this.#world.clock.now()
     const shards = [...new Set([...used, ...views.map(({ home }) => Number(home))])]
     const nodes = this.#peers.all
@@ -151,7 +151,7 @@ export class Shards {
   }
 
   /** A stream that was deleted and created again has other records under the same numbers. */
-  #checkStream(shard: number, view: HomeView | undefined): void {
+  #checkStream(shard: number, view: StreamView | undefined): void {
     const led = this.led.get(shard)
     if (view?.isLed === true && led !== undefined && led.copy.key !== view.key) {
       led.end('its stream was replaced')
@@ -161,17 +161,17 @@ export class Shards {
   /** Where to claim the shard; undefined if it is too early. */
   async #vacancy(
     shard: number,
-    view: HomeView | undefined,
+    view: StreamView | undefined,
     polls: number,
     silent: Silent,
   ): Promise<Take | undefined> {
-    const { homes, broker } = this.#world
+    const { replicaStreams, broker } = this.#world
     if (view === undefined) {
       const key = Math.floor(broker.random() * 2 ** 48).toString(16)
-      await homes.create(String(shard), broker.nodeId, key)
+      await replicaStreams.create(String(shard), broker.nodeId, key)
       return { key, last: 0, term: 0 }
     }
-    const owner = await lastOwnerOf(homes, view.home)
+    const owner = await lastOwnerOf(replicaStreams, view.home)
     if (owner === undefined && view.last === 0) return { key: view.key, last: 0, term: 0 }
     if (owner === undefined) throw new Error('its stream has no leader record')
     if (owner.statement.format > FORMAT) throw new Error('it needs a newer tsq')
@@ -195,13 +195,21 @@ export class Shards {
 
   async #claim(shard: number, find: () => Promise<Take | undefined>): Promise<void> {
     const world = this.#world
-    const { homes, clock } = world
+    const { replicaStreams, clock } = world
     const take = await find()
     if (take === undefined) return
     const { signal } = this.#stopping
     const name = String(shard)
     const { last, term, key } = take
-    const claim = await claimHome(homes, clock, name, last, term + 1, world.statement(), signal)
+    const claim = await claimStream(
+      replicaStreams,
+      clock,
+      name,
+      last,
+      term + 1,
+      world.statement(),
+      signal,
+    )
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
     const led = new LedShard(world, this.#readAhead.take(shard, key), claim)

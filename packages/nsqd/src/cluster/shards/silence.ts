@@ -1,4 +1,4 @@
-import type { HomeView } from '../../replication/home/homes.ts'
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
 
 export interface Silent {
   /** Successful polls in a row that saw the same last record. */
@@ -12,7 +12,7 @@ export class Silence {
   readonly #seen = new Map<number, { last: number; polls: number; sinceMs: number }>()
 
   /** @param view undefined for a shard that has no stream yet. */
-  observe(shard: number, view: HomeView | undefined, nowMs: number): Silent {
+  observe(shard: number, view: StreamView | undefined, nowMs: number): Silent {
     // Nothing can be written to a stream without a NATS leader, so its silence says nothing.
     if (view?.isLed === false) {
       this.#seen.delete(shard)

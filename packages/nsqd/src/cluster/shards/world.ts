@@ -1,11 +1,11 @@
 import type { Broker } from '@tsq/broker'
 
-import type { HomeWorld } from '../../replication/home/owned-home.ts'
+import type { StreamWorld } from '../../replication/stream/owned-stream.ts'
 import type { OwnerStatement } from '../../replication/owners/owner.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 
 /** What the shards on a node share. `homes` are the shards' streams. */
-export interface ShardWorld extends HomeWorld {
+export interface ShardWorld extends StreamWorld {
   readonly broker: Broker
   readonly catalog: Catalog
   /** Where the local copies are kept. */

@@ -2,7 +2,7 @@
 
 import { type ApiError, JetStreamApiError, type StreamAPI } from '@nats-io/jetstream'
 
-import type { Presence } from '../home/homes.ts'
+import type { Presence } from '../stream/replica-streams.ts'
 import { StorageFull } from './reserve.ts'
 
 /** What is asked of NATS. Every call throws when there is no answer. */

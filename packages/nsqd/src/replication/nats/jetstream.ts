@@ -2,16 +2,16 @@ import type { ClusterInfo, MsgRequest, StreamInfo } from '@nats-io/jetstream'
 import type { Note } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
-import type { HomeStream } from '../home/chain.ts'
+import type { RecordStream } from '../stream/chain.ts'
 import {
-  HomeGone,
-  type Homes,
-  type HomeView,
+  StreamGone,
+  type ReplicaStreams,
+  type StreamView,
   type Presence,
   REPLICAS,
   type Replicas,
   type StoredRecord,
-} from '../home/homes.ts'
+} from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
 import { Names } from './names.ts'
@@ -24,7 +24,7 @@ const ANY_SUBJECT = '>'
 const WELL_MS = 4_000
 
 const READ_BYTES = 16 * 1024 * 1024
-/** Signs of life are so short that their number must be limited too. */
+/** Heartbeats are so short that their number must be limited too. */
 const READ_RECORDS = 20_000
 const NOT_FOUND = 404
 const END_OF_BATCH = 204
@@ -37,15 +37,15 @@ interface StreamList {
   readonly missing?: readonly string[] | null
 }
 
-/** Homes as streams of a JetStream cluster. Records have the numbers of their messages. */
-export class JetStreamHomes implements Homes {
+/** Streams as streams of a JetStream cluster. Records have the numbers of their messages. */
+export class JetStreamReplicas implements ReplicaStreams {
   readonly #nats: NatsRequests
   readonly #now: () => number
   #names: Names
   /** Why the last record was not taken; empty if it was, or had lost its place. */
   error = ''
   reserve: Reserve | undefined
-  /** When a record was last taken, of any home. */
+  /** When a record was last taken, of any stream. */
   #taken = { ms: -Infinity }
 
   readonly #replicas = new ReplicaHealth()
@@ -72,8 +72,8 @@ export class JetStreamHomes implements Homes {
   }
 
   /** The streams of the cluster's shards, over the same connection. */
-  ofShards(): JetStreamHomes {
-    const shards = new JetStreamHomes(this.#nats, this.#now, '', this.#maxBytes, this.#note)
+  ofShards(): JetStreamReplicas {
+    const shards = new JetStreamReplicas(this.#nats, this.#now, '', this.#maxBytes, this.#note)
     shards.#isOfShards = true
     shards.#names = this.#names.ofShards
     shards.#taken = this.#taken
@@ -102,7 +102,7 @@ export class JetStreamHomes implements Homes {
     return this.#replicas.of(home)
   }
 
-  async list(): Promise<HomeView[]> {
+  async list(): Promise<StreamView[]> {
     const clusters = new Map<string, ClusterInfo | undefined>()
     try {
       return await this.#list((home, stream) => {
@@ -143,8 +143,8 @@ export class JetStreamHomes implements Homes {
   }
 
   /** @param onLed gets each stream that has a leader. */
-  async #list(onLed: (home: string, stream: StreamInfo) => void): Promise<HomeView[]> {
-    const views: HomeView[] = []
+  async #list(onLed: (home: string, stream: StreamInfo) => void): Promise<StreamView[]> {
+    const views: StreamView[] = []
     let total: number | undefined
     for (let offset = 0; offset < (total ?? 1);) {
       // The library's list omits streams without a leader, which would then count as deleted.
@@ -152,8 +152,9 @@ export class JetStreamHomes implements Homes {
       const page = parseResponse(
         await this.#nats.request('$JS.API.STREAM.LIST', query),
       ) as StreamList
-      // A home that comes or goes moves the others to other pages.
-      if (total !== undefined && page.total !== total) throw new Error('homes changed meanwhile')
+      // A stream that comes or goes moves the others to other pages.
+      if (total !== undefined && page.total !== total)
+        throw new Error('replica streams changed meanwhile')
       total = page.total
       offset += page.limit
       const leaderless = new Set(page.missing ?? [])
@@ -218,12 +219,12 @@ export class JetStreamHomes implements Homes {
     if (number > 0) await this.#nats.streams.purge(this.#names.stream(home), { seq: number })
   }
 
-  stream(home: string): HomeStream {
+  stream(home: string): RecordStream {
     return {
       append: (record, last) => this.#append(home, record, last),
       firstFrom: (number) => this.#find(home, { seq: number, next_by_subj: ANY_SUBJECT }),
       reconnect: () => {
-        // One home that nobody leads must not cost the others their connection.
+        // One stream that nobody leads must not cost the others their connection.
         if (this.#now() - this.#taken.ms >= WELL_MS) this.#nats.reconnect()
       },
     }
@@ -283,7 +284,7 @@ export class JetStreamHomes implements Homes {
       return found === null ? undefined : { number: found.seq, record: Buffer.from(found.data) }
     } catch (error) {
       if (codeOf(error) === ERROR.noStream)
-        throw new HomeGone((error as Error).message, { cause: error })
+        throw new StreamGone((error as Error).message, { cause: error })
       throw error
     }
   }
@@ -299,7 +300,7 @@ function viewOf(
   home: string,
   { metadata = {} }: StreamInfo['config'],
   state: StreamInfo['state'],
-): HomeView {
+): StreamView {
   const { messages, bytes, first_seq: first, last_seq: last } = state
   return {
     home,
@@ -314,8 +315,8 @@ function viewOf(
   }
 }
 
-/** Little is known of a home without a leader: its name, which begins with the node's id. */
-function leaderlessView(home: string): HomeView {
+/** Little is known of a stream without a leader: its name, which begins with the node's id. */
+function leaderlessView(home: string): StreamView {
   const nodeId = Number.parseInt(home, 10)
   return { home, nodeId, key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
 }

@@ -99,7 +99,7 @@ export async function readGreeting(
 }
 
 /**
- * Makes sure that a home can be kept on this server.
+ * Makes sure that a stream can be kept on this server.
  *
  * @param payloadBytes how large a message must be allowed to be.
  * @param hasDomain whether JetStream may run elsewhere, behind a leaf node.
@@ -127,7 +127,7 @@ export function checkServer(
   }
 }
 
-/** Whether this version of nats-server is too old to keep homes. */
+/** Whether this version of nats-server is too old to keep streams. */
 export function isTooOld(version: string): boolean {
   const parts = version.split(/[.-]/).map(Number)
   const place = OLDEST.findIndex((wanted, i) => parts[i] !== wanted)

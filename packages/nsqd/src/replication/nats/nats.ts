@@ -20,7 +20,7 @@ import { type NatsAnswer, type NatsRequests, reasonOf } from './api.ts'
 import { requestBatch } from './batch-request.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
-import { JetStreamHomes } from './jetstream.ts'
+import { JetStreamReplicas } from './jetstream.ts'
 import { authenticatorsFor, type LoginOptions } from './login.ts'
 import { Names } from './names.ts'
 import {
@@ -52,7 +52,7 @@ const MAX_UNANSWERED_PINGS = 2
 const UNKNOWN_SYNCING =
   'OK means that two of three NATS servers have a message, and that it is lost if both lose power at once. ' +
   'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure'
-/** A list of homes takes the servers 4 s when one of them has no leader. */
+/** A list of streams takes the servers 4 s when one of them has no leader. */
 const REQUEST_MS = 6_000
 
 export interface NatsOptions extends LoginOptions {
@@ -84,17 +84,17 @@ export interface NatsOptions extends LoginOptions {
 /**
  * Connects to the first NATS server that answers, and to the next one whenever that connection is lost, for ever.
  *
- * @throws {StartupError} when a server is reached that homes cannot be kept on.
+ * @throws {StartupError} when a server is reached that streams cannot be kept on.
  */
-export async function connectHomes(options: NatsOptions): Promise<NatsHomes> {
-  return NatsHomes.connect(options)
+export async function connectNats(options: NatsOptions): Promise<NatsLink> {
+  return NatsLink.connect(options)
 }
 
-/** The homes on a NATS cluster, and the connection to one of its servers. */
-export class NatsHomes implements NatsRequests, AsyncDisposable {
+/** The streams on a NATS cluster, and the connection to one of its servers. */
+export class NatsLink implements NatsRequests, AsyncDisposable {
   readonly presence = new NatsPresence()
-  readonly homes: JetStreamHomes
-  readonly transport: ClusterTransport & { shards: JetStreamHomes; bus: NatsBus }
+  readonly replicaStreams: JetStreamReplicas
+  readonly transport: ClusterTransport & { shards: JetStreamReplicas; bus: NatsBus }
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
@@ -114,7 +114,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   private constructor(options: NatsOptions) {
     this.#options = options
-    this.homes = new JetStreamHomes(
+    this.replicaStreams = new JetStreamReplicas(
       this,
       undefined,
       options.clusterName,
@@ -130,15 +130,15 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
     })
     const names = new Names(options.clusterName ?? '')
     this.transport = {
-      shards: this.homes.ofShards(),
+      shards: this.replicaStreams.ofShards(),
       catalog: new CatalogBucket(this, names, Boolean(options.maxBytes)),
       bus: new NatsBus(names, this),
     }
     this.#next = Math.floor(Math.random() * this.#servers.length)
   }
 
-  static async connect(options: NatsOptions): Promise<NatsHomes> {
-    const nats = new NatsHomes(options)
+  static async connect(options: NatsOptions): Promise<NatsLink> {
+    const nats = new NatsLink(options)
     const { monitor, logger, signal } = options
     const giveUp = (): void => nats.#closing.abort()
     signal?.throwIfAborted()
@@ -169,7 +169,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   /** Why the last record was not taken, in the servers' words; empty if it was. */
   get error(): string {
-    return this.homes.error
+    return this.replicaStreams.error
   }
 
   get maxRecordBytes(): number {
@@ -183,8 +183,8 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   enableReserve(clock: Clock): void {
     const padding = new StreamPadding(this, this.maxRecordBytes, Boolean(this.#options.maxBytes))
-    this.homes.reserve = new Reserve(padding, clock, this.#note)
-    this.transport.shards.reserve = this.homes.reserve
+    this.replicaStreams.reserve = new Reserve(padding, clock, this.#note)
+    this.transport.shards.reserve = this.replicaStreams.reserve
   }
 
   async request(
@@ -256,7 +256,7 @@ export class NatsHomes implements NatsRequests, AsyncDisposable {
 
   /** Disconnects for good. */
   async close(): Promise<void> {
-    this.homes.reserve?.stop()
+    this.replicaStreams.reserve?.stop()
     this.#closing.abort()
     await this.#connection?.close()
     await this.#staying

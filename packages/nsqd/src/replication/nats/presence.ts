@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 
 import type { NatsConnection, RequestError } from '@nats-io/transport-node'
 
-import type { Presence } from '../home/homes.ts'
+import type { Presence } from '../stream/replica-streams.ts'
 
 const TIMEOUT_MS = 1_000
 

@@ -1,6 +1,6 @@
 import type { ClusterInfo, PeerInfo } from '@nats-io/jetstream'
 
-import { REPLICAS, type Replicas } from '../home/homes.ts'
+import { REPLICAS, type Replicas } from '../stream/replica-streams.ts'
 
 /** A stream's leader contacts its replicas every second. */
 const SILENT_NS = 5e9
@@ -12,7 +12,7 @@ export class ReplicaHealth {
   #previous = new Map<string, Replicas>()
   #latest = new Map<string, Replicas>()
 
-  /** @param streams all that have a leader, by home; none if the poll failed. */
+  /** @param streams all that have a leader, by stream; none if the poll failed. */
   update(streams: ReadonlyMap<string, ClusterInfo | undefined>): void {
     this.#previous = this.#latest
     this.#latest = new Map([...streams].map(([home, cluster]) => [home, replicasIn(cluster)]))

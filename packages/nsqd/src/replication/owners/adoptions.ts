@@ -2,45 +2,45 @@ import path from 'node:path'
 
 import type { Broker } from '@tsq/broker'
 
-import { AdoptedHome, ownerIn, type TakenHome } from './adopted-home.ts'
-import { claimHome } from './claim.ts'
-import type { HomeView } from '../home/homes.ts'
-import { LOOK_EVERY_MS, Looks, type QuietHome } from './looks.ts'
+import { AdoptedStream, ownerIn, type TakenStream } from './adopted-stream.ts'
+import { claimStream } from './claim.ts'
+import type { StreamView } from '../stream/replica-streams.ts'
+import { POLL_EVERY_MS, Polls, type QuietStream } from './polls.ts'
 import type { OwnTopics } from './own-topics.ts'
-import type { HomeWorld } from '../home/owned-home.ts'
+import type { StreamWorld } from '../stream/owned-stream.ts'
 import { FORMAT, NO_LEGACY, withAdoption } from './owner.ts'
 import { type LastOwner, lastOwnerOf } from './owners.ts'
 import { pause } from '../persistence.ts'
-import { SettledHomes } from './settled.ts'
-import type { SilentHome } from '../stats.ts'
+import { SettledStreams } from './settled.ts'
+import type { SilentStream } from '../stats.ts'
 
-/** Between two looks. One takes 4 s while any home has no leader, as each that was just made. */
+/** Between two polls. One takes 4 s while any stream has no leader, as each that was just made. */
 const LEAST_PAUSE_MS = 1_000
-/** Each home that a node has adopted makes it wait this much longer for the next, so that several spread. */
-const WAIT_A_HOME_MS = 500
+/** Each stream that a node has adopted makes it wait this much longer for the next, so that several spread. */
+const WAIT_PER_STREAM_MS = 500
 
-/** A home that could not be read here is tried again when no other node has taken it by then. */
+/** A stream that could not be read here is tried again when no other node has taken it by then. */
 const OTHERS_FIRST_MS = 10_000
 
-interface Silent extends SilentHome {
+interface Silent extends SilentStream {
   /** Since when it is known to be quiet, on the broker's clock. */
   readonly sinceMs: number
   readonly owner: LastOwner
 }
 
 export interface AdoptionOptions {
-  /** With the data path of each adopted home. */
+  /** With the data path of each adopted stream. */
   readonly folder: string
-  /** 0 if no home is to be adopted. */
+  /** 0 if no stream is to be adopted. */
   readonly adoptAfterMs: number
   /** What adoptions may use. Undefined if the system does not say. */
   freeBytes(): number | undefined
 }
 
-/** Looks at the homes of all nodes, and adopts those whose owner is gone. */
+/** Looks at the streams of all nodes, and adopts those whose owner is gone. */
 export class Adoptions {
-  readonly adopted = new Map<string, AdoptedHome>()
-  readonly settled = new SettledHomes()
+  readonly adopted = new Map<string, AdoptedStream>()
+  readonly settled = new SettledStreams()
   readonly #silent = new Map<string, Silent>()
   /** Those that could not be read into this node's disk. */
   readonly #unreadable = new Set<string>()
@@ -48,20 +48,20 @@ export class Adoptions {
   readonly #taking = new Set<string>()
   readonly #own: OwnTopics
   readonly #broker: Broker
-  readonly #world: HomeWorld
+  readonly #world: StreamWorld
   readonly #options: AdoptionOptions
   readonly #signal: AbortSignal
-  readonly #looks: Looks
-  /** Homes that an earlier process may have adopted: those of the first look whose owner is not known yet. */
+  readonly #polls: Polls
+  /** Streams that an earlier process may have adopted: those of the first poll whose owner is not known yet. */
   #unasked: Set<string> | undefined
-  /** Folders with homes that an earlier process has adopted. The last ones were made last. */
+  /** Folders with streams that an earlier process has adopted. The last ones were made last. */
   readonly #leftovers: { readonly name: string; readonly home: string; readonly term: number }[]
 
   /** @throws what the file system reports. */
   constructor(
     own: OwnTopics,
     broker: Broker,
-    world: HomeWorld,
+    world: StreamWorld,
     options: AdoptionOptions,
     signal: AbortSignal,
   ) {
@@ -70,7 +70,7 @@ export class Adoptions {
     this.#world = world
     this.#options = options
     this.#signal = signal
-    this.#looks = new Looks(options.adoptAfterMs)
+    this.#polls = new Polls(options.adoptAfterMs)
     this.#leftovers = world.files.list(options.folder).map((name) => {
       const [home = '', term] = name.split('-')
       return { name, home, term: Number(term) }
@@ -78,7 +78,7 @@ export class Adoptions {
     this.#leftovers.sort((a, b) => a.term - b.term)
   }
 
-  get silent(): readonly SilentHome[] {
+  get silent(): readonly SilentStream[] {
     return [...this.#silent.values()]
   }
 
@@ -88,8 +88,8 @@ export class Adoptions {
     try {
       for (;;) {
         const startMs = clock.now()
-        await this.#look()
-        const leftMs = startMs + LOOK_EVERY_MS - clock.now()
+        await this.#poll()
+        const leftMs = startMs + POLL_EVERY_MS - clock.now()
         await pause(clock, Math.max(leftMs, LEAST_PAUSE_MS), this.#signal)
       }
     } catch {
@@ -97,27 +97,27 @@ export class Adoptions {
     }
   }
 
-  async #look(): Promise<void> {
-    const { homes, clock } = this.#world
-    const last = this.#own.owned?.home.last ?? 0
+  async #poll(): Promise<void> {
+    const { replicaStreams, clock } = this.#world
+    const last = this.#own.owned?.writer.last ?? 0
     const askedMs = clock.now()
-    let views: HomeView[]
+    let views: StreamView[]
     try {
-      views = await homes.list()
+      views = await replicaStreams.list()
       await this.#clearLeftovers(views)
       await this.#takeBack(views)
     } catch {
-      this.#looks.failed()
+      this.#polls.failed()
       return
     }
-    this.#own.look(views, last)
+    this.#own.poll(views, last)
     if (this.#options.adoptAfterMs === 0) return
     // It would take messages on that it is about to get rid of, and it creates no topics for them.
     if (this.#broker.isDraining) {
       this.#silent.clear()
       return
     }
-    const quiet = this.#looks.look(
+    const quiet = this.#polls.poll(
       views.filter(({ home }) => !this.#isOurs(home)),
       askedMs,
     )
@@ -133,8 +133,8 @@ export class Adoptions {
     return home === this.#own.owned?.name || this.adopted.has(home)
   }
 
-  /** What an earlier process has adopted is in its home too, which is read anew. If somebody has deleted that, it is only here. */
-  async #clearLeftovers(views: readonly HomeView[]): Promise<void> {
+  /** What an earlier process has adopted is in its stream too, which is read anew. If somebody has deleted that, it is only here. */
+  async #clearLeftovers(views: readonly StreamView[]): Promise<void> {
     // Any of them may say what is settled.
     if (!views.every(({ isLed }) => isLed)) return
     const { files, note } = this.#world
@@ -147,21 +147,21 @@ export class Adoptions {
         files.removeFolderLater(folder)
         continue
       }
-      note('error', `home ${home} is gone: what it still owes is on this disk alone`)
+      note('error', `replica stream ${home} is gone: its pending messages are on this disk alone`)
       const nodeId = Number.parseInt(home, 10)
       this.#serve(folder, { home, nodeId, bytes: 0, owner, claim: undefined })
     }
   }
 
-  /** Homes that this node had adopted before it was started again need not fall silent. */
-  async #takeBack(views: readonly HomeView[]): Promise<void> {
+  /** Streams that this node had adopted before it was started again need not fall silent. */
+  async #takeBack(views: readonly StreamView[]): Promise<void> {
     const unasked = (this.#unasked ??= new Set(views.map(({ home }) => home)))
     for (const view of unasked.size === 0 ? [] : views) {
       const { home, isLed } = view
       // One without a leader cannot be asked. The others don't wait for it.
       if (!isLed || !unasked.has(home)) continue
       const isKnown = this.#isOurs(home) || this.#taking.has(home)
-      const owner = isKnown ? undefined : await lastOwnerOf(this.#world.homes, home)
+      const owner = isKnown ? undefined : await lastOwnerOf(this.#world.replicaStreams, home)
       if (owner !== undefined && this.#own.hasKey(owner.statement.key)) {
         void this.#whileTaking(view, () => this.#take(view, owner))
       }
@@ -169,8 +169,8 @@ export class Adoptions {
     }
   }
 
-  /** Looks go on meanwhile: NATS may take its time, or never answer for a home. */
-  async #whileTaking({ home }: HomeView, taking: () => Promise<void>): Promise<void> {
+  /** Looks go on meanwhile: NATS may take its time, or never answer for a stream. */
+  async #whileTaking({ home }: StreamView, taking: () => Promise<void>): Promise<void> {
     this.#taking.add(home)
     try {
       await taking()
@@ -182,13 +182,13 @@ export class Adoptions {
     }
   }
 
-  /** Adopts a home if it is silent and nothing speaks against it. */
-  async #consider(quiet: QuietHome): Promise<void> {
+  /** Adopts a stream if it is silent and nothing speaks against it. */
+  async #consider(quiet: QuietStream): Promise<void> {
     const { view } = quiet
     const { home, bytes } = view
     const now = this.#world.clock.now()
     const known = this.#silent.get(home)
-    const owner = known?.owner ?? (await lastOwnerOf(this.#world.homes, home))
+    const owner = known?.owner ?? (await lastOwnerOf(this.#world.replicaStreams, home))
     if (owner === undefined) {
       if (view.last === 0 && quiet.leftMs === 0) await this.#removeEmpty(home)
       return
@@ -202,25 +202,25 @@ export class Adoptions {
     const isLast = this.#unreadable.has(home)
     const waitMs = isLast
       ? OTHERS_FIRST_MS
-      : (this.adopted.size + this.#broker.random()) * WAIT_A_HOME_MS
+      : (this.adopted.size + this.#broker.random()) * WAIT_PER_STREAM_MS
     await pause(this.#world.clock, waitMs, this.#signal)
     await this.#take(view, owner)
   }
 
-  /** Its node ended before it had written anything. Should it still live, it finds the home taken, and makes another. */
+  /** Its node ended before it had written anything. Should it still live, it finds the stream taken, and makes another. */
   async #removeEmpty(home: string): Promise<void> {
-    const { homes, clock } = this.#world
+    const { replicaStreams, clock } = this.#world
     const statement = this.#own.statement(NO_LEGACY)
-    const claim = await claimHome(homes, clock, home, 0, 1, statement, this.#signal)
-    if (claim !== undefined) await homes.delete(home)
+    const claim = await claimStream(replicaStreams, clock, home, 0, 1, statement, this.#signal)
+    if (claim !== undefined) await replicaStreams.delete(home)
   }
 
   /** @param quietMs how long it has been known to be quiet. */
   #plan(
-    { view, leftMs }: QuietHome,
+    { view, leftMs }: QuietStream,
     { statement }: LastOwner,
     quietMs: number,
-  ): Pick<SilentHome, 'why' | 'dueMs'> {
+  ): Pick<SilentStream, 'why' | 'dueMs'> {
     const waitMs = (statement.waitMs ?? 0) - quietMs
     if (waitMs > 0) return { why: 'stopped', dueMs: Math.max(waitMs, leftMs) }
     if (leftMs > 0) return { why: 'quiet', dueMs: leftMs }
@@ -230,20 +230,20 @@ export class Adoptions {
     return { why: 'due', dueMs: 0 }
   }
 
-  #tell({ home, bytes }: HomeView, { statement }: LastOwner, why: SilentHome['why']): void {
+  #tell({ home, bytes }: StreamView, { statement }: LastOwner, why: SilentStream['why']): void {
     const { note } = this.#world
     const seconds = Math.round(this.#options.adoptAfterMs / 1_000)
     const size = `${(bytes / 1024 ** 2).toFixed(1)} MiB`
-    const whose = `${statement.node}'s home ${home} (${size})`
+    const whose = `${statement.node}'s replica stream ${home} (${size})`
     if (why === 'due') {
       note(
         'warn',
-        `${statement.node} has been silent for ${seconds} s: adopting its home ${home} (${size})`,
+        `${statement.node} has been silent for ${seconds} s: adopting its replica stream ${home} (${size})`,
       )
     } else if (why === 'stopped') {
       note(
         'info',
-        `${statement.node} has stopped and may come back: its home is left alone for now`,
+        `${statement.node} has stopped and may come back: its replica stream is left alone for now`,
       )
     } else if (why === 'no room') {
       note('error', `no room on this disk for ${whose}`)
@@ -252,26 +252,34 @@ export class Adoptions {
     }
   }
 
-  async #take(view: HomeView, owner: LastOwner): Promise<void> {
-    const { homes, clock } = this.#world
+  async #take(view: StreamView, owner: LastOwner): Promise<void> {
+    const { replicaStreams, clock } = this.#world
     const { home, last } = view
     const from = owner.statement.from ?? owner.statement.http
     const previous = withAdoption(owner.statement, home, view.isWhole ? last : 0)
     const statement = { ...this.#own.statement(previous), from }
-    const claim = await claimHome(homes, clock, home, last, owner.term + 1, statement, this.#signal)
+    const claim = await claimStream(
+      replicaStreams,
+      clock,
+      home,
+      last,
+      owner.term + 1,
+      statement,
+      this.#signal,
+    )
     // Its owner lives, or another node was faster.
     if (claim === undefined) return
     this.#silent.delete(home)
-    this.#world.figures.adoptions += 1
+    this.#world.metrics.adoptions += 1
     // Another one each time: that of an earlier term may still be on its way out.
     const folder = path.join(this.#options.folder, `${home}-${claim.term.number}`)
     const { nodeId, bytes } = view
     this.#serve(folder, { home, nodeId, bytes, owner: previous, claim })
   }
 
-  #serve(folder: string, taken: TakenHome): void {
+  #serve(folder: string, taken: TakenStream): void {
     const { home } = taken
-    const adopted = new AdoptedHome(
+    const adopted = new AdoptedStream(
       this.#own,
       this.#broker,
       this.#world,

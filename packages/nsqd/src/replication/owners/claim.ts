@@ -2,15 +2,15 @@ import { randomBytes } from 'node:crypto'
 
 import type { Clock } from '@tsq/broker'
 
-import { Chain, HomeLost } from '../home/chain.ts'
-import type { Term } from '../home/home.ts'
-import type { Homes } from '../home/homes.ts'
+import { Chain, StreamLost } from '../stream/chain.ts'
+import type { Term } from '../stream/writer.ts'
+import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import type { OwnerStatement } from './owner.ts'
 import { ENTRY, RecordBuffer, WRITER_BYTES } from '../record/record.ts'
 
 const STATEMENT_BYTES = 64 * 1024
 
-/** A home that has just been taken. */
+/** A stream that has just been taken. */
 export interface Claim {
   readonly home: string
   readonly chain: Chain
@@ -21,15 +21,15 @@ export interface Claim {
 }
 
 /**
- * Becomes the owner of a home, however long that takes. Whoever owned it can write nothing more.
+ * Becomes the owner of a stream, however long that takes. Whoever owned it can write nothing more.
  *
  * @param last its last record. If there is another one meanwhile, the owner lives, or somebody was faster.
  * @param term the number of the new term, above all before.
  * @returns undefined if it is not to be had.
  * @throws the reason to stop.
  */
-export async function claimHome(
-  homes: Pick<Homes, 'stream'>,
+export async function claimStream(
+  replicaStreams: Pick<ReplicaStreams, 'stream'>,
   clock: Clock,
   home: string,
   last: number,
@@ -39,7 +39,7 @@ export async function claimHome(
 ): Promise<Claim | undefined> {
   signal.throwIfAborted()
   const writer = randomBytes(WRITER_BYTES)
-  const chain = new Chain(homes.stream(home), clock, last)
+  const chain = new Chain(replicaStreams.stream(home), clock, last)
   const buffer = new RecordBuffer(STATEMENT_BYTES)
   buffer.add(ENTRY.owner, 0, [Buffer.from(JSON.stringify(statement))], false)
   const record = buffer.finish(term, writer)
@@ -49,7 +49,7 @@ export async function claimHome(
     await chain.write(record, true)
   } catch (error) {
     signal.throwIfAborted()
-    if (error instanceof HomeLost) return undefined
+    if (error instanceof StreamLost) return undefined
     throw error
   } finally {
     signal.removeEventListener('abort', giveUp)

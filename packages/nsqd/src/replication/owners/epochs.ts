@@ -5,7 +5,7 @@ const AT_A_TIME = 1_024
 const LOW = 512
 
 /**
- * The epochs that new topics get. Each is reserved in the home before it is used. So message ids stay unique even if the disk
+ * The epochs that new topics get. Each is reserved in the stream before it is used. So message ids stay unique even if the disk
  * is lost that knew the last one.
  */
 export class Epochs {
@@ -51,7 +51,7 @@ export class Epochs {
       await this.#reserve()
       this.#reserved = wanted
     } catch {
-      // The home is lost. The next one reserves its own.
+      // The stream is lost. The next one reserves its own.
     } finally {
       this.#isReserving = false
     }

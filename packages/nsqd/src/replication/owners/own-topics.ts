@@ -5,13 +5,13 @@ import type { Broker, Copies, CopyEvents, TopicCopy } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
-import { claimHome } from './claim.ts'
+import { claimStream } from './claim.ts'
 import { Epochs } from './epochs.ts'
-import { readHomeFile, type SavedState } from '../home/home-file.ts'
-import type { HomeView } from '../home/homes.ts'
-import { KeptTopics } from '../letting-go/kept-topics.ts'
-import { Ledger } from '../letting-go/ledger.ts'
-import { type HomeWorld, OwnedHome } from '../home/owned-home.ts'
+import { readHomeFile, type SavedState } from '../stream/home-file.ts'
+import type { StreamView } from '../stream/replica-streams.ts'
+import { KeptTopics } from '../compaction/kept-topics.ts'
+import { Ledger } from '../compaction/ledger.ts'
+import { type StreamWorld, OwnedStream } from '../stream/owned-stream.ts'
 import {
   FORMAT,
   hasLostSince,
@@ -23,18 +23,18 @@ import {
 import { allOwners, type LastOwner, lastOwnerOf } from './owners.ts'
 import { listOf, topicFilter } from '../options.ts'
 import { persist } from '../persistence.ts'
-import { HomeReader, type ReadingWatcher } from '../reading/reader.ts'
+import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
 import { type Coverage, discardCovered } from '../restart/coverage.ts'
 import { Diverged, DivergenceCheck } from '../restart/divergence.ts'
 import { checkNodeId, isOwnerRunning } from '../restart/liveness.ts'
 
-/** A look may come between a purge and the news of it, so two in a row must see the same. */
-const HARMED_LOOKS = 2
+/** A poll may come between a purge and the news of it, so two in a row must see the same. */
+const DAMAGED_POLLS = 2
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz234567'
 const RANDOM_LETTERS = 8
 
-/** What a node says of itself in the homes that it owns. */
+/** What a node says of itself in the streams that it owns. */
 export interface Node {
   readonly nodeId: number
   readonly dataPath: string
@@ -52,10 +52,10 @@ export class OwnTopics implements Copies {
   readonly #patterns: string
   readonly #signal: AbortSignal
   #broker!: Broker
-  #world!: HomeWorld
-  #owned: OwnedHome | undefined
+  #world!: StreamWorld
+  #owned: OwnedStream | undefined
   #epochs: Epochs | undefined
-  /** What is in the home whose topics are being opened again. */
+  /** What is in the stream whose topics are being opened again. */
   #resumed: Ledger | undefined
   #legacy = NO_LEGACY
   /** The entry of the own stream in `OwnerStatement.reselectedAt`, if it has one. */
@@ -63,7 +63,7 @@ export class OwnTopics implements Copies {
   #key = ''
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
-  #harmedLooks = 0
+  #damagedPolls = 0
   /** The last reason why the topics could not be opened at the start. */
   openError = ''
 
@@ -102,7 +102,7 @@ export class OwnTopics implements Copies {
   // ---- What others see ------------------------------------------------------------------------------------------
 
   /** Undefined until there is one. */
-  get owned(): OwnedHome | undefined {
+  get owned(): OwnedStream | undefined {
     return this.#owned
   }
 
@@ -111,17 +111,17 @@ export class OwnTopics implements Copies {
     return key === this.#key || key === this.#formerKey
   }
 
-  /** Whether a home was deleted since nothing was owed any more. */
+  /** Whether a stream was deleted since nothing was pending any more. */
   async isSettled(home: string): Promise<boolean> {
-    const owners = await allOwners(this.#world.homes)
+    const owners = await allOwners(this.#world.replicaStreams)
     return owners.some(({ statement }) => statement.settled.includes(home))
   }
 
-  /** What the owner record of a home says. */
+  /** What the owner record of a stream says. */
   statement({ epochs, settled, adoptedUpTo, reselectedAt }: Legacy): OwnerStatement {
     const { nodeId } = this.#node
     const identity = this.#node.identity()
-    const process = this.#world.homes.presence.id
+    const process = this.#world.replicaStreams.presence.id
     return {
       key: this.#key,
       nodeId,
@@ -145,23 +145,23 @@ export class OwnTopics implements Copies {
     })
   }
 
-  /** Keeps what must outlive a home that is about to be deleted. @throws {HomeLost} */
+  /** Keeps what must outlive a stream that is about to be deleted. @throws {StreamLost} */
   async inherit(legacy: Legacy): Promise<void> {
     this.#legacy = mergeLegacies(this.#legacy, legacy)
     await this.#stateOwner()
   }
 
   async #stateOwner(): Promise<void> {
-    const home = this.#owned?.home
-    if (home === undefined) throw new Error('there is no home yet')
+    const home = this.#owned?.writer
+    if (home === undefined) throw new Error('there is no replica stream yet')
     home.stateOwner()
     await home.settled()
   }
 
   // ---- The start ------------------------------------------------------------------------------------------------
 
-  /** Opens the topics as soon as their home can be written. @throws {StartupError} or the reason to stop. */
-  async open(broker: Broker, world: HomeWorld): Promise<void> {
+  /** Opens the topics as soon as their stream can be written. @throws {StartupError} or the reason to stop. */
+  async open(broker: Broker, world: StreamWorld): Promise<void> {
     this.#broker = broker
     this.#world = world
     await this.#persist(() => this.#open())
@@ -186,11 +186,11 @@ export class OwnTopics implements Copies {
   }
 
   async #open(): Promise<void> {
-    const { homes, files, note } = this.#world
+    const { replicaStreams, files, note } = this.#world
     const known = readHomeFile(files, this.#file)
-    const view = (await homes.list()).find(({ home }) => home === known?.home)
+    const view = (await replicaStreams.list()).find(({ home }) => home === known?.home)
     if (view?.isLed === false) throw new Error(`nobody leads the stream TSQ_${view.home} yet`)
-    const owner = view && (await lastOwnerOf(homes, view.home))
+    const owner = view && (await lastOwnerOf(replicaStreams, view.home))
     if (known !== undefined && view !== undefined && owner?.statement.key === known.key) {
       await this.#reopen(known, view, owner)
       return
@@ -198,11 +198,14 @@ export class OwnTopics implements Copies {
     await checkNodeId(this.#world, this.#node.nodeId, this.#signal)
     if (known === undefined) {
       if (files.readWhole(this.#file) !== undefined) {
-        note('error', `${this.#file} is damaged; beginning a new home with everything that is here`)
+        note(
+          'error',
+          `${this.#file} is damaged; beginning a new replica stream with everything that is here`,
+        )
       }
       // In a restored backup, the topics have the epochs of a stream that another node may deliver.
-      const owners = await allOwners(homes)
-      await this.#beginHome(owners.some(({ statement }) => this.#node.nodeId in statement.epochs))
+      const owners = await allOwners(replicaStreams)
+      await this.#beginStream(owners.some(({ statement }) => this.#node.nodeId in statement.epochs))
     } else if (owner !== undefined || (await this.isSettled(known.home))) {
       const what =
         owner === undefined
@@ -211,13 +214,13 @@ export class OwnTopics implements Copies {
       note('error', `home ${known.home} ${what} while this one was away; beginning a new one`)
       await this.#leave(known)
     } else {
-      this.#tellOfHarm(known.home, 'is gone')
-      await this.#beginHome()
+      this.#reportDamage(known.home, 'is gone')
+      await this.#beginStream()
     }
   }
 
   /** The stream was last written from this data path, or from a copy of it. */
-  async #reopen(known: SavedState, view: HomeView, owner: LastOwner): Promise<void> {
+  async #reopen(known: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
     const { home, key } = known
     if (await isOwnerRunning(this.#world, home, owner.statement, this.#signal)) {
       throw new StartupError(
@@ -229,8 +232,8 @@ export class OwnTopics implements Copies {
     this.#key = key
     // NATS servers that sync late lose the newest records when all of them lose power.
     if (view.last < known.record) {
-      this.#tellOfHarm(home, 'has lost records')
-      await this.#beginHome()
+      this.#reportDamage(home, 'has lost records')
+      await this.#beginStream()
       void this.#discardOnceWhole(home, key)
       return
     }
@@ -246,7 +249,7 @@ export class OwnTopics implements Copies {
       )
       this.#formerKey = key
       const isIntact = view.isWhole && view.last >= known.coverage.lastRecord
-      await (isIntact ? this.#leave(known) : this.#beginHome(true))
+      await (isIntact ? this.#leave(known) : this.#beginStream(true))
     }
   }
 
@@ -254,7 +257,7 @@ export class OwnTopics implements Copies {
   async #checkNewNodeId(): Promise<void> {
     const { nodeId } = this.#node
     await checkNodeId(this.#world, nodeId, this.#signal)
-    const owners = await allOwners(this.#world.homes)
+    const owners = await allOwners(this.#world.replicaStreams)
     if (owners.some(({ statement }) => nodeId in statement.epochs)) {
       throw new Diverged(`the new node id ${nodeId} has been used before`)
     }
@@ -270,8 +273,8 @@ export class OwnTopics implements Copies {
     coverage: Coverage
     patterns?: string | undefined
   }): Promise<void> {
-    const { homes, note } = this.#world
-    const owners = await allOwners(homes)
+    const { replicaStreams, note } = this.#world
+    const owners = await allOwners(replicaStreams)
     if (owners.some(({ statement }) => hasLostSince(statement, home, coverage.lastRecord))) {
       note('warn', `replica stream ${home} has lost records or topics; keeping all local messages`)
     } else {
@@ -281,12 +284,12 @@ export class OwnTopics implements Copies {
           discardCovered(topic, coverage, this.#isContinuous(home))
       }
     }
-    await this.#beginHome(true)
+    await this.#beginStream(true)
   }
 
-  /** Goes on with the home that this data path had before. @throws {Diverged} */
-  async #resume(known: SavedState, view: HomeView, owner: LastOwner): Promise<void> {
-    const { homes, clock, note } = this.#world
+  /** Goes on with the stream that this data path had before. @throws {Diverged} */
+  async #resume(known: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
+    const { replicaStreams, clock, note } = this.#world
     const { last } = view
     this.#legacy = owner.statement
     const isReselected = (known.patterns ?? this.#patterns) !== this.#patterns
@@ -295,11 +298,19 @@ export class OwnTopics implements Copies {
     this.#epochs = new Epochs(this.#broker.lastEpoch, 0, () => this.#stateOwner())
     const statement = this.#ownStatement()
     const term = owner.term + 1
-    const claim = await claimHome(homes, clock, known.home, last, term, statement, this.#signal)
+    const claim = await claimStream(
+      replicaStreams,
+      clock,
+      known.home,
+      last,
+      term,
+      statement,
+      this.#signal,
+    )
     // The process before this one may have had a record under way.
     if (claim === undefined) throw new Error(`home ${known.home} was written to meanwhile`)
     this.#epochs.reserved()
-    const owned = new OwnedHome(this.#world, claim, this.#ownStatement)
+    const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
     try {
       // A ledger of its own, since the check needs the saved one unchanged.
       const { ledger } = readHomeFile(this.#world.files, this.#file)!
@@ -314,7 +325,7 @@ export class OwnTopics implements Copies {
         },
         end: (tail) => check.checkTopics(tail, this.#broker.closedTopics()),
       }
-      const reader = new HomeReader(known.home, this.#world, watcher, this.#signal)
+      const reader = new StreamReader(known.home, this.#world, watcher, this.#signal)
       const first = known.record + 1
       for (const text of await reader.complete(this.#node.dataPath, first, claim.number)) {
         note('warn', text)
@@ -331,33 +342,41 @@ export class OwnTopics implements Copies {
   }
 
   /** @param renews whether the topics get new epochs, because their old logs are continued elsewhere. */
-  async #beginHome(renews = false): Promise<void> {
-    const { homes, clock } = this.#world
+  async #beginStream(renews = false): Promise<void> {
+    const { replicaStreams, clock } = this.#world
     const { nodeId } = this.#node
-    const legacies = (await allOwners(homes)).map(({ statement }) => statement)
+    const legacies = (await allOwners(replicaStreams)).map(({ statement }) => statement)
     this.#legacy = mergeLegacies(this.#legacy, ...legacies)
     const used = Math.max(this.#broker.lastEpoch, this.#legacy.epochs[nodeId] ?? 0)
     this.#epochs = new Epochs(used, this.#broker.closedCount, () => this.#stateOwner())
     this.#key = randomBytes(8).toString('hex')
     const name = `${nodeId}_${randomName()}`
-    await homes.create(name, nodeId, this.#key)
-    const claim = await claimHome(homes, clock, name, 0, 1, this.#ownStatement(), this.#signal)
+    await replicaStreams.create(name, nodeId, this.#key)
+    const claim = await claimStream(
+      replicaStreams,
+      clock,
+      name,
+      0,
+      1,
+      this.#ownStatement(),
+      this.#signal,
+    )
     if (claim === undefined) throw new Error(`home ${name} belongs to another`)
     this.#epochs.reserved()
-    const owned = new OwnedHome(this.#world, claim, this.#ownStatement)
+    const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
     const ledger = new Ledger()
     ledger.add(claim.number, claim.record)
     try {
       await this.#serve(owned, ledger, claim.number, renews)
     } catch (error) {
       // Or each try would leave one behind. If this fails too, others adopt it, and find nothing.
-      await homes.delete(name).catch(() => undefined)
+      await replicaStreams.delete(name).catch(() => undefined)
       throw error
     }
   }
 
-  /** Opens the topics, or gives those that are open another home. */
-  async #serve(owned: OwnedHome, ledger: Ledger, record: number, renews: boolean): Promise<void> {
+  /** Opens the topics, or gives those that are open another stream. */
+  async #serve(owned: OwnedStream, ledger: Ledger, record: number, renews: boolean): Promise<void> {
     this.#signal.throwIfAborted()
     // Perhaps while it was read, when nobody was told.
     if (owned.isGivenUp) throw new Error(`home ${owned.name} was taken over meanwhile`)
@@ -383,24 +402,24 @@ export class OwnTopics implements Copies {
       throw error
     }
     owned.onLost = () => void this.#lost('was taken over by another node')
-    this.#harmedLooks = 0
-    const { term } = owned.home
+    this.#damagedPolls = 0
+    const { term } = owned.writer
     this.#world.note('info', `home ${owned.name} open, term ${term}`)
     if (owned.withoutCopyBytes > 0) {
       this.#world.note('info', `${owned.withoutCopyBytes} bytes have no copy yet`)
     }
   }
 
-  // ---- What can happen to a home --------------------------------------------------------------------------------
+  // ---- What can happen to a stream --------------------------------------------------------------------------------
 
   /**
-   * Another node has adopted the home, since this one was paused or cut off. All that was owed is delivered there.
+   * Another node has adopted the stream, since this one was paused or cut off. All that was pending is delivered there.
    *
    * @param what has become of it, for people.
    */
   async #lost(what: string): Promise<void> {
     this.#world.note('error', `home ${this.#owned!.name} ${what}; beginning a new one`)
-    this.closedBecause = 'this node begins a new home for its topics'
+    this.closedBecause = 'this node begins a new replica stream for its topics'
     const lost = { home: this.#owned!.name, coverage: this.#owned!.coverage() }
     await this.#again(async () => {
       await this.#broker.closeCopied()
@@ -409,32 +428,32 @@ export class OwnTopics implements Copies {
   }
 
   /**
-   * Takes what was seen of all homes. The own one may have been deleted, or have lost records.
+   * Takes what was seen of all streams. The own one may have been deleted, or have lost records.
    *
    * @param last its last record when that was asked.
    */
-  look(views: readonly HomeView[], last: number): void {
+  poll(views: readonly StreamView[], last: number): void {
     const owned = this.#owned
     if (owned === undefined || this.closedBecause !== undefined) return
-    if (this.#harmedLooks >= 0 && owned.isStuckFull) {
-      this.#harmedLooks = -Infinity
+    if (this.#damagedPolls >= 0 && owned.isStuckFull) {
+      this.#damagedPolls = -Infinity
       owned.close()
       void this.#recreate(owned.name)
       return
     }
     const view = views.find(({ home }) => home === owned.name)
-    this.#harmedLooks = owned.isHarmed(view, last) ? this.#harmedLooks + 1 : 0
-    if (this.#harmedLooks < HARMED_LOOKS) return
-    this.#harmedLooks = -Infinity
+    this.#damagedPolls = owned.isDamaged(view, last) ? this.#damagedPolls + 1 : 0
+    if (this.#damagedPolls < DAMAGED_POLLS) return
+    this.#damagedPolls = -Infinity
     owned.close()
     void this.#replace(owned.name, view === undefined)
   }
 
   async #recreate(home: string): Promise<void> {
-    const { homes, note } = this.#world
+    const { replicaStreams, note } = this.#world
     note('warn', `NATS is full: replacing replica stream ${home}, which has no pending messages`)
-    await this.#again(() => homes.delete(home))
-    await this.#again(() => this.#beginHome())
+    await this.#again(() => replicaStreams.delete(home))
+    await this.#again(() => this.#beginStream())
   }
 
   async #replace(home: string, isGone: boolean): Promise<void> {
@@ -447,9 +466,9 @@ export class OwnTopics implements Copies {
       await this.#lost('was delivered by another node')
       return
     }
-    this.#tellOfHarm(home, isGone ? 'is gone' : 'has lost records')
+    this.#reportDamage(home, isGone ? 'is gone' : 'has lost records')
     const key = this.#key
-    await this.#again(() => this.#beginHome())
+    await this.#again(() => this.#beginStream())
     if (!isGone) await this.#discardOnceWhole(home, key)
   }
 
@@ -457,14 +476,14 @@ export class OwnTopics implements Copies {
     if ((await this.#owned?.whole()) === true) await this.#again(() => this.#discard(home, key))
   }
 
-  /** Deletes a home that was replaced. Otherwise another node would adopt what is left of it, and deliver it again. */
+  /** Deletes a stream that was replaced. Otherwise another node would adopt what is left of it, and deliver it again. */
   async #discard(home: string, key: string): Promise<void> {
-    const { homes } = this.#world
-    const owner = await lastOwnerOf(homes, home)
-    if (owner === undefined || owner.statement.key === key) await homes.delete(home)
+    const { replicaStreams } = this.#world
+    const owner = await lastOwnerOf(replicaStreams, home)
+    if (owner === undefined || owner.statement.key === key) await replicaStreams.delete(home)
   }
 
-  #tellOfHarm(home: string, what: 'is gone' | 'has lost records'): void {
+  #reportDamage(home: string, what: 'is gone' | 'has lost records'): void {
     const text = `home ${home} ${what}; beginning a new one with everything that is here`
     this.#world.note('error', text)
   }

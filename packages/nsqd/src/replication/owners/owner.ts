@@ -1,7 +1,7 @@
 // What the records say with which a term begins and ends. Both are JSON.
 
 /**
- * Rises whenever this version may write what older ones cannot read. A home is adopted only by an nsqd that knows its
+ * Rises whenever this version may write what older ones cannot read. A stream is adopted only by an nsqd that knows its
  * format.
  */
 export const FORMAT = 2
@@ -9,7 +9,7 @@ export const FORMAT = 2
 /** How far epochs are reserved, by node id: topics of that node begin behind. */
 export type Epochs = Readonly<Record<string, number>>
 
-/** Who owns a home. */
+/** Who owns a stream. */
 export interface OwnerStatement {
   /** The data path of the owner. */
   readonly key: string
@@ -22,7 +22,7 @@ export interface OwnerStatement {
   readonly format: number
   readonly epochs: Epochs
   /**
-   * Homes that were adopted, settled and deleted. Otherwise a node that returns later would take its home for one that
+   * Streams that were adopted, settled and deleted. Otherwise a node that returns later would take its stream for one that
    * somebody removed, and deliver everything again.
    */
   readonly settled: readonly string[]
@@ -37,9 +37,9 @@ export interface OwnerStatement {
   readonly process?: string | undefined
   /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
   readonly catalog?: number | undefined
-  /** Of an adopted home: where the node that made it answered HTTP. */
+  /** Of an adopted stream: where the node that made it answered HTTP. */
   readonly from?: string
-  /** The owner stopped in order, and nobody should adopt the home for this long. */
+  /** The owner stopped in order, and nobody should adopt the stream for this long. */
   readonly waitMs?: number
 }
 
@@ -54,10 +54,10 @@ export function readStatement(body: Uint8Array): OwnerStatement | undefined {
   }
 }
 
-/** How many settled homes are remembered. */
+/** How many settled streams are remembered. */
 const MAX_SETTLED = 1_000
 
-/** What must outlive the homes that say it. */
+/** What must outlive the streams that say it. */
 export type Legacy = Pick<OwnerStatement, 'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'>
 
 export const NO_LEGACY: Legacy = { epochs: {}, settled: [] }

@@ -1,8 +1,8 @@
-import type { Homes } from '../home/homes.ts'
+import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { type OwnerStatement, readStatement } from './owner.ts'
 import { readRecord } from '../record/record.ts'
 
-const MOST_LOOKS = 10
+const MAX_POLLS = 10
 
 export interface LastOwner {
   /** Of the record. */
@@ -11,36 +11,39 @@ export interface LastOwner {
   readonly statement: OwnerStatement
 }
 
-/** Who last owned a home; undefined if nobody ever did. */
-export async function lastOwnerOf(homes: Homes, home: string): Promise<LastOwner | undefined> {
-  const stored = await homes.lastOwner(home)
+/** Who last owned a stream; undefined if nobody ever did. */
+export async function lastOwnerOf(
+  replicaStreams: ReplicaStreams,
+  home: string,
+): Promise<LastOwner | undefined> {
+  const stored = await replicaStreams.lastOwner(home)
   const record = stored && readRecord(stored.record)
   const statement = record?.entries[0] && readStatement(record.entries[0].body)
   return statement && { number: stored!.number, term: record.term, statement }
 }
 
 /**
- * Who last owned each home. What must outlive a home stands in another one before it is deleted. So should one vanish meanwhile,
+ * Who last owned each stream. What must outlive a stream stands in another one before it is deleted. So should one vanish meanwhile,
  * all are asked again.
  */
-export async function allOwners(homes: Homes): Promise<LastOwner[]> {
-  let names = await ledHomes(homes)
-  for (let looks = 0; looks < MOST_LOOKS; looks++) {
+export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwner[]> {
+  let names = await ledStreams(replicaStreams)
+  for (let polls = 0; polls < MAX_POLLS; polls++) {
     const owners: LastOwner[] = []
     for (const home of names) {
-      const owner = await lastOwnerOf(homes, home)
+      const owner = await lastOwnerOf(replicaStreams, home)
       if (owner !== undefined) owners.push(owner)
     }
-    const now = await ledHomes(homes)
+    const now = await ledStreams(replicaStreams)
     if (names.every((home) => now.includes(home))) return owners
     names = now
   }
-  throw new Error('homes come and go too fast')
+  throw new Error('replica streams come and go too fast')
 }
 
-/** The names of all homes. @throws where one of them has no leader, and so does not say who owned it. */
-async function ledHomes(homes: Homes): Promise<string[]> {
-  const views = await homes.list()
+/** The names of all streams. @throws where one of them has no leader, and so does not say who owned it. */
+async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
+  const views = await replicaStreams.list()
   const silent = views.find(({ isLed }) => !isLed)
   if (silent === undefined) return views.map(({ home }) => home)
   throw new Error(

@@ -1,22 +1,22 @@
-import type { AdoptedHome } from '../stats.ts'
+import type { AdoptedStream } from '../stats.ts'
 
 /** How long an operator is told that it is over. */
 const KEPT_MS = 3_600_000
 const MAX_KEPT = 20
 
-/** Adopted homes that owe nothing any more, the newest first. */
-export class SettledHomes {
-  #homes: readonly { readonly atMs: number; readonly home: AdoptedHome }[] = []
+/** Adopted streams that owe nothing any more, the newest first. */
+export class SettledStreams {
+  #replicaStreams: readonly { readonly atMs: number; readonly home: AdoptedStream }[] = []
 
-  add({ home, from, messageCount, bytes }: AdoptedHome, nowMs: number): void {
+  add({ home, from, messageCount, bytes }: AdoptedStream, nowMs: number): void {
     const settled = { home, from, messageCount, bytes, readBytes: bytes, depth: 0 }
-    this.#homes = [
+    this.#replicaStreams = [
       { atMs: nowMs, home: { ...settled, state: 'settled' } as const },
-      ...this.#homes,
+      ...this.#replicaStreams,
     ].slice(0, MAX_KEPT)
   }
 
-  list(nowMs: number): AdoptedHome[] {
-    return this.#homes.filter(({ atMs }) => nowMs - atMs < KEPT_MS).map(({ home }) => home)
+  list(nowMs: number): AdoptedStream[] {
+    return this.#replicaStreams.filter(({ atMs }) => nowMs - atMs < KEPT_MS).map(({ home }) => home)
   }
 }

@@ -13,7 +13,7 @@ import {
 import { EntryJoiner, type WholeEntry } from '../record/entries.ts'
 import { ENTRY, type HomeRecord } from '../record/record.ts'
 
-/** Where the messages of a home go while it is read. */
+/** Where the messages of a stream go while it is read. */
 export interface BatchSink {
   /**
    * Takes a batch of the topic with that epoch. Copies of older messages come again, cut into other batches.
@@ -28,7 +28,7 @@ export interface BatchSink {
   clear(): void
 }
 
-/** What a home says of one topic, beside its messages. */
+/** What a stream says of one topic, beside its messages. */
 export interface TopicContents {
   /** Without it there is no such topic, and its messages belong to nobody. It may come behind them. */
   state: NamedState | undefined
@@ -39,7 +39,7 @@ export interface TopicContents {
 }
 
 /**
- * Puts together what the next owner of a home finds in it: the last word on each topic and channel, and every message.
+ * Puts together what the next owner of a stream finds in it: the last word on each topic and channel, and every message.
  *
  * An entry whose first part was purged comes as if it were whole. So each body is checked by what it holds, and is
  * passed over if it is none.

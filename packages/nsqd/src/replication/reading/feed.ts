@@ -1,6 +1,6 @@
 import { type Clock, Holes } from '@tsq/broker'
 
-import { HomeGone, type Homes, type StoredRecord } from '../home/homes.ts'
+import { StreamGone, type ReplicaStreams, type StoredRecord } from '../stream/replica-streams.ts'
 import { type HomeRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000
@@ -15,17 +15,17 @@ export interface FedRecord {
 }
 
 /**
- * Reads the records of a home in their order.
+ * Reads the records of a stream in their order.
  *
  * Any server may answer, so the newest records may be missing. Those, and damaged ones, are asked for at the server that leads the
- * home's stream.
+ * stream's stream.
  */
 export class Feed {
   /** Of the records read so far. */
   bytes = 0
   /** Numbers of records that no server has any more, though nobody purged them. */
   readonly lost = new Holes()
-  readonly #homes: Homes
+  readonly #replicaStreams: ReplicaStreams
   readonly #home: string
   readonly #clock: Clock
   readonly #signal: AbortSignal
@@ -33,8 +33,8 @@ export class Feed {
   #stopped: Promise<never> | undefined
 
   /** @param signal ends all waiting. */
-  constructor(homes: Homes, home: string, clock: Clock, signal: AbortSignal) {
-    this.#homes = homes
+  constructor(replicaStreams: ReplicaStreams, home: string, clock: Clock, signal: AbortSignal) {
+    this.#replicaStreams = replicaStreams
     this.#home = home
     this.#clock = clock
     this.#signal = signal
@@ -47,7 +47,7 @@ export class Feed {
    * no longer be true.
    *
    * @param end the number of a record that was acknowledged.
-   * @throws {HomeGone}, or the reason to stop.
+   * @throws {StreamGone}, or the reason to stop.
    */
   async *read(from: number, end: number): AsyncGenerator<FedRecord | 'anew'> {
     const signal = this.#signal
@@ -94,7 +94,7 @@ export class Feed {
   }
 
   #page(from: number): Promise<StoredRecord[]> {
-    const page = this.#answer(() => this.#homes.read(this.#home, from))
+    const page = this.#answer(() => this.#replicaStreams.read(this.#home, from))
     // Nobody waits for it if reading ends before.
     page.catch(() => undefined)
     return page
@@ -104,11 +104,11 @@ export class Feed {
   #fromLeader(number: number): Promise<FedRecord | number | undefined> {
     let tries = 0
     return this.#answer(async () => {
-      const stored = await this.#homes.stream(this.#home).firstFrom(number)
+      const stored = await this.#replicaStreams.stream(this.#home).firstFrom(number)
       const found = readStored(number, stored)
       if (found !== undefined) return found
-      const view = (await this.#homes.list()).find(({ home }) => home === this.#home)
-      if (view === undefined) throw new HomeGone(`home ${this.#home} was deleted`)
+      const view = (await this.#replicaStreams.list()).find(({ home }) => home === this.#home)
+      if (view === undefined) throw new StreamGone(`home ${this.#home} was deleted`)
       if (!view.isLed) throw new Error('nobody leads the stream')
       if (view.first > number) return view.first
       // A record behind all of these was acknowledged. Whoever lacks it led the stream before, and does not know yet that it is over.
@@ -125,7 +125,7 @@ export class Feed {
       try {
         return await Promise.race([ask(), this.#stopped!])
       } catch (error) {
-        if (error instanceof HomeGone) throw error
+        if (error instanceof StreamGone) throw error
       }
       // Throws at once if this is to stop.
       await Promise.race([

@@ -1,4 +1,4 @@
-// What becomes of the topics of a home once they are read.
+// What becomes of the topics of a stream once they are read.
 
 import path from 'node:path'
 
@@ -15,20 +15,20 @@ import {
 import { parseTopicName, type TopicName } from '@tsq/protocol'
 
 import type { Contents } from './contents.ts'
-import type { GatheredTopics } from './gathered-topics.ts'
+import type { RestoredTopics } from './restored-topics.ts'
 
 /** Makes a folder with all topics. */
 export async function makeTopics(
   root: string,
   { topics }: Contents,
-  gathered: GatheredTopics,
+  restored: RestoredTopics,
   files: LogFiles,
   slicer: TimeSlicer,
 ): Promise<void> {
   files.makeFolder(root)
   for (const [name, epoch] of epochsByName(topics)) {
     const { state, settings, channels } = topics.get(epoch)!
-    const log = gathered.log(epoch)
+    const log = restored.log(epoch)
     await log.join(slicer)
     log.discard()
     const folder = new TopicFolder(files, log.folder, name, epoch, state!, false)
@@ -42,7 +42,7 @@ export async function makeTopics(
   }
 }
 
-/** Of two topics with the same name the older one was deleted, though its home does not say so yet. */
+/** Of two topics with the same name the older one was deleted, though its stream does not say so yet. */
 function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
   const epochs = new Map<TopicName, number>()
   for (const [epoch, { state }] of topics) {
@@ -55,21 +55,21 @@ function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
 /**
  * Adds messages to the topics in a folder that their logs lack, and replaces checkpoints by later ones.
  *
- * The disk knows best which topics and channels there are, and how they are set: all of that was synced before the home got it.
+ * The disk knows best which topics and channels there are, and how they are set: all of that was synced before the stream got it.
  *
  * @returns what was wrong with the logs.
  */
 export async function completeTopics(
   root: string,
   { topics }: Contents,
-  gathered: GatheredTopics,
+  restored: RestoredTopics,
   files: LogFiles,
   slicer: TimeSlicer,
 ): Promise<string[]> {
   const notes: string[] = []
   for (const folder of foldersIn(root, files)) {
-    if (gathered.has(folder.epoch)) {
-      const found = await gathered.log(folder.epoch).moveInto(folder.path, slicer)
+    if (restored.has(folder.epoch)) {
+      const found = await restored.log(folder.epoch).moveInto(folder.path, slicer)
       notes.push(...found.map((text) => `TOPIC(${folder.name}): ${text}`))
     }
     const known = folder.readChannels()

@@ -4,12 +4,12 @@ import { type Clock, HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
 
 import { Contents } from './contents.ts'
 import { type FedRecord, Feed } from './feed.ts'
-import { GatheredTopics } from './gathered-topics.ts'
-import type { Homes } from '../home/homes.ts'
+import { RestoredTopics } from './restored-topics.ts'
+import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { completeTopics, makeTopics } from './read-topics.ts'
 
 export interface ReaderWorld {
-  readonly homes: Homes
+  readonly replicaStreams: ReplicaStreams
   readonly files: LogFiles
   readonly clock: Clock
 }
@@ -27,7 +27,7 @@ export interface ReadingWatcher {
 /** What has been read so far. */
 interface Progress {
   readonly scratch: string
-  readonly topics: GatheredTopics
+  readonly topics: RestoredTopics
   readonly contents: Contents
   readonly slicer: TimeSlicer
   /** The number of the next record. */
@@ -35,11 +35,11 @@ interface Progress {
 }
 
 /**
- * Reads a home into topics on disk. It can be stopped at any moment; what is then left of it is removed in the background.
+ * Reads a stream into topics on disk. It can be stopped at any moment; what is then left of it is removed in the background.
  *
- * The methods throw {@link HomeGone}, what the file system reports, or the reason to stop. They wait for NATS until then.
+ * The methods throw {@link StreamGone}, what the file system reports, or the reason to stop. They wait for NATS until then.
  */
-export class HomeReader {
+export class StreamReader {
   readonly #home: string
   readonly #world: ReaderWorld
   readonly #watcher: ReadingWatcher
@@ -52,7 +52,7 @@ export class HomeReader {
     this.#world = world
     this.#watcher = watcher
     this.#signal = signal
-    this.#feed = new Feed(world.homes, home, world.clock, signal)
+    this.#feed = new Feed(world.replicaStreams, home, world.clock, signal)
   }
 
   /** How much has been read. */
@@ -71,7 +71,7 @@ export class HomeReader {
   }
 
   /**
-   * Makes a data path with all topics of the home, which a broker opens as after a restart.
+   * Makes a data path with all topics of the stream, which a broker opens as after a restart.
    *
    * @param folder of the data path. Replaced once the new one is whole.
    * @param end the number behind the last record.
@@ -109,7 +109,7 @@ export class HomeReader {
     end: number,
     use: (
       contents: Contents,
-      topics: GatheredTopics,
+      topics: RestoredTopics,
       slicer: TimeSlicer,
       scratch: string,
     ) => Promise<T>,
@@ -128,7 +128,7 @@ export class HomeReader {
   #begin(parent: string, next: number): Progress {
     if (this.#progress !== undefined) return this.#progress
     const scratch = this.#unusedFolder(parent)
-    const topics = new GatheredTopics(scratch, this.#world)
+    const topics = new RestoredTopics(scratch, this.#world)
     const slicer = new TimeSlicer(this.#world.clock, this.#signal)
     return (this.#progress = { scratch, topics, contents: new Contents(topics), slicer, next })
   }

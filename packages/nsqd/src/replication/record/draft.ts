@@ -1,6 +1,6 @@
 import { type EntryKind, RecordBuffer } from './record.ts'
 
-/** Whom to tell that a topic's messages below `end` are in the home. */
+/** Whom to tell that a topic's messages below `end` are in the stream. */
 export interface Mark {
   readonly copy: Acknowledged
   end: number
@@ -46,7 +46,7 @@ export class Draft {
     this.#waiting.push(tell)
   }
 
-  /** The record is in the home. */
+  /** The record is in the stream. */
   acked(): void {
     for (const { copy, end } of this.#marks) copy.acked(end)
     const waiting = this.#waiting

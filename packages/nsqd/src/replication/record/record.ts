@@ -1,10 +1,10 @@
-// What a node's home is made of: records, each with what one or more turns of the event loop brought.
+// What a node's stream is made of: records, each with what one or more turns of the event loop brought.
 //
 // record => magic("TSQR") crc(uint32) version(uint8 = 1) reserved(3 bytes) term(uint32) writer(8 bytes) entry*
 // entry  => kind(uint8) more(uint8) reserved(uint16) topic(uint32) bytes(uint32) body
 //
-// The CRC is CRC-32C over everything behind itself. `writer` is random for each process and home: it tells one's own record
-// from another's. `topic` is the epoch of the topic on the node that made the home; 0 where no topic is meant.
+// The CRC is CRC-32C over everything behind itself. `writer` is random for each process and stream: it tells one's own record
+// from another's. `topic` is the epoch of the topic on the node that made the stream; 0 where no topic is meant.
 //
 // With `more` the body goes on in the next entry of this kind and topic, maybe in a later record, with entries of other topics
 // in between.

@@ -2,8 +2,8 @@
 
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { Kept, KeptTopic } from '../letting-go/kept.ts'
-import type { Ledger, TopicPlaces } from '../letting-go/ledger.ts'
+import type { Kept, KeptTopic } from '../compaction/kept.ts'
+import type { Ledger, TopicPlaces } from '../compaction/ledger.ts'
 
 /** The stream held every pending message of a topic below `end`, for these channels. */
 export interface TopicCoverage {

@@ -1,7 +1,7 @@
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { SavedState } from '../home/home-file.ts'
-import type { TopicPlaces } from '../letting-go/ledger.ts'
+import type { SavedState } from '../stream/home-file.ts'
+import type { TopicPlaces } from '../compaction/ledger.ts'
 import type { Contents, TopicContents } from '../reading/contents.ts'
 import type { FedRecord } from '../reading/feed.ts'
 import { channelEpochIn } from '../record/entries.ts'

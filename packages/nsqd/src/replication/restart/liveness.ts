@@ -3,7 +3,7 @@
 import type { Clock } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
-import type { Homes } from '../home/homes.ts'
+import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { lastOwnerOf } from '../owners/owners.ts'
 import type { OwnerStatement } from '../owners/owner.ts'
 import { pause } from '../persistence.ts'
@@ -15,24 +15,24 @@ const POLL_MS = 1_000
 const RECORDS_OF_A_LIVE_OWNER = 2
 
 interface World {
-  readonly homes: Homes
+  readonly replicaStreams: ReplicaStreams
   readonly clock: Clock
 }
 
 /** Whether the process that wrote an owner record still writes the stream. Takes up to 10 s if it may be connected. */
 export async function isOwnerRunning(
-  { homes, clock }: World,
+  { replicaStreams, clock }: World,
   home: string,
   owner: OwnerStatement,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (owner.waitMs !== undefined) return false
-  if (owner.process !== undefined && !(await homes.presence.mayBeConnected(owner.process)))
+  if (owner.process !== undefined && !(await replicaStreams.presence.mayBeConnected(owner.process)))
     return false
   let first: number | undefined
   let last: number | undefined
   for (let silent = 0; ; silent++) {
-    const view = (await homes.list()).find((candidate) => candidate.home === home)
+    const view = (await replicaStreams.list()).find((candidate) => candidate.home === home)
     if (view === undefined) return false
     if (!view.isLed) throw new Error(`replica stream ${home} has no leader yet`)
     if (view.last !== last) silent = 0
@@ -41,7 +41,7 @@ export async function isOwnerRunning(
     first ??= last
     if (last - first >= RECORDS_OF_A_LIVE_OWNER) {
       // It may have been adopted, or shut down, in the meantime.
-      const now = (await lastOwnerOf(homes, home))?.statement
+      const now = (await lastOwnerOf(replicaStreams, home))?.statement
       return now?.key === owner.key && now.waitMs === undefined
     }
     await pause(clock, POLL_MS, signal)
@@ -55,9 +55,9 @@ export async function checkNodeId(
   signal: AbortSignal,
 ): Promise<void> {
   const checked = new Set<string>()
-  for (const { home, isLed } of await world.homes.list()) {
+  for (const { home, isLed } of await world.replicaStreams.list()) {
     // No stream can be created until all have a leader, and this check is repeated with each attempt.
-    const owner = isLed ? (await lastOwnerOf(world.homes, home))?.statement : undefined
+    const owner = isLed ? (await lastOwnerOf(world.replicaStreams, home))?.statement : undefined
     if (owner?.nodeId !== nodeId || checked.has(owner.key)) continue
     checked.add(owner.key)
     if (!(await isOwnerRunning(world, home, owner, signal))) continue

@@ -66,7 +66,7 @@ function homeMetrics(metrics: Metrics, view: ReplicationView): void {
   metrics.gauge({
     name: 'nsqd_replication_home_bytes',
     help: 'size of the copy',
-    read: () => view.homeBytes,
+    read: () => view.streamBytes,
   })
   metrics.counter({
     name: 'nsqd_replication_copied_forward_bytes_total',

@@ -15,7 +15,7 @@ export interface Message {
 }
 
 interface ChannelHistory {
-  /** Messages sent after this are owed to the channel. */
+  /** Messages sent after this are pending to the channel. */
   readonly createdAt: number
   readonly settled: Set<Message>
   readonly delivered: Set<Message>

@@ -7,9 +7,9 @@ import {
   NotDelivered,
   type StoredValue,
 } from '../../../src/cluster/transport.ts'
-import type { Homes } from '../../../src/replication/home/homes.ts'
+import type { ReplicaStreams } from '../../../src/replication/stream/replica-streams.ts'
 import type { Cluster } from '../../../src/replication/replication.ts'
-import { MemoryHomes } from '../../replication/home/memory-homes.ts'
+import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import type { ProcessClock, Timeline } from './timeline.ts'
 
 /** Small, so that records and forwarded batches are split. */
@@ -34,8 +34,8 @@ export class MemoryCatalog {
 
 /** A NATS cluster that delays, reorders and loses requests and responses, and can lose its quorum. */
 export class SimulatedNats {
-  readonly nodes = new MemoryHomes()
-  readonly shards = new MemoryHomes()
+  readonly nodes = new MemoryStreams()
+  readonly shards = new MemoryStreams()
   catalog = new MemoryCatalog()
   readonly links = new Set<Link>()
   noQuorumUntilMs = 0
@@ -73,7 +73,7 @@ export class Link implements Bus {
       put: (...args) => this.#call(async () => nats.catalog.put(...args)),
     }
     return {
-      homes: this.#streams(nats.nodes),
+      replicaStreams: this.#streams(nats.nodes),
       transport: { shards: this.#streams(nats.shards), catalog, bus: this },
       maxRecordBytes: PAYLOAD_BYTES,
       isSynced: true,
@@ -86,21 +86,21 @@ export class Link implements Bus {
     this.#nats.links.delete(this)
   }
 
-  #streams(homes: MemoryHomes): Homes {
+  #streams(replicaStreams: MemoryStreams): ReplicaStreams {
     return {
       presence: { id: 'any', mayBeConnected: async () => false },
-      list: () => this.#call(() => homes.list()),
-      create: (...args) => this.#call(() => homes.create(...args)),
-      delete: (home) => this.#call(() => homes.delete(home)),
-      purge: (...args) => this.#call(() => homes.purge(...args)),
-      lastOwner: (home) => this.#call(() => homes.lastOwner(home)),
-      read: (...args) => this.#call(() => homes.read(...args)),
+      list: () => this.#call(() => replicaStreams.list()),
+      create: (...args) => this.#call(() => replicaStreams.create(...args)),
+      delete: (home) => this.#call(() => replicaStreams.delete(home)),
+      purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
+      lastOwner: (home) => this.#call(() => replicaStreams.lastOwner(home)),
+      read: (...args) => this.#call(() => replicaStreams.read(...args)),
       stream: (home) => ({
         append: (record, last) => {
           const copy = Buffer.from(record)
-          return this.#call(() => homes.stream(home).append(copy, last))
+          return this.#call(() => replicaStreams.stream(home).append(copy, last))
         },
-        firstFrom: (number) => this.#call(() => homes.stream(home).firstFrom(number)),
+        firstFrom: (number) => this.#call(() => replicaStreams.stream(home).firstFrom(number)),
         reconnect: () => undefined,
       }),
     }

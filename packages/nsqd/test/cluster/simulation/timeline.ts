@@ -67,8 +67,8 @@ export class Timeline {
   /** Lets time pass until the work is done. */
   async wait<T>(work: Promise<T>, limitMs = 120_000): Promise<T> {
     let isDone = false
-    const done = () => (isDone = true)
-    work.then(done, done)
+    const end = () => (isDone = true)
+    work.then(end, end)
     if (!(await this.until(() => isDone, limitMs))) throw new Error('it never finished')
     return work
   }

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { HomeGone } from '../../../src/replication/home/homes.ts'
+import { StreamGone } from '../../../src/replication/stream/replica-streams.ts'
 import {
   type NatsAnswer,
   type NatsRequests,
   parseResponse,
 } from '../../../src/replication/nats/api.ts'
-import { JetStreamHomes } from '../../../src/replication/nats/jetstream.ts'
+import { JetStreamReplicas } from '../../../src/replication/nats/jetstream.ts'
 
 /** Answers each request with the next of these. */
 function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []): NatsRequests {
@@ -31,9 +31,11 @@ function streamOf(home: string): object {
 test('a home that nobody leads is listed as such, whatever is told of it', async () => {
   const streams = [streamOf('7_offline'), streamOf('7_well')]
   const missing = ['TSQ_7_offline', 'TSQ_8_silent', 'OTHER']
-  const homes = new JetStreamHomes(natsWith([{ total: 4, limit: 256, streams, missing }]))
+  const replicaStreams = new JetStreamReplicas(
+    natsWith([{ total: 4, limit: 256, streams, missing }]),
+  )
   const unknown = { key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
-  assert.deepEqual(await homes.list(), [
+  assert.deepEqual(await replicaStreams.list(), [
     {
       home: '7_well',
       nodeId: 7,
@@ -54,31 +56,36 @@ test('a list that changed between its pages is no answer, since a home may be mi
     { total: 2, limit: 1, streams: [streamOf('7_a')] },
     { total: 1, limit: 1, streams: [] },
   ]
-  await assert.rejects(new JetStreamHomes(natsWith(pages)).list(), /changed/)
+  await assert.rejects(new JetStreamReplicas(natsWith(pages)).list(), /changed/)
 })
 
 test('where too few servers are up, it says how many a home needs', async () => {
   const error = { err_code: 10005, description: 'no suitable peers for placement' }
-  const homes = new JetStreamHomes(natsWith([{ error }]))
-  await assert.rejects(homes.create('7_a', 7, 'k'), /no suitable peers.*three NATS servers/)
+  const replicaStreams = new JetStreamReplicas(natsWith([{ error }]))
+  await assert.rejects(
+    replicaStreams.create('7_a', 7, 'k'),
+    /no suitable peers.*three NATS servers/,
+  )
 })
 
 test('a full disk is an error in the words of NATS, not a lost place', async () => {
   const error = { err_code: 10047, description: 'insufficient storage resources available' }
-  const stream = new JetStreamHomes(natsWith([{ error }])).stream('7_a')
+  const stream = new JetStreamReplicas(natsWith([{ error }])).stream('7_a')
   await assert.rejects(stream.append(Buffer.alloc(24), 3), /insufficient storage/)
 })
 
 test('a record of a home that was deleted is asked for in vain', async () => {
   const error = { err_code: 10059, description: 'stream not found' }
-  const stream = new JetStreamHomes(natsWith([{ error }])).stream('7_a')
-  await assert.rejects(stream.firstFrom(3), HomeGone)
+  const stream = new JetStreamReplicas(natsWith([{ error }])).stream('7_a')
+  await assert.rejects(stream.firstFrom(3), StreamGone)
 })
 
 test('records that came before the answers broke off count', async () => {
   const record = { status: 0, description: '', number: 4, bytes: Buffer.from('x') }
   const refused = { status: 408, description: 'Bad Request', number: 0, bytes: Buffer.alloc(0) }
-  const [broken, bad] = [[record], [refused]].map((many) => new JetStreamHomes(natsWith([], many)))
+  const [broken, bad] = [[record], [refused]].map(
+    (many) => new JetStreamReplicas(natsWith([], many)),
+  )
   assert.deepEqual(await broken!.read('7_a', 4), [{ number: 4, record: Buffer.from('x') }])
   await assert.rejects(bad!.read('7_a', 4), /Bad Request/)
 })
@@ -90,12 +97,26 @@ test('a home that gets no answer does not cost others their connection', async (
     reconnects += 1
   }
   const nats = { ...natsWith([{ seq: 1 }]), reconnect }
-  const homes = new JetStreamHomes(nats, () => now)
-  await homes.stream('7_well').append(Buffer.alloc(24), 0)
+  const replicaStreams = new JetStreamReplicas(nats, () => now)
+  await replicaStreams.stream('7_well').append(Buffer.alloc(24), 0)
   now = 3_500
-  homes.stream('7_broken').reconnect()
+  replicaStreams.stream('7_broken').reconnect()
   assert.equal(reconnects, 0)
   now = 5_000
-  homes.stream('7_broken').reconnect()
+  replicaStreams.stream('7_broken').reconnect()
   assert.equal(reconnects, 1)
+})
+
+test('a shard near its max_bytes refuses publishes, and the other shards do not', async () => {
+  const limit = 1_000
+  const shard = (name: string, bytes: number) => ({
+    config: { name: `TSQSHARD_${name}`, max_bytes: limit },
+    state: { messages: 1, bytes, first_seq: 1, last_seq: 1 },
+  })
+  const nats = natsWith([{ total: 2, limit: 256, streams: [shard('0', 900), shard('1', 100)] }])
+  const shards = new JetStreamReplicas(nats, undefined, '', limit).ofShards()
+  for (const name of ['0', '1']) shards.reserveStorage(name)
+  await shards.list()
+  assert.match(shards.fullBecause('0') ?? '', /shard 0 is near its max_bytes/)
+  assert.equal(shards.fullBecause('1'), undefined)
 })

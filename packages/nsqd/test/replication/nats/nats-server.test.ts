@@ -5,13 +5,13 @@ import { test } from 'node:test'
 
 import { silentLogger, StartupError } from '@tsq/daemon'
 
-import { connectHomes, type NatsHomes } from '../../../src/replication/nats/nats.ts'
+import { connectNats, type NatsLink } from '../../../src/replication/nats/nats.ts'
 import { parseNatsAddress } from '../../../src/replication/nats/nats-server.ts'
 
 const GOOD = { version: '2.15.3', max_payload: 1_048_576, jetstream: true }
 
 /** What is said when this server is the only one. */
-async function connectTo(greeting: string, signal?: AbortSignal): Promise<NatsHomes> {
+async function connectTo(greeting: string, signal?: AbortSignal): Promise<NatsLink> {
   const sockets: Socket[] = []
   const server = createServer((socket) => {
     sockets.push(socket)
@@ -21,7 +21,7 @@ async function connectTo(greeting: string, signal?: AbortSignal): Promise<NatsHo
   await once(server, 'listening')
   const { port } = server.address() as { readonly port: number }
   try {
-    return await connectHomes({
+    return await connectNats({
       servers: [`nats://127.0.0.1:${port}`],
       credentials: '',
       tls: {},

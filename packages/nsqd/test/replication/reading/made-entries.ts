@@ -1,4 +1,4 @@
-// Bodies of entries, and records with them, as a home has them.
+// Bodies of entries, and records with them, as a stream has them.
 
 import {
   BATCH_HEADER_BYTES,

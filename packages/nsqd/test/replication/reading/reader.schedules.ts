@@ -1,4 +1,4 @@
-// Whatever clients and operators do, and wherever records are cut, copied, purged, late or damaged: a home that is read owes what its
+// Whatever clients and operators do, and wherever records are cut, copied, purged, late or damaged: a stream that is read owes what its
 // node owes after a restart. By command: node packages/nsqd/dist/test/replication/reader.schedules.js [rounds] [first seed]
 
 import assert from 'node:assert/strict'
@@ -7,11 +7,11 @@ import { ManualClock, MemoryFiles } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
 import { Random, SEED } from '@tsq/testing'
 
-import { HomeReader } from '../../../src/replication/reading/reader.ts'
+import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { CopiedBroker } from '../copied-broker.ts'
-import { everythingOwed } from '../owed.ts'
+import { everythingOwed } from '../pending.ts'
 import { doSomething, impatientClock } from '../random-use.ts'
-import { UnsteadyHomes } from '../home/unsteady-homes.ts'
+import { UnsteadyStreams } from '../stream/unsteady-streams.ts'
 
 const HOME = '7_aaaaaaaa'
 const ADOPTED = '/data/adopted'
@@ -20,22 +20,22 @@ export const NO_WATCHER = { read: () => undefined, clear: () => undefined }
 
 /** A node that was used for a while and then killed. */
 class KilledNode {
-  readonly homes: UnsteadyHomes
+  readonly replicaStreams: UnsteadyStreams
   readonly copied: CopiedBroker
   readonly #random: Random
-  /** The number behind the last record of its home. */
+  /** The number behind the last record of its stream. */
   end = 0
 
   constructor(random: Random) {
     this.#random = random
-    this.homes = new UnsteadyHomes(random)
-    this.copied = new CopiedBroker(this.homes, HOME, random)
+    this.replicaStreams = new UnsteadyStreams(random)
+    this.copied = new CopiedBroker(this.replicaStreams, HOME, random)
   }
 
   async use(): Promise<void> {
-    const { copied, homes } = this
+    const { copied, replicaStreams } = this
     const random = this.#random
-    await homes.create(HOME, 7, 'key')
+    await replicaStreams.create(HOME, 7, 'key')
     for (let i = random.below(MOST_STEPS); i > 0; i--) {
       doSomething(copied.broker, random)
       if (random.chance(0.1)) copied.write()
@@ -43,16 +43,16 @@ class KilledNode {
       if (!random.chance(0.02)) continue
       // No further than the own disk is sure to go.
       const needed = Math.min(copied.stateAll(), copied.synced + 1)
-      if (random.chance(0.5)) await homes.purge(HOME, needed)
-      else homes.late = () => homes.purge(HOME, needed)
+      if (random.chance(0.5)) await replicaStreams.purge(HOME, needed)
+      else replicaStreams.late = () => replicaStreams.purge(HOME, needed)
     }
     copied.broker.run()
     this.end = copied.write() + 1
   }
 
-  reader(files: MemoryFiles): HomeReader {
-    const world = { homes: this.homes, files, clock: impatientClock() }
-    return new HomeReader(HOME, world, NO_WATCHER, new AbortController().signal)
+  reader(files: MemoryFiles): StreamReader {
+    const world = { replicaStreams: this.replicaStreams, files, clock: impatientClock() }
+    return new StreamReader(HOME, world, NO_WATCHER, new AbortController().signal)
   }
 
   /** What must be owed, wherever its topics are opened again. */
@@ -74,7 +74,7 @@ class KilledNode {
   }
 }
 
-/** Another node reads the home of one that is gone. */
+/** Another node reads the stream of one that is gone. */
 export async function adopt(random: Random): Promise<void> {
   const node = new KilledNode(random)
   await node.use()

@@ -1,16 +1,16 @@
-// How fast a home is read onto the disk, and how long that holds up everything else.
+// How fast a stream is read onto the disk, and how long that holds up everything else.
 // By command: node packages/nsqd/dist/test/replication/reader.speed.js [MB]
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
 import { TempFolder } from '@tsq/testing'
 
-import { HomeReader } from '../../../src/replication/reading/reader.ts'
+import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
 import { NodeFiles } from '../../../src/system/node-files.ts'
 import { SystemClock } from '../../../src/system/system-clock.ts'
 import { batchOf, type MadeEntry, recordBytes, stateOf } from './made-entries.ts'
-import { MemoryHomes } from '../home/memory-homes.ts'
+import { MemoryStreams } from '../stream/memory-streams.ts'
 
 const MB = 1e6
 const HOME = '1_aaaaaaaa'
@@ -34,11 +34,11 @@ const WORKLOADS: readonly Workload[] = [
   { name: 'beside copies', topics: 1, batches: 4, messages: 200, bytes: 200, hasCopies: true },
 ]
 
-async function homeOf(workload: Workload, bytes: number): Promise<MemoryHomes> {
+async function homeOf(workload: Workload, bytes: number): Promise<MemoryStreams> {
   const { topics, batches, messages, hasCopies } = workload
-  const homes = new MemoryHomes()
-  await homes.create(HOME, 1, 'key')
-  const home = homes.homes.get(HOME)!
+  const replicaStreams = new MemoryStreams()
+  await replicaStreams.create(HOME, 1, 'key')
+  const home = replicaStreams.replicaStreams.get(HOME)!
   const bodies = Array.from({ length: messages }, () => Buffer.alloc(workload.bytes, 'x'))
   const ends = new Float64Array(topics + 1).fill(1)
   const add = (entries: readonly MadeEntry[]): number => {
@@ -61,20 +61,23 @@ async function homeOf(workload: Workload, bytes: number): Promise<MemoryHomes> {
     }
     written += add(entries)
   }
-  return homes
+  return replicaStreams
 }
 
 async function measure(workload: Workload, bytes: number): Promise<void> {
   using folder = new TempFolder('reading')
-  const homes = await homeOf(workload, bytes)
-  const world = { homes, files: new NodeFiles(), clock: new SystemClock() }
+  const replicaStreams = await homeOf(workload, bytes)
+  const world = { replicaStreams, files: new NodeFiles(), clock: new SystemClock() }
   const watcher = { read: () => undefined, clear: () => undefined }
-  const reader = new HomeReader(HOME, world, watcher, new AbortController().signal)
+  const reader = new StreamReader(HOME, world, watcher, new AbortController().signal)
   const delay = monitorEventLoopDelay({ resolution: 1 })
   delay.enable()
   const startMs = performance.now()
   const cpu = process.cpuUsage()
-  await reader.readInto(folder.at('adopted', HOME), homes.homes.get(HOME)!.last + 1)
+  await reader.readInto(
+    folder.at('adopted', HOME),
+    replicaStreams.replicaStreams.get(HOME)!.last + 1,
+  )
   const seconds = (performance.now() - startMs) / 1_000
   const { user, system } = process.cpuUsage(cpu)
   delay.disable()

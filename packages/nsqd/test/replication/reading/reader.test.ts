@@ -5,11 +5,11 @@ import { test } from 'node:test'
 import { MemoryBroker } from '@tsq/broker/testing'
 import { SEED } from '@tsq/testing'
 
-import type { StoredRecord } from '../../../src/replication/home/homes.ts'
-import { HomeReader } from '../../../src/replication/reading/reader.ts'
+import type { StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
+import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
 import { emptyDisk } from '../disks.ts'
-import { MemoryHomes } from '../home/memory-homes.ts'
+import { MemoryStreams } from '../stream/memory-streams.ts'
 import { impatientClock } from '../random-use.ts'
 import { channelOf, checkpointOf, type MadeEntry, recordBytes, stateOf } from './made-entries.ts'
 import { NO_WATCHER, run } from './reader.schedules.ts'
@@ -18,12 +18,12 @@ const HOME = '7_aaaaaaaa'
 
 /** With the second one a segment was deleted between others. */
 for (const seed of [1, 1_798_103_438_068, SEED + 3]) {
-  test(`a home that is read owes what its node owes after a restart (seed ${seed})`, () =>
+  test(`a restored stream has the same pending messages as its node after a restart (seed ${seed})`, () =>
     run(60, seed))
 }
 
 /** Loses its first two records as soon as the first one was read. */
-class PurgedHomes extends MemoryHomes {
+class PurgedHomes extends MemoryStreams {
   override async read(home: string, from: number): Promise<StoredRecord[]> {
     const [first] = await super.read(home, from)
     await this.purge(home, 3)
@@ -32,8 +32,8 @@ class PurgedHomes extends MemoryHomes {
 }
 
 test('a channel whose end is purged while its home is read stays deleted', async () => {
-  const homes = new PurgedHomes()
-  await homes.create(HOME, 7, 'key')
+  const replicaStreams = new PurgedHomes()
+  await replicaStreams.create(HOME, 7, 'key')
   const made: MadeEntry = { kind: ENTRY.topic, topic: 1, body: stateOf('t', 1) }
   const channel: MadeEntry = {
     kind: ENTRY.channel,
@@ -42,12 +42,15 @@ test('a channel whose end is purged while its home is read stays deleted', async
   }
   const gone: MadeEntry = { kind: ENTRY.channelGone, topic: 1, body: Buffer.from('c') }
   for (const [at, entries] of [[made, channel], [gone], [made]].entries()) {
-    await homes.stream(HOME).append(recordBytes(entries), at)
+    await replicaStreams.stream(HOME).append(recordBytes(entries), at)
   }
   const clock = impatientClock()
   const files = emptyDisk(clock)
   const { signal } = new AbortController()
-  await new HomeReader(HOME, { homes, files, clock }, NO_WATCHER, signal).readInto('/data/read', 4)
+  await new StreamReader(HOME, { replicaStreams, files, clock }, NO_WATCHER, signal).readInto(
+    '/data/read',
+    4,
+  )
   // The signal may live as long as the process.
   assert.deepEqual(getEventListeners(signal, 'abort'), [])
   const broker = new MemoryBroker({ dataPath: '/data/read' }, files)

@@ -6,23 +6,23 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 import { emptyDisk } from '../disks.ts'
-import { MemoryHomes } from '../home/memory-homes.ts'
+import { MemoryStreams } from '../stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, pass, TestNode } from '../nodes.ts'
 
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../test/replication/released')
 
 async function load(name: string) {
   const { home, key, files, records } = JSON.parse(readFileSync(path.join(FIXTURES, name), 'utf8'))
-  const homes = new MemoryHomes()
-  await homes.create(home, 1, key)
+  const replicaStreams = new MemoryStreams()
+  await replicaStreams.create(home, 1, key)
   for (const [last, record] of records.entries())
-    await homes.stream(home).append(Buffer.from(record, 'base64'), last)
+    await replicaStreams.stream(home).append(Buffer.from(record, 'base64'), last)
   const disk = emptyDisk()
   disk.makeFolder('/data/topics')
   disk.makeFolder('/data/topics/t')
   for (const [file, content] of Object.entries<string>(files))
     disk.replace(`/data/topics/${file}`, Buffer.from(content, 'base64'), true)
-  return { home, homes, disk }
+  return { home, replicaStreams, disk }
 }
 
 async function assertWhole(node: TestNode) {
@@ -35,13 +35,13 @@ async function assertWhole(node: TestNode) {
 
 for (const name of readdirSync(FIXTURES).filter((file) => file.endsWith('.json'))) {
   test(`${name}: an upgraded node resumes its replica stream`, async () => {
-    const { home, homes, disk } = await load(name)
-    const node = new TestNode(1, homes, disk)
+    const { home, replicaStreams, disk } = await load(name)
+    const node = new TestNode(1, replicaStreams, disk)
     await assertWhole(node)
     assert.equal(node.replication.home, home)
   })
 
   test(`${name}: another node adopts the stream`, async () => {
-    await assertWhole(new TestNode(2, (await load(name)).homes))
+    await assertWhole(new TestNode(2, (await load(name)).replicaStreams))
   })
 }

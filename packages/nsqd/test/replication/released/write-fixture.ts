@@ -9,7 +9,7 @@ import type * as Nodes from '../nodes.ts'
 const support = path.resolve(process.argv[2]!, 'packages/nsqd/dist/test/replication/nodes.js')
 const { finishAll, pass, twoNodes } = (await import(support)) as typeof Nodes
 
-const { homes, first, second } = await twoNodes()
+const { replicaStreams, first, second } = await twoNodes()
 first.broker.topic('t').changeSettings({ max_attempts: 3 })
 const reader = first.broker.subscribe('t', 'c')
 await pass([first, second], 1_000)
@@ -28,7 +28,7 @@ const files = Object.fromEntries(
   names.map((name) => [name, first.files.readWhole(`/data/topics/${name}`)!.toString('base64')]),
 )
 const home = first.replication.home!
-const { key, records } = homes.homes.get(home)!
+const { key, records } = replicaStreams.replicaStreams.get(home)!
 console.log(
   JSON.stringify({
     home,

@@ -76,7 +76,7 @@ function ofChannels(
   check: (channel: Channel, place: TopicPlace, truth: ChannelTruth) => string | undefined,
 ): string | undefined {
   // With several nodes a message may be at two of them for a while.
-  if (world.homes !== undefined) return undefined
+  if (world.replicaStreams !== undefined) return undefined
   const broker = world.machines[0]!.process?.broker
   for (const place of world.truth.places) {
     for (const channel of broker?.find(place.topic)?.channels.values() ?? []) {

@@ -5,24 +5,24 @@ import { DATA_PATH } from '../world/process.ts'
 import { onNode } from './faults.ts'
 import { isReplicated, type Operations } from './operation.ts'
 
-/** What may go wrong between nodes and the NATS servers that keep their homes. */
+/** What may go wrong between nodes and the NATS servers that keep their replicaStreams. */
 export const OF_CLUSTERS: Operations = {
   'NATS loses answers': {
     weight: 3,
     isFor: isReplicated,
     run: (world, random) => {
-      const { homes } = world
-      if (homes === undefined) return undefined
-      homes.lossRate = random.pick([0, 0.1, 0.5])
-      return `NATS loses ${homes.lossRate * 100} % of what is written`
+      const { replicaStreams } = world
+      if (replicaStreams === undefined) return undefined
+      replicaStreams.lossRate = random.pick([0, 0.1, 0.5])
+      return `NATS loses ${replicaStreams.lossRate * 100} % of what is written`
     },
   },
 
   'late records arrive': {
     weight: 3,
     isFor: isReplicated,
-    run: async ({ homes }) => {
-      const count = await homes!.arrive()
+    run: async ({ replicaStreams }) => {
+      const count = await replicaStreams!.arrive()
       return count === 0 ? undefined : `${count} records arrive late`
     },
   },
@@ -32,10 +32,10 @@ export const OF_CLUSTERS: Operations = {
     isFor: isReplicated,
     run: async (world, random) => {
       const ms = random.pick([1_000, 8_000, 40_000])
-      world.homes!.isAway = true
+      world.replicaStreams!.isAway = true
       for (const machine of world.machines) machine.troubledMs = Infinity
       await world.pass(ms)
-      world.homes!.isAway = false
+      world.replicaStreams!.isAway = false
       for (const machine of world.machines) machine.troubledMs = world.nowMs
       return `NATS has no quorum for ${ms} ms`
     },
@@ -45,8 +45,8 @@ export const OF_CLUSTERS: Operations = {
     weight: 2,
     isFor: isReplicated,
     run: async (world, random) => {
-      const { homes, leaderless } = world.homes!
-      const home = random.pick([...homes.keys()])
+      const { replicaStreams, leaderless } = world.replicaStreams!
+      const home = random.pick([...replicaStreams.keys()])
       const ms = random.pick([100, 3_000, 8_000])
       leaderless.add(home)
       for (const machine of world.machines) machine.troubledMs = Infinity

@@ -4,7 +4,7 @@ import type { MemoryFiles } from '@tsq/broker'
 import type { Random } from '@tsq/testing'
 
 import { importTopic } from '../../replication/disks.ts'
-import { MemoryHomes } from '../../replication/home/memory-homes.ts'
+import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import { Way } from '../../replication/way.ts'
 import { makeMessage } from '../truth/message.ts'
 import { type Flags, KILLED, type Machine } from '../world/machine.ts'
@@ -29,7 +29,7 @@ export const MAINTENANCE: Operations = {
     const [what, flags] = job.random.pick<[string, Flags]>([
       ['without replication', { nats: 'off' }],
       ['without replication and with --ack-after=memory', { nats: 'off', ackAfter: 'memory' }],
-      ['on another NATS cluster', { nats: new MemoryHomes() }],
+      ['on another NATS cluster', { nats: new MemoryStreams() }],
       ['with one replicated topic', { replicatedTopics: job.random.pick(TOPICS) }],
       ['with another node id', { nodeId: 100 + job.number }],
       ['with --ack-after=fsync', { ackAfter: 'fsync' }],
@@ -78,7 +78,7 @@ export const MAINTENANCE: Operations = {
       files: machine.files.afterKill(),
       wallMs: original.clock.wallMs(),
       seed: number,
-      way: new Way(world.homes!),
+      way: new Way(world.replicaStreams!),
       onDefect: (text) => world.truth.break('nothing in nsqd is broken', text),
     })
     for (let ms = 0; ms < 12_000; ms += 500) {
@@ -105,7 +105,7 @@ function maintenance(weight: number, act: (job: Job) => Promise<string>): Operat
       const job = { machine, world, random, number }
       machine.process.disk.dieAfter(Infinity, 0)
       machine.fate = KILLED
-      world.homes!.lossRate = 0
+      world.replicaStreams!.lossRate = 0
       let what = ''
       await world.divided(machine, async () => {
         await recover(job)

@@ -1,10 +1,10 @@
 import { Random } from '@tsq/testing'
 
-import type { HomeStream } from '../../../src/replication/home/chain.ts'
-import { MemoryHomes } from '../../replication/home/memory-homes.ts'
+import type { RecordStream } from '../../../src/replication/stream/chain.ts'
+import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 
 /** The homes of a NATS cluster that loses requests and answers, and in which records arrive late. */
-export class LossyHomes extends MemoryHomes {
+export class LossyHomes extends MemoryStreams {
   /** How many of the requests to write get no answer. */
   lossRate = 0
   random = new Random(0)
@@ -18,7 +18,7 @@ export class LossyHomes extends MemoryHomes {
     return late.length
   }
 
-  override stream(home: string): HomeStream {
+  override stream(home: string): RecordStream {
     const stream = super.stream(home)
     return {
       ...stream,

@@ -1,7 +1,7 @@
 import { MemoryFiles, ManualClock } from '@tsq/broker'
 
 import type { NsqdOptions } from '../../../src/options/options.ts'
-import type { MemoryHomes } from '../../replication/home/memory-homes.ts'
+import type { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import type { Way } from '../../replication/way.ts'
 import type { Process } from './process.ts'
 
@@ -27,7 +27,7 @@ export const KILLED: Fate = { cut: undefined, downMs: 0 }
 export interface Flags extends Partial<
   Pick<NsqdOptions, 'nodeId' | 'ackAfter' | 'replicatedTopics'>
 > {
-  readonly nats?: MemoryHomes | 'off'
+  readonly nats?: MemoryStreams | 'off'
 }
 
 /** A computer with its disk. One process after the other runs on it. */

@@ -33,7 +33,7 @@ export class World {
   readonly machines: readonly Machine[]
   readonly clients: readonly Client[]
   /** Undefined if topics are not replicated. */
-  readonly homes: LossyHomes | undefined
+  readonly replicaStreams: LossyHomes | undefined
   random = new Random(0)
   nowMs = 0
   /** How far the wall clocks are from the time that has passed. */
@@ -46,8 +46,8 @@ export class World {
     this.settings = settings
     this.truth = new Truth(settings, () => this.nowMs)
     this.machines = Array.from({ length: settings.nodes }, (_, i) => new Machine(i + 1))
-    this.homes = settings.nodes > 1 ? new LossyHomes() : undefined
-    this.#isAwaited = this.homes !== undefined
+    this.replicaStreams = settings.nodes > 1 ? new LossyHomes() : undefined
+    this.#isAwaited = this.replicaStreams !== undefined
     const producers = Array.from({ length: settings.producers }, (_, i) => new Client(i + 1))
     const consumers = settings.consumers.map(
       (subscription, i) => new Client(producers.length + i + 1, subscription),
@@ -82,7 +82,8 @@ export class World {
     try {
       for (const name of TOPICS) {
         const topic = process!.broker.topic(name as TopicName)
-        if (this.homes === undefined) topic.changeSettings(writtenRules(this.settings.rules[name]!))
+        if (this.replicaStreams === undefined)
+          topic.changeSettings(writtenRules(this.settings.rules[name]!))
         for (const channel of CHANNELS) {
           topic.channel(channel as ChannelName)
           this.truth.channelMade(nodeId, name, channel)
@@ -97,12 +98,12 @@ export class World {
   /** A step begins. What happens by chance in it depends on it alone. */
   begin(random: Random): void {
     this.random = random
-    if (this.homes !== undefined) this.homes.random = random
+    if (this.replicaStreams !== undefined) this.replicaStreams.random = random
   }
 
   /** Nodes that may be replaced are told in their configuration what is set. */
   get #patterns(): readonly TopicRule[] {
-    if (this.homes === undefined) return []
+    if (this.replicaStreams === undefined) return []
     return TOPICS.map((match) => ({ match, ...writtenRules(this.settings.rules[match]!) }))
   }
 
@@ -193,7 +194,7 @@ export class World {
    */
   async divided(machine: Machine, happen: () => Promise<void>): Promise<void> {
     const { truth } = this
-    truth.isDivided = this.homes !== undefined
+    truth.isDivided = this.replicaStreams !== undefined
     await happen()
     truth.isDivided = false
     machine.troubledMs = Math.max(machine.troubledMs, this.nowMs)
@@ -257,7 +258,7 @@ export class World {
     const { nodeId, files, fate } = machine
     machine.startsMs = undefined
     machine.fate = KILLED
-    const { nats = this.homes, ...flags } = machine.flags
+    const { nats = this.replicaStreams, ...flags } = machine.flags
     machine.way = nats === undefined || nats === 'off' ? undefined : new Way(nats)
     try {
       machine.process = new Process({
@@ -277,7 +278,7 @@ export class World {
       return
     }
     // Replicated topics open later, and nobody changes them in a replicated world.
-    if (this.homes !== undefined) return
+    if (this.replicaStreams !== undefined) return
     this.truth.restarted(nodeId, machine.process.broker, machine.rememberedMs)
     machine.rememberedMs = Infinity
   }
@@ -303,9 +304,9 @@ export class World {
     const rememberedMs = isWhole && machine.isWell(this.nowMs) ? this.nowMs - 1 : -Infinity
     this.truth.died(nodeId, {
       toldMs: rememberedMs,
-      keepsLetters: this.homes !== undefined || this.settings.promised !== 'memory',
+      keepsLetters: this.replicaStreams !== undefined || this.settings.promised !== 'memory',
       isPowerCut: fate.cut !== undefined,
-      isContested: this.homes !== undefined && !this.#isSureOfHome(machine),
+      isContested: this.replicaStreams !== undefined && !this.#isSureOfHome(machine),
       keeps: (message) => this.#isKept(machine, message),
       sureMs: fate.cut === undefined ? machine.checkpointedMs(this.nowMs) : -Infinity,
     })
@@ -317,7 +318,7 @@ export class World {
 
   /** What `--ack-after` promises of a message that was acknowledged. */
   #isKept(machine: Machine, { ackedMs }: Message): boolean {
-    if (this.homes !== undefined) return true
+    if (this.replicaStreams !== undefined) return true
     if (machine.fate.cut !== undefined) return this.#isSynced(machine)
     if (this.settings.promised !== 'memory') return true
     return ackedMs < this.nowMs - MEMORY_MS && machine.troubledMs < ackedMs

@@ -1,0 +1,136 @@
+import path from 'node:path'
+
+import { BATCH_HEADER_BYTES, type BatchHeader } from '../log/batch.ts'
+import type { LogContext } from '../log/context.ts'
+import type { LogFiles } from '../log/files.ts'
+import { Holes } from '../log/holes.ts'
+import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
+import type { Segment } from '../log/disk/segment.ts'
+import { FillIn } from './backfill.ts'
+import type { TimeSlicer } from '../time-slicer.ts'
+import { Series } from './series.ts'
+
+/** So much is written at once. */
+const WRITE_BYTES = 512 * 1024
+/** More of them are joined before anything is added. */
+const MAX_SERIES = 16
+
+/**
+ * Puts together a log from batches that come in any order, and more than once, cut in other places.
+ *
+ * Almost all come in order. A batch behind younger ones begins another series, as do the copies of old messages that a home
+ * has beside new ones. In the end the series are joined, which only costs something where they overlap.
+ */
+export class RestoredLog {
+  readonly folder: string
+  readonly #context: LogContext
+  readonly #files: LogFiles
+  /** The first is the log itself. */
+  #series: Series[]
+  #pendingBytes = 0
+
+  /** @param folder that does not exist yet. */
+  constructor(folder: string, context: LogContext) {
+    this.folder = folder
+    this.#context = context
+    this.#files = context.openFiles.files
+    this.#files.makeFolder(folder)
+    this.#series = [new Series(folder, context)]
+  }
+
+  /** Whether {@link join} must be called before anything is added. */
+  get isScattered(): boolean {
+    return this.#series.length > MAX_SERIES
+  }
+
+  /**
+   * @param batch whole, and undamaged. Lent until {@link write}.
+   * @throws what the file system reports.
+   */
+  add(batch: Buffer, header: BatchHeader): void {
+    const { firstSequence, count, dueMs, hasHeaders } = header
+    const run = {
+      chunk: { bytes: batch },
+      start: BATCH_HEADER_BYTES,
+      end: batch.length,
+      firstSequence,
+      count,
+      dueMs,
+      hasHeaders,
+    }
+    this.#seriesFor(firstSequence).add(run)
+    this.#pendingBytes += batch.length
+    if (this.#pendingBytes >= WRITE_BYTES) this.write()
+  }
+
+  /** The one that ends nearest before the message. */
+  #seriesFor(sequence: number): Series {
+    let nearest: Series | undefined
+    for (const series of this.#series) {
+      if (series.endSequence > sequence) continue
+      if (nearest === undefined || series.endSequence > nearest.endSequence) nearest = series
+    }
+    if (nearest !== undefined) return nearest
+    const series = new Series(this.#folderOf(this.#series.length), this.#context)
+    this.#series.push(series)
+    return series
+  }
+
+  /** For files that are not whole yet. */
+  get #scratch(): string {
+    return path.join(this.folder, 'scratch')
+  }
+
+  #folderOf(series: number): string {
+    return path.join(this.folder, `series-${series}`)
+  }
+
+  /** Writes what was added. @throws what the file system reports. */
+  write(): void {
+    for (const series of this.#series) series.write()
+    this.#pendingBytes = 0
+  }
+
+  /**
+   * Makes one log of everything added so far. More can be added afterwards.
+   *
+   * @throws what the file system reports, or the reason to stop.
+   */
+  async join(slicer: TimeSlicer): Promise<void> {
+    for (const series of this.#series) series.close()
+    const [{ segments }, ...others] = this.#series as [Series, ...Series[]]
+    const fillIn = this.#fillIn(this.folder, segments, false, slicer)
+    for (const [i, series] of others.entries()) {
+      for (const segment of series.segments) await fillIn.add(segment)
+      this.#files.removeFolder(this.#folderOf(i + 1))
+    }
+    this.#files.removeFolder(this.#scratch)
+    this.#series = [new Series(this.folder, this.#context, segments)]
+  }
+
+  /**
+   * Moves everything into another log, as far as that lacks it. It must not be open, but may have been left by a kill or a power
+   * cut. What is added is durable afterwards.
+   *
+   * @param folder of the other log.
+   * @returns what was wrong with the other log.
+   * @throws what the file system reports, or the reason to stop.
+   */
+  async moveInto(folder: string, slicer: TimeSlicer): Promise<readonly string[]> {
+    await this.join(slicer)
+    const { clock } = this.#context
+    const { segments, notes } = recoverSegments(this.#files, clock, folder, new Holes())
+    const fillIn = this.#fillIn(folder, segments, true, slicer)
+    for (const segment of this.#series[0]!.segments) await fillIn.add(segment)
+    return notes.map((note) => describeNote(note))
+  }
+
+  #fillIn(folder: string, segments: Segment[], sync: boolean, slicer: TimeSlicer): FillIn {
+    return new FillIn(segments, { folder, scratch: this.#scratch, sync }, this.#context, slicer)
+  }
+
+  /** Closes the files, whatever is in them. */
+  discard(): void {
+    for (const series of this.#series) series.discard()
+  }
+}

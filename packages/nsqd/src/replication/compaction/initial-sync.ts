@@ -1,0 +1,83 @@
+import { doAll, type TimeSlicer } from '@tsq/broker'
+
+import { Changes } from '../stream/changes.ts'
+import { channelHead } from '../record/entries.ts'
+import { ENTRY } from '../record/record.ts'
+import type { Kept, Outgoing } from './kept.ts'
+import type { Ledger, Messages } from './ledger.ts'
+import { PendingMessages } from './pending-messages.ts'
+
+/**
+ * Tells a stream, when a term begins, all that it lacks: how topics and channels stand, which of them are gone, and messages that
+ * it was never given. For a new stream that is everything. New publishes do not wait for it.
+ */
+export class InitialSync {
+  readonly #kept: Kept
+  readonly #ledger: Ledger
+  readonly #outgoing: Outgoing
+  readonly #slicer: TimeSlicer
+  readonly #changes = new Changes()
+  readonly #missing: (readonly [epoch: number, messages: Messages])[] = []
+  readonly #pending: PendingMessages
+  #missingBytes = 0
+
+  /** Must be called before anything is published, since what comes later goes to the stream by itself. */
+  constructor(kept: Kept, ledger: Ledger, outgoing: Outgoing, slicer: TimeSlicer) {
+    this.#kept = kept
+    this.#ledger = ledger
+    this.#outgoing = outgoing
+    this.#slicer = slicer
+    this.#pending = new PendingMessages(kept, outgoing, slicer)
+    this.#changes.addAll(kept)
+    for (const [epoch, { channels }] of ledger.topics) {
+      for (const name of channels.keys()) this.#changes.addChannel(epoch, name)
+      this.#changes.addTopic(epoch)
+    }
+    for (const topic of kept.topics()) {
+      for (const [from, to] of ledger.missing(topic, topic.end)) {
+        const bytes = topic.bytes(from, to)
+        if (bytes === 0) continue
+        this.#missing.push([topic.epoch, { from, to, bytes }])
+        this.#missingBytes += bytes
+      }
+    }
+    ledger.hasAll = this.#missing.length === 0
+  }
+
+  /**
+   * States the channels that were made just before a kill, so that the stream has not heard of them. Must be called before anybody can
+   * make another. The first channel of a topic gets what the topic had held back; if the stream knew only a later one, nobody would.
+   */
+  stateNewChannels(): void {
+    for (const topic of this.#kept.topics()) {
+      const known = this.#ledger.topics.get(topic.epoch)
+      if (known === undefined) continue
+      for (const name of topic.channels) {
+        if (known.channels.has(name)) continue
+        const checkpoint = doAll(topic.checkpoint(name))
+        if (checkpoint === undefined) continue
+        this.#outgoing.add(ENTRY.channel, topic.epoch, [channelHead(name), ...checkpoint])
+      }
+    }
+  }
+
+  /** What only this node's disk has. */
+  get withoutCopyBytes(): number {
+    return Math.max(this.#missingBytes - this.#pending.sentBytes, 0)
+  }
+
+  /** Returns whether the stream has every message now. Some may be unreadable. @throws {StreamLost} */
+  async run(): Promise<boolean> {
+    await this.#slicer.run(this.#changes.state(this.#kept, this.#outgoing))
+    let hasAll = true
+    for (const [epoch, messages] of this.#missing) {
+      const unread = await this.#pending.send(epoch, messages)
+      if (unread.length > 0) hasAll = false
+    }
+    await this.#pending.settled()
+    this.#missingBytes = 0
+    if (hasAll !== this.#ledger.hasAll) this.#ledger.revision += 1
+    this.#ledger.hasAll = hasAll
+    return hasAll
+  }
+}

@@ -1,0 +1,63 @@
+import { batchesBetween, type Steps, type TopicPart } from '@tsq/broker'
+import { type ChannelName, isEphemeralName } from '@tsq/protocol'
+
+import type { Kept, KeptTopic } from './kept.ts'
+
+/** The copied ones among some topics. */
+export class KeptTopics implements Kept {
+  readonly #list: () => readonly TopicPart[]
+  #byEpoch = new Map<number, TopicPart>()
+
+  /** @param list the topics there are now. */
+  constructor(list: () => readonly TopicPart[]) {
+    this.#list = list
+  }
+
+  *topics(): Iterable<KeptTopic> {
+    for (const topic of this.#list()) if (topic.isCopied) yield keptTopic(topic)
+  }
+
+  find(epoch: number): KeptTopic | undefined {
+    let topic = this.#byEpoch.get(epoch)
+    if (topic === undefined || topic.isExiting) {
+      const copied = this.#list().filter(({ isCopied }) => isCopied)
+      this.#byEpoch = new Map(copied.map((each) => [each.epoch, each]))
+      topic = this.#byEpoch.get(epoch)
+    }
+    return topic && keptTopic(topic)
+  }
+}
+
+function keptTopic(topic: TopicPart): KeptTopic {
+  return {
+    epoch: topic.epoch,
+    name: topic.name,
+    get channels() {
+      return [...topic.channels.keys()].filter((name) => !isEphemeralName(name))
+    },
+    end: topic.log.committedSequence,
+    get holes() {
+      return topic.log.holes.ranges()
+    },
+    get unsyncedSinceMs() {
+      return topic.log.unsyncedSinceMs((from, to) => topic.hasPending(from, to))
+    },
+    hasPending: (from, to) => topic.hasPending(from, to),
+    state: () => topic.saver.encodedState(),
+    settings: () => (topic.settings.isSaid ? topic.settings.encode() : undefined),
+    checkpoint: (name) => checkpointOf(topic, name as ChannelName),
+    bytes: (from, to) => topic.log.diskBytesBetween(from, to),
+    batches: (from, to) => batchesBetween(topic.log, from, to),
+  }
+}
+
+function* checkpointOf(
+  topic: TopicPart,
+  name: ChannelName,
+): Steps<readonly Uint8Array[] | undefined> {
+  const channel = topic.channels.get(name)
+  if (channel === undefined) return undefined
+  const { savedCount } = channel
+  const checkpoint = yield* channel.checkpoint()
+  return channel.isExiting || channel.savedCount !== savedCount ? undefined : checkpoint
+}

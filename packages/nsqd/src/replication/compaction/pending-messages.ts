@@ -1,0 +1,109 @@
+import { emptyBatchHeader, Holes, readBatchHeader, type TimeSlicer } from '@tsq/broker'
+
+import { LIMITS } from './due.ts'
+import type { Kept, KeptTopic, Outgoing } from './kept.ts'
+import type { Messages } from './ledger.ts'
+import { ENTRY } from '../record/record.ts'
+
+/** Sends messages from the local log to the stream, those that are still pending. */
+export class PendingMessages {
+  sentBytes = 0
+  readonly #kept: Kept
+  readonly #outgoing: Outgoing
+  readonly #slicer: TimeSlicer
+  readonly #limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'>
+  /** Sent since everything was last acknowledged. */
+  #waitingBytes = 0
+  readonly #header = emptyBatchHeader()
+
+  constructor(
+    kept: Kept,
+    outgoing: Outgoing,
+    slicer: TimeSlicer,
+    limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'> = LIMITS,
+  ) {
+    this.#kept = kept
+    this.#outgoing = outgoing
+    this.#slicer = slicer
+    this.#limits = limits
+  }
+
+  /**
+   * Waits now and then, so that new messages find room between these.
+   *
+   * @returns those that are pending, but cannot be read from the local log.
+   * @throws {StreamLost}
+   */
+  async send(epoch: number, { from, to, bytes }: Messages): Promise<readonly Messages[]> {
+    const { copiedBytes, gapBytes } = this.#limits
+    const each = bytes / (to - from)
+    const most = Math.ceil(copiedBytes / each)
+    const gap = Math.floor(gapBytes / each)
+    const unread: Messages[] = []
+    let at = from
+    for (;;) {
+      const topic = this.#kept.find(epoch)
+      const start = topic === undefined ? to : firstPending(topic, at, to)
+      if (topic === undefined || start === to) return unread
+      at = endOfPending(topic, start, Math.min(start + most, to), gap)
+      const read = new Holes()
+      for (const batch of topic.batches(start, at)) {
+        readBatchHeader(batch, 0, this.#header)
+        const { firstSequence, count } = this.#header
+        read.add(firstSequence, firstSequence + count)
+        this.#outgoing.add(ENTRY.batch, epoch, [batch])
+        this.#waitingBytes += batch.length
+        this.sentBytes += batch.length
+      }
+      for (const [first, end] of unreadIn(topic, read, start, at)) {
+        unread.push({ from: first, to: end, bytes: each * (end - first) })
+      }
+      if (this.#waitingBytes >= copiedBytes) await this.settled()
+      else await this.#slicer.pauseIfDue()
+    }
+  }
+
+  /** Waits until all is acknowledged that was to be written up to now. @throws {StreamLost} */
+  async settled(): Promise<void> {
+    await this.#outgoing.settled()
+    this.#waitingBytes = 0
+    await this.#slicer.pauseIfDue()
+  }
+}
+
+/** The messages `from`…`to` (exclusive) that are pending and were not read. @param read is changed. */
+function* unreadIn(
+  topic: KeptTopic,
+  read: Holes,
+  from: number,
+  to: number,
+): Iterable<readonly [from: number, to: number]> {
+  if (read.countIn(from, to) === to - from) return
+  for (const [start, end] of topic.holes) read.add(start, end)
+  for (const [start, end] of read.outside(from, to))
+    if (topic.hasPending(start, end)) yield [start, end]
+}
+
+/** The first message from `from` on that is pending, or `to`. */
+function firstPending(topic: KeptTopic, from: number, to: number): number {
+  if (from === to || !topic.hasPending(from, to)) return to
+  let first = from
+  let end = to
+  while (end - first > 1) {
+    const middle = Math.floor((first + end) / 2)
+    if (topic.hasPending(first, middle)) end = middle
+    else first = middle
+  }
+  return first
+}
+
+/** Where messages end that are pending, `from` among them, with at most `gap` others in a row between them. */
+function endOfPending(topic: KeptTopic, from: number, to: number, gap: number): number {
+  let end = from + 1
+  for (;;) {
+    const most = Math.min(end + gap + 1, to)
+    const next = firstPending(topic, end, most)
+    if (next === most) return end
+    end = next + 1
+  }
+}

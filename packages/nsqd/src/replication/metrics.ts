@@ -1,0 +1,14 @@
+import { Histogram } from '@tsq/broker'
+
+import type { ReplicationTotals } from './stats.ts'
+
+/** What has happened to streams since the start. Numbers only rise. */
+export class ReplicationMetrics implements ReplicationTotals {
+  records = 0
+  bytes = 0
+  readonly ackTimes = new Histogram()
+  refused = 0
+  copiedForwardBytes = 0
+  adoptions = 0
+  lostRecords = 0
+}

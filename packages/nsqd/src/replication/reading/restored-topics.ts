@@ -1,0 +1,88 @@
+import path from 'node:path'
+
+import {
+  type BatchHeader,
+  type Clock,
+  draftContext,
+  RestoredLog,
+  type LogFiles,
+  type TimeSlicer,
+} from '@tsq/broker'
+
+import type { BatchSink } from './contents.ts'
+
+/** Small ones, since a broker reads the last segment of each topic completely when it opens it. */
+const SEGMENT_BYTES = 8 * 1024 * 1024
+/** So much of all topics together waits to be written. */
+const WAITING_BYTES = 8 * 1024 * 1024
+
+/** The messages of a stream while it is read, with a log for each topic. */
+export class RestoredTopics implements BatchSink {
+  readonly #folder: string
+  readonly #context: ReturnType<typeof draftContext>
+  readonly #logs = new Map<number, RestoredLog>()
+  /** Those that were added to since all was written. */
+  readonly #waiting = new Set<RestoredLog>()
+  #waitingBytes = 0
+  #made = 0
+
+  /** @param folder where the logs are made. Whatever is left in it can be removed. */
+  constructor(folder: string, world: { files: LogFiles; clock: Clock }) {
+    this.#folder = folder
+    this.#context = draftContext({ ...world, maxBytesPerFile: SEGMENT_BYTES })
+  }
+
+  /** Whether a topic has messages. */
+  has(topic: number): boolean {
+    return this.#logs.has(topic)
+  }
+
+  take(topic: number, batch: Buffer, header: BatchHeader): void {
+    const log = this.log(topic)
+    log.add(batch, header)
+    this.#waiting.add(log)
+    this.#waitingBytes += batch.length
+  }
+
+  /** The log of a topic; empty if it has no messages. */
+  log(topic: number): RestoredLog {
+    let log = this.#logs.get(topic)
+    if (log === undefined) {
+      this.#made += 1
+      log = new RestoredLog(path.join(this.#folder, String(this.#made)), this.#context)
+      this.#logs.set(topic, log)
+    }
+    return log
+  }
+
+  drop(topic: number): void {
+    const log = this.#logs.get(topic)
+    if (log === undefined) return
+    this.#logs.delete(topic)
+    this.#waiting.delete(log)
+    log.discard()
+    this.#context.openFiles.files.removeFolderLater(log.folder)
+  }
+
+  clear(): void {
+    for (const topic of this.#logs.keys()) this.drop(topic)
+  }
+
+  /** Writes what was taken, if it is much. @throws what the file system reports, or the reason to stop. */
+  async relieve(slicer: TimeSlicer): Promise<void> {
+    if (this.#waitingBytes < WAITING_BYTES) return
+    for (const log of this.#waiting) {
+      log.write()
+      if (log.isScattered) await log.join(slicer)
+      if (slicer.isDue) await slicer.pauseIfDue()
+    }
+    this.#waiting.clear()
+    this.#waitingBytes = 0
+  }
+
+  /** Closes all files. */
+  close(): void {
+    for (const log of this.#logs.values()) log.discard()
+    this.#context.leftovers.close()
+  }
+}

@@ -1,0 +1,64 @@
+import type { Steps } from '@tsq/broker'
+
+import { channelHead } from '../record/entries.ts'
+import type { Kept, Outgoing } from '../compaction/kept.ts'
+import { ENTRY } from '../record/record.ts'
+
+/** Topics and channels to state, by their names alone: how they stand is asked when it is written. */
+export class Changes {
+  /** The channels by their topic's epoch. */
+  readonly #topics = new Map<number, Set<string>>()
+
+  get isEmpty(): boolean {
+    return this.#topics.size === 0
+  }
+
+  addTopic(epoch: number): Set<string> {
+    let channels = this.#topics.get(epoch)
+    if (channels === undefined) this.#topics.set(epoch, (channels = new Set()))
+    return channels
+  }
+
+  addChannel(epoch: number, name: string): void {
+    this.addTopic(epoch).add(name)
+  }
+
+  /** Adds all topics with all their channels. */
+  addAll(kept: Kept): void {
+    for (const { epoch, channels } of kept.topics()) {
+      const added = this.addTopic(epoch)
+      for (const name of channels) added.add(name)
+    }
+  }
+
+  /** States everything, also what is added meanwhile. What is gone is stated as gone. */
+  *state(kept: Kept, outgoing: Outgoing): Steps<void> {
+    for (const [epoch, channels] of this.#topics) {
+      this.#topics.delete(epoch)
+      const topic = kept.find(epoch)
+      if (topic === undefined) {
+        outgoing.add(ENTRY.topicGone, epoch, [])
+        continue
+      }
+      for (const name of channels) {
+        if ([...topic.channels].includes(name)) {
+          const checkpoint = yield* topic.checkpoint(name)
+          // Otherwise the channel has just stated itself.
+          if (checkpoint !== undefined) {
+            outgoing.add(ENTRY.channel, epoch, [channelHead(name), ...checkpoint])
+          }
+        } else {
+          outgoing.add(ENTRY.channelGone, epoch, [Buffer.from(name)])
+        }
+        yield
+      }
+      // Deleted meanwhile, it has said so itself, and would be back.
+      if (kept.find(epoch) === undefined) continue
+      const settings = topic.settings()
+      if (settings !== undefined) outgoing.add(ENTRY.settings, epoch, [settings])
+      // Last, since it names them: one that is named and not there would begin with the oldest message.
+      outgoing.add(ENTRY.topic, epoch, [topic.state()])
+      yield
+    }
+  }
+}

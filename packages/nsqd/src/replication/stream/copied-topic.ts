@@ -1,0 +1,121 @@
+// Hot: takes every batch that is published to a copied topic.
+
+import {
+  BATCH_HEADER_BYTES,
+  type CopyEvents,
+  Holes,
+  PublishFailure,
+  type Run,
+  type TopicCopy,
+  writeBatchHeader,
+} from '@tsq/broker'
+
+import type { Acknowledged } from '../record/draft.ts'
+import { channelHead } from '../record/entries.ts'
+import type { StreamWriter } from './writer.ts'
+import { ENTRY } from '../record/record.ts'
+
+/** How many failed ranges are remembered for publishers that have not been told yet. */
+const MAX_FAILED_RANGES = 1_024
+
+const header = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES)
+
+/** The copy of one topic in a stream. */
+export class CopiedTopic implements TopicCopy, Acknowledged {
+  ackedSequence = Infinity
+  readonly endAtStart: number
+  #writer: StreamWriter
+  readonly #epoch: number
+  readonly #events: CopyEvents
+  /** The end of what was taken. */
+  #takenSequence = 0
+  readonly #failed = new Holes()
+  #failure: PublishFailure | undefined
+
+  constructor(writer: StreamWriter, epoch: number, events: CopyEvents, endAtStart: number) {
+    this.endAtStart = endAtStart
+    this.#writer = writer
+    this.#epoch = epoch
+    this.#events = events
+    writer.join(this)
+  }
+
+  /** The old stream is gone. What waited for it has failed. */
+  moveTo(writer: StreamWriter): void {
+    this.#writer = writer
+    writer.join(this)
+  }
+
+  get refusal(): string | undefined {
+    return this.#writer.refusal
+  }
+
+  failureOf(from: number, to: number): PublishFailure | undefined {
+    return this.#failed.countIn(from, to) > 0 ? this.#failure : undefined
+  }
+
+  takeBatches(runs: readonly Run[], count: number): void {
+    if (this.ackedSequence === Infinity) this.ackedSequence = runs[0]!.firstSequence
+    for (let i = 0; i < count; i++) {
+      const run = runs[i]!
+      const frames = run.chunk.bytes.subarray(run.start, run.end)
+      const end = run.firstSequence + run.count
+      writeBatchHeader(header, 0, frames, run, 0)
+      this.#takenSequence = end
+      this.#writer.put(ENTRY.batch, this.#epoch, [header, frames], { copy: this, end })
+    }
+    // They were published before publishes were refused, and committed after all others had failed.
+    if (this.#writer.isRefusing) this.fail(this.#writer.refusal!)
+  }
+
+  /** The messages below `end` are in the stream. */
+  acked(end: number): void {
+    // Otherwise they had failed before.
+    if (end <= this.ackedSequence) return
+    this.ackedSequence = end === this.#takenSequence ? Infinity : end
+    this.#events.onAcked()
+  }
+
+  /** Fails the messages that wait, and returns how many. They may still be written later. */
+  fail(reason: string): number {
+    if (this.ackedSequence === Infinity) return 0
+    const count = this.#takenSequence - this.ackedSequence
+    this.#failed.add(this.ackedSequence, this.#takenSequence)
+    this.#events.onFailed(this.ackedSequence, this.#takenSequence)
+    const ranges = this.#failed.ranges()
+    if (ranges.length > MAX_FAILED_RANGES) this.#failed.dropBelow(ranges[0]![1])
+    this.#failure = new PublishFailure(reason)
+    this.ackedSequence = Infinity
+    this.#events.onAcked()
+    return count
+  }
+
+  takeState(state: Uint8Array): void {
+    if (this.#writer.isRefusing) this.#writer.changes.addTopic(this.#epoch)
+    else this.#writer.add(ENTRY.topic, this.#epoch, [state])
+  }
+
+  takeSettings(settings: Uint8Array): void {
+    if (this.#writer.isRefusing) this.#writer.changes.addTopic(this.#epoch)
+    else this.#writer.add(ENTRY.settings, this.#epoch, [settings])
+  }
+
+  takeChannel(name: string, checkpoint: readonly Uint8Array[], isRoutine: boolean): void {
+    const home = this.#writer
+    if (home.isRefusing) home.changes.addChannel(this.#epoch, name)
+    else if (!isRoutine || !home.spacing.holdsBack(this.#epoch, name)) {
+      home.add(ENTRY.channel, this.#epoch, [channelHead(name), ...checkpoint])
+    }
+  }
+
+  channelDeleted(name: string): void {
+    if (this.#writer.isRefusing) this.#writer.changes.addChannel(this.#epoch, name)
+    else this.#writer.add(ENTRY.channelGone, this.#epoch, [Buffer.from(name)])
+  }
+
+  topicDeleted(): void {
+    this.#writer.forget(this)
+    if (this.#writer.isRefusing) this.#writer.changes.addTopic(this.#epoch)
+    else this.#writer.add(ENTRY.topicGone, this.#epoch, [])
+  }
+}

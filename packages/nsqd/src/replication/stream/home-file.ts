@@ -1,0 +1,288 @@
+// topics/.home: which stream a data path has, and the ledger of that stream. Lines of JSON:
+//
+// file => stream topic* stretch* crc
+//
+// The last line is the CRC-32C of everything before it. A wrong `record` would lose messages.
+// It goes as far as `record`. The own disk may have lost what stands behind, for it was not synced yet.
+
+import { crc32c } from '@node-rs/crc32'
+import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
+
+import { Ledger, type Messages, type Place, Stretch } from '../compaction/ledger.ts'
+import type { Kept } from '../compaction/kept.ts'
+import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from '../restart/coverage.ts'
+
+const INTERVAL_MS = 5_000
+/** How soon a new topic or channel is saved. Until then a crash and a takeover would duplicate its messages. */
+const SOON_MS = 250
+const VERSION = 1
+/** While the own disk syncs nothing, more of them are of no use. */
+const MAX_MARKS = 100
+
+export interface HomeFileParts {
+  readonly files: LogFiles
+  readonly clock: Clock
+  readonly file: string
+  /** Checkpoints are on the own disk after twice this time. */
+  readonly syncTimeoutMs: number
+  /** What the stream is a copy of. */
+  readonly kept: Pick<Kept, 'topics'>
+  /** Told why the file could not be written. It is tried again. */
+  onFailure(error: unknown): void
+}
+
+/** What the file says. */
+export interface KnownStream {
+  readonly home: string
+  /** Tells the data path from all others. */
+  readonly key: string
+  /** `--replicated-topics` as the stream knows it; undefined in files of older versions. */
+  readonly patterns: string | undefined
+  /** The term of the run that wrote the file; undefined in files of older versions. */
+  readonly term?: number | undefined
+  /** The own disk has all that stands in records up to this one. */
+  readonly record: number
+  /** Has to be given all records behind that one. */
+  readonly ledger: Ledger
+}
+
+export interface SavedState extends KnownStream {
+  readonly coverage: Coverage
+}
+
+interface SavedHome extends Omit<KnownStream, 'ledger'> {
+  readonly version: number
+  readonly hasAll: boolean
+  /** The last acknowledged record. Missing in files of older versions. */
+  readonly last?: number
+  readonly owner: Place | undefined
+}
+
+interface SavedTopic {
+  readonly epoch: number
+  readonly end: number
+  /** Both are missing in files of older versions, where `hasAll` applies to every topic. */
+  readonly name?: string | undefined
+  readonly isCovered?: boolean
+  readonly state: Place | undefined
+  readonly settings?: Place | undefined
+  readonly channels: readonly (readonly [name: string, place: Place])[]
+}
+
+interface SavedStretch {
+  readonly last: number
+  readonly bytes: number
+  readonly messages: readonly (readonly [epoch: number, ranges: readonly Messages[]])[]
+}
+
+/** Keeps the file of a stream up to date. */
+export class HomeFile {
+  readonly #parts: HomeFileParts
+  readonly #home: KnownStream
+  readonly #slicer: TimeSlicer
+  /** How far the stream was whole, and when, oldest first. */
+  #marks: { readonly ms: number; readonly record: number }[] = []
+  #record: number
+  /** `ledger.revision` when the last write began. */
+  #revision = 0
+  /** Whether the next write is waiting for the full interval. */
+  #isIdle = false
+  #cancel: (() => void) | undefined
+
+  constructor(parts: HomeFileParts, home: KnownStream) {
+    this.#parts = parts
+    this.#home = home
+    this.#record = home.record
+    this.#slicer = new TimeSlicer(parts.clock)
+  }
+
+  /** As in the file. Records behind this one must not be purged. */
+  get record(): number {
+    return this.#record
+  }
+
+  /** Writes the file at once, and then every 5 s. @throws what the file system reports. */
+  start(): void {
+    this.#replace(this.#record)
+    this.#later()
+  }
+
+  /** Writes the file for the last time. All topics must be closed. @throws what the file system reports. */
+  stop(): void {
+    this.abandon()
+    const isSynced = this.#unsyncedSinceMs() === Infinity
+    this.#replace(isSynced ? this.#home.ledger.endStretch() : this.#record)
+  }
+
+  /** Writes nothing more: the stream belongs to another. */
+  abandon(): void {
+    this.#slicer.stop()
+    this.#cancel?.()
+  }
+
+  /** Writes the file early if the ledger has new topics or channels. */
+  refresh(): void {
+    if (!this.#isIdle || this.#revision === this.#home.ledger.revision) return
+    this.#cancel?.()
+    this.#later()
+  }
+
+  #later(): void {
+    if (this.#slicer.isStopped) return
+    this.#isIdle = this.#revision === this.#home.ledger.revision
+    this.#cancel = this.#parts.clock.after(
+      this.#isIdle ? INTERVAL_MS : SOON_MS,
+      () => void this.#run(),
+    )
+  }
+
+  async #run(): Promise<void> {
+    this.#isIdle = false
+    try {
+      await this.#write(this.#syncedRecord())
+    } catch (error) {
+      if (!this.#slicer.isStopped) this.#parts.onFailure(error)
+    }
+    this.#later()
+  }
+
+  /** The last record of which the own disk has everything. Messages were written there before they were in the stream. */
+  #syncedRecord(): number {
+    const { clock, syncTimeoutMs } = this.#parts
+    const now = clock.now()
+    if (this.#marks.length === MAX_MARKS) this.#marks.pop()
+    this.#marks.push({ ms: now, record: this.#home.ledger.endStretch() })
+    const unsyncedMs = this.#unsyncedSinceMs()
+    const old = this.#marks.findLastIndex(
+      ({ ms }) => ms <= now - 2 * syncTimeoutMs && ms < unsyncedMs,
+    )
+    if (old === -1) return this.#record
+    this.#marks = this.#marks.slice(old)
+    return Math.max(this.#marks[0]!.record, this.#record)
+  }
+
+  #unsyncedSinceMs(): number {
+    let sinceMs = Infinity
+    for (const topic of this.#parts.kept.topics()) {
+      sinceMs = Math.min(sinceMs, topic.unsyncedSinceMs)
+    }
+    return sinceMs
+  }
+
+  async #write(record: number): Promise<void> {
+    const { files, file } = this.#parts
+    const draft = `${file}.new`
+    files.replace(draft, await this.#slicer.run(this.#content(record)), false)
+    await synced(files, draft)
+    if (this.#slicer.isStopped) return
+    files.rename(draft, file)
+    this.#record = record
+  }
+
+  #replace(record: number): void {
+    const { files, file } = this.#parts
+    files.replace(file, doAll(this.#content(record)), true)
+    this.#record = record
+  }
+
+  *#content(record: number): Steps<Buffer> {
+    const { home, key, patterns, term, ledger } = this.#home
+    const { hasAll, owner } = ledger
+    this.#revision = ledger.revision
+    const lines: string[] = []
+    const open = new Map([...this.#parts.kept.topics()].map((topic) => [topic.epoch, topic]))
+    const topics = [...ledger.topics]
+    const stretches = ledger.stretches.filter(({ last }) => last <= record)
+    for (const [epoch, { end, state, settings, channels }] of topics) {
+      const kept = open.get(epoch)
+      const topic: SavedTopic = {
+        epoch,
+        name: kept?.name,
+        isCovered: kept !== undefined && isCovered(ledger, kept),
+        end,
+        state,
+        settings,
+        channels: [...channels],
+      }
+      lines.push(JSON.stringify(topic))
+      yield
+    }
+    for (const { last, bytes, messages } of stretches) {
+      const ranges = [...messages].map(([epoch, known]) => [epoch, [...known.values()]] as const)
+      const stretch: SavedStretch = { last, bytes, messages: ranges }
+      lines.push(JSON.stringify(stretch))
+      yield
+    }
+    const head: SavedHome = {
+      version: VERSION,
+      home,
+      key,
+      patterns,
+      term,
+      record,
+      last: ledger.last,
+      hasAll,
+      owner,
+    }
+    lines.unshift(JSON.stringify(head))
+    const text = `${lines.join('\n')}\n`
+    return Buffer.from(`${text}${crc32c(text)}\n`)
+  }
+}
+
+async function synced(files: LogFiles, file: string): Promise<void> {
+  const descriptor = files.open(file, 'append')
+  try {
+    await new Promise<void>((resolve, reject) => {
+      files.syncLater(descriptor, (error) => (error === null ? resolve() : reject(error)))
+    })
+  } finally {
+    files.close(descriptor)
+  }
+}
+
+/** Reads the file; undefined where there is none, or it is damaged. @param ledger to be filled. */
+export function readHomeFile(
+  files: LogFiles,
+  file: string,
+  ledger = new Ledger(),
+): SavedState | undefined {
+  const content = files.readWhole(file)
+  if (content === undefined) return undefined
+  try {
+    const lines = content.toString().trimEnd().split('\n')
+    const crc = Number(lines.pop())
+    if (crc !== crc32c(`${lines.join('\n')}\n`)) return undefined
+    const [head, ...rest] = lines.map((line) => JSON.parse(line) as unknown)
+    const { version, home, key, patterns, term, record, last, hasAll, owner } = head as SavedHome
+    if (version !== VERSION) return undefined
+    ledger.last = record
+    ledger.hasAll = hasAll
+    ledger.owner = owner
+    const topics = new Map<number, TopicCoverage>()
+    for (const line of rest as (SavedTopic | SavedStretch)[]) {
+      addLine(ledger, line)
+      if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
+      topics.set(line.epoch, topicCoverage(line.name, ledger.topics.get(line.epoch)!))
+    }
+    const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
+    return { home, key, patterns, term, record, ledger, coverage: { topics, lastRecord } }
+  } catch {
+    return undefined
+  }
+}
+
+function addLine(ledger: Ledger, line: SavedTopic | SavedStretch): void {
+  if ('epoch' in line) {
+    const { epoch, end, state, settings, channels } = line
+    ledger.topics.set(epoch, { end, state, settings, channels: new Map(channels) })
+    return
+  }
+  const stretch = new Stretch(line.last, line.bytes)
+  for (const [epoch, ranges] of line.messages) {
+    // Older versions kept the ranges of topics that had been removed from the stream.
+    if (!ledger.topics.has(epoch)) continue
+    for (const range of ranges) stretch.add(epoch, range)
+  }
+  ledger.stretches.push(stretch)
+}

@@ -1,0 +1,402 @@
+// Hot: every batch that is published to a copied topic is put here.
+
+import type { Clock, Pumper, Turn } from '@tsq/broker'
+
+import { type Chain, StreamLost } from './chain.ts'
+import { Changes } from './changes.ts'
+import { CheckpointSpacing } from './checkpoint-spacing.ts'
+import type { CopiedTopic } from './copied-topic.ts'
+import type { ReplicaStreams } from './replica-streams.ts'
+import { Draft, type Mark } from '../record/draft.ts'
+import { channelNameIn } from '../record/entries.ts'
+import type { Outgoing } from '../compaction/kept.ts'
+import type { OwnerStatement } from '../owners/owner.ts'
+import type { ReplicationMetrics } from '../metrics.ts'
+import { Parcels } from '../record/parcels.ts'
+import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
+
+const POLL_MS = 1_000
+/** A stream without a record for this long gets an empty one. Others take one without any for dead. */
+const HEARTBEAT_MS = 3_000
+const SHARD_HEARTBEAT_MS = 1_000
+/** After this long without an answer the log says so. */
+const WORRY_MS = 5_000
+/** With more waiting than this, publishes are refused. */
+const MAX_WAITING_BYTES = 64 * 1024 * 1024
+/** How many drafts are kept for later. */
+const KEPT_DRAFTS = 4
+
+/** One stretch of ownership. */
+export interface Term {
+  readonly number: number
+  /** Tells the records of this process from those of others. */
+  readonly writer: Uint8Array
+}
+
+export interface WriterEvents {
+  /** A record is in the stream. Its bytes are lent for the call. */
+  onRecord(number: number, record: Buffer): void
+  /** Somebody else owns the stream now. Nothing follows. */
+  onLost(): void
+  /** What is in {@link StreamWriter.changes} can be stated. If there was no quorum, publishes are refused until {@link StreamWriter.accept}. */
+  onChanges(): void
+  onNote(level: 'info' | 'warn' | 'error', text: string): void
+}
+
+/**
+ * The stream of a broker's topics, as its owner writes it. One record is under way at a time. What comes meanwhile gathers for
+ * the next, so a stream costs one round trip for all topics together.
+ *
+ * ```
+ *   entries ──► open draft ──► sealed drafts ──► chain ──► JetStream
+ *         └───► parcels (too large for one go) ──┘
+ * ```
+ */
+export class StreamWriter implements Outgoing, Pumper {
+  isDirty = false
+  /** What changes while there is no quorum. It is stated once there is one again. So are checkpoints that came too early. */
+  readonly changes = new Changes()
+  readonly spacing: CheckpointSpacing
+  /** When the last record was acknowledged, on the broker's clock. */
+  lastAckedMs: number
+  /** When that record was first sent. No other node owned the stream then. */
+  lastConfirmedMs = -Infinity
+  readonly #heartbeatMs: number
+  readonly #clock: Clock
+  readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error'> | undefined
+  readonly #name: string
+  readonly #turn: Turn
+  readonly #metrics: ReplicationMetrics
+  readonly #recordBytes: number
+  readonly #quorumTimeoutMs: number
+  readonly #events: WriterEvents
+  readonly topics = new Set<CopiedTopic>()
+  readonly #chain: Chain
+  readonly #term: Term
+  readonly #statement: () => OwnerStatement
+  #open: Draft
+  #sealed: Draft[] = []
+  readonly #free: Draft[] = []
+  readonly #partBytes: number
+  readonly #parcels: Parcels
+  /** How many drafts have left. */
+  #sent = 0
+  #draftBytes = 0
+  #hadParcels = false
+  /** Since when a record is under way, on the broker's clock. */
+  #writingSinceMs: number | undefined
+  /** Why publishes are refused, as long as there is no quorum. */
+  #noQuorum: string | undefined
+  #isWaitingLong = false
+  /** Nothing is written any more. */
+  #isOver = false
+  /** Rejects those who wait, should the stream be lost. */
+  readonly #waiting = new Set<(error: Error) => void>()
+  #cancelPoll: (() => void) | undefined
+
+  /**
+   * @param owner has just begun a term with a record in `chain`. `statement` is what that record says, should it have to be
+   * written again.
+   */
+  constructor(
+    world: {
+      clock: Clock
+      turn: Turn
+      replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error'>
+      role?: 'shard'
+      recordBytes: number
+      /** Longer entries are cut into parts of this size. */
+      partBytes?: number
+      quorumTimeoutMs: number
+      metrics: ReplicationMetrics
+    },
+    owner: { home: string; chain: Chain; term: Term; statement: () => OwnerStatement },
+    events: WriterEvents,
+  ) {
+    this.#clock = world.clock
+    this.#heartbeatMs = world.role === 'shard' ? SHARD_HEARTBEAT_MS : HEARTBEAT_MS
+    this.spacing = new CheckpointSpacing(world.clock)
+    this.#replicaStreams = world.replicaStreams
+    this.#name = owner.home
+    this.#turn = world.turn
+    this.#metrics = world.metrics
+    this.#recordBytes = world.recordBytes
+    this.#quorumTimeoutMs = world.quorumTimeoutMs
+    this.#chain = owner.chain
+    this.#term = owner.term
+    this.#statement = owner.statement
+    this.#events = events
+    this.#open = new Draft(world.recordBytes)
+    this.#partBytes = Math.min(world.partBytes ?? MAX_PART_BYTES, this.#open.record.room)
+    this.#parcels = new Parcels(this.#partBytes)
+    this.lastAckedMs = world.clock.now()
+    this.#pollLater()
+  }
+
+  get term(): number {
+    return this.#term.number
+  }
+
+  /** The number of the last record. */
+  get last(): number {
+    return this.#chain.last
+  }
+
+  /** Bytes that are not in the stream yet. */
+  get waitingBytes(): number {
+    return this.#draftBytes + this.#parcels.bytes
+  }
+
+  /** Whether NATS has not answered for some seconds. */
+  get isWaitingLong(): boolean {
+    return this.#isWaitingLong
+  }
+
+  /** Whether publishes are refused for that. Changes are only noted then. */
+  get isRefusing(): boolean {
+    return this.#noQuorum !== undefined
+  }
+
+  /** Why publishes are refused now. */
+  get refusal(): string | undefined {
+    const reason = this.#replicaStreams?.fullBecause?.(this.#name) ?? this.#noQuorum
+    if (reason !== undefined) return reason
+    return this.waitingBytes > MAX_WAITING_BYTES
+      ? 'too much waits for the quorum of NATS servers'
+      : undefined
+  }
+
+  join(topic: CopiedTopic): void {
+    this.topics.add(topic)
+  }
+
+  forget(topic: CopiedTopic): void {
+    this.topics.delete(topic)
+  }
+
+  // ---- What goes in ---------------------------------------------------------------------------------------------
+
+  add(kind: EntryKind, topic: number, parts: readonly Uint8Array[]): void {
+    this.put(kind, topic, parts, undefined)
+  }
+
+  /** Adds an entry. Its bytes are copied. @param mark whom to tell when it is in the stream. */
+  put(kind: EntryKind, topic: number, parts: readonly Uint8Array[], mark: Mark | undefined): void {
+    if (this.#isOver) return
+    let bytes = 0
+    for (const part of parts) bytes += part.length
+    if (bytes > this.#partBytes || this.#parcels.holdsBack(kind, topic)) {
+      if (kind === ENTRY.channel && bytes > this.#partBytes) {
+        this.spacing.sent(topic, channelNameIn(Buffer.from(parts[0]!))!, bytes)
+      }
+      const before = this.#sent + this.#sealed.length
+      this.#parcels.add(kind, topic, parts, mark, this.#open.isEmpty ? before : before + 1)
+    } else {
+      if (this.#open.record.room < bytes) this.#seal()
+      this.#open.add(kind, topic, parts, false, mark)
+      this.#draftBytes += bytes
+    }
+    this.#wake()
+  }
+
+  stateOwner(): void {
+    this.#addStatement(ENTRY.owner, this.#statement())
+  }
+
+  /** Such records have a subject of their own, so nothing else is in them. */
+  #addStatement(kind: EntryKind, statement: OwnerStatement): void {
+    if (!this.#open.isEmpty) this.#seal()
+    this.put(kind, 0, [Buffer.from(JSON.stringify(statement))], undefined)
+    this.#seal()
+  }
+
+  settled(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#isOver) {
+        reject(new StreamLost('the replica stream belongs to another'))
+        return
+      }
+      let left = 1
+      const tell = (): void => {
+        left -= 1
+        if (left > 0) return
+        this.#waiting.delete(reject)
+        resolve()
+      }
+      left += this.#parcels.whenAcked(tell)
+      this.#open.whenAcked(tell)
+      this.#waiting.add(reject)
+      this.#wake()
+    })
+  }
+
+  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
+  async written(): Promise<void> {
+    let wasRefusing: boolean
+    do {
+      // What changes then is only noted. It is on its way once publishes are taken again.
+      wasRefusing = this.isRefusing
+      await this.settled()
+    } while (wasRefusing)
+  }
+
+  #seal(): void {
+    this.#sealed.push(this.#open)
+    this.#open = this.#freshDraft()
+  }
+
+  #freshDraft(): Draft {
+    return this.#free.pop() ?? new Draft(this.#recordBytes)
+  }
+
+  #wake(): void {
+    if (!this.isDirty) this.#turn.addChannel(this)
+  }
+
+  // ---- What goes out --------------------------------------------------------------------------------------------
+
+  /** Runs behind the commits of a turn. */
+  pump(): void {
+    if (this.#writingSinceMs === undefined) void this.#write()
+  }
+
+  async #write(): Promise<void> {
+    for (let draft = this.#next(); draft !== undefined; draft = this.#next()) {
+      this.#writingSinceMs = this.#clock.now()
+      const record = draft.record.finish(this.#term.number, this.#term.writer)
+      try {
+        await this.#chain.write(record)
+      } catch (error) {
+        this.#lose(error as Error)
+        return
+      }
+      // Given up meanwhile: publishes must stay refused here.
+      if (this.#isOver) return
+      this.#acked(draft, record)
+    }
+    this.#writingSinceMs = undefined
+  }
+
+  /** The record to write next. Parts of large entries and all others take turns. */
+  #next(): Draft | undefined {
+    if (this.#isOver) return undefined
+    const hasDraft = this.#sealed.length > 0 || !this.#open.isEmpty
+    if (!this.#parcels.isEmpty && !(hasDraft && this.#hadParcels)) {
+      const draft = this.#freshDraft()
+      this.#parcels.fill(draft, this.#sent)
+      this.#draftBytes += draft.bytes
+      this.#hadParcels = true
+      if (!draft.isEmpty) return draft
+      this.#free.push(draft)
+    }
+    this.#hadParcels = false
+    if (!hasDraft) return undefined
+    if (this.#sealed.length === 0) this.#seal()
+    this.#sent += 1
+    return this.#sealed.shift()
+  }
+
+  #acked(draft: Draft, record: Buffer): void {
+    const now = this.#clock.now()
+    this.lastAckedMs = now
+    this.lastConfirmedMs = this.#writingSinceMs!
+    this.#metrics.ackTimes.record(now - this.#writingSinceMs!)
+    this.#metrics.records += 1
+    this.#metrics.bytes += record.length
+    this.#draftBytes -= draft.bytes
+    this.#events.onRecord(this.last, record)
+    draft.acked()
+    if (this.#free.length < KEPT_DRAFTS) this.#free.push(draft)
+    if (this.#isWaitingLong) {
+      this.#isWaitingLong = false
+      this.#events.onNote('info', 'quorum again')
+      if (this.#noQuorum !== undefined) this.#events.onChanges()
+    }
+  }
+
+  // ---- Time -----------------------------------------------------------------------------------------------------
+
+  #pollLater(): void {
+    this.#cancelPoll = this.#clock.after(POLL_MS, () => {
+      this.#poll()
+      if (!this.#isOver) this.#pollLater()
+    })
+  }
+
+  #poll(): void {
+    const now = this.#clock.now()
+    if (this.#noQuorum === undefined) {
+      this.spacing.addDue(this.changes)
+      if (!this.changes.isEmpty) this.#events.onChanges()
+    }
+    if (this.#writingSinceMs === undefined) {
+      // Half a poll early, since the next one may come late.
+      if (now - this.lastAckedMs < this.#heartbeatMs - POLL_MS / 2) return
+      this.#seal()
+      this.#wake()
+      return
+    }
+    const waitedMs = now - this.#writingSinceMs
+    if (waitedMs >= WORRY_MS && !this.#isWaitingLong) {
+      this.#isWaitingLong = true
+      const text = `no quorum since ${seconds(waitedMs)} s`
+      this.#events.onNote('warn', this.#isAdopted ? text : `${text}: publishes wait`)
+    }
+    if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
+    const reason = this.#replicaStreams?.error ? ` (${this.#replicaStreams.error})` : ''
+    this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
+    if (!this.#isAdopted) {
+      this.#events.onNote('error', `${this.#noQuorum}. Publishes are refused until it does`)
+    }
+    this.#failAll(this.#noQuorum)
+  }
+
+  /** Adopted topics take no publishes. */
+  get #isAdopted(): boolean {
+    return this.#statement().from !== undefined
+  }
+
+  /** Takes publishes again if there is a quorum, unless there are {@link changes} to state first. */
+  accept(): boolean {
+    if (!this.changes.isEmpty) return false
+    if (!this.#isWaitingLong) this.#noQuorum = undefined
+    return true
+  }
+
+  #failAll(reason: string): void {
+    for (const topic of this.topics) this.#metrics.refused += topic.fail(reason)
+  }
+
+  // ---- The end --------------------------------------------------------------------------------------------------
+
+  #lose(error: Error): void {
+    if (this.#isOver) return
+    if (!(error instanceof StreamLost))
+      this.#events.onNote('error', `internal error - ${error.stack}`)
+    this.close()
+    this.#events.onLost()
+  }
+
+  /** States everything that is left, and that the owner stops in order. */
+  async end(statement: OwnerStatement): Promise<void> {
+    this.#addStatement(ENTRY.stopped, statement)
+    await this.settled()
+  }
+
+  /** Writes nothing any more. Publishes that still wait fail. */
+  close(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#chain.close()
+    this.#cancelPoll?.()
+    this.#noQuorum = 'this node begins a new copy of its topics'
+    this.#failAll(this.#noQuorum)
+    for (const reject of this.#waiting)
+      reject(new StreamLost('the replica stream belongs to another'))
+    this.#waiting.clear()
+  }
+}
+
+function seconds(ms: number): number {
+  return Math.round(ms / 1_000)
+}

@@ -1,0 +1,145 @@
+import { BATCH_HEADER_BYTES, type Clock, emptyBatchHeader, readBatchHeader } from '@tsq/broker'
+import type { Random } from '@tsq/testing'
+
+import type { RecordStream } from '../../../src/replication/stream/chain.ts'
+import type { StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
+import { channelNameIn } from '../../../src/replication/record/entries.ts'
+import { ENTRY, readRecord, RECORD_HEADER_BYTES } from '../../../src/replication/record/record.ts'
+
+const ANSWER_MS = 2_000
+
+/** What the network does to a request. */
+export type Fate = 'arrives' | 'is lost' | 'is not answered' | 'arrives twice' | 'is refused'
+
+const FATES: readonly (readonly [number, Fate])[] = [
+  [88, 'arrives'],
+  [3, 'is lost'],
+  [4, 'is not answered'],
+  [3, 'arrives twice'],
+  [2, 'is refused'],
+]
+
+/** One stream, and a network on which requests and answers travel until they are told to arrive. */
+export class Cluster {
+  readonly records = new Map<number, Buffer>()
+  first = 1
+  last = 0
+  purges = 0
+  /** Records that say more than that their owner is alive. */
+  statements = 0
+  /** Without one, everything arrives, in order. */
+  trouble: Random | undefined
+  /** Given to somebody who wants to know what happened. */
+  story: string[] | undefined
+  readonly #travelling: (() => void)[] = []
+
+  append(record: Uint8Array, last: number): number | undefined {
+    if (this.last !== last) return undefined
+    this.last += 1
+    this.records.set(this.last, record as Buffer)
+    if (record.length > RECORD_HEADER_BYTES) this.statements += 1
+    this.story?.push(`        ${this.last}: ${describe(record as Buffer)}`)
+    return this.last
+  }
+
+  firstFrom(number: number): StoredRecord | undefined {
+    const first = Math.max(number, this.first)
+    const record = this.records.get(first)
+    return record && { number: first, record }
+  }
+
+  purge(number: number): void {
+    this.purges += 1
+    this.story?.push(`        purged below ${number}`)
+    for (; this.first < Math.min(number, this.last + 1); this.first++) {
+      this.records.delete(this.first)
+    }
+  }
+
+  get bytes(): number {
+    let bytes = 0
+    for (const record of this.records.values()) bytes += record.length
+    return bytes
+  }
+
+  ask<T>(door: Door, serve: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const fate = this.trouble?.weighted(FATES) ?? 'arrives'
+      const answer = (run: () => void): void => {
+        this.#travelling.push(() => {
+          if (!door.isClosed) run()
+        })
+      }
+      if (fate === 'is lost') return
+      if (fate === 'is refused') {
+        answer(() => reject(new Error('no responders')))
+        return
+      }
+      const arrive = (): void => {
+        const served = serve()
+        if (fate !== 'is not answered') answer(() => resolve(served))
+      }
+      this.#travelling.push(arrive)
+      if (fate === 'arrives twice') this.#travelling.push(arrive)
+    })
+  }
+
+  get isStill(): boolean {
+    return this.#travelling.length === 0
+  }
+
+  /** One request or answer arrives. In trouble they overtake one another. */
+  step(): void {
+    const at = this.trouble?.chance(0.3) === true ? this.trouble.below(this.#travelling.length) : 0
+    this.#travelling.splice(at, 1)[0]?.()
+  }
+}
+
+/** How one process reaches the stream. */
+export class Door implements RecordStream {
+  /** The process is dead. What it has asked for may still happen. */
+  isClosed = false
+  readonly #cluster: Cluster
+  readonly #clock: Clock
+
+  constructor(cluster: Cluster, clock: Clock) {
+    this.#cluster = cluster
+    this.#clock = clock
+  }
+
+  append(record: Uint8Array, last: number): Promise<number | undefined> {
+    // Its bytes are lent.
+    const copy = Buffer.from(record)
+    return this.#cluster.ask(this, () => this.#cluster.append(copy, last))
+  }
+
+  firstFrom(number: number): Promise<StoredRecord | undefined> {
+    return this.#cluster.ask(this, () => this.#cluster.firstFrom(number))
+  }
+
+  reconnect(): void {}
+
+  purge(number: number): Promise<void> {
+    const late = new Promise<void>((_, reject) => {
+      this.#clock.after(ANSWER_MS, () => reject(new Error('no answer')))
+    })
+    return Promise.race([this.#cluster.ask(this, () => this.#cluster.purge(number)), late])
+  }
+}
+
+function describe(record: Buffer): string {
+  const { term, entries } = readRecord(record)!
+  const texts = entries.map(({ kind, topic, isMore, body }) => {
+    const name = Object.entries(ENTRY).find(([, known]) => known === kind)![0]
+    const header = emptyBatchHeader()
+    const isBatch = kind === ENTRY.batch && body.length >= BATCH_HEADER_BYTES
+    const what =
+      isBatch && readBatchHeader(body, 0, header)
+        ? ` ${header.firstSequence}+${header.count}`
+        : ` ${channelNameIn(body) ?? ''}`
+    if (process.env['VERBOSE'] && kind === ENTRY.topic)
+      return `${isMore ? '…' : ''} ${body.toString()}`
+    return `${name}${isMore ? '…' : ''} ${topic}${kind === ENTRY.channel || isBatch ? what : ''}`
+  })
+  return `term ${term}: ${texts.join(', ')}`
+}

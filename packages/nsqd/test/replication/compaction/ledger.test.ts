@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { ENTRY } from '../../../src/replication/record/record.ts'
+import { batchOf, recordBytes } from '../reading/made-entries.ts'
+
+test('once a home is read, each message counts where it stands last', () => {
+  const ledger = new Ledger(1)
+  const batches = [batchOf(1, ['a', 'b', 'c', 'd', 'e']), batchOf(6, ['f']), batchOf(2, ['b', 'c'])]
+  for (const [at, body] of batches.entries()) {
+    ledger.add(at + 1, recordBytes([{ kind: ENTRY.batch, topic: 7, body }]))
+  }
+  ledger.dropOriginals()
+  const ranges = ledger.stretches.map(({ messages }) =>
+    [...messages.get(7)!.values()].map(({ from, to }) => [from, to]),
+  )
+  assert.deepEqual(ranges, [
+    [
+      [1, 2],
+      [4, 6],
+    ],
+    [[6, 7]],
+    [[2, 4]],
+  ])
+})

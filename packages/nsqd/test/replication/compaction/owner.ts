@@ -1,0 +1,322 @@
+import { ManualClock, MemoryFiles, Turn } from '@tsq/broker'
+
+import { Chain } from '../../../src/replication/stream/chain.ts'
+import type { Limits } from '../../../src/replication/compaction/due.ts'
+import { channelHead } from '../../../src/replication/record/entries.ts'
+import { ReplicationMetrics } from '../../../src/replication/metrics.ts'
+import type { StreamWriter } from '../../../src/replication/stream/writer.ts'
+import type { ReplicaStreams } from '../../../src/replication/stream/replica-streams.ts'
+import type { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { OwnedStream } from '../../../src/replication/stream/owned-stream.ts'
+import type { OwnerStatement } from '../../../src/replication/owners/owner.ts'
+import { ENTRY, type EntryKind, RecordBuffer } from '../../../src/replication/record/record.ts'
+import { breathe } from '../stream/chain.schedules.ts'
+import { Cluster, Door } from './cluster.ts'
+import {
+  batchOfMessages,
+  type Message,
+  type ModelChannel,
+  ModelTopic,
+  type ModelTopics,
+} from './topics.ts'
+import { Truth } from './truth.ts'
+
+/** Small enough that entries are cut, stretches end and copies are due after some dozens of messages. */
+export const STRETCH_BYTES = 1_500
+export const LIMITS: Limits = {
+  purgeBytes: 2_000,
+  lastPurgeBytes: 1_500,
+  unneededBytes: 3_000,
+  stretchBytes: STRETCH_BYTES,
+  copiedBytes: 1_500,
+  gapBytes: 0,
+}
+/** Of a message alone in a batch, with all headers, and cut. */
+const MESSAGE_BYTES = 150
+const RECORD_BYTES = 1_000
+const PART_BYTES = 250
+
+export const FILE = '/data/.home'
+export const SYNC_TIMEOUT_MS = 2_000
+const WRITER = Buffer.from('a-writer')
+
+/** What the processes of a schedule share. */
+export class Setting {
+  readonly clock = new WorkingClock()
+  readonly cluster = new Cluster()
+  readonly truth = new Truth()
+  /** The present term of the stream. */
+  term = 0
+  readonly metrics = new ReplicationMetrics()
+
+  /** Begins a term. Returns the number of its record. */
+  take(): number {
+    this.term += 1
+    const record = new RecordBuffer(RECORD_BYTES)
+    record.add(ENTRY.owner, 0, [Buffer.from(JSON.stringify(STATEMENT))], false)
+    return this.cluster.append(record.finish(this.term, WRITER), this.cluster.last)!
+  }
+
+  /** Time passes, and everything that travels arrives. */
+  async calm(seconds: number): Promise<void> {
+    const { cluster, clock } = this
+    for (let second = 0; second < seconds; second += 2) {
+      clock.advance(2_000)
+      clock.run()
+      await breathe()
+      while (!cluster.isStill) {
+        while (!cluster.isStill) cluster.step()
+        await breathe()
+        clock.run()
+        await breathe()
+      }
+    }
+  }
+}
+
+/** A process that owns the stream, or thinks so. */
+export class Owner {
+  readonly topics: ModelTopics
+  readonly term: number
+  /** Where the stream was made; undefined for one who adopted it. */
+  readonly files: MemoryFiles | undefined
+  isOver = false
+  readonly #setting: Setting
+  readonly #door: Door
+  readonly #owned: OwnedStream
+
+  /**
+   * Begins to write to the stream, in which the last record is its own.
+   *
+   * @param record the own disk has everything up to this one.
+   */
+  constructor(
+    setting: Setting,
+    topics: ModelTopics,
+    ledger: Ledger,
+    disk?: { readonly files: MemoryFiles; readonly record: number },
+  ) {
+    const { cluster, clock, term, metrics } = setting
+    this.#setting = setting
+    this.topics = topics
+    this.term = term
+    this.files = disk?.files
+    this.#door = new Door(cluster, clock)
+    const world = {
+      replicaStreams: { purge: (_, number) => this.#door.purge(number) } as ReplicaStreams,
+      clock,
+      turn: new Turn(clock),
+      files: disk?.files ?? new MemoryFiles(clock),
+      recordBytes: RECORD_BYTES,
+      partBytes: PART_BYTES,
+      limits: LIMITS,
+      quorumTimeoutMs: 15_000,
+      syncTimeoutMs: SYNC_TIMEOUT_MS,
+      metrics,
+      note: () => undefined,
+    }
+    const number = cluster.last
+    const claim = {
+      home: 'home',
+      chain: new Chain(this.#door, clock, number),
+      term: { number: term, writer: WRITER },
+      record: cluster.records.get(number)!,
+      number,
+    }
+    this.#owned = new OwnedStream(world, claim, () => STATEMENT)
+    this.#owned.onLost = () => (this.isOver = true)
+    const place = disk && { key: 'key', patterns: '*', record: disk.record, file: FILE }
+    this.#owned.begin(ledger, topics, place)
+  }
+
+  get #home(): StreamWriter {
+    return this.#owned.writer
+  }
+
+  /** Whether what it does still counts. */
+  get isCurrent(): boolean {
+    return this.term === this.#setting.term
+  }
+
+  #tell(text: string): void {
+    this.#setting.cluster.story?.push(`${this.term}: ${text}`)
+  }
+
+  /** Ends the process. Its requests may still arrive. */
+  kill(): void {
+    this.#tell('dies')
+    this.isOver = true
+    this.#door.isClosed = true
+    this.#owned.close()
+  }
+
+  // ---- What clients and operators do ----------------------------------------------------------------------------
+
+  makeTopic(epoch: number): void {
+    this.#tell(`makes topic ${epoch}`)
+    const topic = new ModelTopic(`t${epoch}`, epoch)
+    this.topics.byEpoch.set(epoch, topic)
+    this.#saveState(
+      topic,
+      this.#truly(({ truth }) => truth.make(epoch)),
+    )
+  }
+
+  deleteTopic(topic: ModelTopic): void {
+    this.#tell(`deletes topic ${topic.epoch}`)
+    this.topics.byEpoch.delete(topic.epoch)
+    topic.channelsByName.clear()
+    const tell = this.#truly(({ truth }) => truth.topics.get(topic.epoch)!.change(undefined))
+    this.#put(ENTRY.topicGone, topic, [], tell)
+  }
+
+  publish(topic: ModelTopic, count: number, bytes: number, dueMs: number): void {
+    this.#tell(`publishes ${count} of ${bytes} bytes to ${topic.epoch}, from ${topic.end} on`)
+    if (this.#home.refusal !== undefined) return
+    const from = topic.end
+    const message: Message = { bytes, dueMs, writtenMs: this.#setting.clock.now() }
+    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).publish(from, from + count))
+    // An adopter gives the same numbers to others. Nobody gets these, so nobody finishes them.
+    if (tell !== undefined) topic.publish(count, message)
+    this.#put(ENTRY.batch, topic, [batchOfMessages(from, count, message)], tell)
+  }
+
+  makeChannel(topic: ModelTopic, name: string): void {
+    this.#tell(`makes channel ${topic.epoch}/${name}`)
+    const channel = topic.channel(name)
+    const hasPending = (sequence: number): boolean => topic.owesTo(name, sequence)
+    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).make(name, hasPending))
+    this.#saveChannel(topic, channel, tell)
+    channel.synced = channel.saved
+    topic.hasUnnamedChannel = true
+  }
+
+  deleteChannel(topic: ModelTopic, { name }: ModelChannel): void {
+    this.#tell(`deletes channel ${topic.epoch}/${name}`)
+    topic.channelsByName.delete(name)
+    this.#saveState(topic)
+    const tell = this.#truly(({ truth }) =>
+      truth.topic(topic.epoch).channel(name).change(undefined),
+    )
+    this.#put(ENTRY.channelGone, topic, [Buffer.from(name)], tell)
+    topic.deleteUnneeded()
+  }
+
+  setPaused(topic: ModelTopic, isPaused: boolean): void {
+    this.#tell(`${isPaused ? 'pauses' : 'unpauses'} topic ${topic.epoch}`)
+    topic.setPaused(isPaused)
+    this.#saveState(topic)
+  }
+
+  changeSettings(topic: ModelTopic): void {
+    topic.set += 1
+    this.#tell(`sets topic ${topic.epoch} for the ${topic.set}. time`)
+    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).set.change(topic.set))
+    this.#put(ENTRY.settings, topic, [topic.settings()!], tell)
+  }
+
+  emptyTopic(topic: ModelTopic): void {
+    this.#tell(`empties topic ${topic.epoch}`)
+    const { released, end } = topic
+    topic.empty()
+    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).empty(released, end))
+    this.#saveState(topic, tell)
+    topic.deleteUnneeded()
+  }
+
+  emptyChannel(topic: ModelTopic, channel: ModelChannel): void {
+    this.#tell(`empties channel ${topic.epoch}/${channel.name}`)
+    topic.emptyChannel(channel)
+    this.#truly(({ truth }) => truth.topic(topic.epoch).emptyChannel(channel.name, topic.released))
+    this.checkpoint(topic, channel)
+    topic.deleteUnneeded()
+  }
+
+  finish(topic: ModelTopic, channel: ModelChannel, sequence: number): void {
+    this.#tell(`finishes ${topic.epoch}/${channel.name}/${sequence}`)
+    channel.unsettled.delete(sequence)
+    this.#setting.truth.finish(topic.epoch, channel.name, sequence, this.isCurrent)
+  }
+
+  checkpoint(topic: ModelTopic, channel: ModelChannel): void {
+    this.#tell(`checkpoint of ${topic.epoch}/${channel.name}`)
+    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).state(channel.name))
+    this.#saveChannel(topic, channel, tell)
+    if (topic.hasUnnamedChannel) this.#saveState(topic)
+    topic.deleteUnneeded()
+  }
+
+  /** How large the stream may be while nothing happens. */
+  get mostBytes(): number {
+    let needed = 0
+    let stated = 500
+    for (const topic of this.topics.topics()) {
+      stated += topic.state().length + (topic.settings()?.length ?? 0) + 50
+      for (const { name } of topic.channelsByName.values()) {
+        stated += topic.channelsByName.get(name)!.encode().length + 50
+      }
+      for (const [sequence, { bytes }] of topic.log) {
+        if (topic.hasPending(sequence, sequence + 1)) needed += bytes + MESSAGE_BYTES
+      }
+    }
+    return 2 * needed + 2 * stated + LIMITS.unneededBytes + LIMITS.purgeBytes
+  }
+
+  checkpointAll(): void {
+    for (const topic of this.topics.topics()) {
+      for (const channel of topic.channelsByName.values()) this.checkpoint(topic, channel)
+    }
+  }
+
+  /** Changes what everybody was told, unless another owns the stream by now: then nobody is told anything. */
+  #truly<T>(change: (setting: Setting) => T): T | undefined {
+    return this.isCurrent ? change(this.#setting) : undefined
+  }
+
+  #saveState(topic: ModelTopic, tell = this.#truly(({ truth }) => truth.state(topic.epoch))): void {
+    this.#put(ENTRY.topic, topic, [topic.saveState()], tell)
+  }
+
+  #saveChannel(topic: ModelTopic, channel: ModelChannel, tell?: () => void): void {
+    channel.saved = channel.encode()
+    this.#put(ENTRY.channel, topic, [channelHead(channel.name), channel.saved], tell)
+  }
+
+  #put(
+    kind: EntryKind,
+    { epoch }: ModelTopic,
+    parts: readonly Uint8Array[],
+    tell: (() => void) | undefined,
+  ): void {
+    const home = this.#home
+    if (!home.isRefusing || kind === ENTRY.batch) {
+      home.put(kind, epoch, parts, tell && { copy: { acked: tell }, end: 0 })
+      return
+    }
+    const channels = home.changes.addTopic(epoch)
+    for (const name of this.topics.find(epoch)?.channels ?? []) channels.add(name)
+    if (kind === ENTRY.channelGone) channels.add(Buffer.from(parts[0]!).toString())
+  }
+}
+
+export const STATEMENT: OwnerStatement = {
+  key: 'k',
+  node: 'n',
+  nodeId: 1,
+  tcp: '',
+  http: '',
+  version: '',
+  format: 1,
+  epochs: {},
+  settled: [],
+}
+
+/** Time that passes while work is done, so that long work pauses. */
+class WorkingClock extends ManualClock {
+  #workedMs = 0
+
+  override now(): number {
+    this.#workedMs += 0.5
+    return super.now() + this.#workedMs
+  }
+}

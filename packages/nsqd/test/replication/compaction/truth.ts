@@ -1,0 +1,269 @@
+// What producers, consumers and operators were told, and so what the next owner of a stream must find.
+
+import assert from 'node:assert/strict'
+
+import type { ModelTopic, ModelTopics } from './topics.ts'
+
+/** Something that was made or has ended, perhaps several times. What is behind the last acknowledged change may be found or not. */
+class Changes<T> {
+  /** The states after each change; undefined where it was gone. */
+  #states: (T | undefined)[] = [undefined]
+  #acked = 0
+
+  get now(): T | undefined {
+    return this.#states.at(-1)
+  }
+
+  /** Returns what to call once the change is acknowledged. */
+  change(state: T | undefined): () => void {
+    this.#states.push(state)
+    return this.state()
+  }
+
+  /** Returns what to call once it is acknowledged how this stands now. */
+  state(): () => void {
+    const states = this.#states
+    const at = states.length - 1
+    return () => {
+      if (states === this.#states) this.#acked = Math.max(this.#acked, at)
+    }
+  }
+
+  /** What may be found. */
+  possible(): (T | undefined)[] {
+    return this.#states.slice(this.#acked)
+  }
+
+  /** An owner found it like this, and goes on from there. */
+  found(state: T | undefined): void {
+    this.#states = [state]
+    this.#acked = 0
+  }
+}
+
+/** Messages that are pending to somebody, and those that no longer are. */
+class Account {
+  pending = new Set<number>()
+  /** Finished, or dropped by an operator. */
+  settled = new Set<number>()
+  /** Those of which this was acknowledged: they must not come back. */
+  gone = new Set<number>()
+
+  /** Returns what to call once it is acknowledged that these are settled. */
+  settle(sequences: Iterable<number>): () => void {
+    const { gone } = this
+    const settled = [...sequences].filter((sequence) => this.pending.delete(sequence))
+    for (const sequence of settled) this.settled.add(sequence)
+    return () => settled.forEach((sequence) => gone.add(sequence))
+  }
+
+  /** Returns what to call once it is acknowledged how this stands now. */
+  state(): () => void {
+    const { gone } = this
+    const settled = [...this.settled]
+    return () => settled.forEach((sequence) => gone.add(sequence))
+  }
+
+  /** Why what was found is not this; undefined where it is. */
+  fault(acked: ReadonlySet<number>, isOwed: (sequence: number) => boolean): string | undefined {
+    for (const sequence of this.pending) {
+      if (acked.has(sequence) && !isOwed(sequence)) return `message ${sequence} is lost`
+    }
+    for (const sequence of this.gone) {
+      if (isOwed(sequence)) return `message ${sequence} comes back`
+    }
+    return undefined
+  }
+
+  /**
+   * Goes on from what was found. What was finished may come back if nobody was told of it, but need not.
+   *
+   * @param isRead whether the stream says all of it.
+   */
+  found(published: Iterable<number>, isOwed: (sequence: number) => boolean, isRead: boolean): void {
+    this.pending = new Set([...this.pending].filter(isOwed))
+    this.settled = new Set([...published].filter((sequence) => !isOwed(sequence)))
+    this.gone = new Set(isRead ? this.settled : this.gone)
+  }
+}
+
+/** A channel from its making to its end. */
+export class TrueChannel extends Account {
+  /** The messages that no channel had got when it was made. */
+  claimed: readonly number[] = []
+}
+
+export class TrueTopic {
+  readonly channels = new Map<string, Changes<TrueChannel>>()
+  readonly published = new Set<number>()
+  readonly acked = new Set<number>()
+  /** How often it was set. */
+  readonly set = new Changes<number>()
+  /** What the first channel to come will get. */
+  readonly held = new Account()
+
+  channel(name: string): Changes<TrueChannel> {
+    let changes = this.channels.get(name)
+    if (changes === undefined) this.channels.set(name, (changes = new Changes<TrueChannel>()))
+    return changes
+  }
+
+  /** Returns what to call once it is acknowledged how a channel stands now. */
+  state(name: string): () => void {
+    const changes = this.channel(name)
+    const tell = [changes.state(), changes.now?.state()]
+    return () => tell.forEach((each) => each?.())
+  }
+
+  /** The channels that there are now. */
+  live(): TrueChannel[] {
+    return [...this.channels.values()].flatMap(({ now }) => now ?? [])
+  }
+
+  publish(from: number, to: number): () => void {
+    const live = this.live()
+    const sequences = Array.from({ length: to - from }, (_, i) => from + i)
+    for (const sequence of sequences) {
+      this.published.add(sequence)
+      for (const { pending } of live.length === 0 ? [this.held] : live) pending.add(sequence)
+    }
+    return () => sequences.forEach((sequence) => this.acked.add(sequence))
+  }
+
+  /** @param owes what the new channel owes. */
+  make(name: string, hasPending: (sequence: number) => boolean): () => void {
+    const made = new TrueChannel()
+    made.pending = new Set(this.published)
+    made.found(this.published, hasPending, false)
+    if (this.live().length === 0) {
+      made.claimed = [...this.held.pending]
+      this.held.pending.clear()
+    }
+    const tell = [this.channel(name).change(made), made.state()]
+    return () => tell.forEach((each) => each())
+  }
+
+  /** An operator drops the messages `from`…`to` (exclusive), which no channel has got yet. */
+  empty(from: number, to: number): () => void {
+    const sequences = [...this.published].filter((it) => it >= from && it < to)
+    const tell = [this.held, ...this.live()].map((account) => account.settle(sequences))
+    return () => tell.forEach((each) => each())
+  }
+
+  /** An operator drops the messages of a channel below `to`. */
+  emptyChannel(name: string, to: number): void {
+    const { now } = this.channel(name)
+    now!.settle([...now!.pending].filter((it) => it < to))
+  }
+
+  check(found: ModelTopic): void {
+    const sets = this.set.possible()
+    const isSet = sets.includes(found.set === 0 ? undefined : found.set)
+    assert.ok(isSet, `topic ${found.epoch} is set as ${found.set}, not ${sets.join(' or ')}`)
+    for (const name of new Set([...this.channels.keys(), ...found.channels])) {
+      const changes = this.channel(name)
+      const possible = changes.possible()
+      if (found.channelsByName.has(name)) {
+        const hasPending = (sequence: number): boolean => found.owesTo(name, sequence)
+        const faults = possible.map((it) => (it ? it.fault(this.acked, hasPending) : 'it is back'))
+        const isFine = faults.includes(undefined)
+        assert.ok(isFine, `channel ${name} of topic ${found.epoch}: ${faults.join(', ')}`)
+        continue
+      }
+      assert.ok(possible.includes(undefined), `channel ${name} is missing`)
+      // Its making was not acknowledged. Then what it was to get is still held.
+      for (const sequence of changes.now?.claimed ?? []) {
+        const isRequired = changes.now!.pending.has(sequence) && this.acked.has(sequence)
+        assert.ok(
+          !isRequired || found.hasPending(sequence, sequence + 1),
+          `nobody gets ${sequence}`,
+        )
+      }
+    }
+    const isOwed = (sequence: number): boolean => found.hasPending(sequence, sequence + 1)
+    assert.equal(this.held.fault(this.acked, isOwed), undefined)
+  }
+
+  /** @param isRead whether it was read from the stream, so that all of it is acknowledged. */
+  found(found: ModelTopic, isRead: boolean): void {
+    // Numbers of messages that nobody was told of are given again.
+    for (const it of this.published) if (it >= found.end) this.published.delete(it)
+    for (const [name, changes] of this.channels) {
+      const hasPending = (sequence: number): boolean => found.owesTo(name, sequence)
+      const same = changes
+        .possible()
+        .findLast((it) => it !== undefined && it.fault(this.acked, hasPending) === undefined)
+      const state = found.channelsByName.has(name) ? same : undefined
+      state?.found(this.published, hasPending, isRead)
+      if (isRead) changes.found(state)
+    }
+    this.held.found(this.published, (it) => found.hasPending(it, it + 1), isRead)
+    if (found.channelsByName.size > 0) this.held.pending.clear()
+    if (!isRead) return
+    this.set.found(found.set === 0 ? undefined : found.set)
+    for (const sequence of found.log.keys()) this.acked.add(sequence)
+  }
+}
+
+export class Truth {
+  readonly topics = new Map<number, Changes<TrueTopic>>()
+
+  make(epoch: number): () => void {
+    const changes = new Changes<TrueTopic>()
+    this.topics.set(epoch, changes)
+    return changes.change(new TrueTopic())
+  }
+
+  topic(epoch: number): TrueTopic {
+    return this.topics.get(epoch)!.now!
+  }
+
+  /** A consumer got a message and finished it. @param isKnown whether from the present owner. */
+  finish(epoch: number, name: string, sequence: number, isKnown: boolean): void {
+    for (const topic of this.topics.get(epoch)?.possible() ?? []) {
+      for (const channel of topic?.channel(name).possible() ?? []) {
+        if (isKnown) channel?.settle([sequence])
+        else channel?.pending.delete(sequence)
+      }
+    }
+  }
+
+  /** What was read, or opened, must be what everybody was told. */
+  check(found: ModelTopics): void {
+    for (const [epoch, changes] of this.topics) {
+      const topic = found.find(epoch)
+      const possible = changes.possible()
+      if (topic === undefined) {
+        assert.ok(possible.includes(undefined), `topic ${epoch} is missing`)
+      } else {
+        const truth = possible.find((it) => it !== undefined)
+        assert.ok(truth, `topic ${epoch} comes back`)
+        truth.check(topic)
+      }
+    }
+  }
+
+  /** An owner goes on from what it found. */
+  found(found: ModelTopics, isRead: boolean): void {
+    for (const [epoch, changes] of this.topics) {
+      const topic = found.find(epoch)
+      const truth = changes.possible().find((it) => it !== undefined)
+      if (topic !== undefined) truth!.found(topic, isRead)
+      if (isRead) changes.found(topic && truth)
+    }
+  }
+
+  /** Returns what to call once it is acknowledged that the topic is there. */
+  state(epoch: number): () => void {
+    return this.topics.get(epoch)!.state()
+  }
+
+  /** Everything is acknowledged as it stands now. */
+  settled(): void {
+    for (const [epoch, topic] of this.topics) {
+      this.state(epoch)()
+      topic.now?.set.state()()
+      for (const name of topic.now?.channels.keys() ?? []) topic.now!.state(name)()
+    }
+  }
+}

@@ -1,0 +1,133 @@
+// Two writers of one stream, over a network that delays, loses and repeats: whatever the order, what the first was told is there
+// the second one reads. By command: node packages/nsqd/dist/test/replication/chain.schedules.js [schedules] [first seed]
+
+import assert from 'node:assert/strict'
+
+import { ManualClock } from '@tsq/broker'
+import { Random, SEED } from '@tsq/testing'
+
+import { Chain, StreamLost, type RecordStream } from '../../../src/replication/stream/chain.ts'
+import { ENTRY, RecordBuffer } from '../../../src/replication/record/record.ts'
+
+const RECORDS = 4
+const MOST_STEPS = 60
+const SETTLED = Promise.resolve()
+
+export function recordOf(writer: string, number: number): Buffer {
+  const buffer = new RecordBuffer(64)
+  buffer.add(ENTRY.batch, number, [], false)
+  return Buffer.from(buffer.finish(1, Buffer.from(writer.padEnd(8))))
+}
+
+const OWN = Array.from({ length: RECORDS }, (_, number) => recordOf('owner', number))
+const TAKEOVER = recordOf('adopter', 0)
+
+/** A stream whose requests and answers travel when a schedule says so. */
+class SimulatedStream {
+  readonly records: Buffer[] = []
+  readonly #travelling: (() => void)[] = []
+  readonly #random: Random
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  /** How one writer reaches it. */
+  readonly door: RecordStream = {
+    append: (record, last) =>
+      this.#ask(() => {
+        if (this.records.length !== last) return undefined
+        this.records.push(record as Buffer)
+        return this.records.length
+      }),
+    firstFrom: (number) =>
+      this.#ask(() => {
+        const record = this.records[number - 1]
+        return record && { number, record }
+      }),
+    reconnect: () => undefined,
+  }
+
+  #ask<T>(serve: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const fate = this.#random.next()
+      if (fate < 0.1) return
+      if (fate < 0.15) {
+        this.#travelling.push(() => reject(new Error('no responders')))
+        return
+      }
+      this.#travelling.push(() => {
+        const answer = serve()
+        // The answer may be lost, or late.
+        if (fate < 0.8) this.#travelling.push(() => resolve(answer))
+      })
+    })
+  }
+
+  get isStill(): boolean {
+    return this.#travelling.length === 0
+  }
+
+  /** One request or answer arrives; any of them, for they may overtake one another. */
+  step(): void {
+    const at = this.#random.between(0, this.#travelling.length - 1)
+    this.#travelling.splice(at, 1)[0]?.()
+  }
+}
+
+/** Whatever can go on without the network or time does. */
+export async function breathe(): Promise<void> {
+  for (let i = 0; i < 12; i++) await SETTLED
+}
+
+async function play(seed: number): Promise<'taken' | 'kept'> {
+  const random = new Random(seed)
+  const clock = new ManualClock()
+  const stream = new SimulatedStream(random)
+  const acknowledged: Buffer[] = []
+  let isLost = false
+  const own = async (): Promise<void> => {
+    const chain = new Chain(stream.door, clock, 0)
+    for (const record of OWN) {
+      await chain.write(record)
+      acknowledged.push(record)
+    }
+  }
+  own().catch((error: unknown) => {
+    assert.ok(error instanceof StreamLost)
+    isLost = true
+  })
+  const takeAt = random.between(1, MOST_STEPS)
+  let taken = 0
+  for (let step = 0; step < MOST_STEPS; step++) {
+    await breathe()
+    if (step === takeAt) {
+      // It saw the last record a while ago, and takes the stream only if none has come since.
+      const seen = Math.max(stream.records.length - random.between(0, 1), 0)
+      if (stream.records.length === seen) taken = stream.records.push(TAKEOVER)
+    }
+    if (stream.isStill || random.chance(0.2)) clock.advance(random.between(100, 3_000))
+    else stream.step()
+  }
+  await breathe()
+  const written = stream.records.filter((record) => record !== TAKEOVER)
+  for (const [at, record] of written.entries()) {
+    assert.equal(record, OWN[at], `seed ${seed}: doubled or out of order`)
+  }
+  const read = taken === 0 ? stream.records : stream.records.slice(0, taken - 1)
+  for (const record of acknowledged) {
+    assert.ok(read.includes(record), `seed ${seed}: acknowledged, and nobody reads it`)
+  }
+  if (taken > 0)
+    assert.equal(stream.records.length, taken, `seed ${seed}: written after the takeover`)
+  assert.ok(!isLost || taken > 0, `seed ${seed}: given up without need`)
+  return taken > 0 ? 'taken' : 'kept'
+}
+
+if (process.argv[1] === import.meta.filename) {
+  const schedules = Number(process.argv[2] ?? 1_000_000)
+  const first = Number(process.argv[3] ?? SEED)
+  const outcomes = { taken: 0, kept: 0 }
+  for (let i = 0; i < schedules; i++) outcomes[await play(first + i)] += 1
+  console.log(JSON.stringify({ first, ...outcomes }))
+}

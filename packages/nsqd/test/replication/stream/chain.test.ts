@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import path from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+
+import { ManualClock } from '@tsq/broker'
+
+import { Chain, StreamLost, type RecordStream } from '../../../src/replication/stream/chain.ts'
+import { breathe, recordOf } from './chain.schedules.ts'
+import { MemoryStreams } from './memory-streams.ts'
+
+const SCHEDULES = 100_000
+
+test('in any order of two writers, what was acknowledged is what the next owner reads', async (t) => {
+  // In a process of its own: this runner watches every promise, which makes them ten times slower.
+  const program = path.join(import.meta.dirname, 'chain.schedules.js')
+  const { stdout } = await promisify(execFile)(process.execPath, [program, String(SCHEDULES)])
+  t.diagnostic(stdout.trim())
+  const { taken, kept } = JSON.parse(stdout) as { readonly taken: number; readonly kept: number }
+  assert.ok(taken > SCHEDULES / 10 && kept > SCHEDULES / 10)
+})
+
+test('another server is tried when this one has not answered for a while', async () => {
+  const clock = new ManualClock()
+  let reconnects = 0
+  const silent: RecordStream = {
+    append: () => new Promise(() => {}),
+    firstFrom: () => new Promise(() => {}),
+    reconnect: () => (reconnects += 1),
+  }
+  void new Chain(silent, clock, 0).write(recordOf('owner', 0))
+  for (let second = 0; second < 30; second++) {
+    clock.advance(1_000)
+    await breathe()
+  }
+  assert.ok(reconnects >= 3 && reconnects <= 6, `${reconnects} times`)
+})
+
+test('an owner learns that its home was taken, also when its place was purged since', async () => {
+  const replicaStreams = new MemoryStreams()
+  await replicaStreams.create('1_a', 1, 'key')
+  const chain = new Chain(replicaStreams.stream('1_a'), new ManualClock(), 0)
+  await chain.write(recordOf('owner', 0))
+  const other = new Chain(replicaStreams.stream('1_a'), new ManualClock(), 1)
+  await other.write(recordOf('adopter', 0))
+  await other.write(recordOf('adopter', 1))
+  await replicaStreams.purge('1_a', 3)
+  const isLost = assert.rejects(chain.write(recordOf('owner', 1)), StreamLost)
+  const late = new Promise((resolve) => setImmediate(resolve, 'late'))
+  assert.notEqual(await Promise.race([isLost, late]), 'late')
+})
+
+test('publishers wait for an election, and hardly longer', async () => {
+  const clock = new ManualClock()
+  const ledFromMs = 8_100
+  const stream: RecordStream = {
+    // Nobody takes records while nobody leads, and whoever asks for one has no answer.
+    append: async () => {
+      if (clock.now() < ledFromMs) throw new Error('no responders')
+      return 1
+    },
+    firstFrom: () => new Promise(() => {}),
+    reconnect: () => {},
+  }
+  const written = new Chain(stream, clock, 0).write(recordOf('owner', 0)).then(() => clock.now())
+  for (let ms = 0; ms < 15_000; ms += 100) {
+    clock.advance(100)
+    await breathe()
+  }
+  assert.ok((await written) <= ledFromMs + 1_000, `${await written} ms`)
+})

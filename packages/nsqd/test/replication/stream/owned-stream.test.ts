@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { ManualClock, MemoryFiles, Turn } from '@tsq/broker'
+
+import { ReplicationMetrics } from '../../../src/replication/metrics.ts'
+import { OwnedStream } from '../../../src/replication/stream/owned-stream.ts'
+import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { claimStream } from '../../../src/replication/owners/claim.ts'
+import { STATEMENT } from '../compaction/owner.ts'
+import { ModelTopics } from '../compaction/topics.ts'
+import { breathe } from './chain.schedules.ts'
+import { MemoryStreams } from './memory-streams.ts'
+
+const NO_EVENTS = { onAcked: () => undefined, onFailed: () => undefined }
+
+test('what changed without a quorum, before all topics were open, is stated once they are', async () => {
+  const clock = new ManualClock()
+  const replicaStreams = new MemoryStreams()
+  await replicaStreams.create('home', 1, 'key')
+  const { signal } = new AbortController()
+  const claim = await claimStream(replicaStreams, clock, 'home', 0, 1, STATEMENT, signal)
+  const notes: string[] = []
+  const world = {
+    replicaStreams,
+    clock,
+    turn: new Turn(clock),
+    files: new MemoryFiles(clock),
+    recordBytes: 10_000,
+    quorumTimeoutMs: 15_000,
+    syncTimeoutMs: 2_000,
+    metrics: new ReplicationMetrics(),
+    note: (_: string, text: string): unknown => notes.push(text),
+  }
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1_000)
+      clock.run()
+      await breathe()
+    }
+  }
+  const owned = new OwnedStream(world, claim!, () => STATEMENT)
+  owned.onLost = () => assert.fail(notes.join('\n'))
+  replicaStreams.isAway = true
+  await pass(25)
+  owned.copyOf(1, NO_EVENTS).takeState(Buffer.from('{}'))
+  replicaStreams.isAway = false
+  await pass(5)
+  assert.match(owned.writer.refusal!, /^no quorum/)
+  owned.begin(new Ledger(), new ModelTopics())
+  await pass(1)
+  assert.equal(owned.writer.refusal, undefined)
+  owned.close()
+})

@@ -1,0 +1,50 @@
+import type { Random } from '@tsq/testing'
+
+import type { RecordStream } from '../../../src/replication/stream/chain.ts'
+import type { StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
+import { MemoryStreams } from './memory-streams.ts'
+
+/** Streams on servers that lag, lose answers and hold damaged records. Only the one that leads a stream has it whole. */
+export class UnsteadyStreams extends MemoryStreams {
+  readonly #random: Random
+  /** Runs at some moment while a stream is read, unless all is read before. */
+  late: (() => Promise<void>) | undefined
+
+  constructor(random: Random) {
+    super()
+    this.#random = random
+  }
+
+  override async read(home: string, from: number): Promise<StoredRecord[]> {
+    const random = this.#random
+    this.#loseAnswer()
+    if (random.chance(0.3)) {
+      await this.late?.()
+      this.late = undefined
+    }
+    const page = await super.read(home, from)
+    // So that there are many pages, and some lack the newest records.
+    page.length = Math.min(page.length, random.below(20))
+    if (page.length > 0 && random.chance(0.1)) page.splice(random.below(page.length), 1)
+    return page.map(({ number, record }) => {
+      const copy = Buffer.from(record)
+      if (random.chance(0.02)) copy[random.below(copy.length)]! ^= 1
+      return { number, record: copy }
+    })
+  }
+
+  override stream(home: string): RecordStream {
+    const stream = super.stream(home)
+    return {
+      ...stream,
+      firstFrom: async (number) => {
+        this.#loseAnswer()
+        return stream.firstFrom(number)
+      },
+    }
+  }
+
+  #loseAnswer(): void {
+    if (this.#random.chance(0.05)) throw new Error('no answer')
+  }
+}
