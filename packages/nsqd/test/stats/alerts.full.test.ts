@@ -6,8 +6,10 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, it } from 'node:test'
 
+import { Metrics } from '@tsq/daemon'
 import { commandMissing } from '@tsq/testing'
 
+import { partitionMetrics } from '../../src/stats/metrics/partition-metrics.ts'
 import { get, post } from '../support/http.ts'
 import { replicationMetricsText } from '../support/replication.ts'
 import { runNsqd } from '../support/nsqd.ts'
@@ -24,6 +26,19 @@ function promtool(...args: string[]): string {
   return execFileSync('promtool', args, { cwd: FOLDER, encoding: 'utf8' })
 }
 
+/** Of a topic with one partition, which has no leader. */
+function partitionMetricsText(): string {
+  const coordinator = {
+    catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }] } }) },
+    peers: { leaderOf: () => undefined },
+    shards: { led: new Map() },
+  }
+  const broker = { list: () => [{ name: 'orders', router: {} }] }
+  const metrics = new Metrics()
+  partitionMetrics(metrics, { broker, replication: { coordinator } } as never)
+  return [...metrics.lines()].join('')
+}
+
 describe('the alert rules', () => {
   it('fire when they should, and not for a node that is well', { skip: promtoolMissing() }, () => {
     assert.match(promtool('check', 'rules', RULES), /SUCCESS: \d+ rules found/)
@@ -35,7 +50,7 @@ describe('the alert rules', () => {
     const nsqd = await runNsqd(t, { topics, gossipAddress: '127.0.0.1:0' })
     await post(nsqd, '/topic/create?topic=orders')
     await post(nsqd, '/channel/create?topic=orders&channel=billing')
-    const text = (await get(nsqd, '/metrics')) + replicationMetricsText()
+    const text = (await get(nsqd, '/metrics')) + replicationMetricsText() + partitionMetricsText()
     const asked = readFileSync(path.join(FOLDER, RULES), 'utf8').match(/\bnsqd_\w+/g) ?? []
     assert.ok(asked.length > 10)
     for (const name of new Set(asked)) assert.match(text, new RegExp(`^${name}[ {]`, 'm'))
