@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CLUSTER = 'nsqd/dist/src/cluster'
-const STREAM = 'nsqd/dist/src/replication/home'
+const STREAM = 'nsqd/dist/src/replication/stream'
 
 function simulated(name: string, file: string, text: string, replacement: string): Mutant {
   return { name: `partitions: ${name}`, file, text, replacement, caughtBy: 'partition simulation' }
@@ -17,16 +17,17 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   simulated(
     'has two records in flight',
-    `${STREAM}/home.js`,
+    `${STREAM}/writer.js`,
     'if (this.#writingSinceMs === undefined)\n            void this.#write();',
     'void this.#write();',
   ),
-  simulated(
-    'confirms a duplicate before its original',
-    `${CLUSTER}/forwarding/append.js`,
-    'if (from < (awaited.get(part) ?? Infinity))',
-    'if (from >= next && from < (awaited.get(part) ?? Infinity))',
-  ),
+  {
+    name: 'partitions: confirms a duplicate before its original',
+    file: `${CLUSTER}/forwarding/append.js`,
+    text: 'if (from < (awaited.get(part) ?? Infinity))',
+    replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
+    caughtBy: 'partition scenarios',
+  },
   simulated(
     'continues from an outdated copy',
     `${CLUSTER}/shards/local-copy.js`,
@@ -65,7 +66,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   simulated(
     'times the lease from the response',
-    `${STREAM}/home.js`,
+    `${STREAM}/writer.js`,
     'this.lastConfirmedMs = this.#writingSinceMs;',
     'this.lastConfirmedMs = now;',
   ),
