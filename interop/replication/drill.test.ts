@@ -51,6 +51,7 @@ async function unpartitioned(t: TestContext): Promise<void> {
   assert.match(stdout, /^missing 0: /m)
   assert.match(stdout, /^stored twice [\d,]+: /m)
   assert.match(stdout, /^out of order [1-9][\d,]*: /m)
+  assert.doesNotMatch(stdout, /cleanup failed/)
   assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
 }
 
@@ -63,6 +64,7 @@ async function partitioned(t: TestContext): Promise<void> {
   assert.match(stdout, /nsqd-3 leads [1-6] of 6 partitions/)
   assert.match(stdout, /^ +all +10,000 +10,000 +[\d,]+ +0$/m)
   assert.match(stdout, /^missing 0: .*\n(.*\n)?stored twice 0: .*\nout of order 0: /m)
+  assert.doesNotMatch(stdout, /cleanup failed/)
   assert.equal((await cluster.daemon('nsqd-3')).restarts, 1)
 }
 

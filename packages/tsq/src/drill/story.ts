@@ -66,7 +66,10 @@ export class Story {
     const { nodes, victim } = this.#cast
     const stop = (): void => this.#stop.abort(new Error('interrupted'))
     process.once('SIGINT', stop)
-    const admin = new Admin({ nsqd: nodes.map(({ http }) => http) })
+    const admin = new Admin({
+      nsqd: nodes.map(({ http }) => http),
+      wholeCluster: this.#isPartitioned,
+    })
     try {
       if (this.#isPartitioned) await this.#createPartitioned(admin)
       else await admin.createTopic(this.#topic)
