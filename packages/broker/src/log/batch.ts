@@ -12,7 +12,13 @@
 // The CRC is CRC-32C over everything that follows it: the rest of the header and all frames.
 
 import { crc32c } from '@node-rs/crc32'
-import { frameBytesAt, MESSAGE_FRAME_HEADER_BYTES, readUint32, writeUint32 } from '@tsq/protocol'
+import {
+  crc32c as shortCrc32c,
+  frameBytesAt,
+  MESSAGE_FRAME_HEADER_BYTES,
+  readUint32,
+  writeUint32,
+} from '@tsq/protocol'
 
 import { assert } from '../assert.ts'
 
@@ -66,16 +72,38 @@ export function writeBatchHeader(
   target: Buffer,
   offset: number,
   frames: Buffer,
-  { firstSequence, count, dueMs, hasHeaders }: Batched,
+  batched: Batched,
   skipped: number,
   isCompacted = false,
+): void {
+  writeFields(target, offset, frames.length, batched, skipped, isCompacted)
+  const head = shortCrc32c(target, offset + CHECKED_OFFSET, offset + BATCH_HEADER_BYTES)
+  writeUint32(target, offset + CRC_OFFSET, crc32c(frames, head))
+}
+
+/**
+ * Writes the header of a short batch whose frames are in `batch` already. For a few hundred bytes, computing the checksum in
+ * JavaScript is faster than calling the native addon.
+ */
+export function completeShortBatch(batch: Buffer, batched: Batched, skipped: number): void {
+  writeFields(batch, 0, batch.length - BATCH_HEADER_BYTES, batched, skipped, false)
+  writeUint32(batch, CRC_OFFSET, shortCrc32c(batch, CHECKED_OFFSET, batch.length))
+}
+
+function writeFields(
+  target: Buffer,
+  offset: number,
+  framesBytes: number,
+  { firstSequence, count, dueMs, hasHeaders }: Batched,
+  skipped: number,
+  isCompacted: boolean,
 ): void {
   assert(
     count > 0 && skipped >= 0 && skipped <= MAX_SKIPPED,
     'batches follow one another in a segment',
   )
   writeUint32(target, offset, BATCH_MAGIC)
-  writeUint32(target, offset + FRAMES_BYTES_OFFSET, frames.length)
+  writeUint32(target, offset + FRAMES_BYTES_OFFSET, framesBytes)
   writeUint32(target, offset + COUNT_OFFSET, count)
   writeUint64(target, offset + SEQUENCE_OFFSET, firstSequence)
   writeUint64(target, offset + DUE_OFFSET, Math.abs(dueMs))
@@ -86,8 +114,6 @@ export function writeBatchHeader(
     (hasHeaders ? BATCH_HEADERS : 0)
   writeUint32(target, offset + FLAGS_OFFSET, flags)
   writeUint32(target, offset + SKIPPED_OFFSET, skipped)
-  const head = target.subarray(offset + CHECKED_OFFSET, offset + BATCH_HEADER_BYTES)
-  writeUint32(target, offset + CRC_OFFSET, crc32c(frames, crc32c(head)))
 }
 
 /**
@@ -118,8 +144,7 @@ export function readBatchHeader(source: Buffer, offset: number, header: BatchHea
 export function isBatchSound(source: Buffer, offset: number, header: BatchHeader): boolean {
   const framesStart = offset + BATCH_HEADER_BYTES
   const framesEnd = framesStart + header.framesBytes
-  const head = source.subarray(offset + CHECKED_OFFSET, framesStart)
-  if (crc32c(source.subarray(framesStart, framesEnd), crc32c(head)) !== header.crc) return false
+  if (crc32c(source.subarray(offset + CHECKED_OFFSET, framesEnd)) !== header.crc) return false
   let at = framesStart
   let count = 0
   while (at + MESSAGE_FRAME_HEADER_BYTES < framesEnd) {

@@ -1,7 +1,8 @@
 import { MAX_SKIPPED } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
 import type { Segment } from '../log/disk/segment.ts'
-import { Segments, type WrittenRun } from '../log/disk/segments.ts'
+import { Segments } from '../log/disk/segments.ts'
+import type { WrittenRun } from '../log/disk/write-batches.ts'
 
 /** Batches with rising sequence numbers, in segments. */
 export class Series {

@@ -3,7 +3,7 @@ import { frameBytesAt } from '@tsq/protocol'
 import type { LogFiles } from '../log/files.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
 import type { Segment } from '../log/disk/segment.ts'
-import type { WrittenRun } from '../log/disk/segments.ts'
+import type { WrittenRun } from '../log/disk/write-batches.ts'
 
 /** Goes through the messages of a segment in order. */
 export class Walk {

@@ -1,9 +1,8 @@
 // The compressor and checksum for the framing in @tsq/protocol: those of the snappy package if it is installed,
 // otherwise plain code.
 
-import type { SnappyCodec } from '@tsq/protocol'
+import { crc32c, type SnappyCodec } from '@tsq/protocol'
 import { isObject } from '../json.ts'
-import { crc32c } from './crc32c.ts'
 import { compressBlock, uncompressBlock } from './snappy-block.ts'
 
 /** What is used of the snappy package. */

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from '@tsq/testing/fast-check'
-import { SnappyDecoder, SnappyEncoder } from '@tsq/protocol'
-import { crc32c } from '../../src/transport/crc32c.ts'
+import { crc32c, SnappyDecoder, SnappyEncoder } from '@tsq/protocol'
 import { compressBlock, uncompressBlock } from '../../src/transport/snappy-block.ts'
 import { loadCodec, plainCodec } from '../../src/transport/snappy-codec.ts'
 

@@ -1,26 +1,13 @@
 import type { Clock } from '../../clock.ts'
-import { BATCH_HEADER_BYTES, MAX_SKIPPED, writeBatchHeader } from '../batch.ts'
+import { BATCH_HEADER_BYTES, MAX_SKIPPED } from '../batch.ts'
 import type { LogContext } from '../context.ts'
 import { isFull, isShortage } from './disk-health.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
-import { isMissing, type LogFiles } from '../files.ts'
+import { isMissing } from '../files.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
-import type { Run } from '../memory/tail.ts'
-
-/** How many batches are written in one system call. Linux takes at most 1,024 buffers, and a batch needs two. */
-const MAX_BATCHES_A_WRITE = 256
-
-const headers = Buffer.allocUnsafeSlow(MAX_BATCHES_A_WRITE * BATCH_HEADER_BYTES)
-const headerViews = Array.from({ length: MAX_BATCHES_A_WRITE }, (_, i) =>
-  headers.subarray(i * BATCH_HEADER_BYTES, (i + 1) * BATCH_HEADER_BYTES),
-)
-
-/** Messages that are written as one batch: part of a chunk, or of anything else that holds frames. */
-export interface WrittenRun extends Omit<Run, 'chunk' | 'timestampHigh'> {
-  readonly chunk: { readonly bytes: Buffer }
-}
+import { writeBatches, type WrittenRun } from './write-batches.ts'
 
 /** A write failed, and the part that was written could not be removed from the file. */
 export class TornWriteError extends Error {
@@ -121,9 +108,7 @@ export class Segments {
     let descriptor = -1
     try {
       descriptor = this.#openActive(segment)
-      for (let at = 0; at < count; at += MAX_BATCHES_A_WRITE) {
-        this.#writeGroup(descriptor, runs, at, Math.min(at + MAX_BATCHES_A_WRITE, count))
-      }
+      writeBatches(this.#open.files, descriptor, runs, count, segment.endSequence)
     } catch (error) {
       this.#cutBack(segment, descriptor, error as Error)
       throw error
@@ -156,21 +141,6 @@ export class Segments {
     const { firstSequence } = runs[i]!
     if (i > 0) return firstSequence - runs[i - 1]!.firstSequence - runs[i - 1]!.count
     return firstSequence - this.#active!.endSequence
-  }
-
-  #writeGroup(descriptor: number, runs: readonly WrittenRun[], from: number, to: number): void {
-    const buffers: Uint8Array[] = []
-    let bytes = 0
-    for (let i = from; i < to; i++) {
-      const run = runs[i]!
-      const frames = run.chunk.bytes.subarray(run.start, run.end)
-      const at = (i - from) * BATCH_HEADER_BYTES
-      const skipped = this.#skippedBefore(runs, i)
-      writeBatchHeader(headers, at, frames, run, skipped)
-      buffers.push(headerViews[i - from]!, frames)
-      bytes += BATCH_HEADER_BYTES + frames.length
-    }
-    writeFully(this.#open.files, descriptor, buffers, bytes)
   }
 
   /**
@@ -371,34 +341,4 @@ export class Segments {
     this.#activeFile = undefined
     for (const segment of this.list) this.#open.forget(segment.file)
   }
-}
-
-/** Appends `buffers`, which hold `bytes` in all, continuing after short writes. */
-export function writeFully(
-  files: LogFiles,
-  descriptor: number,
-  buffers: readonly Uint8Array[],
-  bytes: number,
-): void {
-  let written = files.writev(descriptor, buffers)
-  while (written < bytes) {
-    const more = files.writev(descriptor, skipBytes(buffers, written))
-    if (more === 0) throw new Error('short write: the file system accepted 0 bytes')
-    written += more
-  }
-}
-
-/** What is left of `buffers` after the first `bytes`. */
-function skipBytes(buffers: readonly Uint8Array[], bytes: number): Uint8Array[] {
-  const rest: Uint8Array[] = []
-  let left = bytes
-  for (const buffer of buffers) {
-    if (left >= buffer.length) {
-      left -= buffer.length
-      continue
-    }
-    rest.push(left === 0 ? buffer : buffer.subarray(left))
-    left = 0
-  }
-  return rest
 }

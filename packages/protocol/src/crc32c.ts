@@ -1,10 +1,10 @@
-// CRC-32C (Castagnoli), the checksum in snappy frames. Hot when snappy is on: eight table look-ups per eight bytes.
+// Hot: CRC-32C (Castagnoli), the checksum of snappy frames and log batches. Eight table lookups per eight bytes.
 
 const POLYNOMIAL = 0x82f63b78
 const TABLES = makeTables()
 
-function makeTables(): Uint32Array {
-  const tables = new Uint32Array(8 * 256)
+function makeTables(): Int32Array {
+  const tables = new Int32Array(8 * 256)
   for (let i = 0; i < 256; i++) {
     let crc = i
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
@@ -17,12 +17,12 @@ function makeTables(): Uint32Array {
   return tables
 }
 
-/** The checksum of `bytes`, borrowed for the call. */
-export function crc32c(bytes: Uint8Array): number {
+/** The checksum of `bytes` from `start` to `end`. */
+export function crc32c(bytes: Uint8Array, start = 0, end = bytes.length): number {
   const t = TABLES
-  let crc = 0xffff_ffff
-  let at = 0
-  for (const end = bytes.length - 7; at < end; at += 8) {
+  let crc = -1
+  let at = start
+  for (; at + 8 <= end; at += 8) {
     const low =
       crc ^ (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24))
     crc =
@@ -35,6 +35,6 @@ export function crc32c(bytes: Uint8Array): number {
       t[256 + bytes[at + 6]!]! ^
       t[bytes[at + 7]!]!
   }
-  for (; at < bytes.length; at++) crc = (crc >>> 8) ^ t[(crc ^ bytes[at]!) & 0xff]!
-  return (crc ^ 0xffff_ffff) >>> 0
+  for (; at < end; at++) crc = (crc >>> 8) ^ t[(crc ^ bytes[at]!) & 0xff]!
+  return ~crc >>> 0
 }
