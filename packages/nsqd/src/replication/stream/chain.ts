@@ -10,7 +10,7 @@ const RETRY_MS = 1_000
 /** After this long without success another server is tried: one cut off from its cluster keeps its connections open. */
 const RECONNECT_MS = 5_000
 
-/** The stream that a stream is kept in, as far as writing goes. */
+/** What a writer needs of a replica stream. */
 export interface RecordStream {
   /**
    * Appends a record behind number `last`, and only there. Returns its number, or undefined where something else stands there.
@@ -31,7 +31,7 @@ export interface RecordStream {
 
 /** Somebody else writes this stream now. Nothing more may be written to it. */
 export class StreamLost extends Error {
-  override readonly name = 'HomeLost'
+  override readonly name = 'StreamLost'
 }
 
 /**
@@ -97,7 +97,7 @@ export class Chain {
         // If it only takes long, the first copy is there by then, and is found.
         timeoutMs = RETRY_MS
         if (outcome === 'there') return
-        if (outcome === 'no replica stream') {
+        if (outcome === 'gone') {
           if (isClaim) throw new StreamLost('the replica stream was deleted')
           // Another server would say the same.
           cancelReconnect?.()
@@ -122,10 +122,7 @@ export class Chain {
     return () => cancel()
   }
 
-  async #try(
-    record: Uint8Array,
-    timeoutMs: number,
-  ): Promise<'there' | 'unknown' | 'no replica stream'> {
+  async #try(record: Uint8Array, timeoutMs: number): Promise<'there' | 'unknown' | 'gone'> {
     const place = this.#last + 1
     let findMs = ANSWER_MS
     try {
@@ -141,7 +138,7 @@ export class Chain {
     try {
       found = await this.#answer(this.#stream.firstFrom(place), findMs)
     } catch (error) {
-      return error instanceof StreamGone ? 'no replica stream' : 'unknown'
+      return error instanceof StreamGone ? 'gone' : 'unknown'
     }
     if (found === undefined) return 'unknown'
     // Records behind the place are another's too, who has purged what stood there.

@@ -5,7 +5,7 @@ export const REPLICAS = 3
 
 /** There is no such stream: somebody has deleted it. */
 export class StreamGone extends Error {
-  override readonly name = 'HomeGone'
+  override readonly name = 'StreamGone'
 }
 
 /** What can be seen of a stream without reading it. */

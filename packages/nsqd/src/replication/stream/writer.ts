@@ -5,6 +5,7 @@ import type { Clock, Pumper, Turn } from '@tsq/broker'
 import { type Chain, StreamLost } from './chain.ts'
 import { Changes } from './changes.ts'
 import { CheckpointSpacing } from './checkpoint-spacing.ts'
+import { GroupCommit } from './group-commit.ts'
 import type { CopiedTopic } from './copied-topic.ts'
 import type { ReplicaStreams } from './replica-streams.ts'
 import { Draft, type Mark } from '../record/draft.ts'
@@ -65,6 +66,7 @@ export class StreamWriter implements Outgoing, Pumper {
   readonly #clock: Clock
   readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error'> | undefined
   readonly #name: string
+  readonly #groupCommit: GroupCommit
   readonly #turn: Turn
   readonly #metrics: ReplicationMetrics
   readonly #recordBytes: number
@@ -118,6 +120,7 @@ export class StreamWriter implements Outgoing, Pumper {
     this.spacing = new CheckpointSpacing(world.clock)
     this.#replicaStreams = world.replicaStreams
     this.#name = owner.home
+    this.#groupCommit = new GroupCommit(world.clock, () => this.#wake())
     this.#turn = world.turn
     this.#metrics = world.metrics
     this.#recordBytes = world.recordBytes
@@ -262,6 +265,7 @@ export class StreamWriter implements Outgoing, Pumper {
 
   async #write(): Promise<void> {
     for (let draft = this.#next(); draft !== undefined; draft = this.#next()) {
+      this.#groupCommit.stop()
       this.#writingSinceMs = this.#clock.now()
       const record = draft.record.finish(this.#term.number, this.#term.writer)
       try {
@@ -291,7 +295,10 @@ export class StreamWriter implements Outgoing, Pumper {
     }
     this.#hadParcels = false
     if (!hasDraft) return undefined
-    if (this.#sealed.length === 0) this.#seal()
+    if (this.#sealed.length === 0) {
+      if (this.#groupCommit.shouldWait(this.#draftBytes)) return undefined
+      this.#seal()
+    }
     this.#sent += 1
     return this.#sealed.shift()
   }
@@ -303,6 +310,7 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#metrics.ackTimes.record(now - this.#writingSinceMs!)
     this.#metrics.records += 1
     this.#metrics.bytes += record.length
+    this.#groupCommit.acknowledged(this.#draftBytes, now - this.#writingSinceMs!)
     this.#draftBytes -= draft.bytes
     this.#events.onRecord(this.last, record)
     draft.acked()
@@ -388,6 +396,7 @@ export class StreamWriter implements Outgoing, Pumper {
     if (this.#isOver) return
     this.#isOver = true
     this.#chain.close()
+    this.#groupCommit.stop()
     this.#cancelPoll?.()
     this.#noQuorum = 'this node begins a new copy of its topics'
     this.#failAll(this.#noQuorum)

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { ManualClock } from '@tsq/broker'
+
+import { GroupCommit } from '../../../src/replication/stream/group-commit.ts'
+
+function groupCommit() {
+  const clock = new ManualClock()
+  const timeouts: number[] = []
+  const startMs = clock.now()
+  return {
+    clock,
+    timeouts,
+    group: new GroupCommit(clock, () => timeouts.push(clock.now() - startMs)),
+  }
+}
+
+test('a record waits until the acknowledged producers are back', () => {
+  const { clock, timeouts, group } = groupCommit()
+  group.acknowledged(200, 6)
+  assert.equal(group.shouldWait(100), true)
+  assert.equal(group.shouldWait(200), false)
+  clock.advance(10)
+  assert.deepEqual(timeouts, [])
+})
+
+test('nothing waits after a pause, or if NATS is faster than a timer', () => {
+  const { clock, group } = groupCommit()
+  group.acknowledged(200, 1)
+  assert.equal(group.shouldWait(1), false)
+  group.acknowledged(200, 6)
+  clock.advance(3)
+  assert.equal(group.shouldWait(1), false)
+})
+
+test('a wait in vain takes at most 4 ms, and the next 16 records do not wait', () => {
+  const { clock, timeouts, group } = groupCommit()
+  group.acknowledged(200, 1_000)
+  assert.equal(group.shouldWait(1), true)
+  clock.advance(4)
+  assert.deepEqual(timeouts, [4])
+  const waits = Array.from({ length: 17 }, () => {
+    group.acknowledged(200, 6)
+    return group.shouldWait(1)
+  })
+  assert.equal(waits.indexOf(true), 16)
+})
