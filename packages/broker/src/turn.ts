@@ -48,6 +48,8 @@ export const READ_SHARE_MS = 1
 const READERS_MS = 3
 /** Once reading has taken this long in a turn, only short reads are handled at once. */
 const CROWDED_MS = 5
+/** After this many reads in a row from the same two connections, waiting for others is not worth its cost. */
+const QUIET_READS = 16
 
 /**
  * Collects what changed in one turn of the event loop. After all sockets have been read it does each thing once, in
@@ -56,6 +58,8 @@ const CROWDED_MS = 5
  *
  * A connection that sends more than its share of a turn continues afterwards, a few milliseconds at a time, while
  * everybody else is served in between.
+ *
+ * While only one or two connections are active, each of their reads is a turn of its own ({@link beginAlone}).
  *
  * Members keep a flag, so that each is in a list only once. When one of them throws, the others still get their turn.
  */
@@ -68,6 +72,10 @@ export class Turn {
   /** When this turn began to read, if it has. */
   #readingSinceMs = 0
   #isScheduled = false
+  /** The two connections that were read last, and for how many reads there was no other. */
+  #lastSource = 0
+  #otherSource = 0
+  #quietReads = 0
   readonly #clock: Pick<Clock, 'now' | 'soon'>
   readonly #onDefect: OnDefect
   readonly #run = (): void => this.run()
@@ -97,6 +105,24 @@ export class Turn {
   addReader(reader: Reader): void {
     this.#readers.push(reader)
     this.#wake()
+  }
+
+  /**
+   * May be called before a read that has a callback of the event loop to itself. If it returns true, the caller must {@link run}
+   * the turn after that read. That saves a callback, and the peer gets its response while the other connection is read.
+   *
+   * @param source identifies the connection.
+   */
+  beginAlone(source: number): boolean {
+    if (source !== this.#lastSource) {
+      if (source !== this.#otherSource) this.#quietReads = 0
+      this.#otherSource = this.#lastSource
+      this.#lastSource = source
+    }
+    if (this.#quietReads < QUIET_READS) this.#quietReads += 1
+    if (this.#quietReads < QUIET_READS || this.#isScheduled) return false
+    this.#isScheduled = true
+    return true
   }
 
   /** Called for every read. Returns when the first of this turn began, so that only that one has to ask the clock. */

@@ -63,3 +63,27 @@ test('when one throws, the others still have their turn, and a session is closed
   assert.deepEqual(done, ['commit', 'pump', 'close', 'flush', 'read'])
   assert.equal(defects.length, 4)
 })
+
+test('reads end their own turn only while at most two connections are active', () => {
+  const clock = new ManualClock()
+  const turn = new Turn(clock)
+  const read = (source: number) => {
+    const isAlone = turn.beginAlone(source)
+    turn.beginRead()
+    if (isAlone) turn.run()
+    assert.equal(clock.step(), !isAlone)
+    return isAlone
+  }
+  const reads = (connections: number) =>
+    Array.from({ length: 30 }, (_, i) => read(1 + (i % connections)))
+  assert.ok(!reads(3).includes(true))
+  assert.ok(reads(2).slice(20).every(Boolean))
+  assert.equal(read(3), false)
+})
+
+test('a read joins a turn that is already due', () => {
+  const turn = new Turn(new ManualClock())
+  for (let i = 0; i < 30; i++) if (turn.beginAlone(1)) turn.run()
+  turn.addTopic({ commit: () => undefined })
+  assert.equal(turn.beginAlone(1), false)
+})

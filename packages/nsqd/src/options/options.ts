@@ -250,7 +250,7 @@ export const nsqdOptions = defineOptions({
     flag: 'shared-read-buffer',
     default: true,
     group: CLIENTS,
-    doc: 'read all client sockets into one shared buffer; disable only if a new Node.js version is incompatible with it',
+    doc: 'read all client sockets into one shared buffer, and write short responses to their descriptors; disable only if a new Node.js version is incompatible with it',
   }),
   maxChannelConsumers: integer({
     flag: 'max-channel-consumers',

@@ -59,8 +59,9 @@ export class Outbox {
   #canMerge = false
   #lenders: Lender[] = []
   /** The lenders of each unfinished write, oldest first. */
-  #lent: Lender[][] = []
+  readonly #lent: Lender[][] = []
   #lentHead = 0
+  #lentEnd = 0
   readonly #written = (): void => this.#onWritten()
 
   constructor(transport: Transport, events: OutboxEvents) {
@@ -177,7 +178,7 @@ export class Outbox {
     const lenders = this.#lenders
     // Messages that follow before this write is done must not join its lenders.
     if (lenders.length > 0) this.#lenders = []
-    this.#lent.push(lenders.length > 0 ? lenders : NO_LENDERS)
+    this.#lent[this.#lentEnd++] = lenders.length > 0 ? lenders : NO_LENDERS
     this.#transport.write(pieces, this.#written)
   }
 
@@ -193,10 +194,11 @@ export class Outbox {
 
   #onWritten(): void {
     const lenders = this.#lent[this.#lentHead]!
+    this.#lent[this.#lentHead] = NO_LENDERS
     this.#lentHead += 1
-    if (this.#lentHead === this.#lent.length) {
-      this.#lent.length = 0
+    if (this.#lentHead === this.#lentEnd) {
       this.#lentHead = 0
+      this.#lentEnd = 0
     }
     for (const lender of lenders) lender.release()
     this.#events.onFlushed()

@@ -132,7 +132,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     const giveUp = (): void => this.drop('did not send the protocol magic in time')
     this.#cancelTimer = host.clock.after(MAGIC_TIMEOUT_MS, giveUp)
     transport.start({
-      onBytes: (bytes) => this.#read(bytes),
+      onBytes: (bytes, isWhole) => this.#read(bytes, isWhole === true),
       onEnd: () => this.#reader.end(),
       onBroken: (why) => this.drop(`sent invalid data: ${why}`),
       onError: (error) => this.#log('debug', `connection failed - ${error.message}`),
@@ -181,9 +181,15 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
 
   // ---- Coming in ------------------------------------------------------------------------------------------------
 
-  #read(bytes: Buffer): void {
-    this.#reader.read(bytes)
-    this.#countMemory()
+  #read(bytes: Buffer, isWhole: boolean): void {
+    const { turn } = this.#host
+    const isAlone = isWhole && turn.beginAlone(this.id)
+    try {
+      this.#reader.read(bytes)
+      this.#countMemory()
+    } finally {
+      if (isAlone) turn.run()
+    }
   }
 
   #refuse(error: unknown): void {

@@ -19,7 +19,8 @@ export interface Transport {
   /**
    * Sends the pieces in order, at once.
    *
-   * @param pieces at least one; borrowed until `written`, which is called for each write, in their order.
+   * @param pieces at least one; borrowed until `written`, which is called for each write, in their order, perhaps before
+   * this returns.
    */
   write(pieces: readonly Uint8Array[], written: () => void): void
   /** Stops reading until {@link resume}. A little more may still arrive. */
@@ -39,8 +40,11 @@ export interface Transport {
 }
 
 export interface TransportEvents {
-  /** @param bytes borrowed for the call. */
-  onBytes(bytes: Buffer): void
+  /**
+   * @param bytes borrowed for the call.
+   * @param isWhole whether the call comes straight from the event loop, with all that the socket had.
+   */
+  onBytes(bytes: Buffer, isWhole?: boolean): void
   /** The peer sends no more. */
   onEnd(): void
   /** The peer sent something invalid for its compression. Called at most once. */

@@ -1,3 +1,6 @@
+// The global `performance` is a getter, which costs as much as reading the clock.
+import { performance } from 'node:perf_hooks'
+
 import type { Clock } from '@tsq/broker'
 import type { TimestampNs } from '@tsq/protocol'
 

@@ -31,14 +31,14 @@ interface AdoptingOptions {
 const AdoptingSocket = Socket as unknown as new (options: AdoptingOptions) => Socket
 
 /**
- * Starts reading a connection, which must be paused if it is a socket. `onBytes` borrows the bytes for the call.
+ * Starts reading a connection, which must be paused if it is a socket. `onBytes` is as in `TransportEvents`.
  * Returns the stream to use from now on.
  *
  * @param isShared whether to use the shared buffer where possible.
  */
 export function startReading(
   accepted: Duplex,
-  onBytes: (bytes: Buffer) => void,
+  onBytes: (bytes: Buffer, isWhole?: boolean) => void,
   isShared: boolean,
 ): Duplex {
   const parts = accepted as unknown as SocketParts
@@ -57,7 +57,7 @@ export function startReading(
     onread: {
       buffer: readBuffer,
       callback: (bytes) => {
-        onBytes(readBuffer.subarray(0, bytes))
+        onBytes(readBuffer.subarray(0, bytes), bytes < READ_BUFFER_BYTES)
         return true
       },
     },

@@ -15,6 +15,7 @@ import type {
   Upgrades,
 } from '../session/transport.ts'
 import { tlsFigures } from '../tls/names.ts'
+import { descriptorOf, writeDirectly } from './direct-write.ts'
 import { DeflateLayer } from './layers/deflate-layer.ts'
 import type { Below, Layer } from './layers/layer.ts'
 import { SnappyLayer } from './layers/snappy-layer.ts'
@@ -23,7 +24,7 @@ import { startReading } from './read-buffer.ts'
 export interface StreamTransportOptions {
   /** Undefined where there is no TLS. */
   readonly tls?: TlsAcceptor | undefined
-  /** Whether sockets are read into the shared buffer, rather than in Node's ordinary way. True by default. */
+  /** Whether sockets are read into the shared buffer and written directly, rather than in Node's ordinary way. True by default. */
   readonly sharesReadBuffer?: boolean
 }
 
@@ -35,6 +36,8 @@ export class StreamTransport implements Transport {
   readonly #options: StreamTransportOptions
   /** The accepted stream, or the TLS socket on top of it. */
   #stream: Duplex
+  /** -1 unless `#stream` may be bypassed. */
+  #descriptor = -1
   #layer: Layer | undefined
   #events!: TransportEvents
   /** The session has paused reading. */
@@ -56,7 +59,12 @@ export class StreamTransport implements Transport {
   start(events: TransportEvents): void {
     this.#events = events
     const { sharesReadBuffer = true } = this.#options
-    this.#stream = startReading(this.#stream, (bytes) => this.#receive(bytes), sharesReadBuffer)
+    this.#stream = startReading(
+      this.#stream,
+      (bytes, isWhole) => this.#receive(bytes, isWhole),
+      sharesReadBuffer,
+    )
+    if (sharesReadBuffer) this.#descriptor = descriptorOf(this.#stream)
     this.#listen(this.#stream)
   }
 
@@ -73,9 +81,9 @@ export class StreamTransport implements Transport {
     })
   }
 
-  #receive(bytes: Buffer): void {
+  #receive(bytes: Buffer, isWhole = false): void {
     if (this.#isDeaf) return
-    if (this.#layer === undefined) this.#events.onBytes(bytes)
+    if (this.#layer === undefined) this.#events.onBytes(bytes, isWhole)
     else this.#layer.receive(bytes)
   }
 
@@ -102,8 +110,9 @@ export class StreamTransport implements Transport {
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
-    if (this.#layer === undefined) writeGathered(this.#stream, pieces, written)
-    else this.#layer.write(pieces, written)
+    if (this.#layer !== undefined) this.#layer.write(pieces, written)
+    else if (pieces.length > 1) writeGathered(this.#stream, pieces, written)
+    else writeDirectly(this.#stream, this.#descriptor, pieces[0]!, written)
   }
 
   pause(): void {
@@ -167,6 +176,7 @@ export class StreamTransport implements Transport {
     const { tls } = this.#options
     const plain = this.#stream
     assert(tls !== undefined && plain instanceof Socket)
+    this.#descriptor = -1
     tls.accept(plain, ({ socket, problem }) => {
       if (socket !== undefined) {
         this.#stream = socket
