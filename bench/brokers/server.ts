@@ -44,6 +44,10 @@ export class Server implements AsyncDisposable {
     }
   }
 
+  get pid(): number {
+    return this.#child.pid!
+  }
+
   get #isOver(): boolean {
     const { pid, exitCode, signalCode } = this.#child
     return pid === undefined || exitCode !== null || signalCode !== null

@@ -1,8 +1,9 @@
-// The least that a broker on Node.js must do for what is published: node least-server.js <port> <folder> [file]
+// The least that a broker on Node.js must do: node bare-server.js <tcp port> <http port> <folder>
 //
-// It reads commands and answers OK. With `file` it first writes what it read to files that grow, as a log does.
+// It appends what it reads to a file, and responds with OK.
 
 import { closeSync, openSync, writeSync } from 'node:fs'
+import http from 'node:http'
 import { createServer, type Socket } from 'node:net'
 import path from 'node:path'
 
@@ -12,7 +13,7 @@ const SIZE_BYTES = 4
 const FILE_BYTES = 100 * 1024 * 1024
 const OK = Buffer.from([0, 0, 0, 6, 0, 0, 0, 0, 0x4f, 0x4b])
 
-const [port, folder = '', isKept] = process.argv.slice(2)
+const [port, httpPort, folder = ''] = process.argv.slice(2)
 let file = -1
 let left = 0
 
@@ -33,7 +34,7 @@ function serve(socket: Socket): void {
   let isAnswerDue = false
   socket.on('error', () => {})
   socket.on('data', (read: Buffer) => {
-    if (isKept !== undefined) keep(read)
+    keep(read)
     const bytes = head.length === 0 ? read : Buffer.concat([head, read])
     head = Buffer.alloc(0)
     while (at <= bytes.length) {
@@ -51,4 +52,9 @@ function serve(socket: Socket): void {
   })
 }
 
+http
+  .createServer((request, response) => {
+    request.on('data', keep).on('end', () => response.end('OK'))
+  })
+  .listen(Number(httpPort), '127.0.0.1')
 createServer({ noDelay: true }, serve).listen(Number(port), '127.0.0.1')

@@ -1,129 +1,155 @@
-// NSQ's own bench_writer against nsqd, NSQ's nsqd, and the least that a server on Node.js must do, in turn:
-// node bench/dist/pace/main.js --help
+// Clients with default options against tsq, NSQ and a bare Node server, in alternating runs: node bench/dist/defaults/main.js --help
 
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import os from 'node:os'
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
-import { parseArgs, promisify } from 'node:util'
+import { parseArgs } from 'node:util'
 
-import { findFreePort, TempFolder } from '@tsq/testing'
+import { findFreePort, NatsCluster, TempFolder } from '@tsq/testing'
 
 import { Server } from '../brokers/server.ts'
 import { median } from '../metrics.ts'
+import { type Target, type Tools, type Work, WORKS } from './works.ts'
 
-const OURS = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsqd.js')
-const LEAST = path.resolve(import.meta.dirname, 'least-server.js')
-const HELP = `Usage: node bench/dist/pace/main.js --writer <NSQ's bench_writer> --nsqd <NSQ's nsqd> [--repeats 5] [--seconds 3] [--connections 2]
+const ROOT = path.resolve(import.meta.dirname, '../../..')
+/** Linux reports CPU time in ticks of 10 ms. */
+const MICROS_PER_TICK = 10_000
+const WARM_UP_SECONDS = 1
+const HELP = `Usage: node bench/dist/defaults/main.js [options]
 
-Publishes messages of 200 bytes, in batches of 200 and one by one, each awaited. One by one it does so also while other processes, of the
-lowest priority, want all cores, so that these never sleep. Medians, and half of what lies between the lowest and the highest run, go to
-stdout in Markdown.
+Prints a Markdown table of messages per second, as medians with half the range, and of the server's user CPU time per message.
+Needs Linux, Go and wrk. It builds NSQ and nats-server as the interop tests do, and takes about 8 minutes.
+
+  --repeats <n>        runs of each server and workload (default 5)
+  --seconds <n>        length of a run, after a warm-up of ${WARM_UP_SECONDS} s (default 3)
+  --only <a,b>         of ${WORKS.map(({ id }) => id).join(', ')}
+  --baseline <folder>  another built checkout of tsq to compare with
 `
-
-interface Work {
-  readonly name: string
-  readonly batch: number
-  readonly isBusy?: boolean
-}
-
-/** It ends by itself, whatever becomes of this process. */
-const BUSY = 'const end = Date.now() + 60_000; while (Date.now() < end);'
-
-const WORKS: readonly Work[] = [
-  { name: 'in batches of 200', batch: 200 },
-  { name: 'one by one', batch: 1 },
-  { name: 'the same on busy cores', batch: 1, isBusy: true },
-]
 
 const { values: given } = parseArgs({
   options: {
-    writer: { type: 'string' },
-    nsqd: { type: 'string' },
     repeats: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '3' },
-    connections: { type: 'string', default: '2' },
+    only: { type: 'string' },
+    baseline: { type: 'string' },
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
 
-type Command = (port: number, folder: string) => readonly string[]
+interface Contender {
+  readonly name: string
+  can(work: Work): boolean
+  command(target: Target): readonly string[]
+}
 
-function nsqd(program: readonly string[], ...flags: readonly string[]): Command {
-  return (port, folder) => [
-    ...program,
-    `--tcp-address=127.0.0.1:${port}`,
-    '--http-address=127.0.0.1:0',
-    `--data-path=${folder}`,
-    ...flags,
+interface Sample {
+  readonly perSecond: number
+  readonly userMicros: number
+}
+
+function built(program: string): string {
+  const script = path.join(ROOT, 'interop/dist/build.js')
+  return execFileSync(process.execPath, [script, program], { encoding: 'utf8' }).trim()
+}
+
+function flagsOf({ tcp, http, folder }: Target): string[] {
+  return [`--tcp-address=${tcp}`, `--http-address=${http}`, `--data-path=${folder}`]
+}
+
+function portOf(address: string): string {
+  return address.split(':')[1]!
+}
+
+function tsq(name: string, checkout: string): Contender {
+  const program = path.resolve(checkout, 'packages/tsq/bin/nsqd.js')
+  return { name, can: () => true, command: (to) => [process.execPath, program, ...flagsOf(to)] }
+}
+
+function contenders(nsqd: string): Contender[] {
+  const bare = path.join(import.meta.dirname, 'bare-server.js')
+  return [
+    tsq('tsq', ROOT),
+    ...(given.baseline === undefined ? [] : [tsq('Baseline', given.baseline)]),
+    {
+      name: 'NSQ, in memory',
+      can: ({ isReplicated }) => !isReplicated,
+      command: (to) => [nsqd, ...flagsOf(to), '--mem-queue-size=10000000'],
+    },
+    {
+      name: 'Bare Node server',
+      can: ({ isReplicated, needsBroker }) => !isReplicated && !needsBroker,
+      command: ({ tcp, http, folder }) => [
+        process.execPath,
+        bare,
+        portOf(tcp),
+        portOf(http),
+        folder,
+      ],
+    },
   ]
 }
 
-function least(...words: readonly string[]): Command {
-  return (port, folder) => [process.execPath, LEAST, String(port), folder, ...words]
+function userMicrosOf(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ')
+  return Number(fields[11]) * MICROS_PER_TICK
 }
 
-const servers: Readonly<Record<string, Command>> = {
-  tsq: nsqd([process.execPath, OURS]),
-  'NSQ, in memory': nsqd([given.nsqd ?? ''], '--mem-queue-size=10000000'),
-  'read and answered': least(),
-  'read, written to a file and answered': least('file'),
-}
-
-/** Keeps each core busy with what gives way to everything else. */
-function keepBusy(): ChildProcess[] {
-  return Array.from({ length: os.availableParallelism() }, () => {
-    const busy = spawn(process.execPath, ['-e', BUSY], { stdio: 'ignore' })
-    os.setPriority(busy.pid!, os.constants.priority.PRIORITY_LOW)
-    return busy
-  })
-}
-
-/** @returns messages a second. */
-async function publish(command: Command, { batch, isBusy = false }: Work): Promise<number> {
-  using folder = new TempFolder('pace')
-  const port = await findFreePort()
-  const server = await Server.start(command(port, folder.path), port)
-  const others = isBusy ? keepBusy() : []
+async function measure(contender: Contender, work: Work, tools: Tools): Promise<Sample> {
+  await using nats = work.isReplicated ? await NatsCluster.start(built('nats-server')) : undefined
+  using folder = new TempFolder('defaults')
+  const [port, httpPort] = [await findFreePort(), await findFreePort()]
+  const target = { tcp: `127.0.0.1:${port}`, http: `127.0.0.1:${httpPort}`, folder: folder.path }
+  const replication = nats === undefined ? [] : [`--replicate-to=${nats.urls.join(',')}`]
+  const server = await Server.start([...contender.command(target), ...replication], port)
   try {
-    const env = { ...process.env, GOMAXPROCS: given.connections }
-    const flags = ['-size=200', `-batch-size=${batch}`, `-runfor=${given.seconds}s`]
-    const where = `-nsqd-tcp-address=127.0.0.1:${port}`
-    const { stderr } = await promisify(execFile)(given.writer!, [where, ...flags], { env })
-    return Number(/ ([\d.]+)ops\/s/.exec(stderr)?.[1])
+    const seconds = Number(given.seconds)
+    await work.prepare?.(target, tools, WARM_UP_SECONDS + seconds)
+    await work.run(target, tools, WARM_UP_SECONDS)
+    const before = userMicrosOf(server.pid)
+    const { messages, perSecond } = await work.run(target, tools, seconds)
+    return { perSecond, userMicros: (userMicrosOf(server.pid) - before) / messages }
   } finally {
-    for (const other of others) other.kill('SIGKILL')
     await server.kill()
   }
 }
 
+function cell(samples: readonly Sample[] = []): string {
+  const rates = samples.map(({ perSecond }) => perSecond)
+  const rate = median(rates)
+  if (rate === undefined) return ''
+  const spread = Math.round(((Math.max(...rates) - Math.min(...rates)) / 2 / rate) * 100)
+  const micros = median(samples.map(({ userMicros }) => userMicros))!.toPrecision(2)
+  return `${Math.round(rate).toLocaleString('en-US')} ±${spread}% (${micros} µs)`
+}
+
 async function main(): Promise<void> {
-  const names = Object.keys(servers)
-  const rates = new Map<string, number[]>()
+  const works = WORKS.filter(({ id }) => given.only?.split(',').includes(id) ?? true)
+  if (works.length === 0) throw new Error(`--only=${given.only} names no workload; see --help`)
+  using folder = new TempFolder('go-nsq')
+  const tools = { writer: built('bench_writer'), goClient: folder.at('go-nsq') }
+  const cwd = path.join(ROOT, 'bench/client/go-nsq')
+  execFileSync('go', ['build', '-o', tools.goClient, '.'], { cwd })
+  const all = contenders(built('nsqd'))
+  const samples = new Map<string, Sample[]>()
   for (let repeat = 0; repeat < Number(given.repeats); repeat++) {
-    for (const work of WORKS) {
-      // Each comes first as often.
-      for (const name of repeat % 2 === 0 ? names : names.toReversed()) {
-        const rate = await publish(servers[name]!, work)
-        const key = `${name} ${work.name}`
-        rates.set(key, [...(rates.get(key) ?? []), rate])
-        process.stderr.write(`${key}: ${Math.round(rate)}\n`)
+    for (const work of works) {
+      const able = all.filter((one) => one.can(work))
+      for (const contender of repeat % 2 === 0 ? able : able.toReversed()) {
+        const sample = await measure(contender, work, tools)
+        const key = `${work.id}, ${contender.name}`
+        samples.set(key, [...(samples.get(key) ?? []), sample])
+        process.stderr.write(`${key}: ${cell([sample])}\n`)
       }
     }
   }
-  const cell = (name: string, work: Work): string => {
-    const all = rates.get(`${name} ${work.name}`)!
-    const middle = median(all)!
-    const spread = ((Math.max(...all) - Math.min(...all)) / 2 / middle) * 100
-    return `${Math.round(middle).toLocaleString('en-US')} ±${spread.toFixed(0)} %`
-  }
-  const heads = ['messages a second', ...WORKS.map((work) => work.name)]
-  const rows = names.map((name) => [name, ...WORKS.map((work) => cell(name, work))])
-  const lines = [heads, heads.map((_, at) => (at === 0 ? '---' : '---:')), ...rows]
+  const heads = ['Workload', ...all.map(({ name }) => name)]
+  const rows = works.map(({ id, name }) => [
+    name,
+    ...all.map((one) => cell(samples.get(`${id}, ${one.name}`))),
+  ])
+  const lines = [heads, heads.map(() => '---'), ...rows]
   process.stdout.write(`${lines.map((cells) => `| ${cells.join(' | ')} |`).join('\n')}\n`)
 }
 
 if (given.help) process.stdout.write(HELP)
-else if (given.writer === undefined || given.nsqd === undefined) {
-  process.stderr.write(HELP)
-  process.exitCode = 2
-} else await main()
+else await main()
