@@ -39,8 +39,8 @@ export function hold(half: Half, segment: HeldPart, missing: number, progress: P
   if (from > position) half.earlySegments++
   const held = (half.held ??= new HeldParts(progress))
   const start = Math.max(from, position)
-  // The bytes are borrowed: this copies them.
-  const copy = bytes?.slice(start - from)
+  // The bytes are borrowed, and a Buffer's own `slice` would not copy them.
+  const copy = bytes && new Uint8Array(bytes.subarray(start - from))
   const isConflict = start < to && held.add({ from: start, to, bytes: copy, at, after })
   if (isConflict) half.conflicts++
   if (missing > 0) held.add({ from: Math.max(start, to), to: end, bytes: undefined, at, after })
