@@ -8,6 +8,9 @@ const RECORD_BYTES = 16
 const MICROSECONDS = 0xa1b2c3d4
 /** Where the last bytes of both addresses are, behind Ethernet's header. */
 const ADDRESSES = [RECORD_BYTES + 29, RECORD_BYTES + 33]
+/** Where the sequence and acknowledgement numbers are. */
+const SEQUENCES = [RECORD_BYTES + 38, RECORD_BYTES + 42]
+const SEQUENCE_STEP = 0x9e37_79b1
 
 const { values, positionals } = parseArgs({
   options: { megabytes: { type: 'string', default: '10000' } },
@@ -44,6 +47,10 @@ for (let written = HEADER_BYTES; written < wanted; written += body.length) {
     capture.writeUInt32LE(capture.readUInt32LE(at) + spanSeconds, at)
     // Other machines, or these would be packets that were sent twice.
     for (const address of ADDRESSES) capture[at + address]! += 1
+    // Other sequence numbers, or these would be the same connections behind a NAT.
+    for (const number of SEQUENCES) {
+      capture.writeUInt32BE((capture.readUInt32BE(at + number) + SEQUENCE_STEP) >>> 0, at + number)
+    }
   }
 }
 closeSync(file)

@@ -141,7 +141,7 @@ class Recorder {
     const said = await this.#command.done()
     const [, messages = ''] = /([\d,]+) messages,/.exec(said) ?? []
     const heard = Number(messages.replaceAll(',', ''))
-    const isMissing = mayMiss && said.includes('lost by the capture')
+    const isMissing = mayMiss && said.includes('dropped by the capture')
     if (heard !== expected && !isMissing)
       throw new Error(`${expected} messages were published\n${said}`)
     return heard

@@ -23,4 +23,4 @@ export {
   recordingMerge,
   recordingVerify,
 } from './record/recording-main.ts'
-export { replay } from './replay/main.ts'
+export { defineReplay } from './replay/main.ts'

@@ -1,9 +1,10 @@
+import { CaptureAccount } from './account.ts'
 import { CapturedPackets } from './capture/captured-packets.ts'
 import { CheckedSegments } from './capture/checked-segments.ts'
 import { CaptureReader } from './capture/capture-reader.ts'
 import { NsqDecoder } from './nsq/decoder.ts'
 import type { NsqEvent } from './nsq/event.ts'
-import type { Session } from './nsq/session.ts'
+import { type Session, UNKNOWN } from './nsq/session.ts'
 import { KeyLog } from './nsq/tls/key-log.ts'
 import type { Ports } from './tcp/introduction.ts'
 import { Reassembly } from './tcp/reassembly.ts'
@@ -19,6 +20,8 @@ export interface SnifferOptions {
   readonly looksIntoTunnels: boolean
   /** Whether segments with wrong checksums are passed over. */
   readonly checksSums?: boolean
+  /** Connections with this client id are left out of the account. */
+  readonly ownClientId?: string | undefined
   readonly before?: (connection: Connection) => Before | undefined
 }
 
@@ -34,29 +37,38 @@ export interface Before {
 
 /** From the bytes of captures to events. */
 export class Sniffer {
+  readonly account = new CaptureAccount()
   readonly packets: CapturedPackets
   /** The secrets of TLS connections. Captures may bring some along. */
   readonly keyLog = new KeyLog()
   readonly #decoder: NsqDecoder
   readonly #reassembly: Reassembly
+  readonly #before: SnifferOptions['before']
   readonly #checked: CheckedSegments | undefined
 
   /** @param listener gets the same object each time, changed */
   constructor(options: SnifferOptions, listener: (event: NsqEvent) => void) {
-    this.#decoder = new NsqDecoder(listener, {
-      keptBytes: options.keptBytes,
-      secrets: this.keyLog,
-    })
-    this.#reassembly = new Reassembly(options.ports, (connection) => {
+    const { keptBytes, ownClientId, before } = options
+    const { account } = this
+    this.#before = before
+    this.#decoder = new NsqDecoder(
+      listener,
+      { keptBytes, ownClientId, secrets: this.keyLog },
+      account,
+    )
+    const onConnection = (connection: Connection): Session => {
       const session = this.#decoder.onConnection(connection)
-      if (connection.isMidStream) this.#recall(session, options.before?.(connection))
+      if (connection.isMidStream) {
+        session.readyCount = Number.NaN
+        this.#recall(session)
+      }
       return session
-    })
+    }
+    this.#reassembly = new Reassembly(options.ports, onConnection, account)
     if (options.checksSums === true) this.#checked = new CheckedSegments(this.#reassembly)
     const segments = this.#checked ?? this.#reassembly
-    this.packets = new CapturedPackets(segments, options.looksIntoTunnels, (text) =>
-      this.keyLog.add(`${text}\n`),
-    )
+    const tunnelled = options.looksIntoTunnels ? segments : this.#reassembly.tunnelled
+    this.packets = new CapturedPackets(segments, tunnelled, (text) => this.keyLog.add(`${text}\n`))
   }
 
   /** Packets that were passed over since their checksums were wrong. */
@@ -86,13 +98,27 @@ export class Sniffer {
     this.#decoder.passTime(at - LATEST_PACKETS)
   }
 
-  #recall(session: Session, before: Before | undefined): void {
-    session.readyCount = before?.readyCount ?? Number.NaN
+  /** The ports with the most payload among those that are not watched. */
+  busiestOtherPorts(count: number): number[] {
+    return this.#reassembly.otherPorts.busiest(count)
+  }
+
+  /** Asks `before` again about the connections whose subscription is still unknown. */
+  recallNames(): void {
+    for (const session of this.#decoder.sessions) {
+      const isUnnamed = session.topic === '' && session.identity === undefined
+      if (isUnnamed || session.topic === UNKNOWN) this.#recall(session)
+    }
+  }
+
+  #recall(session: Session): void {
+    const before = this.#before?.(session.connection)
     if (before === undefined) return
+    if (Number.isNaN(session.readyCount)) session.readyCount = before.readyCount
     session.topic = before.topic
     session.channel = before.channel
     const { clientId, hostname, userAgent } = before
-    session.identity = {
+    session.identity ??= {
       clientId,
       hostname,
       userAgent,

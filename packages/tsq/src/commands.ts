@@ -17,6 +17,8 @@ const dataPath = from(() => import('./data-path.ts'))
 const nsqImport = from(() => import('./import.ts'))
 const tools = from(() => import('./drop-ins/tools.ts'))
 const sniffer = from(() => import('@tsq/sniffer'))
+const replay = async (): Promise<Command> =>
+  (await import('@tsq/sniffer')).defineReplay(await import('@tsq/tools'))
 const feeds = from(() => import('@tsq/feeds'))
 const nsqadmin = from(() => import('@tsq/nsqadmin'))
 
@@ -75,7 +77,7 @@ export const commands: readonly CommandEntry[] = [
   row('tsq recording verify', 'check for damage; exit code 1 if any', sniffer('recordingVerify')),
   row('tsq recording cut', 'copy part of a recording', sniffer('recordingCut')),
   row('tsq recording merge', 'merge recordings by time', sniffer('recordingMerge')),
-  row('tsq replay', 'publish recorded messages again', sniffer('replay')),
+  row('tsq replay', 'publish recorded messages again', replay),
 
   row('tsq feeds', 'run the activity feeds service', feeds('feedsCommand')),
   row('tsq feeds explain', 'show each term of a ranking score', feeds('explainCommand')),

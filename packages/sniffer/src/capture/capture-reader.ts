@@ -74,7 +74,7 @@ export class CaptureReader {
    */
   end(): number {
     if (this.#reader === undefined) {
-      if (this.#used === 0) throw new CaptureError('it is empty')
+      if (this.#used === 0) throw new CaptureError('is empty')
       throw noCapture(this.#window.subarray(0, this.#used))
     }
     return this.#used
@@ -82,7 +82,7 @@ export class CaptureReader {
 
   #grow(): void {
     if (this.#window.length >= 2 * MAX_PACKET_BYTES) {
-      throw new CaptureError(`a packet of more than ${MAX_PACKET_BYTES} bytes`)
+      throw new CaptureError(`damaged: a packet is larger than ${MAX_PACKET_BYTES} bytes`)
     }
     const wider = Buffer.allocUnsafeSlow(2 * this.#window.length)
     this.#window.copy(wider, 0, 0, this.#used)
@@ -92,5 +92,5 @@ export class CaptureReader {
 
 function noCapture(start: Buffer): CaptureError {
   const shown = start.subarray(0, 4).toString('hex')
-  return new CaptureError(`it is neither pcap nor pcapng: it begins with ${shown || 'nothing'}`)
+  return new CaptureError(`not a pcap or pcapng capture (first bytes: ${shown})`)
 }

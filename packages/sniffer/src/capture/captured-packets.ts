@@ -1,26 +1,31 @@
 // Hot. From captured packets to TCP segments.
 
 import { IpReader, type SegmentSink } from './ip.ts'
-import { findIp } from './link.ts'
+import { findIp, UNKNOWN_LINK } from './link.ts'
 import type { PacketSink } from './packets.ts'
 
 /** What became of the packets of a capture. */
 export class CapturedPackets implements PacketSink {
   readonly secrets: (text: string) => void
-  readonly #ip: IpReader
+  readonly ip: IpReader
   /** Packets so far, and their bytes on the wire. */
   packets = 0
   bytes = 0
   /** Packets that the capturing program lost. */
   lost = 0
+  /** The time of the latest packet. */
+  lastAt = 0
+  /** The number of skipped packets by their unsupported link type. */
+  readonly unknownLinks = new Map<number, number>()
 
+  /** @param tunnelled gets the segments inside tunnels */
   constructor(
     segments: SegmentSink,
-    looksIntoTunnels = false,
+    tunnelled?: SegmentSink,
     secrets: (text: string) => void = () => {},
   ) {
     this.secrets = secrets
-    this.#ip = new IpReader(segments, looksIntoTunnels)
+    this.ip = new IpReader(segments, tunnelled)
   }
 
   packet(
@@ -34,7 +39,11 @@ export class CapturedPackets implements PacketSink {
     this.packets++
     this.bytes += to - from + missing
     const start = findIp(linkType, buffer, from, to)
-    if (start >= 0) this.#ip.packet(buffer, start, to, missing, at)
+    this.lastAt = at
+    if (start >= 0) this.ip.packet(buffer, start, to, missing, at)
+    else if (start === UNKNOWN_LINK) {
+      this.unknownLinks.set(linkType, (this.unknownLinks.get(linkType) ?? 0) + 1)
+    }
   }
 
   dropped(packets: number): void {

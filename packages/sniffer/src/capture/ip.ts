@@ -1,12 +1,9 @@
 // Hot. IP packets become TCP segments. Nothing is copied but fragments.
 
 import { Fragments } from './fragments.ts'
+import { findInTunnel } from './tunnels.ts'
 
-const IPIP = 4
 const TCP = 6
-const UDP = 17
-const IPV6_IN_IP = 41
-const GRE = 47
 
 const HOP_BY_HOP = 0
 const ROUTING = 43
@@ -19,10 +16,6 @@ const IPV6_HEADER_BYTES = 40
 const FRAGMENT_HEADER_BYTES = 8
 const LEAST_TCP_HEADER_BYTES = 20
 
-const VXLAN_PORT = 4789
-const UDP_AND_VXLAN_BYTES = 16
-const ETHERNET_BYTES = 14
-const GRE_ETHERNET = 0x6558
 /** Tunnels in tunnels. */
 const MAX_DEPTH = 4
 
@@ -47,18 +40,21 @@ export interface SegmentSink {
 }
 
 export class IpReader {
+  /** TCP segments that were cut off inside their header. */
+  truncatedHeaders = 0
   readonly #sink: SegmentSink
-  readonly #looksIntoTunnels: boolean
+  readonly #tunnelled: SegmentSink | undefined
   readonly #fragments = new Fragments()
 
-  constructor(sink: SegmentSink, looksIntoTunnels = false) {
+  /** @param tunnelled gets the segments inside tunnels */
+  constructor(sink: SegmentSink, tunnelled?: SegmentSink) {
     this.#sink = sink
-    this.#looksIntoTunnels = looksIntoTunnels
+    this.#tunnelled = tunnelled
   }
 
   /** Fragments whose packet never became whole. */
   get lostFragments(): number {
-    return this.#fragments.lost
+    return this.#fragments.lost + this.#fragments.pending
   }
 
   /** @param missing how many bytes after `to` were not captured */
@@ -156,9 +152,13 @@ export class IpReader {
   ): void {
     const there = Math.min(to, end)
     if (protocol === TCP) {
-      if (there - from < LEAST_TCP_HEADER_BYTES) return
-      this.#sink.segment(buffer, addresses, addressBytes, from, there, end - there, at)
-    } else if (this.#looksIntoTunnels && depth < MAX_DEPTH) {
+      if (there - from < LEAST_TCP_HEADER_BYTES) {
+        this.truncatedHeaders++
+        return
+      }
+      const sink = depth === 0 ? this.#sink : this.#tunnelled!
+      sink.segment(buffer, addresses, addressBytes, from, there, end - there, at)
+    } else if (this.#tunnelled !== undefined && depth < MAX_DEPTH) {
       const inner = findInTunnel(protocol, buffer, from, there)
       if (inner >= 0) this.packet(buffer, inner, there, end - there, at, depth + 1)
     }
@@ -173,19 +173,4 @@ function isExtension(protocol: number): boolean {
     protocol === DESTINATION ||
     protocol === AUTHENTICATION
   )
-}
-
-/** Where the packet inside a tunnel's packet begins; -1 when it is no tunnel. */
-function findInTunnel(protocol: number, buffer: Buffer, from: number, to: number): number {
-  if (protocol === IPIP || protocol === IPV6_IN_IP) return from
-  if (protocol === UDP) {
-    const ethernet = from + UDP_AND_VXLAN_BYTES
-    if (ethernet > to || buffer.readUInt16BE(from + 2) !== VXLAN_PORT) return -1
-    return ethernet + ETHERNET_BYTES
-  }
-  if (protocol !== GRE || to - from < 4) return -1
-  const flags = buffer[from]!
-  // Checksum, key and sequence number are there when their flags say so.
-  const data = from + 4 + [0x80, 0x20, 0x10].filter((flag) => (flags & flag) !== 0).length * 4
-  return buffer.readUInt16BE(from + 2) === GRE_ETHERNET ? data + ETHERNET_BYTES : data
 }

@@ -1,9 +1,7 @@
 // Hot. What lies before the IP packet, by link type.
 
-import { CaptureError } from './capture-error.ts'
-
 const NULL = 0
-const ETHERNET = 1
+export const ETHERNET = 1
 const RAW = [12, 14, 101, 228, 229]
 const LOOP = 108
 const LINUX_SLL = 113
@@ -14,11 +12,9 @@ const ETHERTYPE_IPV6 = 0x86dd
 const ETHERTYPE_VLAN = 0x8100
 const ETHERTYPE_PROVIDER_VLAN = 0x88a8
 
-/**
- * Where the IP packet begins; -1 when this is something else, such as ARP.
- *
- * @throws {CaptureError} for a link type that isn't known
- */
+export const UNKNOWN_LINK = -2
+
+/** Where the IP packet begins; -1 for other packets, such as ARP, and `UNKNOWN_LINK` for an unsupported link type. */
 export function findIp(linkType: number, buffer: Buffer, from: number, to: number): number {
   switch (linkType) {
     case ETHERNET:
@@ -32,10 +28,7 @@ export function findIp(linkType: number, buffer: Buffer, from: number, to: numbe
       // The address family differs between systems, and so does its byte order. The first digit of the packet tells as much.
       return from + 4
     default:
-      if (RAW.includes(linkType)) return from
-      throw new CaptureError(
-        `packets of link type ${linkType} are not known; Ethernet, Linux "any", loopback and raw IP are`,
-      )
+      return RAW.includes(linkType) ? from : UNKNOWN_LINK
   }
 }
 

@@ -20,6 +20,8 @@ export interface LiveOptions {
   /** What to capture, in the language of tcpdump. */
   readonly filter: string
   readonly headersOnly: boolean
+  /** The command to name in advice, such as `tsq sniff`. */
+  readonly command: string
 }
 
 /** Nothing can be captured here. The text says why, and which command mends it. */
@@ -42,7 +44,8 @@ const PROGRAMS: readonly Program[] = [
   {
     name: 'tcpdump',
     args: ({ interface: name, filter, headersOnly }) => [
-      ...`-w - -U -n -p -B ${RING_KIB} -s ${snapLength(headersOnly)}`.split(' '),
+      ...`-w - -U -n -B ${RING_KIB} -s ${snapLength(headersOnly)}`.split(' '),
+      ...modeFor(name),
       '-i',
       name,
       filter,
@@ -53,7 +56,8 @@ const PROGRAMS: readonly Program[] = [
   {
     name: 'dumpcap',
     args: ({ interface: name, filter, headersOnly }) => [
-      ...`-w - -q -p -s ${snapLength(headersOnly)}`.split(' '),
+      ...`-w - -q -s ${snapLength(headersOnly)}`.split(' '),
+      ...modeFor(name),
       '-i',
       name,
       '-f',
@@ -63,6 +67,11 @@ const PROGRAMS: readonly Program[] = [
     tellsDrops: false,
   },
 ]
+
+/** A bridge or a mirror port shows other machines' traffic only in promiscuous mode, which `any` does not have. */
+function modeFor(name: string): readonly string[] {
+  return name === DEFAULT_INTERFACE ? ['-p'] : []
+}
 
 function snapLength(headersOnly: boolean): number {
   return headersOnly ? HEADERS : WHOLE_PACKETS
@@ -145,23 +154,26 @@ export class LiveCapture {
 function reasonIn(words: string): string {
   const lines = words.split('\n').map((line) => line.replace(/^(tcpdump|dumpcap): /, '').trim())
   const reason = lines.find((line) => /permi|No such|syntax|error|can't|couldn't/i.test(line))
-  return reason ?? lines.find((line) => line !== '') ?? 'ended without a word'
+  return reason ?? lines.find((line) => line !== '') ?? 'no error message'
 }
 
-function advice({ interface: name, filter }: LiveOptions, refusals: readonly string[]): string {
-  const interfaces = Object.keys(networkInterfaces())
-  if (name !== 'any' && !interfaces.includes(name)) {
-    return `there is no interface "${name}" here: -i=${[...interfaces, DEFAULT_INTERFACE].join(', -i=')}`
-  }
+function advice(
+  { interface: name, filter, command }: LiveOptions,
+  refusals: readonly string[],
+): string {
   if (refusals.length === 0) {
     const install =
       process.platform === 'linux' ? 'apt-get install tcpdump' : 'brew install tcpdump'
-    return `capturing needs tcpdump, which isn't installed: ${install}`
+    return `live capture needs tcpdump, which is not installed: ${install}`
   }
   const why = refusals.join('; ')
-  if (!/permi|not allowed|privilege/i.test(why)) return `can't capture: ${why}`
-  if (process.getuid?.() === 0) {
-    return 'this container may not capture: start it with --cap-add=NET_RAW, or capture outside of it'
+  if (/No such device|no device named/i.test(why)) {
+    const known = new Set([...Object.keys(networkInterfaces()), DEFAULT_INTERFACE])
+    return `no such interface "${name}"; try -i=${[...known].join(', -i=')}`
   }
-  return `capturing needs more rights than this user has: sudo tcpdump -i ${name} -U -w - '${filter}' | tsq sniff -`
+  if (!/permi|not allowed|privilege/i.test(why)) return `cannot capture: ${why}`
+  if (process.getuid?.() === 0) {
+    return 'this container is not permitted to capture: start it with --cap-add=NET_RAW, or capture on the host'
+  }
+  return `this user is not permitted to capture; run: sudo tcpdump -i ${name} -U -w - '${filter}' | ${command} -`
 }

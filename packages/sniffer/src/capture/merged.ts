@@ -1,56 +1,124 @@
-// Several captures as one: their packets in order of time.
+// Reads any number of captures as one, with their packets in order of time.
 
+import { CaptureError } from './capture-error.ts'
 import { CaptureReader } from './capture-reader.ts'
-import { type AfterPiece, readFileInto } from './input.ts'
+import type { Input } from './input.ts'
 import { PacketQueue } from './packet-queue.ts'
 import type { PacketSink } from './packets.ts'
 
 export interface Part {
-  readonly path: string
-  /** By how much its clock was ahead, in microseconds. */
+  readonly input: Input
+  /** The time of its first packet; infinite if it has none. */
+  readonly firstAt: number
+  /** How far its clock was ahead, in microseconds. */
   readonly ahead: number
 }
 
 export interface MergeOptions {
   readonly sink: PacketSink
-  /** The next packets are of that part. */
+  /** The next packets come from this part. */
   readonly onPart: (index: number) => void
-  /** There is nothing more in that part. @param cutOff how many bytes at its end are no whole packet */
-  readonly onEnd: (index: number, cutOff: number) => void
-  readonly afterPiece: AfterPiece
+  /** The rest of a part cannot be read. */
+  readonly onDamage: (part: Part, reason: string) => void
+  /** Called after each piece. Returns a promise when the consumer needs time. */
+  readonly afterPiece: () => Promise<void> | undefined
   readonly signal: AbortSignal
 }
 
-/** A capture that could not be read. */
-export class PartError extends Error {
-  override readonly name = 'PartError'
-  readonly path: string
+/**
+ * Returns the time of a capture's first packet, which is infinite if there is none.
+ *
+ * @throws {Error} if not even its header can be read
+ */
+export async function firstTimeIn(input: Input): Promise<number> {
+  let first = Number.POSITIVE_INFINITY
+  const reader = new CaptureReader({
+    packet: (_buffer, _from, _to, _missing, at) => void (first = Math.min(first, at)),
+    dropped: () => {},
+  })
+  let failure: unknown
+  await input.peek((piece) => {
+    try {
+      reader.write(piece)
+    } catch (error) {
+      failure = error
+    }
+    return failure !== undefined || first !== Number.POSITIVE_INFINITY
+  })
+  if (first !== Number.POSITIVE_INFINITY) return first
+  if (failure !== undefined) throw failure as Error
+  reader.end()
+  return first
+}
 
-  constructor(path: string, cause: unknown) {
-    super((cause as Error).message, { cause })
-    this.path = path
+/** Opens each capture only when its first packet is due, so that many consecutive ones take no more memory than one. */
+export async function readMerged(parts: readonly Part[], options: MergeOptions): Promise<void> {
+  const { sink, signal } = options
+  if (parts.length === 1 && parts[0]!.ahead === 0) {
+    const reader = new CaptureReader(sink)
+    while (!signal.aborted && (await readPiece(parts[0]!, reader, options))) {
+      await options.afterPiece()
+    }
+    return
+  }
+  const startOf = ({ firstAt, ahead }: Part): number => firstAt - ahead
+  const waiting = parts.toSorted((a, b) => startOf(a) - startOf(b) || 0)
+  let open: Source[] = []
+  while (!signal.aborted) {
+    open.sort((a, b) => a.nextAt - b.nextAt || a.index - b.index)
+    const [first, second] = open
+    const [next] = waiting
+    if (next !== undefined && (first === undefined || startOf(next) <= first.nextAt)) {
+      const source = new Source(parts.indexOf(next), waiting.shift()!, options)
+      if (await source.fill()) open.push(source)
+    } else if (first === undefined) return
+    else {
+      options.onPart(first.index)
+      first.release(Math.min(second?.nextAt ?? Infinity, next ? startOf(next) : Infinity))
+      if (!first.isEmpty) continue
+      await options.afterPiece()
+      if (!(await first.fill())) open = open.slice(1)
+    }
   }
 }
 
-/** One capture, of which a piece at a time is at hand. */
+/** Returns false, and closes the input, at its end or at damage. */
+async function readPiece(
+  part: Part,
+  reader: CaptureReader,
+  { onDamage, signal }: MergeOptions,
+): Promise<boolean> {
+  try {
+    if (await part.input.readInto(reader)) return true
+    if (!signal.aborted && reader.end() > 0) onDamage(part, 'ends in the middle of a packet')
+  } catch (error) {
+    if (!isInputError(error)) throw error
+    if (!signal.aborted) onDamage(part, error.message)
+  }
+  await part.input.close()
+  return false
+}
+
+/** Packets are decoded during a read, and a fault there must not pass for a damaged file. */
+function isInputError(error: unknown): error is Error {
+  if (error instanceof CaptureError) return true
+  return error instanceof Error && 'syscall' in error && error.syscall !== 'write'
+}
+
+/** One capture, with one piece of it in memory. */
 class Source {
   readonly index: number
-  readonly firstAt: number
   readonly #part: Part
+  readonly #options: MergeOptions
   readonly #queue: PacketQueue
   readonly #reader: CaptureReader
-  readonly #signal: AbortSignal
-  #ended: Promise<void> | undefined
-  #onReady: (() => void) | undefined
-  #goOn: (() => void) | undefined
-  isOver = false
+  #hasMore = true
 
-  constructor(index: number, part: Part, firstAt: number, { sink, signal }: MergeOptions) {
+  constructor(index: number, part: Part, options: MergeOptions) {
     this.index = index
-    this.firstAt = firstAt
     this.#part = part
-    this.#signal = signal
-    this.#queue = new PacketQueue(sink)
+    this.#options = options
+    this.#queue = new PacketQueue(options.sink)
     this.#reader = new CaptureReader(this.#queue)
   }
 
@@ -62,89 +130,17 @@ class Source {
     return this.#queue.isEmpty
   }
 
-  get cutOff(): number {
-    return this.#signal.aborted ? 0 : this.#reader.end()
-  }
-
-  release(until: number, sink: PacketSink): void {
+  /** Passes on its packets up to that time, and at least one. */
+  release(until: number): void {
     const { ahead } = this.#part
-    this.#queue.release(until + ahead, -ahead, sink)
+    this.#queue.release(Math.max(until + ahead, this.#queue.nextAt), -ahead, this.#options.sink)
   }
 
-  /** Reads until there are packets, or none are left. */
-  async fill(): Promise<void> {
-    const isReady = new Promise<void>((resolve) => (this.#onReady = resolve))
-    this.#goOn?.()
-    this.#ended ??= readFileInto(this.#reader, this.#part.path, () => this.#wait(), this.#signal)
-    await Promise.race([isReady, this.#ended.then(() => void (this.isOver = this.isEmpty))])
-  }
-
-  #wait(): Promise<void> | undefined {
-    if (this.#queue.isEmpty) return undefined
-    this.#onReady?.()
-    return new Promise((resolve) => (this.#goOn = resolve))
-  }
-}
-
-/**
- * Reads captures at once, each from the time on at which it begins, so that many that follow each other take no more memory than one.
- *
- * @throws {PartError}
- */
-export async function readMerged(parts: readonly Part[], options: MergeOptions): Promise<void> {
-  const waiting: Source[] = []
-  for (const [index, part] of parts.entries()) {
-    const firstAt = (await attempt(part, () => firstTimeIn(part.path))) - part.ahead
-    waiting.push(new Source(index, part, firstAt, options))
-  }
-  waiting.sort((a, b) => a.firstAt - b.firstAt || a.index - b.index)
-  const open: Source[] = []
-  while (!options.signal.aborted) {
-    open.sort((a, b) => a.nextAt - b.nextAt || a.index - b.index)
-    const [first, second] = open
-    const [next] = waiting
-    if (next !== undefined && (first === undefined || next.firstAt <= first.nextAt)) {
-      waiting.shift()
-      await attempt(parts[next.index]!, () => next.fill())
-      open.push(next)
-    } else if (first === undefined) return
-    else {
-      options.onPart(first.index)
-      const until = Math.min(second?.nextAt ?? Infinity, next?.firstAt ?? Infinity)
-      first.release(until, options.sink)
-      if (first.isEmpty) {
-        await options.afterPiece()
-        await attempt(parts[first.index]!, () => first.fill())
-      }
+  /** Reads until there are packets. Returns false if none are left. */
+  async fill(): Promise<boolean> {
+    while (this.#hasMore && this.isEmpty) {
+      this.#hasMore = await readPiece(this.#part, this.#reader, this.#options)
     }
-    for (const source of open.filter(({ isOver }) => isOver)) {
-      open.splice(open.indexOf(source), 1)
-      const { index } = source
-      options.onEnd(index, await attempt(parts[index]!, async () => source.cutOff))
-    }
+    return !this.isEmpty
   }
-}
-
-async function attempt<T>({ path }: Part, act: () => Promise<T>): Promise<T> {
-  try {
-    return await act()
-  } catch (error) {
-    throw new PartError(path, error)
-  }
-}
-
-/** When the first packet was captured; infinite in an empty capture. */
-async function firstTimeIn(path: string): Promise<number> {
-  const stop = new AbortController()
-  let first = Number.POSITIVE_INFINITY
-  const sink: PacketSink = {
-    packet: (_buffer, _from, _to, _missing, at) => {
-      if (stop.signal.aborted) return
-      first = at
-      stop.abort()
-    },
-    dropped: () => {},
-  }
-  await readFileInto(new CaptureReader(sink), path, () => undefined, stop.signal)
-  return first
 }

@@ -39,7 +39,7 @@ export class PcapReader implements PacketReader {
     const kind = this.#isSwapped ? swap32(magic) : magic
     if (kind === MODIFIED) {
       throw new CaptureError(
-        'this is a "modified" pcap file of 1999; "editcap old.pcap new.pcap" makes one that can be read',
+        'the "modified" pcap format is not supported; convert it with "editcap old.pcap new.pcap"',
       )
     }
     this.#isNano = kind === NANOSECONDS
@@ -54,7 +54,7 @@ export class PcapReader implements PacketReader {
       const captured = this.#word(buffer, at + 8)
       if (captured > this.#longest) {
         throw new CaptureError(
-          `damaged at byte ${this.#offset + at - from}: a packet of ${captured} bytes, where the longest has ${this.#longest}`,
+          `damaged at byte ${this.#offset + at - from}: packet length ${captured} exceeds the snapshot length ${this.#longest}`,
         )
       }
       const data = at + RECORD_HEADER_BYTES

@@ -56,12 +56,12 @@ export class PcapngReader implements PacketReader {
       if (type === SECTION_HEADER) this.#beginSection(buffer, at, at - from)
       const length = this.#word(buffer, at + 4)
       if (length < LEAST_BLOCK_BYTES || length > MAX_PACKET_BYTES || length % 4 !== 0) {
-        this.#refuse(at - from, `a block of ${length} bytes`)
+        this.#refuse(at - from, `invalid block length ${length}`)
       }
       if (to - at < length) break
       const end = at + length - 4
       if (this.#word(buffer, end) !== length) {
-        this.#refuse(at - from, 'a block that says two lengths')
+        this.#refuse(at - from, 'the two lengths of a block differ')
       }
       this.#block(type, buffer, at + 8, end, at - from)
       at += length
@@ -123,9 +123,7 @@ export class PcapngReader implements PacketReader {
   }
 
   #interface(id: number, offset: number): Interface {
-    return (
-      this.#interfaces[id] ?? this.#refuse(offset, `interface ${id}, which was never described`)
-    )
+    return this.#interfaces[id] ?? this.#refuse(offset, `unknown interface ${id}`)
   }
 
   #describe(buffer: Buffer, from: number, to: number): Interface {

@@ -59,14 +59,17 @@ export class Proxy implements AsyncDisposable {
 
   /** Ends every connection. */
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const socket of this.#sockets) socket.destroy()
-    await new Promise((resolve) => this.#server.close(resolve))
+    // The end of each connection must be reported before this returns.
+    const closed = [...this.#sockets].map(
+      (socket) => new Promise((resolve) => socket.once('close', resolve).destroy()),
+    )
+    await Promise.all([...closed, new Promise((resolve) => this.#server.close(resolve))])
   }
 }
 
 function relay(client: Socket, number: number, options: ProxyOptions, sockets: Set<Socket>): void {
   const target = parseListenAddress(options.to)
-  if (target.kind !== 'tcp') throw new Error(`not an address: ${options.to}`)
+  if (target.kind !== 'tcp') throw new Error(`invalid address ${options.to}`)
   const nsqd = connect({ ...target, noDelay: true, allowHalfOpen: true })
   const { fromClient, fromNsqd }: ConnectionListener = options.onConnection({
     number,

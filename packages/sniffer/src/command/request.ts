@@ -27,26 +27,14 @@ export const inputArgument = repeated(
 /** @throws {UsageError} */
 export function filesAndFilter(words: readonly string[]): Pick<Request, 'files' | 'filter'> {
   const [expression, second] = words.filter((word) => !isFile(word))
-  if (second !== undefined) throw new UsageError(`there is more than one filter: ${second}`)
+  if (second !== undefined)
+    throw new UsageError(`only one filter is allowed, but got another: ${second}`)
   try {
     const filter = expression === undefined ? undefined : compileFilter(expression)
     return { files: words.filter(isFile), filter }
   } catch (error) {
     throw new UsageError((error as Error).message, { cause: error })
   }
-}
-
-/** Reports flags that do not apply to the chosen source: files, a proxy or a live capture. */
-export function ignoreOtherSources(
-  files: readonly string[],
-  proxy: string,
-  ignore: (names: readonly string[], when: string) => void,
-): void {
-  const live = ['interface', 'bpf', 'headersOnly', 'nsqdHttpAddresses']
-  if (files.length > 0) ignore([...live, 'forMs', 'proxy', 'proxyTo'], 'when reading a capture')
-  else if (proxy === '') ignore(['proxyTo'], 'without --proxy')
-  else ignore(live, 'with --proxy')
-  if (files.length < 2 || files.includes('-')) ignore(['clocksAhead'], 'without several files')
 }
 
 /** Filters have an operator, and a file has the name of one. */

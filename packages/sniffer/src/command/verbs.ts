@@ -2,14 +2,11 @@
 
 import { argument, defineVerb, type Invocation, UsageError } from '@tsq/daemon/command'
 
+import { ignoreOtherSources } from '../pipeline/options.ts'
+import { safely, withSafeErrors } from '../show/safe-text.ts'
 import { runSniff } from './main.ts'
 import { sniffOptions } from './options.ts'
-import {
-  filesAndFilter,
-  ignoreOtherSources,
-  inputArgument as input,
-  type Request,
-} from './request.ts'
+import { filesAndFilter, inputArgument as input, type Request } from './request.ts'
 
 const shared = {
   options: sniffOptions,
@@ -23,8 +20,9 @@ export const sniff = defineVerb({
   examples: [`'topic == "orders" && latency > 50ms'`, 'nsq.pcap --json', '--proxy=127.0.0.1:4152'],
   notes: [
     "A live capture starts `tcpdump` or `dumpcap`; only that program needs capture privileges. Without them, point the client at `--proxy`. For another machine: `ssh host sudo tcpdump -i any -U -w - port 4150 | tsq sniff -`. It also works with NSQ's nsqd.",
-    'It reads pcap and pcapng, plain or gzipped, and merges several files by packet time. Traffic between nsqd and nsqlookupd is decoded too: always in files, and live with `--port=4150,4160`. There is also a [Wireshark plugin](../../../contrib/wireshark/nsq.lua).',
+    'It reads pcap and pcapng, plain or compressed, and merges several files by packet time. Traffic between nsqd and nsqlookupd is decoded too: always in files, and live with `--port=4150,4151,4160`. There is also a [Wireshark plugin](../../../contrib/wireshark/nsq.lua).',
     "TLS connections, compressed or not, are decrypted with a key log from nsqd's or Node's `--tls-keylog` or Go's `KeyLogWriter`, or with secrets embedded by `editcap --inject-secrets tls,secrets.log`. Otherwise only the TLS version is shown.",
+    'It ends with an [account of the capture](../../guides/traffic/capturing.md) on standard error: how many payload bytes were decoded, and why the others were not.',
     'Bytes missing from the capture are shown as `hole`. `--json` prints one event per line. Times are in nanoseconds, and `t` is a string to keep its precision.',
   ],
   run: (invocation) => show('lines', invocation),
@@ -35,7 +33,7 @@ export const sniffSummary = defineVerb({
   ignored: ['maxShownBytes', 'redacted'],
   examples: ['--for=30s', 'nsq.pcap --html'],
   notes: [
-    'It also lists the most redelivered messages. `RDY full` is the share of time in which consumers held all the messages they had asked for, so that the channel waited for its handlers.',
+    'It also lists the most redelivered messages. `RDY full` is the share of time in which consumers were at their RDY limit, so that the channel waited for its handlers.',
   ],
   run: (invocation) => show('summary', invocation),
 })
@@ -72,9 +70,9 @@ export const sniffTrace = defineVerb({
 
 function show(
   verb: Request['verb'],
-  { options, args, ignore }: Invocation<typeof sniffOptions, typeof shared.args>,
+  { options, args, ignore, warn }: Invocation<typeof sniffOptions, typeof shared.args>,
   subject = '',
-): Promise<void> {
+): Promise<boolean> {
   const { files, filter } = filesAndFilter(args.input)
   if (files.some((file) => file !== '-')) {
     if (verb === 'top')
@@ -83,5 +81,6 @@ function show(
   }
   ignoreOtherSources(files, options.proxy, ignore)
   if (verb === 'summary' && options.html) ignore(['json'], 'with --html')
-  return runSniff({ verb, subject, files, filter, values: options })
+  const request = { verb, subject, files, filter, values: options }
+  return withSafeErrors(() => runSniff(request, safely(warn)))
 }

@@ -1,4 +1,5 @@
 import { parseJson } from '@tsq/daemon/json'
+import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 /** A body that is read only if a filter asks for it. */
 export abstract class BodyView {
@@ -29,6 +30,12 @@ export abstract class BodyView {
     }
     return this.#json
   }
+}
+
+/** The message in the body of a publish. */
+export function withoutHeaders(command: string, body: Buffer): Buffer {
+  if (command !== 'PUB_EXT' || body.length < HEADERS_LENGTH_BYTES) return body
+  return body.subarray(HEADERS_LENGTH_BYTES + body.readUInt16BE(0))
 }
 
 function parsed(text: string): unknown {

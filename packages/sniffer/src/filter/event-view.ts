@@ -1,5 +1,5 @@
 import type { NsqEvent } from '../nsq/event.ts'
-import { BodyView } from './body-view.ts'
+import { BodyView, withoutHeaders } from './body-view.ts'
 
 /** An event with what its body says. */
 export class EventView extends BodyView {
@@ -13,6 +13,7 @@ export class EventView extends BodyView {
 
   protected get bytes(): Buffer {
     const { source, start, end } = this.event
-    return Buffer.from(source.buffer, source.byteOffset + start, end - start)
+    const bytes = Buffer.from(source.buffer, source.byteOffset + start, end - start)
+    return this.event.kind === 'pub' ? withoutHeaders(this.event.command, bytes) : bytes
   }
 }

@@ -4,12 +4,19 @@ import { isIP } from 'node:net'
 
 import { isHostPort, parseListenAddress } from '@tsq/daemon'
 
+import { TUNNEL_FILTER } from '../capture/tunnels.ts'
 import type { Filter } from './filter.ts'
 
 const ENDS = ['client', 'nsqd']
 
 /** What tcpdump is told: the ports, and the addresses of which the filter wants only some. */
-export function kernelFilter(ports: readonly number[], filter: Filter | undefined): string {
+export function kernelFilter(
+  ports: readonly number[],
+  filter: Filter | undefined,
+  hasTunnels = false,
+): string {
+  // A filter cannot see into tunnels, so they are captured whole.
+  if (hasTunnels) return `(${kernelFilter(ports, filter)}) or ${TUNNEL_FILTER}`
   const nsqds = ports.map((port) => `tcp port ${port}`).join(' or ')
   const ends = ENDS.flatMap((end) => {
     const wanted = filter?.requires.get(end)?.map(hostAndPort) ?? []

@@ -28,9 +28,12 @@ function state(read: (view: EventView) => boolean, doc: string): Described {
 export const FILTER_NAMES: Readonly<Record<string, Described>> = {
   event: text(
     ({ event }) => event.kind,
-    'what happened: `open` `close` `identify` `auth` `sub` `pub` `ok` `deliver` `fin` `req` `touch` `rdy` `heartbeat` `nop` `cls` `register` `unregister` `ping` `error` `timeout` `hole` `desync` `resync` `encrypted`',
+    'kind of event: `open` `close` `identify` `auth` `sub` `pub` `ok` `deliver` `fin` `req` `touch` `rdy` `heartbeat` `nop` `cls` `register` `unregister` `ping` `error` `timeout` `hole` `desync` `resync` `encrypted`',
   ),
-  cmd: text(({ event }) => event.command, 'the command, or the one that is answered: `PUB`, `FIN`'),
+  cmd: text(
+    ({ event }) => event.command,
+    'the command, or the one being responded to: `PUB`, `FIN`',
+  ),
   topic: text(({ event }) => event.topic, 'topic'),
   channel: text(({ event }) => event.channel, 'channel; empty for publishes'),
   id: text(({ event }) => event.idText, "the message's id"),
@@ -40,15 +43,15 @@ export const FILTER_NAMES: Readonly<Record<string, Described>> = {
   ),
   latency: number(
     ({ event }) => event.latency / SECOND,
-    'time from a delivery to FIN, REQ or TOUCH, or from a command to its answer',
+    'time from a delivery to FIN, REQ or TOUCH, or from a command to its response',
   ),
   age: number(({ event }) => event.age / SECOND, 'time from the publish to this delivery'),
-  defer: number(({ event }) => event.delay / SECOND, 'the delay that DPUB and REQ ask for'),
+  defer: number(({ event }) => event.delay / SECOND, 'delay requested by DPUB or REQ'),
   attempts: number(({ event }) => event.attempts, 'deliveries of the message so far'),
   bytes: number(({ event }) => event.bytes, 'size of the body, or of a hole'),
   n: number(({ event }) => event.count, 'messages in a publish'),
   rdy: number(({ event }) => event.session.readyCount, "the connection's RDY count"),
-  inflight: number(({ event }) => event.session.inFlight, 'messages that the connection has'),
+  inflight: number(({ event }) => event.session.inFlight, 'messages in flight on the connection'),
   client: text(
     ({ event }) => addressOf(event.session.connection.client),
     "the client's address and port",
@@ -65,7 +68,7 @@ export const FILTER_NAMES: Readonly<Record<string, Described>> = {
   timeout: state(({ event }) => event.kind === 'timeout', 'the message timed out'),
   hole: state(
     ({ event }) => event.kind === 'hole' || !event.isWhole,
-    'the capture lacks bytes of it',
+    'bytes of it are missing from the capture',
   ),
   mid_stream: state(
     ({ event }) => event.session.connection.isMidStream,

@@ -3,7 +3,7 @@
 import { compile, type Name } from '@tsq/expression'
 
 import type { Answered } from '../replay/source/ordered.ts'
-import { BodyView } from './body-view.ts'
+import { BodyView, withoutHeaders } from './body-view.ts'
 import { languageWith } from './language.ts'
 
 class PublishView extends BodyView {
@@ -16,7 +16,8 @@ class PublishView extends BodyView {
   }
 
   protected get bytes(): Buffer {
-    return this.answered.publish.body
+    const { command, body } = this.answered.publish
+    return withoutHeaders(command, body)
   }
 }
 

@@ -25,22 +25,20 @@ function reasonsFor(channel: ChannelFigures): string[] {
   const reasons: string[] = []
   if (full > MOSTLY && delivered >= ENOUGH) {
     reasons.push(
-      'its consumers had all the messages that their RDY count allows most of the time: the handlers are the limit. Give them less work ' +
-        'a message, more consumers, or a higher RDY count if they wait for others',
+      'consumers were at their RDY limit most of the time, so the handlers are the bottleneck. Make them faster, add ' +
+        'consumers, or raise the RDY count if they wait on I/O',
     )
   }
   if (closed > MOSTLY) {
-    reasons.push(
-      'its consumers asked for nothing most of the time (RDY 0): they back off, or are paused',
-    )
+    reasons.push('consumers were at RDY 0 most of the time: they are backing off or paused')
   }
   if (timedOut > FEW * delivered && timedOut > 0) {
     reasons.push(
-      'messages timed out: handlers take longer than msg_timeout without a TOUCH, or lost them',
+      'messages timed out: handlers exceed msg_timeout without a TOUCH, or never respond',
     )
   }
   if (requeued > MOSTLY * delivered && requeued >= ENOUGH) {
-    reasons.push('most messages were requeued: the handlers fail')
+    reasons.push('most messages were requeued: the handlers are failing')
   }
   return reasons
 }

@@ -2,6 +2,7 @@
 
 import { HttpServer, Metrics, silentLogger } from '@tsq/daemon'
 
+import { safe } from '../show/safe-text.ts'
 import type { Totals } from '../show/view.ts'
 import type { ChannelFigures, TopicFigures } from './figures.ts'
 import type { Traffic } from './traffic.ts'
@@ -27,11 +28,13 @@ function metricsOf({ topics, channels }: Traffic, totals: () => Totals): Metrics
   const byTopic =
     <T>(read: (figures: TopicFigures) => T) =>
     () =>
-      [...topics.values()].map((one) => [[one.topic], read(one)] as const)
+      [...topics.values()].map((one) => [[safe(one.topic)], read(one)] as const)
   const byChannel =
     <T>(read: (figures: ChannelFigures) => T) =>
     () =>
-      [...channels.values()].map((one) => [[one.topic, one.channel], read(one)] as const)
+      [...channels.values()].map(
+        (one) => [[safe(one.topic), safe(one.channel)], read(one)] as const,
+      )
   metrics.counter({
     name: 'nsq_sniffed_published_total',
     help: 'messages that producers published',
@@ -52,19 +55,19 @@ function metricsOf({ topics, channels }: Traffic, totals: () => Totals): Metrics
   })
   metrics.counter({
     name: 'nsq_sniffed_delivered_total',
-    help: 'messages that consumers got, each time',
+    help: 'deliveries to consumers, including redeliveries',
     ...ofChannels,
     read: byChannel(({ delivered }) => delivered),
   })
   metrics.counter({
     name: 'nsq_sniffed_requeued_total',
-    help: 'messages that consumers sent back',
+    help: 'messages that consumers requeued',
     ...ofChannels,
     read: byChannel(({ requeued }) => requeued),
   })
   metrics.gauge({
     name: 'nsq_sniffed_in_flight',
-    help: 'messages that consumers have and have not answered',
+    help: 'messages delivered and not yet finished or requeued',
     ...ofChannels,
     read: byChannel(({ inFlight }) => inFlight),
   })
@@ -82,7 +85,7 @@ function metricsOf({ topics, channels }: Traffic, totals: () => Totals): Metrics
   })
   metrics.counter({
     name: 'nsq_sniffed_lost_packets_total',
-    help: 'packets that the capture lost, so that the other figures are too low',
+    help: 'packets dropped by the capture; the other metrics undercount if this grows',
     read: () => totals().lost,
   })
   metrics.addProcess()

@@ -122,6 +122,9 @@ export class Traffic {
 
   #delivered(event: NsqEvent, place: Place): void {
     place.client.delivered++
+    // Its subscription may have been looked up since.
+    if (place.channel !== undefined && place.channel.topic !== event.topic)
+      this.#rejoin(event, place)
     // The SUB of a connection that was open before the capture was not seen.
     const channel = (place.channel ??= this.#join(event))
     channel.delivered++
@@ -130,6 +133,14 @@ export class Traffic {
     if (event.attempts === 1) return
     channel.again++
     this.mostAttempts.add(event)
+  }
+
+  #rejoin(event: NsqEvent, place: Place): void {
+    const earlier = place.channel!
+    earlier.consumers--
+    earlier.inFlight -= place.inFlight
+    place.channel = this.#join(event)
+    place.channel.inFlight += place.inFlight
   }
 
   #finished(event: NsqEvent, place: Place): void {

@@ -65,11 +65,16 @@ export class Body {
     this.isTimed = isTimed
   }
 
-  /** Nothing of it is at hand any more. */
-  hide(): void {
-    this.source = NO_BYTES
-    this.start = 0
-    this.end = 0
+  /** A finished body that owns its bytes, of which it keeps at most `kept`. */
+  clone(kept: number): Body {
+    const copy = new Body()
+    const end = Math.min(this.end, this.start + kept)
+    copy.source = new Uint8Array(this.source.subarray(this.start, end))
+    copy.end = copy.source.length
+    copy.size = this.size
+    copy.isWhole = this.isWhole
+    copy.isTimed = this.isTimed
+    return copy
   }
 
   #copy(view: Uint8Array, at: number, taken: number): void {

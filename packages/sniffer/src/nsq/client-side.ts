@@ -13,9 +13,11 @@ import {
 
 import { Body } from './body.ts'
 import { type ClientCommandName, commandAt } from './command-names.ts'
+import { Cursor } from './cursor.ts'
 import type { Reader } from './direction.ts'
+import { containsPublish, findCommand, MAX_SOUND_LINE_BYTES } from './joining/command-search.ts'
 import { isHex } from './joining/frame-search.ts'
-import { HTTP, LOOKUP, otherProtocolOf } from './others/other-protocols.ts'
+import { HTTP, LOOKUP } from './others/other-protocols.ts'
 import type { SessionOptions } from './session-options.ts'
 import type { Session } from './session.ts'
 
@@ -47,6 +49,7 @@ const SEARCHING = 4
 export class ClientSide implements Reader {
   isStopped = false
   isSure: boolean
+  readonly cursor: Cursor
   readonly #session: Session
   readonly #options: SessionOptions
   readonly #body = new Body()
@@ -66,17 +69,31 @@ export class ClientSide implements Reader {
   readonly #from = new Int32Array(MAX_PARAMETERS)
   readonly #to = new Int32Array(MAX_PARAMETERS)
   #parameters = 0
+  /** The end of what was searched in vain: it may begin a line that the next read completes. */
+  #unsearched: Buffer | undefined
+  /** Where the latest search found a command. */
+  #foundAt = -1
 
   constructor(session: Session, options: SessionOptions, isMidStream: boolean) {
     this.#session = session
     this.#options = options
     this.isSure = !isMidStream
+    this.cursor = new Cursor(isMidStream)
     if (isMidStream) this.#state = SEARCHING
   }
 
   /** @param view borrowed for the call. Returns how many bytes were read: all, unless it was stopped. */
   read(view: Buffer, at: number): number {
     if (this.#session.isJoining) this.#beginGuess(view, at)
+    const earlier = this.#unsearched
+    if (earlier === undefined) return this.#read(view, 0, at)
+    this.#unsearched = undefined
+    this.cursor.offset -= earlier.length
+    return this.#read(Buffer.concat([earlier, view]), earlier.length, at) - earlier.length
+  }
+
+  /** @param readStart where the new bytes begin in `view` */
+  #read(view: Buffer, readStart: number, at: number): number {
     let from = 0
     while (from < view.length && !this.isStopped) {
       switch (this.#state) {
@@ -84,6 +101,9 @@ export class ClientSide implements Reader {
           from = this.#readLine(view, from, at)
           break
         case BODY:
+          if (!this.isSure && containsPublish(view.subarray(from, from + this.#body.left))) {
+            this.#session.suspect()
+          }
           from += this.#body.take(view, from)
           if (this.#body.left === 0) this.#finishBody(at)
           break
@@ -94,10 +114,12 @@ export class ClientSide implements Reader {
           from = this.#readMagic(view, from, at)
           break
         default:
-          from = this.#search(view, from)
+          from = this.#search(view, from, readStart)
       }
     }
-    if (this.#session.isJoining && !this.#isBetween) this.#session.joining.stumbles()
+    this.cursor.offset += from
+    if (this.#isBetween) this.cursor.start = this.cursor.offset
+    else if (this.#session.isJoining) this.#session.joining.stumbles()
     return from
   }
 
@@ -105,17 +127,21 @@ export class ClientSide implements Reader {
   skip(length: number, at: number, isTimed = true): void {
     if (this.#state === BODY && length <= this.#body.left) {
       this.#body.miss(length, isTimed)
-      if (this.#body.left === 0) this.#finishBody(at)
+      if (this.#body.left > 0) return
+      this.#finishBody(at)
+      this.cursor.start = this.cursor.offset
     } else this.lose(at)
   }
 
   /** It is not known any more where commands begin. */
   lose(at: number): void {
     this.#heldLength = 0
+    this.#unsearched = undefined
     if (this.#state === SEARCHING) return
     const wasSure = this.isSure
     this.#state = SEARCHING
     this.isSure = false
+    this.cursor.lose()
     this.#session.lost('client', wasSure, at)
   }
 
@@ -126,14 +152,14 @@ export class ClientSide implements Reader {
 
   #readMagic(view: Buffer, from: number, at: number): number {
     if (this.#heldLength === 0 && HTTP.isRequest(view)) {
-      this.#session.speaks(HTTP, 'client', at)
+      this.#session.speaks(HTTP, at)
       return from
     }
     const next = this.#hold(view, from, MAGIC_BYTES)
     if (this.#heldLength < MAGIC_BYTES) return next
     this.#heldLength = 0
     this.#state = LINE
-    if (beginsWith(this.#held, MAGIC_V1)) this.#session.speaks(LOOKUP, 'client', at)
+    if (beginsWith(this.#held, MAGIC_V1)) this.#session.speaks(LOOKUP, at)
     else if (!beginsWith(this.#held, MAGIC_V2)) this.lose(at)
     return next
   }
@@ -155,7 +181,9 @@ export class ClientSide implements Reader {
   #readLine(view: Buffer, start: number, at: number): number {
     let from = start
     if (this.#heldLength === 0) {
+      const { cursor } = this
       this.#beganAt = at
+      cursor.start = cursor.offset + from
       // Most of what a consumer sends.
       while (
         from + FIN_BYTES <= view.length &&
@@ -164,6 +192,7 @@ export class ClientSide implements Reader {
       ) {
         this.#session.settled('FIN', view, from + 4, Number.NaN, at)
         from += FIN_BYTES
+        cursor.start += FIN_BYTES
       }
       if (from === view.length) return from
       if (this.#lineLength > 0 && this.#isSameLine(view, from)) {
@@ -305,6 +334,11 @@ export class ClientSide implements Reader {
   #finishBody(at: number): void {
     const body = this.#body
     this.#state = LINE
+    // The M that a search found may have been the last byte of a body.
+    if (this.cursor.start === this.#foundAt && this.#command === 'MPUB' && !isBatch(body)) {
+      this.#command = 'PUB'
+      this.#lineLength = 0
+    }
     if (this.#command === 'IDENTIFY') this.#session.identifies(body, at)
     else if (this.#command === 'AUTH') this.#session.authenticates(at)
     else this.#session.published(this.#command, this.#topic, this.#delay, body, this.#beganAt, at)
@@ -319,26 +353,23 @@ export class ClientSide implements Reader {
       if (this.isSure) this.#state = MAGIC
       return
     }
-    session.mayBe = this.isSure ? undefined : otherProtocolOf(view)
-    session.clientSpeaks(at)
-    if (this.isSure || this.#body.left < UNLIKELY_BYTES || !this.#isCommand(view, 0)) return
-    this.#heldLength = 0
+    session.clientSpeaks(view, at)
+    if (this.isSure || this.#state !== BODY) return
+    if (this.#body.left < UNLIKELY_BYTES || !this.#isCommand(view, 0)) return
+    this.lose(at)
     this.#state = LINE
   }
 
-  /** Looks for a command at the beginning of a read, or behind an LF. */
-  #search(view: Buffer, start: number): number {
-    let from = start
-    while (from < view.length) {
-      if ((from === 0 || view[from - 1] === LF) && this.#isCommand(view, from)) {
-        this.#state = LINE
-        return from
-      }
-      const end = view.indexOf(LF, from)
-      if (end === -1) break
-      from = end + 1
+  #search(view: Buffer, from: number, readStart: number): number {
+    const found = findCommand(view, from, readStart, (start) => this.#isCommand(view, start))
+    if (found === -1) {
+      const line = Math.max(from, view.lastIndexOf(LF) + 1, view.length - MAX_SOUND_LINE_BYTES)
+      if (line < view.length) this.#unsearched = Buffer.from(view.subarray(line))
+      return view.length
     }
-    return view.length
+    this.#state = LINE
+    this.#foundAt = this.cursor.offset + found
+    return found
   }
 
   /** Whether a whole line stands there that nsqd would accept. */
@@ -389,6 +420,13 @@ export class ClientSide implements Reader {
   #isName(source: Buffer, index: number): boolean {
     return isValidName(source.toString('latin1', this.#from[index], this.#to[index]))
   }
+}
+
+/** Whether the body could hold as many messages as its first four bytes say. */
+function isBatch({ source, start, end, size }: Body): boolean {
+  if (end - start < SIZE_BYTES) return size > SIZE_BYTES
+  const count = readUint32(source, start)
+  return count > 0 && SIZE_BYTES + count * (SIZE_BYTES + 1) <= size
 }
 
 function beginsWith(bytes: Buffer, magic: string): boolean {

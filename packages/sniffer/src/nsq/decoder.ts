@@ -1,3 +1,4 @@
+import { CaptureAccount } from '../account.ts'
 import type { Connection } from '../tcp/stream.ts'
 import { NsqEvent } from './event.ts'
 import { Names } from './names.ts'
@@ -21,8 +22,14 @@ export class NsqDecoder {
   #nextLookAt = 0
 
   /** @param listener gets the same object each time, changed. */
-  constructor(listener: (event: NsqEvent) => void, options: Partial<SessionOptions> = {}) {
+  constructor(
+    listener: (event: NsqEvent) => void,
+    options: Partial<SessionOptions> = {},
+    account = new CaptureAccount(),
+  ) {
     this.#context = {
+      account,
+      backlogMemory: { bytes: 0 },
       names: new Names(),
       event: new NsqEvent(),
       listener: (event) => {
@@ -40,6 +47,10 @@ export class NsqDecoder {
     const session = new Session(connection, this.#context)
     this.#sessions.add(session)
     return session
+  }
+
+  get sessions(): ReadonlySet<Session> {
+    return this.#sessions
   }
 
   /** Time has passed: messages may have timed out. Bytes do this by themselves. */

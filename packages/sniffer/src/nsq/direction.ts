@@ -1,5 +1,8 @@
+import type { CaptureAccount, OpaqueEncoding } from '../account.ts'
 import type { StreamEnd, StreamListener } from '../tcp/stream.ts'
-import { isChunk, SnappyLayer } from './layers/snappy-layer.ts'
+import type { Cursor } from './cursor.ts'
+import { EncodingProbe } from './joining/encoding-probe.ts'
+import { SnappyLayer } from './layers/snappy-layer.ts'
 
 /** Reads the protocol from plain bytes. */
 export interface Reader {
@@ -7,6 +10,7 @@ export interface Reader {
   isStopped: boolean
   /** Whether it is known where commands or frames begin, or only guessed. */
   readonly isSure: boolean
+  readonly cursor: Cursor
   /** Returns how many bytes were read. `view` is borrowed for the call. */
   read(view: Buffer, at: number): number
   /** Bytes are missing. @param length infinite where it is not known. @param isTimed whether they passed at that time. */
@@ -17,6 +21,11 @@ export interface Reader {
 
 /** What lies between the connection and the protocol: compression, or TLS. */
 export interface Layer {
+  /** Bytes that it could not decode, and the reason to count them under. */
+  readonly skippedBytes?: number
+  readonly encoding?: OpaqueEncoding
+  /** The bytes of an unfinished chunk, record or request. */
+  readonly pendingBytes?: number
   read(bytes: Buffer, at: number): void
   skip(length: number, at: number): void
   /** Nothing more comes. */
@@ -27,6 +36,8 @@ export interface DirectionWatcher {
   /** Called before bytes are read. */
   onTime(at: number): void
   onHole(length: number, at: number): void
+  /** Called when a direction that is being guessed looks compressed or encrypted. */
+  onOpaque(encoding: OpaqueEncoding, matches: number): void
   onEnd(at: number, how: StreamEnd): void
 }
 
@@ -37,8 +48,11 @@ const MAX_HELD_BYTES = 1024 * 1024
 export class Direction implements StreamListener {
   /** Bytes so far, missing ones included. */
   bytesSeen = 0
-  /** Those that were missing, or read while it was not known what they are. */
-  unreadBytes = 0
+  #missingBytes = 0
+  /** Bytes that were held for too long. */
+  #droppedBytes = 0
+  /** Exists while the reader guesses. */
+  #probe: EncodingProbe | undefined
   readonly #reader: Reader
   readonly #watcher: DirectionWatcher
   /** TLS, below everything else. */
@@ -60,7 +74,6 @@ export class Direction implements StreamListener {
   bytes(view: Uint8Array, at: number): void {
     this.#watcher.onTime(at)
     this.bytesSeen += view.length
-    if (!this.#reader.isSure) this.unreadBytes += view.length
     this.#receive(
       Buffer.isBuffer(view) ? view : Buffer.from(view.buffer, view.byteOffset, view.length),
       at,
@@ -69,7 +82,7 @@ export class Direction implements StreamListener {
 
   hole(length: number, at: number, isTimed = true): void {
     this.bytesSeen += length
-    this.unreadBytes += length
+    this.#missingBytes += length
     this.#watcher.onHole(length, at)
     if (this.#tls !== undefined) this.#tls.skip(length, at)
     else this.#miss(length, at, isTimed)
@@ -78,6 +91,31 @@ export class Direction implements StreamListener {
   end(at: number, how: StreamEnd): void {
     this.#layer?.close?.()
     this.#watcher.onEnd(at, how)
+  }
+
+  /** Adds its bytes to the account, after its end. @param isClosed whether an end of the connection was captured */
+  addTo(account: CaptureAccount, isClosed: boolean): void {
+    const { undecodedBytes } = account
+    const { cursor, isSure } = this.#reader
+    let left = this.bytesSeen - this.#missingBytes
+    const count = (reason: keyof typeof undecodedBytes, bytes = 0): void => {
+      const counted = Math.min(left, Math.ceil(bytes))
+      undecodedBytes[reason] += counted
+      left -= counted
+    }
+    const unfinished = isClosed ? 'aborted' : 'partial'
+    undecodedBytes.missing += this.#missingBytes
+    count('skipped', this.#droppedBytes + this.#heldBytes)
+    for (const layer of [this.#tls, this.#layer]) {
+      count(layer?.encoding ?? 'skipped', layer?.skippedBytes)
+      count(unfinished, layer?.pendingBytes)
+    }
+    // The reader counts decompressed bytes.
+    const ratio = left < cursor.offset ? left / cursor.offset : 1
+    const encoding = isSure || this.hasLayer ? undefined : this.#probe?.encoding
+    count(encoding ?? 'skipped', cursor.skippedBytes * ratio)
+    count(unfinished, cursor.pendingBytes * ratio)
+    account.decodedBytes += left
   }
 
   /** Where TLS puts what was in it. */
@@ -120,11 +158,7 @@ export class Direction implements StreamListener {
   }
 
   #pass(bytes: Buffer, at: number): void {
-    // A connection that was joined in the middle may have been compressed before.
-    if (this.#layer === undefined && !this.#reader.isSure && isChunk(bytes, 0)) {
-      this.#layer = new SnappyLayer(this.#reader)
-      this.#layer.skip(0, at)
-    }
+    if (this.#layer === undefined && !this.#reader.isSure && this.#beginsSnappy(bytes, at)) return
     if (this.#layer !== undefined) {
       this.#layer.read(bytes, at)
       return
@@ -140,11 +174,28 @@ export class Direction implements StreamListener {
     else this.#pass(bytes.subarray(read), at)
   }
 
+  /** A connection that is joined in the middle may have negotiated compression or TLS before. */
+  #beginsSnappy(bytes: Buffer, at: number): boolean {
+    const probe = (this.#probe ??= new EncodingProbe())
+    const { matches } = probe
+    const chunks = probe.read(bytes)
+    if (probe.matches !== matches) this.#watcher.onOpaque(probe.encoding!, probe.matches)
+    if (chunks === undefined) return false
+    this.#reader.lose(at)
+    // The reader has seen the start of the first chunk as plain bytes.
+    const { cursor } = this.#reader
+    cursor.offset = Math.max(cursor.lostAt, cursor.offset - (chunks.length - bytes.length))
+    this.#layer = new SnappyLayer(this.#reader, true)
+    this.#layer.read(chunks, at)
+    return true
+  }
+
   #hold(bytes: Buffer, at: number): void {
     this.#held.push(Buffer.from(bytes))
     this.#heldBytes += bytes.length
     if (this.#heldBytes <= MAX_HELD_BYTES) return
     this.#held.length = 0
+    this.#droppedBytes += this.#heldBytes
     this.#reader.lose(at)
     this.goOn(undefined, at)
   }

@@ -14,6 +14,7 @@ import {
 } from '@tsq/protocol'
 
 import { Body } from './body.ts'
+import { Cursor } from './cursor.ts'
 import type { Reader } from './direction.ts'
 import { findFrame, isFrame, looksLikeMessage } from './joining/frame-search.ts'
 import type { SessionOptions } from './session-options.ts'
@@ -37,6 +38,7 @@ const SEARCHING = 2
 export class ServerSide implements Reader {
   isStopped = false
   isSure: boolean
+  readonly cursor: Cursor
   readonly #session: Session
   readonly #options: SessionOptions
   readonly #data = new Body()
@@ -50,6 +52,7 @@ export class ServerSide implements Reader {
     this.#session = session
     this.#options = options
     this.isSure = !isMidStream
+    this.cursor = new Cursor(isMidStream)
     if (isMidStream) this.#state = SEARCHING
   }
 
@@ -64,7 +67,9 @@ export class ServerSide implements Reader {
         if (this.#data.left === 0) this.#finish(at)
       } else from = this.#search(view, from, at)
     }
-    if (this.#session.isJoining && !this.#isBetween) this.#session.joining.stumbles()
+    this.cursor.offset += from
+    if (this.isBetween) this.cursor.start = this.cursor.offset
+    else if (this.#session.isJoining) this.#session.joining.stumbles()
     return from
   }
 
@@ -72,7 +77,9 @@ export class ServerSide implements Reader {
   skip(length: number, at: number, isTimed = true): void {
     if (this.#state === DATA && length <= this.#data.left) {
       this.#data.miss(length, isTimed)
-      if (this.#data.left === 0) this.#finish(at)
+      if (this.#data.left > 0) return
+      this.#finish(at)
+      this.cursor.start = this.cursor.offset
     } else this.lose(at)
   }
 
@@ -83,24 +90,22 @@ export class ServerSide implements Reader {
     const wasSure = this.isSure
     this.#state = SEARCHING
     this.isSure = false
+    this.cursor.lose()
     this.#session.lost('nsqd', wasSure, at)
   }
 
   /** Whether the next byte begins a frame. */
-  get #isBetween(): boolean {
+  get isBetween(): boolean {
     return this.#state === HEADER && this.#headerLength === 0
   }
 
   /** A forged size would have us skip much. Most reads begin with a frame, so there is a way out. */
   #beginGuess(view: Buffer, at: number): void {
-    const { mayBe } = this.#session
-    if (mayBe?.isAnswer(view) === true) {
-      this.#session.speaks(mayBe, 'nsqd', at)
-      return
-    }
+    if (this.#session.isOtherResponse(view, at)) return
+    if (this.#state !== DATA) return
     if (this.#data.left < UNLIKELY_BYTES || !isFrame(view, 0, at, this.#options.maxBodyBytes))
       return
-    this.#headerLength = 0
+    this.lose(at)
     this.#state = HEADER
   }
 
@@ -108,7 +113,9 @@ export class ServerSide implements Reader {
     let from = start
     if (this.#headerLength === 0) {
       // Most of what a consumer gets: whole messages.
+      const { cursor } = this
       for (;;) {
+        cursor.start = cursor.offset + from
         const body = from + MESSAGE_FRAME_HEADER_BYTES
         if (body > view.length || readUint32(view, from + FRAME_SIZE_BYTES) !== FRAME_TYPE_MESSAGE)
           break
@@ -173,6 +180,7 @@ export class ServerSide implements Reader {
     const found = findFrame(view, from, at, this.#options.maxBodyBytes)
     if (found === -1) return view.length
     this.#state = HEADER
+    this.cursor.start = this.cursor.offset + found
     return found
   }
 }

@@ -10,6 +10,8 @@ export interface SessionOptions {
   readonly keptBytes: number
   /** With these what is said inside of TLS can be read. */
   readonly secrets: TlsSecrets | undefined
+  /** Connections with this client id are this program's own, and are left out of the account. */
+  readonly ownClientId?: string | undefined
 }
 
 export const DEFAULT_SESSION_OPTIONS: SessionOptions = {

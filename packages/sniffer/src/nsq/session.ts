@@ -4,12 +4,14 @@ import {
   ATTEMPTS_OFFSET,
   extensionBytesAt,
   isFatalErrorCode,
+  MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
   MESSAGE_ID_OFFSET,
   readUint32,
   TIMESTAMP_OFFSET,
 } from '@tsq/protocol'
 
+import type { CaptureAccount, OpaqueEncoding } from '../account.ts'
 import type { Connection, ConnectionListener, StreamEnd } from '../tcp/stream.ts'
 import type { Body } from './body.ts'
 import { ClientSide } from './client-side.ts'
@@ -18,10 +20,13 @@ import { Direction } from './direction.ts'
 import type { EventKind, NsqEvent } from './event.ts'
 import { type Identity, readGranted, readIdentity } from './identity.ts'
 import { InFlight } from './waiting/in-flight.ts'
-import { Joining } from './joining/joining.ts'
+import type { BacklogMemory, Side } from './joining/backlog.ts'
+import type { Joining } from './joining/joining.ts'
+import type { OtherRequest } from './joining/other-request.ts'
+import { Resync } from './joining/resync.ts'
 import { Layers } from './layers/layers.ts'
 import type { Names } from './names.ts'
-import type { OtherProtocol } from './others/other-protocols.ts'
+import { HTTP, type OtherProtocol } from './others/other-protocols.ts'
 import { Questions } from './waiting/questions.ts'
 import { ServerSide } from './server-side.ts'
 import type { SessionOptions } from './session-options.ts'
@@ -32,12 +37,16 @@ const WORD = 2 ** 32
 const ID_WORDS = MESSAGE_ID_BYTES / 4
 const SIDES = 2
 /** What a consumer is subscribed to where that was not seen. */
-const UNKNOWN = '?'
+export const UNKNOWN = '?'
+/** Enough of a held body for the count of a batch, or the length of headers. */
+const LEAST_KEPT_BYTES = 16
 
 const LOOKUP_EVENTS = { REGISTER: 'register', UNREGISTER: 'unregister', PING: 'ping' } as const
 
 /** What all sessions of a decoder share. */
 export interface SessionContext {
+  readonly account: CaptureAccount
+  readonly backlogMemory: BacklogMemory
   readonly names: Names
   readonly event: NsqEvent
   readonly listener: (event: NsqEvent) => void
@@ -48,7 +57,7 @@ export interface SessionContext {
 
 /**
  * One connection to nsqd: what both sides said so far, and what follows from it. While it is only guessed where a side's commands or
- * frames begin, nothing is told of it.
+ * frames begin, its events are held: see `joining/`.
  */
 export class Session implements ConnectionListener {
   readonly connection: Connection
@@ -60,9 +69,9 @@ export class Session implements ConnectionListener {
   readyCount = 0
   readonly fromClient: Direction
   readonly fromNsqd: Direction
-  readonly joining = new Joining()
-  /** What the client's last read looked like, if not like V2. Only set while joining. */
-  mayBe: OtherProtocol | undefined
+  readonly joining: Joining
+  isHttp = false
+  readonly #resync: Resync
   readonly #client: ClientSide
   readonly #server: ServerSide
   readonly #context: SessionContext
@@ -73,6 +82,8 @@ export class Session implements ConnectionListener {
   /** Messages come with their headers. */
   #isExtended = false
   #heartbeatAt = Number.NaN
+  /** Whether nsqd's last response was an error after which it closes the connection. */
+  #hasFailed = false
   #ends = 0
 
   constructor(connection: Connection, context: SessionContext) {
@@ -84,18 +95,32 @@ export class Session implements ConnectionListener {
     this.#questions = new Questions(!connection.isMidStream)
     this.#client = new ClientSide(this, options, connection.isMidStream)
     this.#server = new ServerSide(this, options, connection.isMidStream)
+    const readers = { client: this.#client, nsqd: this.#server }
+    this.#resync = new Resync(readers, context.backlogMemory, (side, skippedBytes, at) => {
+      const resync = this.#begin('resync', at)
+      resync.reason = side
+      resync.bytes = skippedBytes
+      this.#tell()
+    })
+    this.joining = this.#resync.joining
+    const onOpaque = (encoding: OpaqueEncoding, matches: number): void => {
+      this.suspect()
+      // One match can be a coincidence.
+      if (matches === 2) context.account.onOpaque(encoding)
+    }
     const onHole = (length: number, at: number): void => {
+      if (this.isJoining) this.#resync.beforeHole(at)
       this.#begin('hole', at).bytes = length
       this.#tell()
     }
     const onEnd = (at: number, how: StreamEnd): void => this.#end(at, how)
-    this.fromClient = new Direction(this.#client, { onTime, onHole, onEnd })
-    this.fromNsqd = new Direction(this.#server, { onTime, onHole, onEnd })
+    this.fromClient = new Direction(this.#client, { onTime, onHole, onOpaque, onEnd })
+    this.fromNsqd = new Direction(this.#server, { onTime, onHole, onOpaque, onEnd })
     this.#layers = new Layers(
       { reader: this.#client, direction: this.fromClient },
       { reader: this.#server, direction: this.fromNsqd },
       options,
-      (version, text, at) => this.#encrypted(version, text, at),
+      (version, text, at, isReadable) => this.#encrypted(version, text, at, isReadable),
     )
     this.#begin('open', connection.openedAt)
     this.#tell()
@@ -111,22 +136,60 @@ export class Session implements ConnectionListener {
     return !(this.#client.isSure && this.#server.isSure)
   }
 
-  /** It is another kind of connection. @param side the one that is being read, from here on anew */
-  speaks(protocol: OtherProtocol, side: 'client' | 'nsqd', at: number): void {
+  get account(): CaptureAccount {
+    return this.#context.account
+  }
+
+  /**
+   * The tags of publishes that nsqd never read, because it closed the connection after an earlier error. Only valid
+   * during the `close` event.
+   */
+  takeUnreadTags(): number[] {
+    const { awaited } = this.#questions
+    const tags: number[] = []
+    while (this.#hasFailed && awaited.size > 0) tags.push(awaited.tag[awaited.shift()]!)
+    return tags
+  }
+
+  /**
+   * It is another kind of connection.
+   *
+   * @param request what was held of the client, if nsqd's side is being read. Otherwise the client's side is
+   */
+  speaks(protocol: OtherProtocol, at: number, request?: OtherRequest): void {
     const { requests, answers } = protocol.layers(this, this.#context.options.maxBodyBytes)
-    this.#client.isSure = true
-    this.#server.isSure = true
+    this.isHttp = protocol === HTTP
+    this.#resync.drop()
+    for (const reader of [this.#client, this.#server]) {
+      const { cursor } = reader
+      cursor.resume(reader === this.#client ? (request?.start ?? cursor.offset) : cursor.offset)
+      cursor.start = cursor.offset
+      reader.isSure = true
+    }
     // There clients ask one thing at a time.
     this.#questions.settle()
-    this.#client.isStopped = side === 'client'
-    this.#server.isStopped = side === 'nsqd'
-    if (side === 'client') {
+    if (request === undefined) {
+      this.#client.isStopped = true
       this.fromClient.begin(requests)
       this.fromNsqd.goOn(answers, at)
     } else {
+      this.#server.isStopped = true
       this.fromNsqd.begin(answers)
       this.fromClient.goOn(requests, at)
+      request.release(requests)
     }
+  }
+
+  /** Whether a guessed read from the server shows that this is another kind of connection. */
+  isOtherResponse(view: Buffer, at: number): boolean {
+    const request = this.#resync.takeRequest(view, at)
+    if (request !== undefined) this.speaks(request.protocol, at, request)
+    return request !== undefined
+  }
+
+  /** Guessed publishes may be part of a body. */
+  suspect(): void {
+    this.#resync.backlog.isSuspect = true
   }
 
   // What the client says.
@@ -134,20 +197,21 @@ export class Session implements ConnectionListener {
   /** It begins with the magic: the capture has all that was said. */
   greets(): void {
     if (this.fromNsqd.bytesSeen > 0) return
-    this.#client.isSure = true
-    this.#server.isSure = true
+    for (const reader of [this.#client, this.#server]) {
+      reader.isSure = true
+      reader.cursor.resume(0)
+    }
   }
 
   /** Its bytes are about to be read. Only called while joining. */
-  clientSpeaks(at: number): void {
-    this.joining.clientSpeaks()
-    if (this.joining.isSure) this.#join(at)
+  clientSpeaks(view: Buffer, at: number): void {
+    this.#resync.clientSpeaks(view, at)
   }
 
   /** @param body borrowed for the call, as all that is handed to a session. */
   identifies(body: Body, at: number): void {
     this.#ask('IDENTIFY', '', at)
-    if (!this.#client.isSure) return
+    if (!this.#client.isSure) return this.suspect()
     this.identity = readIdentity(body.source.subarray(body.start, body.end))
     this.#client.isStopped = this.identity.asksForLayer && !this.fromClient.hasLayer
     this.#begin('identify', at).command = 'IDENTIFY'
@@ -174,14 +238,14 @@ export class Session implements ConnectionListener {
   /** The secret goes nowhere. */
   authenticates(at: number): void {
     this.#ask('AUTH', '', at)
-    if (!this.#client.isSure) return
+    if (!this.#client.isSure) return this.suspect()
     this.#begin('auth', at).command = 'AUTH'
     this.#tell()
   }
 
   subscribes(topic: string, channel: string, at: number): void {
     this.#ask('SUB', '', at)
-    if (!this.#client.isSure) return
+    if (!this.#client.isSure) return this.#holdSubscribe(topic, channel, at)
     this.topic = topic
     this.channel = channel
     this.#begin('sub', at).command = 'SUB'
@@ -197,7 +261,7 @@ export class Session implements ConnectionListener {
     at: number,
   ): void {
     const position = this.#ask(command, topic, body.isTimed ? at : Number.NaN)
-    if (!this.#client.isSure) return
+    if (!this.#client.isSure) return this.#holdPublish(command, topic, delay, body, beganAt, at)
     const isBatch = command === 'MPUB' || command === 'MPUB_EXT'
     const event = this.#begin('pub', at)
     event.command = command
@@ -208,6 +272,7 @@ export class Session implements ConnectionListener {
     event.bytes = body.size
     event.count = 1
     if (isBatch) event.count = body.end - body.start < 4 ? 0 : readUint32(body.source, body.start)
+    this.#context.account.messages += event.count
     this.#show(body, 0)
     this.#tell()
     if (position === -1) return
@@ -219,8 +284,8 @@ export class Session implements ConnectionListener {
 
   /** RDY */
   ready(count: number, at: number): void {
+    if (!this.#client.isSure) return this.#holdReady(count, at)
     this.readyCount = count
-    if (!this.#client.isSure) return
     const event = this.#begin('rdy', at)
     event.command = 'RDY'
     event.count = count
@@ -230,7 +295,9 @@ export class Session implements ConnectionListener {
   /** FIN and REQ. @param delay NaN for FIN. */
   settled(command: 'FIN' | 'REQ', source: Buffer, idAt: number, delay: number, at: number): void {
     const position = this.#inFlight.table.find(source, idAt)
-    if (this.isJoining && !this.#joinBy(position, at)) return
+    if (this.isJoining && !this.#joinBy(position, at)) {
+      return this.#holdSettled(command, source, idAt, delay, at)
+    }
     const event = this.#begin(command === 'FIN' ? 'fin' : 'req', at)
     event.command = command
     event.delay = delay
@@ -245,7 +312,9 @@ export class Session implements ConnectionListener {
 
   touched(source: Buffer, idAt: number, at: number): void {
     const position = this.#inFlight.table.find(source, idAt)
-    if (this.isJoining && !this.#joinBy(position, at)) return
+    if (this.isJoining && !this.#joinBy(position, at)) {
+      return this.#holdSettled('TOUCH', source, idAt, Number.NaN, at)
+    }
     const event = this.#begin('touch', at)
     event.command = 'TOUCH'
     this.#identify(source, idAt)
@@ -257,7 +326,12 @@ export class Session implements ConnectionListener {
   /** NOP and CLS. */
   plainCommand(command: 'NOP' | 'CLS', at: number): void {
     if (command === 'CLS') this.#ask(command, '', at)
-    if (!this.#client.isSure) return
+    else if (this.isJoining && this.#awaitsNop) {
+      this.#resync.confirm(at, ({ kind }) => kind === 'heartbeat')
+    }
+    if (!this.#client.isSure) {
+      return this.#resync.hold('client', 'other', at, () => this.plainCommand(command, at))
+    }
     const event = this.#begin(command === 'CLS' ? 'cls' : 'nop', at)
     event.command = command
     if (command === 'NOP') {
@@ -281,7 +355,8 @@ export class Session implements ConnectionListener {
     // Without the client's side a message that is never finished says nothing.
     const isHeld = isSure && this.#client.isSure
     this.#inFlight.deliver(header, idAt, at, body.isTimed, attempts, bytes, isHeld)
-    if (!isSure) return
+    if (!isSure) return this.#holdDelivery(header, frameAt, body, at)
+    this.#context.account.messages += 1
     if (this.topic === '') this.topic = this.channel = UNKNOWN
     const stampAt = frameAt + TIMESTAMP_OFFSET
     const stampNs = readUint32(header, stampAt) * WORD + readUint32(header, stampAt + 4)
@@ -295,7 +370,9 @@ export class Session implements ConnectionListener {
   }
 
   heartbeat(at: number): void {
-    if (!this.#server.isSure) return
+    if (!this.#server.isSure) {
+      return this.#resync.hold('nsqd', 'heartbeat', at, () => this.heartbeat(at))
+    }
     this.#heartbeatAt = at
     this.#begin('heartbeat', at)
     this.#tell()
@@ -303,10 +380,13 @@ export class Session implements ConnectionListener {
 
   /** A response. */
   answered(data: Body, at: number): void {
-    const { isSure } = this.#server
     if (!data.isWhole) return this.#loseAnswer(at)
-    if (this.isJoining) this.joining.answers()
-    if (!this.#layers.takeAnswer(at) && isSure) {
+    if (this.isJoining) {
+      this.joining.answers()
+      if (this.#holdResponse('answered', data, at)) return
+    }
+    this.#hasFailed = false
+    if (!this.#layers.takeAnswer(at)) {
       const event = this.#begin('ok', at)
       this.#describeAnswered(at)
       const isIdentified = event.command === 'IDENTIFY'
@@ -317,14 +397,17 @@ export class Session implements ConnectionListener {
 
   /** An error. */
   refused(data: Body, at: number): void {
-    if (!this.#server.isSure) return
     if (!data.isWhole) return this.#loseAnswer(at)
+    if (this.isJoining && this.#holdResponse('refused', data, at)) return
     const text = Buffer.from(data.source.subarray(data.start, data.end)).toString('utf8')
     const codeEnd = text.includes(' ') ? text.indexOf(' ') : text.length
     const code = text.slice(0, codeEnd)
     const event = this.#begin('error', at)
-    if (isFatalErrorCode(code)) this.#describeAnswered(at)
-    else this.#describeSettled(text)
+    if (isFatalErrorCode(code)) {
+      if (this.#questions.isInDoubt && text.includes('PUB')) this.account.unmatchedErrors += 1
+      this.#hasFailed = true
+      this.#describeAnswered(at)
+    } else this.#describeSettled(text)
     event.reason = code
     event.text = text.slice(codeEnd + 1)
     this.#tell()
@@ -348,8 +431,8 @@ export class Session implements ConnectionListener {
   }
 
   /** It is not known any more where things begin in one direction. @param wasSure false if that was only a guess. */
-  lost(side: 'client' | 'nsqd', wasSure: boolean, at: number): void {
-    this.joining.restart()
+  lost(side: Side, wasSure: boolean, at: number): void {
+    this.#resync.drop(side)
     this.#loseAnswer(at)
     if (side === 'client') this.#inFlight.doubt()
     else if (wasSure) this.#inFlight.keepGuesses()
@@ -362,6 +445,7 @@ export class Session implements ConnectionListener {
   /** Finds messages that have timed out by then. */
   passTime(now: number): void {
     this.#layers.look()
+    if (this.isJoining) this.#resync.passTime(now)
     this.#inFlight.passTime(now)
   }
 
@@ -383,23 +467,77 @@ export class Session implements ConnectionListener {
   /** The client names a message. Returns whether that shows that both sides were guessed right. */
   #joinBy(position: number, at: number): boolean {
     const isProof = position !== -1 && (this.#server.isSure || this.#inFlight.isGuessed(position))
-    if (isProof) this.#join(at)
+    if (isProof) this.#resync.confirm(at, ({ flight }) => flight === position)
     return this.#client.isSure
   }
 
-  #join(at: number): void {
-    this.joining.restart()
-    for (const [side, reader, direction] of [
-      ['client', this.#client, this.fromClient],
-      ['nsqd', this.#server, this.fromNsqd],
-    ] as const) {
-      if (reader.isSure) continue
-      reader.isSure = true
-      const event = this.#begin('resync', at)
-      event.reason = side
-      event.bytes = direction.unreadBytes
-      this.#tell()
+  /** Whether the last thing that nsqd sent is a heartbeat. */
+  get #awaitsNop(): boolean {
+    if (this.#server.isSure) return !Number.isNaN(this.#heartbeatAt)
+    return this.#server.isBetween && this.#resync.backlog.endsWithHeartbeat
+  }
+
+  get #isOwn(): boolean {
+    const { ownClientId } = this.#context.options
+    return ownClientId !== undefined && this.identity?.clientId === ownClientId
+  }
+
+  // Holding has methods of its own, because a closure in a hot method would cost an allocation on every call.
+
+  #holdPublish(
+    command: CommandName,
+    topic: string,
+    delay: number,
+    body: Body,
+    beganAt: number,
+    at: number,
+  ): void {
+    const copy = body.clone(Math.max(LEAST_KEPT_BYTES, this.#context.options.keptBytes))
+    const emit = (): void => this.published(command, topic, delay, copy, beganAt, at)
+    this.#resync.hold('client', 'publish', at, emit, { bodyBytes: copy.end })
+  }
+
+  #holdSubscribe(topic: string, channel: string, at: number): void {
+    this.suspect()
+    this.#resync.hold('client', 'other', at, () => this.subscribes(topic, channel, at))
+  }
+
+  #holdReady(count: number, at: number): void {
+    this.#resync.hold('client', 'other', at, () => this.ready(count, at))
+  }
+
+  #holdSettled(
+    command: 'FIN' | 'REQ' | 'TOUCH',
+    source: Buffer,
+    idAt: number,
+    delay: number,
+    at: number,
+  ): void {
+    const id = Buffer.from(source.subarray(idAt, idAt + MESSAGE_ID_BYTES))
+    this.#resync.hold('client', 'other', at, () => {
+      if (command === 'TOUCH') this.touched(id, 0, at)
+      else this.settled(command, id, 0, delay, at)
+    })
+  }
+
+  #holdDelivery(source: Buffer, frameAt: number, body: Body, at: number): void {
+    const header = Buffer.from(source.subarray(frameAt, frameAt + MESSAGE_FRAME_HEADER_BYTES))
+    const copy = body.clone(Math.max(LEAST_KEPT_BYTES, this.#context.options.keptBytes))
+    const flight = this.#inFlight.table.find(header, MESSAGE_ID_OFFSET)
+    const emit = (): void => this.delivered(header, 0, copy, at)
+    this.#resync.hold('nsqd', 'delivery', at, emit, { bodyBytes: copy.end, flight })
+  }
+
+  /** Returns false if the response is certain and follows no held publish. */
+  #holdResponse(method: 'answered' | 'refused', data: Body, at: number): boolean {
+    const { backlog } = this.#resync
+    if (this.#server.isSure && !backlog.hasPublishes) {
+      backlog.countResponse(this.#client.cursor.offset)
+      return false
     }
+    const copy = data.clone(data.size)
+    this.#resync.hold('nsqd', 'response', at, () => this[method](copy, at), { bodyBytes: copy.end })
+    return true
   }
 
   #begin(kind: EventKind, at: number): NsqEvent {
@@ -482,7 +620,8 @@ export class Session implements ConnectionListener {
     this.#layers.grant(granted, at)
   }
 
-  #encrypted(version: string, text: string, at: number): void {
+  #encrypted(version: string, text: string, at: number, isReadable: boolean): void {
+    if (!isReadable && !this.#isOwn) this.account.onOpaque('tls')
     const event = this.#begin('encrypted', at)
     event.reason = version
     event.text = text
@@ -492,7 +631,13 @@ export class Session implements ConnectionListener {
   #end(at: number, how: StreamEnd): void {
     this.#ends += 1
     if (this.#ends < SIDES) return
+    if (this.isJoining) this.#resync.settle(at)
     this.passTime(at)
+    const isClosed = how === 'fin' || how === 'rst'
+    if (!this.#isOwn) {
+      this.fromClient.addTo(this.account, isClosed)
+      this.fromNsqd.addTo(this.account, isClosed)
+    }
     const event = this.#begin('close', at)
     event.reason = how
     event.count = this.inFlight

@@ -43,6 +43,10 @@ export function bodyOf(command: CommandName, messages: readonly RecordedMessage[
   ])
 }
 
+export function bytesIn(messages: readonly RecordedMessage[]): number {
+  return messages.reduce((sum, { body }) => sum + body.length, 0)
+}
+
 function isBatch(command: CommandName): boolean {
   return command === 'MPUB' || command === 'MPUB_EXT'
 }

@@ -1,20 +1,25 @@
 import { stringifyJson } from '@tsq/daemon/json'
 
+import { safeJson } from '../show/safe-text.ts'
 import { messagesIn } from './messages.ts'
 import type { Answered } from '../replay/source/ordered.ts'
 
-const decoder = new TextDecoder('utf-8', { fatal: true })
+/** A byte order mark is part of the body. */
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** A publish as a line of JSON. Bodies that are no text are base64. */
 export function publishLine({ publish, code }: Answered): string {
   const { at, connection, topic, command, delayMs, body } = publish
   const messages = messagesIn(publish)
-  return stringifyJson({
+  const { isHttp = false, aliases = [] } = connection.server ?? {}
+  const json = stringifyJson({
     // A number of JSON doesn't keep as many digits.
     t: `${at}000`,
     conn: connection.number,
     client: connection.client,
     nsqd: connection.nsqd,
+    nsqd_aliases: aliases.length > 0 ? aliases : undefined,
+    http: isHttp || undefined,
     client_id: connection.clientId,
     topic,
     cmd: command,
@@ -24,6 +29,7 @@ export function publishLine({ publish, code }: Answered): string {
     // A batch that is none, which nsqd refused.
     raw: messages === undefined ? body.toString('base64') : undefined,
   })
+  return safeJson(json)
 }
 
 function shown(body: Uint8Array): { readonly body: string } | { readonly base64: string } {

@@ -1,41 +1,59 @@
 // Reads the lines that `tsq recording cat` prints, perhaps changed by other programs since.
 
-import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
-
 import { parseJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
 import { PUBLISHING } from './format/format.ts'
 import { bodyOf, type RecordedMessage } from './messages.ts'
-import { type Recorded, type Records, recordsOf } from './format/recorded.ts'
+import { type Recorded, type RecordedServer, type Records, recordsOf } from './format/recorded.ts'
 
-const LINES_AT_ONCE = 256
+const LF = 0x0a
+/** Enough for the largest publish in base64. */
+const MAX_LINE_BYTES = 128 << 20
+const BASE64 = /^[\w+/-]*={0,2}$/
+/** It drops a byte order mark, which editors on Windows write. */
+const decoder = new TextDecoder('utf-8', { fatal: true })
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Whether a file that begins so has lines of JSON. */
+/** Whether a file with this start has lines of JSON. */
 export function isLines(start: Buffer): boolean {
-  return start[0] === 0x7b
+  return /^\s*\{/.test(start.toString())
 }
 
-/** @throws {Error} which names the line that can't be read */
-export async function* readLines(stream: Readable): AsyncGenerator<Records> {
-  let records: Recorded[] = []
+/**
+ * Yields the complete lines of each piece at once, so that a quiet pipe delays none.
+ *
+ * @throws {Error} which names the invalid line
+ */
+export async function* readLines(pieces: AsyncIterable<Buffer>): AsyncGenerator<Records> {
   let number = 0
-  for await (const line of createInterface({ input: stream, crlfDelay: Infinity })) {
+  let begun: Buffer[] = []
+  let begunBytes = 0
+  const parse = (end: Buffer): Recorded[] => {
     number += 1
-    if (line === '') continue
     try {
-      records.push(...recordsIn(parseJson(line) as Fields, number))
+      const line = decoder.decode(begun.length === 0 ? end : Buffer.concat([...begun, end]))
+      begun = []
+      begunBytes = 0
+      return line.trim() === '' ? [] : recordsIn((parseJson(line) ?? {}) as Fields, number)
     } catch (error) {
       throw new Error(`line ${number}: ${(error as Error).message}`, { cause: error })
     }
-    if (number % LINES_AT_ONCE > 0) continue
-    yield recordsOf(records)
-    records = []
   }
-  yield recordsOf(records)
+  for await (const piece of pieces) {
+    const records: Recorded[] = []
+    let from = 0
+    for (let end = piece.indexOf(LF); end !== -1; end = piece.indexOf(LF, from)) {
+      records.push(...parse(piece.subarray(from, end)))
+      from = end + 1
+    }
+    if (from < piece.length) begun.push(piece.subarray(from))
+    begunBytes += piece.length - from
+    if (begunBytes > MAX_LINE_BYTES) throw new Error(`line ${number + 1}: longer than 128 MiB`)
+    yield recordsOf(records)
+  }
+  yield recordsOf(parse(Buffer.alloc(0)))
 }
 
 function recordsIn(fields: Fields, sequence: number): Recorded[] {
@@ -49,15 +67,20 @@ function recordsIn(fields: Fields, sequence: number): Recorded[] {
   // Microseconds will do, which a double can hold.
   const at = typeof t === 'string' && /^\d{4,}$/.test(t) ? Number(t.slice(0, -3)) : Number.NaN
   if (topic === '') throw new Error('"topic" is missing')
-  if (Number.isNaN(at)) throw new Error('"t" must be nanoseconds since 1970, in quotes')
+  if (Number.isNaN(at)) throw new Error('"t" must be a string of nanoseconds since 1970')
   if (command === undefined) throw new Error(`"cmd" must be one of ${PUBLISHING.join(', ')}`)
   if (!Number.isInteger(number)) throw new Error('"conn" must be a number')
+  const isDelay = typeof delayMs === 'number' && Number.isInteger(delayMs) && delayMs >= 0
+  if (!isDelay && (delayMs ?? undefined) !== undefined) {
+    throw new Error('"defer_ms" must be a whole number of milliseconds')
+  }
   const isWhole = typeof raw !== 'string'
   const connection = {
     number: number as number,
     client: textOf('client'),
     nsqd: textOf('nsqd'),
     clientId: textOf('client_id'),
+    server: serverIn(fields),
   }
   const publish: Recorded = {
     kind: 'publish',
@@ -65,7 +88,7 @@ function recordsIn(fields: Fields, sequence: number): Recorded[] {
     at,
     connection,
     topic,
-    delayMs: typeof delayMs === 'number' ? delayMs : undefined,
+    delayMs: isDelay ? delayMs : undefined,
     command,
     body: isWhole ? bodyFrom(command, messages) : Buffer.from(raw, 'base64'),
   }
@@ -73,18 +96,34 @@ function recordsIn(fields: Fields, sequence: number): Recorded[] {
   return [publish, { kind: 'outcome', sequence, count: 1, code: answer === 'OK' ? '' : answer }]
 }
 
+/** Undefined for a line that does not say more than an older recording would. */
+function serverIn({ http, nsqd_aliases: given }: Fields): RecordedServer | undefined {
+  const aliases = Array.isArray(given) ? given.map(String) : []
+  if (http !== true && aliases.length === 0) return undefined
+  return { isHttp: http === true, aliases, hosts: [] }
+}
+
 function bodyFrom(command: CommandName, messages: unknown): Buffer {
   if (!Array.isArray(messages) || messages.length === 0) throw new Error('"messages" is missing')
-  return bodyOf(command, messages.map(messageFrom))
+  const parsed = messages.map(messageFrom)
+  if (parsed.length > 1 && !command.startsWith('MPUB')) {
+    throw new Error(`${command} takes one message; set "cmd" to MPUB, or write a line for each`)
+  }
+  if (!command.endsWith('_EXT') && parsed.some(({ headers }) => headers !== undefined)) {
+    throw new Error(`${command} takes no headers; set "cmd" to PUB_EXT or MPUB_EXT`)
+  }
+  return bodyOf(command, parsed)
 }
 
 function messageFrom(given: unknown): RecordedMessage {
   const { body, base64, headers } = (given ?? {}) as Fields
   if (typeof body !== 'string' && typeof base64 !== 'string') {
-    throw new Error('each message needs "body" or "base64", a text')
+    throw new Error('each message needs a string "body" or "base64"')
   }
+  if (typeof body !== 'string' && !BASE64.test(base64 as string))
+    throw new Error('invalid "base64"')
   return {
     body: typeof body === 'string' ? Buffer.from(body) : Buffer.from(base64 as string, 'base64'),
-    headers: headers as RecordedMessage['headers'],
+    headers: (headers ?? undefined) as RecordedMessage['headers'],
   }
 }

@@ -1,111 +1,180 @@
-// Hot: every event of a capture comes by here.
+// Hot: every event of a capture passes through here.
 
+import type { CaptureAccount } from '../account.ts'
 import type { Filter } from '../filter/filter.ts'
 import type { CommandName } from '../nsq/command-names.ts'
 import type { NsqEvent } from '../nsq/event.ts'
 import { MASK, redact } from '../show/shown-body.ts'
 import { addressOf } from '../tcp/address.ts'
 import { BlockWriter } from './format/block-writer.ts'
+import type { RecordedConnection } from './format/recorded.ts'
 import { bodyOf, messagesIn } from './messages.ts'
+import { isOwnHost } from './this-machine.ts'
 
-export interface RecordedCounts {
-  /** Publishes: a batch is one. */
-  readonly publishes: number
-  readonly messages: number
-  readonly bytes: number
-  readonly refused: number
-  /** Left out, since the capture lacks bytes of them. */
-  readonly incomplete: number
+/** How much of a body the decoder must keep. nsqd's own limit is 5 MiB by default. */
+export const LONGEST_BODY_BYTES = 64 << 20
+/** The outcome of a publish that nsqd never read, because it closed the connection after an earlier error. */
+const NOT_READ = 'CONNECTION_CLOSED'
+
+/** Under a size limit: the most that a record takes besides its contents, with a block header and gzip's framing. */
+const RECORD_BYTES = 120
+const OUTCOME_BYTES = 18
+/** Room is kept for this many outstanding responses. */
+const MAX_RESERVED_OUTCOMES = 10_000
+/** With more room than this, a connection's description certainly fits. */
+const PLENTY_BYTES = 1 << 20
+
+export interface RecorderOptions {
+  readonly filter?: Filter | undefined
+  /** Fields of JSON bodies to mask, such as `customer.name`. */
+  readonly redacted?: readonly string[]
+  /** The external addresses of the machine that captures, if it is this one. */
+  readonly hosts?: readonly string[] | undefined
+  readonly limit?: SizeLimit | undefined
 }
 
-/** Takes the publishes out of what happens, with what nsqd answered. */
+export interface SizeLimit {
+  /** How many more bytes of blocks may be written. */
+  readonly room: () => number
+  /** Called for the first publish that does not fit. No later one is recorded. */
+  readonly onReached: () => void
+}
+
+export interface RecordedCounts {
+  /** A batch counts as one. */
+  publishes: number
+  messages: number
+  bytes: number
+  refused: number
+  /** Recorded publishes whose response was not captured. */
+  unanswered: number
+  /** Publishes that were not recorded: bytes are missing, or the filter rejected them. */
+  incomplete: number
+  filtered: number
+}
+
+/** Writes the publishes among the events, with nsqd's responses. */
 export class Recorder {
+  readonly counts: RecordedCounts = {
+    publishes: 0,
+    messages: 0,
+    bytes: 0,
+    refused: 0,
+    unanswered: 0,
+    incomplete: 0,
+    filtered: 0,
+  }
+  /** Whether the size limit was reached. */
+  isFull = false
   readonly #blocks: BlockWriter
-  readonly #filter: Filter | undefined
+  readonly #options: RecorderOptions
   readonly #redacted: readonly string[]
   #event!: NsqEvent
-  #publishes = 0
-  #messages = 0
-  #bytes = 0
-  #refused = 0
-  #incomplete = 0
   #lastAt = 0
 
-  /**
-   * @param onBlock gets blocks that are borrowed for the call
-   * @param redacted fields of JSON bodies that nobody may see, such as `customer.name`
-   */
-  constructor(onBlock: (block: Buffer) => void, filter?: Filter, redacted: readonly string[] = []) {
+  /** @param onBlock gets blocks that are borrowed for the call */
+  constructor(onBlock: (block: Buffer) => void, options: RecorderOptions = {}) {
     this.#blocks = new BlockWriter(onBlock, () => this.#describeConnection())
-    this.#filter = filter
-    this.#redacted = redacted
-  }
-
-  get counts(): RecordedCounts {
-    return {
-      publishes: this.#publishes,
-      messages: this.#messages,
-      bytes: this.#bytes,
-      refused: this.#refused,
-      incomplete: this.#incomplete,
-    }
+    this.#options = options
+    this.#redacted = options.redacted ?? []
   }
 
   readonly event = (event: NsqEvent): void => {
-    this.#lastAt = event.at
-    if (event.kind === 'pub') this.#publish(event)
-    else if (event.tag > 0 && event.kind === 'ok') this.#blocks.outcome(event.tag, event.at, '')
-    else if (event.tag > 0 && event.kind === 'error') {
-      this.#refused += 1
-      this.#blocks.outcome(event.tag, event.at, event.reason)
-    } else if (event.kind === 'hole') {
-      this.#blocks.note(
-        event.at,
-        `${event.bytes} bytes are missing in connection ${event.session.connection.number}`,
-      )
+    const { kind, tag, at } = event
+    this.#lastAt = at
+    if (kind === 'pub') this.#publish(event)
+    else if (kind === 'ok') this.#outcome(tag, '')
+    else if (kind === 'error') this.#outcome(tag, event.reason)
+    else if (kind === 'hole') {
+      this.note(`${event.bytes} bytes are missing in connection ${event.session.connection.number}`)
+    } else if (kind === 'close' && (event.reason === 'fin' || event.reason === 'rst')) {
+      for (const unread of event.session.takeUnreadTags()) this.#outcome(unread, NOT_READ)
     }
   }
 
-  /** Writes down what whoever reads the recording should know. */
+  /** Writes a loss into the recording, for whoever reads it. */
   note(text: string): void {
-    this.#blocks.note(this.#lastAt, text)
+    if (this.#fits(Buffer.byteLength(text))) this.#blocks.note(this.#lastAt, text)
   }
 
-  /** Time has passed up to here, in microseconds since 1970, though perhaps nothing happened. */
+  /** Flushes what is a second old. @param at the capture's time, in microseconds since 1970 */
   tick(at: number): void {
     this.#blocks.tick(at)
   }
 
-  /** Nothing more comes. */
+  /** Adds to the account what was decoded but cannot be replayed as it happened. Call it after the capture. */
+  addProblemsTo(account: CaptureAccount): void {
+    const problems: readonly (readonly [count: number, text: string])[] = [
+      [this.counts.incomplete, 'publishes not recorded because bytes of them are missing'],
+      [
+        account.unmatchedErrors,
+        'errors that cannot be matched to their publish, so a refused one may be recorded as accepted',
+      ],
+      [
+        account.channelPublishes,
+        "HTTP publishes with channel=, which tsq's nsqd delivers to one channel and a replay to all",
+      ],
+    ]
+    for (const [count, text] of problems) if (count > 0) account.addProblem(`${text}: ${count}`)
+  }
+
+  /** Writes the last block. */
   end(): void {
-    if (this.#incomplete > 0) {
-      this.note(`${this.#incomplete} publishes are left out: bytes of them are missing`)
-    }
     this.#blocks.finish()
   }
 
   #publish(event: NsqEvent): void {
+    const { counts } = this
+    const { topic, delay, command, beganAt } = event
     this.#blocks.tick(event.at)
-    if (this.#filter !== undefined && !this.#filter.accepts(event)) return
-    if (!event.isWhole || event.end - event.start !== event.bytes) {
-      this.#incomplete += 1
+    if (command === '' || this.isFull) return
+    if (this.#options.filter?.accepts(event) === false) {
+      counts.filtered += 1
       return
     }
-    this.#publishes += 1
-    this.#messages += event.count
-    this.#bytes += event.bytes
-    event.tag = this.#publishes
-    this.#event = event
-    const { number } = event.session.connection
-    const { topic, delay, command } = event
-    if (command === '') return
-    const { tag, beganAt, source, start, end } = event
-    if (this.#redacted.length === 0) {
-      this.#blocks.publish(tag, beganAt, number, topic, delay, command, source, start, end)
-    } else {
-      const body = this.#redact(command, event.body)
-      this.#blocks.publish(tag, beganAt, number, topic, delay, command, body)
+    if (!event.isWhole || event.end - event.start !== event.bytes) {
+      counts.incomplete += 1
+      return
     }
+    this.#event = event
+    const masked = this.#redacted.length === 0 ? undefined : this.#redact(command, event.body)
+    if (this.#options.limit !== undefined && !this.#admits(masked?.length ?? event.bytes)) return
+    counts.publishes += 1
+    counts.unanswered += 1
+    counts.messages += event.count
+    counts.bytes += event.bytes
+    event.tag = counts.publishes
+    const { number } = event.session.connection
+    const { tag, source, start, end } = event
+    if (masked !== undefined)
+      this.#blocks.publish(tag, beganAt, number, topic, delay, command, masked)
+    else this.#blocks.publish(tag, beganAt, number, topic, delay, command, source, start, end)
+  }
+
+  #outcome(tag: number, code: string): void {
+    if (tag === 0 || !this.#fits(code.length)) return
+    this.counts.unanswered -= 1
+    if (code !== '') this.counts.refused += 1
+    this.#blocks.outcome(tag, this.#lastAt, code)
+  }
+
+  /** Whether the current publish fits under the size limit, with the responses that are still to come. */
+  #admits(bodyBytes: number): boolean {
+    const reserved = Math.min(this.counts.unanswered, MAX_RESERVED_OUTCOMES) * OUTCOME_BYTES
+    const bytes = bodyBytes + this.#event.topic.length + reserved + 2 * RECORD_BYTES
+    if (this.#fits(bytes + PLENTY_BYTES)) return true
+    if (this.#fits(bytes + Buffer.byteLength(JSON.stringify(this.#describeConnection()))))
+      return true
+    this.isFull = true
+    this.#options.limit!.onReached()
+    return false
+  }
+
+  #fits(bytes: number): boolean {
+    const { limit } = this.#options
+    if (limit === undefined) return true
+    // gzip makes random data up to a thousandth larger.
+    return (this.#blocks.pendingBytes + bytes) * 1.001 + RECORD_BYTES <= limit.room()
   }
 
   #redact(command: CommandName, body: Uint8Array): Buffer {
@@ -118,8 +187,17 @@ export class Recorder {
     return bodyOf(command, masked)
   }
 
-  #describeConnection(): string {
-    const { connection, identity } = this.#event.session
-    return `${addressOf(connection.client)}\n${addressOf(connection.nsqd)}\n${identity?.clientId ?? ''}`
+  #describeConnection(): Omit<RecordedConnection, 'number'> {
+    const { connection, identity, isHttp } = this.#event.session
+    const { client, nsqd, nsqdAliases = [] } = connection
+    const { hosts = [] } = this.#options
+    const isHere = [nsqd, ...nsqdAliases].some(({ host }) => isOwnHost(host, hosts))
+    const aliases = nsqdAliases.map(addressOf).filter((alias) => alias !== addressOf(nsqd))
+    return {
+      client: addressOf(client),
+      nsqd: addressOf(nsqd),
+      clientId: identity?.clientId ?? '',
+      server: { isHttp, aliases, hosts: isHere ? hosts : [] },
+    }
   }
 }

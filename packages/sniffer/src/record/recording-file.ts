@@ -1,4 +1,4 @@
-import { closeSync, existsSync, openSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, openSync, rmSync, writeSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
 import { strftime } from '@tsq/daemon'
@@ -23,6 +23,9 @@ export class RecordingFile {
   readonly paths: string[] = []
   /** Why nothing is written any more. */
   failure: Error | undefined
+  /** The size of all its files, and of the header that each begins with. */
+  totalBytes = 0
+  headerBytes = 0
   readonly #options: RecordingFileOptions
   #file: number | undefined
   #bytes = 0
@@ -59,6 +62,12 @@ export class RecordingFile {
     this.#file = undefined
   }
 
+  /** After a failure, so that the command can be repeated with the same name. */
+  removeIfEmpty(): void {
+    this.close()
+    if (this.totalBytes === this.headerBytes) rmSync(this.paths[0]!, { force: true })
+  }
+
   #open(): void {
     this.close()
     const { path, source, filter, redacted = [] } = this.#options
@@ -77,6 +86,7 @@ export class RecordingFile {
       ...(redacted.length === 0 ? {} : { redacted }),
     }
     this.#append(encodeFileHeader(header))
+    this.headerBytes = this.#bytes
   }
 
   /** The same name may have been given before, such as yesterday. */
@@ -92,6 +102,7 @@ export class RecordingFile {
     const written = this.#options.path.endsWith('.gz') ? gzipSync(bytes) : bytes
     for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
     this.#bytes += written.length
+    this.totalBytes += written.length
   }
 }
 

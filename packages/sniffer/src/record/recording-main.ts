@@ -6,7 +6,6 @@ import {
   defineVerb,
   type Invocation,
   print,
-  printJson,
   repeated,
   UsageError,
   tableLines,
@@ -14,28 +13,25 @@ import {
 
 import { sniffOptions } from '../command/options.ts'
 import { Printer } from '../command/printer.ts'
-import { messagesIn } from './messages.ts'
-import { openSource } from '../replay/source/open-source.ts'
-import type { PublishFilter } from '../filter/publish-filter.ts'
-import { inOrder, type Publishes, together } from '../replay/source/ordered.ts'
+import { decodingOptions } from '../pipeline/options.ts'
+import { replayOptions } from '../replay/options.ts'
+import type { Publishes } from '../replay/source/ordered.ts'
+import { Source } from '../replay/source/source.ts'
+import { safe, safeJson, safely, withSafeErrors } from '../show/safe-text.ts'
 import { counted, duration, size, whole } from '../show/units.ts'
 import { BlockWriter } from './format/block-writer.ts'
-import { publishPorts, recordOptions } from './options.ts'
+import type { RecordedConnection } from './format/recorded.ts'
+import { messagesIn } from './messages.ts'
 import { publishLine } from './publish-line.ts'
-import type { Damage, Recorded, RecordedConnection, RecordedPublish } from './format/recorded.ts'
 import { RecordingFile } from './recording-file.ts'
-import { replayOptions } from '../replay/options.ts'
-
-const PROGRAM = 'tsq recording'
-const SHOWN_NOTES = 20
 
 const options = defineOptions({
   output: textOption({ flag: 'output', default: '', doc: 'path of the new recording (required)' }),
   skipMs: durationOption({ flag: 'skip', default: 0, doc: 'time to omit from the beginning' }),
   lengthMs: durationOption({ flag: 'for', default: 0, doc: 'time to keep; 0 for all' }),
   filter: { ...replayOptions.filter, group: 'General' },
-  ports: recordOptions.ports,
   json: sniffOptions.json,
+  ...decodingOptions,
 })
 const args = {
   file: repeated(
@@ -50,9 +46,15 @@ const reading = {
 } as const
 type Input = Invocation<typeof options, typeof args>
 
-export const recordingInfo = defineVerb({ ...reading, run: (input) => info(input, false) })
+export const recordingInfo = defineVerb({
+  ...reading,
+  run: withSource((...given) => info(...given, false)),
+})
 
-export const recordingVerify = defineVerb({ ...reading, run: (input) => info(input, true) })
+export const recordingVerify = defineVerb({
+  ...reading,
+  run: withSource((...given) => info(...given, true)),
+})
 
 export const recordingCat = defineVerb({
   ...reading,
@@ -60,7 +62,7 @@ export const recordingCat = defineVerb({
   notes: [
     'The output, edited or not, is accepted wherever a recording is: `tsq recording cat a.tsqrec | jq -c … | tsq replay --to=127.0.0.1:4150 -`.',
   ],
-  run: (input) => cat(open(input).publishes),
+  run: withSource(cat),
 })
 
 export const recordingCut = defineVerb({
@@ -68,7 +70,7 @@ export const recordingCut = defineVerb({
   args,
   ignored: ['json'],
   examples: ['monday.tsqrec --skip=1h --for=10m --output=part.tsqrec'],
-  run: (input) => cut(open(input).publishes, input.args.file, input.options),
+  run: withSource(cut),
 })
 
 export const recordingMerge = {
@@ -76,26 +78,31 @@ export const recordingMerge = {
   examples: ['a.tsqrec b.tsqrec --output=both.tsqrec'],
 }
 
-/** The lists fill up while the publishes are read. */
-function open(input: Input): { publishes: Publishes; damages: Damage[]; notes: string[] } {
-  const damages: Damage[] = []
-  const notes: string[] = []
-  const onOther = (record: Exclude<Recorded, RecordedPublish>): void => {
-    if (record.kind === 'note' && notes.length < SHOWN_NOTES) notes.push(record.text)
-    if (record.kind !== 'damage') return
-    damages.push(record)
-    const what = record.isTail ? 'the end is cut off' : 'damaged'
-    input.warn(`from byte ${record.offset}, ${record.bytes} bytes: ${what}`)
-  }
-  const sources = input.args.file.map((path, source) =>
-    inOrder(openSource(path, publishPorts(input.options)), { source, onOther }),
-  )
-  return { publishes: chosen(together(sources), input.options.filter?.accepts), damages, notes }
-}
+type Action = (publishes: Publishes, source: Source, input: Input) => Promise<boolean | void>
 
-async function* chosen(publishes: Publishes, accepts: PublishFilter | undefined): Publishes {
-  if (accepts === undefined) yield* publishes
-  else for await (const run of publishes) yield run.filter(accepts)
+/** Runs an action on the publishes that the filter accepts, and then reports what the input lacks. */
+function withSource(action: Action): (input: Input) => Promise<boolean> {
+  return (input) =>
+    withSafeErrors(async () => {
+      const { options: values, args: words } = input
+      const warn = safely(input.warn)
+      await using source = new Source({ command: 'tsq recording cat', values, warn })
+      let read = 0
+      let accepted = 0
+      async function* chosen(): Publishes {
+        for await (const all of source.read(words.file)) {
+          const run = values.filter === undefined ? all : all.filter(values.filter.accepts)
+          read += all.length
+          accepted += run.length
+          yield run
+        }
+      }
+      const result = await action(chosen(), source, input)
+      if (read === 0) warn(`no messages: ${source.whyEmpty()}`)
+      else if (accepted === 0) warn('no messages: no publish matches --filter')
+      // An action with a result has printed the notes itself.
+      return (await source.report({ withNotes: result === undefined })) && result !== false
+    })
 }
 
 async function cat(publishes: Publishes): Promise<void> {
@@ -116,8 +123,13 @@ interface Sums {
   refused: number
 }
 
-async function info(input: Input, isVerify: boolean): Promise<boolean> {
-  const { publishes, damages, notes } = open(input)
+async function info(
+  publishes: Publishes,
+  source: Source,
+  input: Input,
+  isVerify: boolean,
+): Promise<boolean> {
+  const { damages, notes } = source
   const topics = new Map<string, Sums>()
   const connections = new Set<number>()
   let first = Number.NaN
@@ -138,7 +150,7 @@ async function info(input: Input, isVerify: boolean): Promise<boolean> {
     }
   }
   const columns = [
-    { name: 'topic', of: ({ topic }: Sums) => topic, isText: true },
+    { name: 'topic', of: ({ topic }: Sums) => safe(topic), isText: true },
     { name: 'messages', of: ({ messages }: Sums) => whole(messages) },
     { name: 'size', of: ({ bytes }: Sums) => size(bytes) },
     { name: 'refused', of: ({ refused }: Sums) => whole(refused) },
@@ -151,35 +163,24 @@ async function info(input: Input, isVerify: boolean): Promise<boolean> {
   const text = `${counted(all, 'message')} on ${counted(connections.size, 'connection')}: ${span}`
   const durationMs = (last - first) / 1_000 || 0
   const totals = { messages: all, connections: connections.size, start, durationMs }
-  if (input.options.json) printJson({ ...totals, topics: rows, notes, damages })
-  else print(...table, text, ...notes.map((note) => `note: ${note}`))
-  return !isVerify || damages.length === 0
-}
-
-interface CutValues {
-  readonly output: string
-  readonly skipMs: number
-  readonly lengthMs: number
+  const result = { ...totals, topics: rows, notes, damages }
+  if (input.options.json) print(safeJson(JSON.stringify(result, undefined, 2)))
+  else print(...table, text, ...notes.map((note) => `note: ${safe(note)}`))
+  return !isVerify || !source.isDamaged
 }
 
 /** Writes a part of one recording, or several together. */
-async function cut(
-  publishes: Publishes,
-  words: readonly string[],
-  { output, skipMs, lengthMs }: CutValues,
-): Promise<void> {
+async function cut(publishes: Publishes, source: Source, input: Input): Promise<void> {
+  const { output, skipMs, lengthMs } = input.options
   if (output === '') throw new UsageError('--output is required')
   const file = new RecordingFile({
     path: output,
-    source: words.join(' '),
+    source: input.args.file.join(' '),
     maxBytes: 0,
     maxAgeMs: 0,
   })
   let connection!: RecordedConnection
-  const blocks = new BlockWriter(
-    file.write,
-    () => `${connection.client}\n${connection.nsqd}\n${connection.clientId}`,
-  )
+  const blocks = new BlockWriter(file.write, () => connection)
   let firstAt = Number.NaN
   let sequence = 0
   try {
@@ -196,9 +197,18 @@ async function cut(
         if (code !== undefined) blocks.outcome(sequence, at, code)
       }
     }
+    // A copy of an incomplete recording is incomplete too.
+    for (const note of source.losses) blocks.note(firstAt || 0, note)
     blocks.finish()
+  } catch (error) {
+    file.removeIfEmpty()
+    throw error
   } finally {
     file.close()
   }
-  process.stderr.write(`${PROGRAM}: ${whole(sequence)} of the publishes are in ${output}\n`)
+  input.warn(
+    safe(`wrote ${whole(sequence)} ${sequence === 1 ? 'publish' : 'publishes'} to ${output}`),
+  )
+  if (sequence === 0 && !Number.isNaN(firstAt))
+    input.warn('no messages: none is within --skip and --for')
 }

@@ -34,6 +34,11 @@ export class Account {
   readonly lateness = new Durations()
   /** By the code of nsqd's answer, or of the error that kept it from being sent. */
   readonly refusals = new Map<string, number>()
+  /** The text of the first error with each of these codes. */
+  readonly refusalTexts = new Map<string, string>()
+  /** Among those left out: publishes with an invalid body, and those whose nsqd no `--to` is mapped to. */
+  malformed = 0
+  withoutTarget = 0
   /** Publishes that the recording has, and those that were not wanted. */
   recorded = 0
   leftOut = 0
@@ -68,7 +73,8 @@ export class Account {
     return tally
   }
 
-  refuse(tally: Tally, code: string): void {
+  refuse(tally: Tally, code: string, text: string): void {
+    if (!this.refusalTexts.has(code)) this.refusalTexts.set(code, text)
     tally.refused += 1
     this.refusals.set(code, (this.refusals.get(code) ?? 0) + 1)
   }

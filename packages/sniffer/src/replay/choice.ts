@@ -1,9 +1,8 @@
 // Which of the recorded publishes are played, and to which topic.
 
 import type { Answer, ReplayValues } from './options.ts'
+import { shareOf } from './sampling.ts'
 import type { Answered } from './source/ordered.ts'
-
-const WORD = 2 ** 32
 
 export function chooser(values: ReplayValues): (answered: Answered) => string | undefined {
   const names = new Map(values.renamed.map((text) => text.split('=', 2) as [string, string]))
@@ -17,7 +16,9 @@ export function chooser(values: ReplayValues): (answered: Answered) => string | 
     return everyName?.replace('*', () => topic) ?? topic
   }
   // What the command line gave is slow to look into for every publish.
-  const { skipMs, lengthMs, included, topics, excluded, sample, filter } = values
+  const { skipMs, lengthMs, included, topics, excluded, filter } = values
+  // With a key, each message is sampled instead of each publish.
+  const sample = values.sampleKey === '' ? values.sample : 1
   const includesOk = included.includes('ok')
   let firstAt = Number.NaN
   return (answered) => {
@@ -48,14 +49,8 @@ function answerOf(code: string | undefined): Answer {
 export function parseRename(rule: string): (topic: string) => string | undefined {
   const [, , expression, replacement] = /^s([^\w\s])(.+)\1(.+)\1$/.exec(rule) ?? []
   if (expression === undefined || replacement === undefined) {
-    throw new Error(`${rule} must be like s/^(.*)$/replay_$1/`)
+    throw new Error(`${rule} must have the form s/^(.*)$/replay_$1/`)
   }
   const pattern = new RegExp(expression)
   return (topic) => (pattern.test(topic) ? topic.replace(pattern, replacement) : undefined)
-}
-
-/** From 0 to 1, the same for each sequence number every time. */
-function shareOf(sequence: number): number {
-  const mixed = Math.imul(sequence ^ (sequence >>> 15), 0x85eb_ca6b)
-  return (Math.imul(mixed ^ (mixed >>> 13), 0xc2b2_ae35) >>> 0) / WORD
 }

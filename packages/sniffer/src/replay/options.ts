@@ -15,10 +15,10 @@ import {
 } from '@tsq/daemon'
 import { isValidName, parseCount, parseDuration, parseSize } from '@tsq/protocol'
 
-import { sniffOptions } from '../command/options.ts'
 import { compilePublishFilter, type PublishFilter } from '../filter/publish-filter.ts'
-import { recordOptions } from '../record/options.ts'
+import { captureOptions } from '../pipeline/options.ts'
 import { parseRename } from './choice.ts'
+import { keyReaderFor, SAMPLE_KEYS } from './sampling.ts'
 import { parseTarget } from './target/targets.ts'
 
 export interface Rate {
@@ -27,9 +27,8 @@ export interface Rate {
 }
 
 const NO_LIMIT: Rate = { publishes: Infinity, bytes: Infinity }
-const WHAT = 'What is played'
-const TIME = 'Time'
-const LIVE = 'With --live'
+const WHAT = 'Selection and changes'
+const TIME = 'Timing'
 
 /** Which answers of nsqd a publish may have had to be played. */
 export type Answer = 'ok' | 'unknown' | 'refused'
@@ -80,44 +79,44 @@ function pattern(flag: string, doc: string) {
 export const replayOptions = defineOptions({
   targets: addressList({
     flag: 'to',
-    doc: 'an nsqd to publish to, host:port; repeat it for more. 10.0.0.1:4150=127.0.0.1:4150 publishes to the second what the first one got',
+    doc: 'nsqd to publish to, host:port. With recorded=target, such as 10.0.0.1:4150=127.0.0.1:4150, it gets only the traffic of that recorded nsqd',
     check: (given) => given.map(problemOfTarget).find((problem) => problem !== undefined),
   }),
   lookupdHttpAddresses: addressList({
     flag: 'lookupd-http-address',
-    doc: 'an nsqlookupd whose nsqds get it, dealt by connection, host:port',
+    doc: 'nsqlookupd whose nsqds are the targets, host:port; connections are split among them',
   }),
   dealt: choice({
     flag: 'targets',
     choices: ['mirror', 'split'],
     default: 'mirror',
-    doc: 'with several: publish everything to each, or deal it to them by connection',
+    doc: 'with several targets, publish everything to each, or split the connections among them',
   }),
   isSameCluster: boolean({
     flag: 'same-cluster',
     default: false,
-    doc: 'publish to an nsqd that the recording comes from, too',
+    doc: 'allow publishing to an nsqd that the traffic was recorded from',
   }),
   isLive: boolean({
     flag: 'live',
     default: false,
-    doc: 'play no recording, but what is published now: record and replay in one, three seconds later',
+    doc: 'capture publishes now and replay them three seconds later, without a recording',
   }),
   state: text({
     flag: 'state',
     default: '',
-    doc: 'a file that remembers what the targets have. The same command goes on from there after an interruption',
+    doc: 'file that tracks acknowledged publishes, so that the same command resumes after an interruption',
   }),
   isDryRun: boolean({
     flag: 'dry-run',
     default: false,
-    doc: 'publish nothing; say what would be published, and how long it would take',
+    doc: 'print what would be published and how long it would take, without publishing',
   }),
   maxConnections: custom<number>({
     flag: 'connections',
     default: 100,
     typeName: 'int',
-    doc: 'most connections to each target; keep for one for each that was recorded. What was published on one connection stays in order',
+    doc: 'maximum number of connections per target, or keep for one per recorded connection. Publishes of one connection stay in order',
     parse: (given) => {
       const count = given === 'keep' ? Infinity : Number(given)
       if (count === Infinity || (Number.isInteger(count) && count > 0)) return count
@@ -130,14 +129,14 @@ export const replayOptions = defineOptions({
     flag: 'give-up-after',
     default: 60_000,
     min: 1,
-    doc: 'how long to try again while a target is away',
+    doc: 'how long to retry while a target is down, or to wait for a stalled --middleware',
   }),
   speed: custom<number>({
     flag: 'speed',
     default: 1,
     typeName: 'factor',
     group: TIME,
-    doc: 'how many times as fast as recorded; max for as fast as the targets answer',
+    doc: 'speed relative to the recording, or max for as fast as the targets respond',
     parse: (given) => {
       const speed = given === 'max' ? Infinity : Number(given)
       if (speed > 0) return speed
@@ -157,7 +156,7 @@ export const replayOptions = defineOptions({
     default: NO_LIMIT,
     typeName: 'rate',
     group: TIME,
-    doc: 'publish no more a second than this, such as 500 or 10MB. The rest waits',
+    doc: 'maximum publishes or bytes per second, such as 500 or 10MB; the rest is delayed',
     parse: (given) => {
       const plain = given.replace(/\/s$/, '')
       const publishes = parseCount(plain) ?? 0
@@ -176,12 +175,12 @@ export const replayOptions = defineOptions({
     default: undefined,
     typeName: 'wait or drop:time',
     group: TIME,
-    doc: 'what happens to publishes that are late: wait sends them all the same, drop:1s leaves out those that are more than a second late. drop:10s with --live',
+    doc: 'what to do with late publishes: wait sends them anyway, and drop:1s drops those more than a second late. The default is wait, or drop:10s with --live',
     parse: (given) => {
       const [, time] = /^drop:(.+)$/.exec(given) ?? []
       const latestMs = given === 'wait' ? Infinity : parseDuration(time ?? '')
       if (latestMs !== undefined && latestMs > 0) return latestMs
-      throw new OptionValueError('must be wait, or such as drop:1s')
+      throw new OptionValueError('must be wait or drop:DURATION, such as drop:1s')
     },
     format: (value) => (value === undefined ? '' : `drop:${value}ms`),
     accepts: (value): value is number | undefined =>
@@ -191,33 +190,42 @@ export const replayOptions = defineOptions({
     flag: 'precise',
     default: false,
     group: TIME,
-    doc: 'wait on a thread of its own, which ends closer to the time than timers do',
+    doc: 'schedule on a separate thread, which is more precise than timers',
   }),
-  rounds: integer({ flag: 'loop', default: 1, min: 1, group: TIME, doc: 'how often to play it' }),
+  rounds: integer({
+    flag: 'loop',
+    default: 1,
+    min: 1,
+    group: TIME,
+    doc: 'number of times to replay',
+  }),
   skipMs: duration({
     flag: 'skip',
     default: 0,
     group: TIME,
-    doc: 'leave out so much of the beginning, in recorded time',
+    doc: 'recorded time to skip at the beginning',
   }),
   lengthMs: duration({
     flag: 'for',
     default: 0,
     group: TIME,
-    doc: 'play only so much, in recorded time; 0 for all',
+    doc: 'recorded time to replay; 0 for all',
   }),
-  topics: pattern('topics', 'only topics whose whole name fits this expression, such as orders.*'),
-  excluded: pattern('exclude', 'leave out topics whose whole name fits this'),
+  topics: pattern(
+    'topics',
+    'replay only topics whose whole name matches this regular expression, such as orders.*',
+  ),
+  excluded: pattern('exclude', 'skip topics whose whole name matches this regular expression'),
   renamed: textList({
     flag: 'map',
     group: WHAT,
-    doc: 'publish to another topic, such as orders=orders_test. Without a rule of their own, topics go by that for *, if there is one',
+    doc: 'rename a topic, such as orders=orders_test; *=replay_* renames all others',
     check: (given) => given.map(problemOfRename).find((problem) => problem !== undefined),
   }),
   renamedBy: textList({
     flag: 'map-re',
     group: WHAT,
-    doc: 'the same by a regular expression, such as s/^(.*)$/replay_$1/. Rules of --map come first',
+    doc: 'rename topics by regular expression, such as s/^(.*)$/replay_$1/; --map takes precedence',
     check: (given) => {
       try {
         given.map(parseRename)
@@ -232,7 +240,7 @@ export const replayOptions = defineOptions({
     default: undefined,
     typeName: 'expression',
     group: WHAT,
-    doc: "play only what it holds for, such as 'bytes < 1MB && body.json.user == 7'. It may name topic, cmd, error, client, nsqd, client_id, conn, bytes, defer, body and body.json.PATH",
+    doc: "use only publishes that match, such as 'bytes < 1MB && body.json.user == 7'. The names are topic, cmd, error, client, nsqd, client_id, conn, bytes, defer, body and body.json.PATH",
     parse: (given) => ({ text: given, accepts: parsed(() => compilePublishFilter(given)) }),
     format: (value) => value?.text ?? '',
     accepts: (value): value is GivenFilter | undefined => isGiven(value),
@@ -242,7 +250,7 @@ export const replayOptions = defineOptions({
     default: 1,
     typeName: 'percent',
     group: WHAT,
-    doc: 'play only a part, such as 10%; the same each time',
+    doc: 'share of the publishes to replay, such as 10%; the sample is the same in every run',
     parse: (given) => {
       const share = Number(given.replace(/%$/, '')) / 100
       if (share > 0 && share <= 1) return share
@@ -251,36 +259,48 @@ export const replayOptions = defineOptions({
     format: (share) => `${share * 100}%`,
     accepts: (value): value is number => typeof value === 'number',
   }),
+  sampleKey: text({
+    flag: 'sample-key',
+    default: '',
+    group: WHAT,
+    doc: `make --sample keep all messages of some keys, such as body.json.user. One of ${SAMPLE_KEYS}. Messages without the key are skipped and counted`,
+    check: (name) =>
+      name === '' || keyReaderFor(name) !== undefined ? undefined : `must be one of ${SAMPLE_KEYS}`,
+  }),
+  middleware: text({
+    flag: 'middleware',
+    default: '',
+    group: WHAT,
+    doc: 'shell command that reads publishes as JSON Lines, in the format of "tsq recording cat", and prints those to replay. It runs before the other selection flags',
+  }),
   transform: text({
     flag: 'transform',
     default: '',
     group: WHAT,
-    doc: 'a module whose default export changes what is published: it gets { topic, bodies, client, clientId } and returns the same, or null to leave it out',
+    doc: 'JavaScript module whose default export takes { topic, bodies, client, clientId } and returns it changed, or null to skip the publish',
   }),
   deferred: choice({
     flag: 'defer',
     choices: ['keep', 'scale', 'now'],
     default: 'keep',
     group: WHAT,
-    doc: 'the delays of DPUB: as recorded, divided by the speed, or none',
+    doc: 'DPUB delays: as recorded, divided by the speed, or none',
   }),
   included: custom<readonly Answer[]>({
     flag: 'include',
     default: ['ok', 'unknown'],
-    typeName: 'answer,...',
+    typeName: 'response,...',
     group: WHAT,
-    doc: 'by what nsqd answered when it was recorded: ok, refused, or unknown where the answer was not seen',
+    doc: "which publishes to replay, by nsqd's recorded response: ok, refused, or unknown if it was not captured",
     parse: (given) => {
       const answers = given.split(',').map((word) => ANSWERS.find((answer) => answer === word))
       if (!answers.includes(undefined)) return answers as Answer[]
-      throw new OptionValueError(`must be of ${ANSWERS.join(', ')}`)
+      throw new OptionValueError(`must be a comma-separated list of ${ANSWERS.join(', ')}`)
     },
     format: (answers) => answers.join(','),
     accepts: (value): value is readonly Answer[] => Array.isArray(value),
   }),
-  interface: { ...sniffOptions.interface, group: LIVE },
-  bpf: { ...sniffOptions.bpf, group: LIVE },
-  ports: recordOptions.ports,
+  ...captureOptions,
 })
 
 export type ReplayValues = OptionsOf<typeof replayOptions>
@@ -295,8 +315,8 @@ function problemOfRename(rule: string): string | undefined {
   const [from = '', to = ''] = rule.split('=', 2)
   const isAll = from === '*'
   if (!rule.includes('=') || !(isAll || isValidName(from))) {
-    return `${rule} must be like orders=orders_test or *=replay_*`
+    return `${rule} must have the form orders=orders_test or *=replay_*`
   }
   const name = isAll ? to.replace('*', 'a') : to
-  return isValidName(name) ? undefined : `${to} is no name of a topic`
+  return isValidName(name) ? undefined : `${to} is not a valid topic name`
 }

@@ -4,8 +4,10 @@ import { setTimeout as sleep, setImmediate as nextTurn } from 'node:timers/promi
 
 import type { RecordedConnection } from '../record/format/recorded.ts'
 import { Account } from './account.ts'
-import { messagesIn } from '../record/messages.ts'
+import { bytesIn, messagesIn } from '../record/messages.ts'
+import type { KeySampler } from './sampling.ts'
 import { Lane } from './target/lane.ts'
+import type { ClientOptions } from './target/reach.ts'
 import type { Answered, Publishes } from './source/ordered.ts'
 import type { StateFile } from './state-file.ts'
 import { type Target, targetsFor } from './target/targets.ts'
@@ -23,6 +25,10 @@ export interface ReplayOptions extends TimePlanOptions {
   /** To how many connections a target's publishes are dealt at most; infinite for one for each that was recorded. */
   readonly maxConnections: number
   readonly giveUpAfterMs: number
+  readonly client?: ClientOptions
+  /** Called after it has given up, because a target refuses every publish. */
+  readonly onFatal?: (reason: string) => void
+  readonly sampler?: KeySampler | undefined
   /** What DPUB's delays are divided by; infinite to publish at once. */
   readonly delayDivisor: number
   /** What would be sent later than that is dropped; infinite to drop nothing. */
@@ -94,12 +100,14 @@ export class Replayer {
 
   async #play(publishes: Publishes): Promise<void> {
     for await (const run of publishes) {
+      if (this.#isStopped) return
       for (const answered of run) {
         this.account.recorded += 1
         const changed = this.#chosen(answered)
         const lanes = this.#lanesWithout(answered)
-        if (changed === undefined || lanes.length === 0) this.#leaveOut(answered, lanes)
-        else {
+        if (changed === undefined || lanes.length === 0) {
+          this.#leaveOut(answered, lanes, changed !== undefined)
+        } else {
           const waiting = this.#publishNow(answered, changed, lanes)
           if (waiting !== undefined) await waiting
         }
@@ -118,8 +126,9 @@ export class Replayer {
     )
   }
 
-  #leaveOut({ publish, source }: Answered, lanes: readonly Lane[]): void {
+  #leaveOut({ publish, source }: Answered, lanes: readonly Lane[], isWanted: boolean): void {
     this.account.leftOut += 1
+    if (isWanted && this.#lanesOf(publish.connection).length === 0) this.account.withoutTarget += 1
     // So that what is done is a few long ranges.
     for (const { target } of lanes) {
       this.#options.state?.settledOf(target, this.#round, source).add(publish.sequence)
@@ -180,13 +189,16 @@ export class Replayer {
 
   #send(
     { publish, source }: Answered,
-    { topic, messages }: Changed,
+    changed: Changed,
     lane: Lane,
     dueMs: number,
     nowMs: number,
   ): void {
     const { delayDivisor, state, dropAfterMs = Infinity } = this.#options
-    const { sequence, body, delayMs: recordedMs } = publish
+    const { sequence, command, connection } = publish
+    const { topic, messages, bytes = publish.body.length } = changed
+    // Older recordings have the `defer` of an HTTP batch, which nsqd ignored.
+    const recordedMs = command === 'MPUB' ? undefined : publish.delayMs
     const lateMs = nowMs - dueMs
     const tally = this.account.tally(lane.target, topic)
     if (lateMs > dropAfterMs) {
@@ -196,11 +208,12 @@ export class Replayer {
     this.account.sent(lateMs * 1_000)
     tally.due += 1
     tally.messages += messages.length
-    tally.bytes += body.length
+    tally.bytes += bytes
     const delayMs = recordedMs === undefined ? undefined : Math.round(recordedMs / delayDivisor)
     const settled = state?.settledOf(lane.target, this.#round, source)
     const onAcked = settled && ((): void => settled.add(sequence))
-    lane.send({ tally, topic, messages, bytes: body.length, delayMs, onAcked }, nowMs)
+    const isHttp = connection.server?.isHttp === true
+    lane.send({ tally, topic, messages, bytes, delayMs, isHttp, onAcked }, nowMs)
   }
 
   /** Connecting is no part of the recording. */
@@ -227,12 +240,17 @@ export class Replayer {
 
   /** What to publish; undefined for nothing. */
   #chosen(answered: Answered): Changed | undefined {
-    const { topicFor, transform } = this.#options
+    const { topicFor, transform, sampler } = this.#options
+    const { publish } = answered
     const topic = topicFor(answered)
-    const messages = topic === undefined ? undefined : messagesIn(answered.publish)
-    if (topic === undefined || messages === undefined) return undefined
-    if (transform === undefined) return { topic, messages }
-    return transformed(transform, answered.publish, topic, messages)
+    if (topic === undefined) return undefined
+    const all = messagesIn(publish)
+    if (all === undefined) this.account.malformed += 1
+    const messages = all && sampler !== undefined ? sampler.select(publish, all) : all
+    if (messages === undefined || messages.length === 0) return undefined
+    if (transform !== undefined) return transformed(transform, publish, topic, messages)
+    if (messages.length === all!.length) return { topic, messages }
+    return { topic, messages, bytes: bytesIn(messages) }
   }
 
   #lanesOf(connection: RecordedConnection): readonly Lane[] {
@@ -251,8 +269,13 @@ export class Replayer {
     const key = `${target} ${number}`
     let lane = this.#lanes.get(key)
     if (lane === undefined) {
-      const { giveUpAfterMs } = this.#options
-      lane = new Lane(target, this.account, { giveUpAfterMs, signal: this.#giveUp.signal })
+      const { giveUpAfterMs, client } = this.#options
+      const { signal } = this.#giveUp
+      const onFatal = (reason: string): void => {
+        this.giveUp()
+        this.#options.onFatal?.(reason)
+      }
+      lane = new Lane(target, this.account, { giveUpAfterMs, client, signal, onFatal })
       this.#lanes.set(key, lane)
     }
     return lane

@@ -27,7 +27,7 @@ export class StateFile implements Disposable {
     const content = read(path)
     if (content !== undefined && content.replay !== replay) {
       throw new Error(
-        `${path} belongs to another replay. Give the same recordings, targets and choices as then, or another --state`,
+        `${path} belongs to another replay; use the same files, targets and selection flags as before, or another --state`,
       )
     }
     for (const [key, ranges] of Object.entries(content?.done ?? {})) {
@@ -91,5 +91,5 @@ function read(path: string): Content | undefined {
   } catch {
     // It says below what is wrong.
   }
-  throw new Error(`${path} is no file of --state`)
+  throw new Error(`${path} is not a --state file`)
 }

@@ -28,6 +28,8 @@ export async function loadTransform(file: string): Promise<Transform> {
 export interface Changed {
   readonly topic: string
   readonly messages: readonly RecordedMessage[]
+  /** The size of the bodies, if only some messages of a batch are left. */
+  readonly bytes?: number
 }
 
 /** Messages keep their headers as long as there are as many. */

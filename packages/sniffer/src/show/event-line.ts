@@ -31,7 +31,9 @@ export class EventLines {
     this.#whoWidth = Math.min(MOST_WIDE, Math.max(this.#whoWidth, who.length))
     this.#whereWidth = Math.min(MOST_WIDE, Math.max(this.#whereWidth, where.length))
     const [verb = event.command, colour] = VERBS[event.kind]
-    const details = [event.idText, DETAILS[event.kind](event), this.#body(event)].filter(Boolean)
+    const details = [safe(event.idText), DETAILS[event.kind](event), this.#body(event)].filter(
+      Boolean,
+    )
     const columns = [
       this.#paint(timeOfDay(event.at), 'dim'),
       who.padEnd(this.#whoWidth),
@@ -94,7 +96,7 @@ const VERBS: Readonly<Record<EventKind, readonly [word: string | undefined, Colo
 const nothing = (): string => ''
 
 const DETAILS: Readonly<Record<EventKind, (event: NsqEvent) => string>> = {
-  open: ({ session }) => (session.connection.isMidStream ? 'was open before the capture' : ''),
+  open: ({ session }) => (session.connection.isMidStream ? 'opened before the capture' : ''),
   close: ({ reason, count }) =>
     joined(ENDS[reason], count > 0 && `with ${counted(count, 'message')} in flight`),
   identify: ({ session }) => safe(session.identity?.userAgent ?? ''),
@@ -123,9 +125,10 @@ const DETAILS: Readonly<Record<EventKind, (event: NsqEvent) => string>> = {
   unregister: nothing,
   ping: nothing,
   error: ({ reason, text }) => safe(`${reason} ${text}`),
-  timeout: ({ latency, touches }) => joined(`no answer ${after(latency)}`, touched(touches)),
+  timeout: ({ latency, touches }) => joined(`no response ${after(latency)}`, touched(touches)),
   hole: ({ bytes }) => `${size(bytes)} not captured`,
-  desync: ({ reason }) => `can't follow what ${reason} says until the next sure place`,
+  desync: ({ reason }) =>
+    `lost track of the ${reason} side; searching for the next command or frame`,
   resync: ({ bytes }) => (bytes > 0 ? `${size(bytes)} skipped` : ''),
   encrypted: ({ reason, text }) => safe(joined(reason, text)),
 }

@@ -2,6 +2,7 @@
 
 import type { NsqEvent } from '../nsq/event.ts'
 import { addressOf as address } from '../tcp/address.ts'
+import { safeJson } from './safe-text.ts'
 import { type BodyOptions, shownBodies } from './shown-body.ts'
 
 /** One line, without its end. Fields that don't apply are left out. Times and durations are nanoseconds. */
@@ -12,7 +13,7 @@ export function jsonLine(event: NsqEvent, bodies: BodyOptions): string {
   const shown = shownBodies(event, bodies)
   const isBatch = event.command === 'MPUB'
   const bodyName = `${isBatch ? 'bodies' : 'body'}${shown.isHex ? '_hex' : ''}`
-  return JSON.stringify({
+  const json = JSON.stringify({
     // More than a number of JSON can hold.
     t: `${event.at}000`,
     ev: kind,
@@ -41,6 +42,7 @@ export function jsonLine(event: NsqEvent, bodies: BodyOptions): string {
     ...(shown.bodies.length > 0 && { [bodyName]: isBatch ? shown.bodies : shown.bodies[0] }),
     body_cut: shown.isCut ? true : undefined,
   })
+  return safeJson(json)
 }
 
 function nanoseconds(us: number): number | undefined {

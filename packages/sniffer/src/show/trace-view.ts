@@ -77,7 +77,7 @@ export class TraceView implements View {
 function describe({ session, command, beganAt, answeredAt, count, bytes }: Publish): string {
   const what = count === 1 ? size(bytes) : `${counted(count, 'message')}, ${size(bytes)}`
   const answer = Number.isNaN(answeredAt)
-    ? 'no answer seen'
+    ? 'no response captured'
     : `OK after ${duration(answeredAt - beganAt)}`
   return `${timeOfDay(beganAt)}  ${whoOf(session)}  ${command}  ${what}  ${answer}`
 }

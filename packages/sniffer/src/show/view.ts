@@ -1,3 +1,4 @@
+import type { CaptureAccount } from '../account.ts'
 import type { NsqEvent } from '../nsq/event.ts'
 
 /** What was captured, whatever it was. */
@@ -6,6 +7,7 @@ export interface Totals {
   readonly bytes: number
   /** Packets that the capture lost, as far as is known. */
   readonly lost: number
+  readonly account?: CaptureAccount
 }
 
 /** What is shown of the events. */

@@ -1,6 +1,6 @@
 // Hot. Finds the connection of a packet by its addresses and ports, without making an object.
 
-import type { TrackedConnection } from './tracked-connection.ts'
+import type { Side, TrackedConnection } from './tracked-connection.ts'
 
 const FIRST_BUCKETS = 1 << 6
 
@@ -20,7 +20,7 @@ export class ConnectionTable {
   size = 0
   /** All connections by their last packet. */
   oldest: TrackedConnection | undefined
-  #newest: TrackedConnection | undefined
+  newest: TrackedConnection | undefined
 
   find(buffer: Buffer, addresses: number, addressBytes: number, ports: number): Route | undefined {
     const last = this.#last
@@ -37,48 +37,58 @@ export class ConnectionTable {
   /** @param key of the direction 0 */
   add(connection: TrackedConnection, key: Buffer): Route {
     if (2 * this.size >= this.#buckets.length) this.#grow()
-    const route: Route = { key, connection, side: 0, next: undefined }
-    this.#insert(route)
-    this.#insert({ key: reversed(key), connection, side: 1, next: undefined })
     this.size++
     this.#append(connection)
+    return this.addRoutes(connection, key, 0)
+  }
+
+  /** Makes packets with this key, and their replies, belong to the connection. */
+  addRoutes(connection: TrackedConnection, key: Buffer, side: Side): Route {
+    const route: Route = { key, connection, side, next: undefined }
+    this.#insert(route)
+    this.#insert({ key: reversed(key), connection, side: side === 0 ? 1 : 0, next: undefined })
     return route
   }
 
-  remove(connection: TrackedConnection, key: Buffer): void {
+  remove(connection: TrackedConnection): void {
+    this.removeRoutes(connection, connection.key)
+    for (const key of connection.aliases) this.removeRoutes(connection, key)
+    this.size--
+    this.#detach(connection)
+  }
+
+  removeRoutes(connection: TrackedConnection, key: Buffer): void {
     for (const one of [key, reversed(key)]) {
       const index = this.#indexOf(one)
       const kept: Route[] = []
       for (let route = this.#buckets[index]; route !== undefined; route = route.next) {
-        if (route.connection !== connection) kept.push(route)
+        if (route.connection !== connection || !route.key.equals(one)) kept.push(route)
       }
       this.#buckets[index] = undefined
       for (const route of kept) this.#insert(route)
     }
     this.#last = undefined
-    this.size--
-    this.#detach(connection)
   }
 
   /** Says that a packet of the connection came. */
   touch(connection: TrackedConnection): void {
-    if (connection === this.#newest) return
+    if (connection === this.newest) return
     this.#detach(connection)
     this.#append(connection)
   }
 
   #append(connection: TrackedConnection): void {
-    connection.older = this.#newest
+    connection.older = this.newest
     connection.newer = undefined
-    if (this.#newest === undefined) this.oldest = connection
-    else this.#newest.newer = connection
-    this.#newest = connection
+    if (this.newest === undefined) this.oldest = connection
+    else this.newest.newer = connection
+    this.newest = connection
   }
 
   #detach({ older, newer }: TrackedConnection): void {
     if (older === undefined) this.oldest = newer
     else older.newer = newer
-    if (newer === undefined) this.#newest = older
+    if (newer === undefined) this.newest = older
     else newer.older = older
   }
 
@@ -115,7 +125,7 @@ export function keyOf(
   return key
 }
 
-function reversed(key: Buffer): Buffer {
+export function reversed(key: Buffer): Buffer {
   const ports = key.length - 4
   const half = ports / 2
   return Buffer.concat([

@@ -39,6 +39,20 @@ export class Introductions {
     connection.halves[1].listener = this.#doorman(connection, 1)
   }
 
+  /** Adds the addresses that a connection has on the other side of a NAT. @param key of side 0 */
+  addAlias(connection: TrackedConnection, key: Buffer): void {
+    const { nsqd } = connection
+    nsqd?.aliases.push(endpointOf(key, nsqd.side))
+    // A published port may differ from nsqd's own. The watched one says which side nsqd is.
+    const isBetter = nsqd === undefined && !this.#isWatched(connection.key) && this.#isWatched(key)
+    connection.aliases.push(isBetter ? connection.key : key)
+    if (isBetter) connection.key = key
+  }
+
+  #isWatched(key: Buffer): boolean {
+    return this.#ports.nsqd.includes(portOf(key, 0)) || this.#ports.nsqd.includes(portOf(key, 1))
+  }
+
   #doorman(connection: TrackedConnection, side: Side): StreamListener {
     const half = connection.halves[side]
     return {
@@ -79,10 +93,13 @@ export class Introductions {
       return
     }
     const nsqd = client === 0 ? 1 : 0
+    const nsqdAliases = connection.aliases.map((alias) => endpointOf(alias, nsqd))
+    connection.nsqd = { side: nsqd, aliases: nsqdAliases }
     const introduced: Connection = {
       number: ++this.#count,
       client: endpointOf(key, client),
       nsqd: endpointOf(key, nsqd),
+      nsqdAliases,
       openedAt,
       isMidStream,
       network: { fromClient: halves[client], fromNsqd: halves[nsqd] },

@@ -1,9 +1,14 @@
 // Hot. Segments become the two streams of each connection.
 
+import { CaptureAccount } from '../account.ts'
 import type { SegmentSink } from '../capture/ip.ts'
-import { ConnectionTable, keyOf, type Route } from './connection-table.ts'
-import { Introductions, type Ports, portOf } from './introduction.ts'
+import { ConnectionTable, keyOf, reversed, type Route } from './connection-table.ts'
+import type { Half } from './half.ts'
+import { Introductions, type Ports } from './introduction.ts'
+import { type Marks, marksOf } from './marks.ts'
+import { findOriginal } from './nat.ts'
 import { hold, holdsTooMuch, type Progress } from './ordering.ts'
+import { OtherPorts } from './other-ports.ts'
 import type { OnConnection, StreamEnd } from './stream.ts'
 import { type Side, TrackedConnection } from './tracked-connection.ts'
 
@@ -19,22 +24,27 @@ const IDLE_US = 600_000_000
 const SWEEP_PACKETS = 64
 
 export class Reassembly implements SegmentSink {
+  readonly otherPorts = new OtherPorts()
   readonly #ports: Ports
+  readonly #account: CaptureAccount
   readonly #introductions: Introductions
   readonly #table = new ConnectionTable()
   readonly #waiting = new Set<TrackedConnection>()
   readonly #progress: Progress = { packets: 0, bytes: 0 }
   /** Which of several captures the segments are from. */
   #part = 0
+  #hasSeveralParts = false
   #now = 0
 
-  constructor(ports: Ports, onConnection: OnConnection) {
+  constructor(ports: Ports, onConnection: OnConnection, account = new CaptureAccount()) {
+    this.#account = account
     this.#ports = ports
     this.#introductions = new Introductions(ports, onConnection)
   }
 
   /** The next segments are from another capture. */
   goOnWith(part: number): void {
+    this.#hasSeveralParts ||= part !== this.#part
     this.#part = part
   }
 
@@ -64,17 +74,33 @@ export class Reassembly implements SegmentSink {
     const found = this.#table.find(buffer, addresses, addressBytes, from)
     let route = found
     if (found === undefined || (flags & SYN && isOther(found, buffer.readUInt32BE(from + 4)))) {
+      if (flags & RST) return
+      if (!this.#ports.others && !this.#isWatched(buffer, from)) {
+        this.otherPorts.add(buffer, from, length)
+        return
+      }
+      if (found !== undefined) this.#replace(found, at)
       const key = keyOf(buffer, addresses, addressBytes, from)
-      if (flags & RST || !this.#isWanted(key)) return
-      if (found !== undefined) this.#forget(found.connection, at, 'idle')
-      route = this.#open(key, at)
+      route = this.#open(key, marksOf(buffer, addresses, addressBytes, from, to), buffer, from, at)
     }
     const { connection, side } = route!
     connection.lastAt = at
     this.#table.touch(connection)
-    if (connection.isIgnored) return
-    const data = Math.min(from + headerBytes, to)
-    this.#receive(connection, side, buffer, from, data, to, length - (to - data), at)
+    if (!connection.isIgnored) {
+      const data = Math.min(from + headerBytes, to)
+      this.#receive(connection, side, buffer, from, data, to, length - (to - data), at)
+    }
+    if (connection.isIgnored) this.otherPorts.add(buffer, from, length)
+  }
+
+  /** Counts the segments inside tunnels, when these are not decoded. A tunnel's endpoint also captures them plain. */
+  readonly tunnelled: SegmentSink = {
+    segment: (buffer, addresses, addressBytes, from, to, missing) => {
+      if (!this.#isWatched(buffer, from)) return
+      if (this.#table.find(buffer, addresses, addressBytes, from) !== undefined) return
+      const length = to + missing - from - (buffer[from + 12]! >> 4) * 4
+      this.#account.undecodedBytes.tunnel += Math.max(0, length)
+    },
   }
 
   /**
@@ -103,21 +129,45 @@ export class Reassembly implements SegmentSink {
     }
   }
 
-  #isWanted(key: Buffer): boolean {
-    const { nsqd, others } = this.#ports
-    return others || nsqd.includes(portOf(key, 0)) || nsqd.includes(portOf(key, 1))
+  #isWatched(buffer: Buffer, header: number): boolean {
+    const { nsqd } = this.#ports
+    return (
+      nsqd.includes(buffer.readUInt16BE(header)) || nsqd.includes(buffer.readUInt16BE(header + 2))
+    )
   }
 
-  #open(key: Buffer, at: number): Route {
-    const connection = new TrackedConnection(key, this.#part, at)
+  #open(key: Buffer, marks: Marks, buffer: Buffer, header: number, at: number): Route {
+    const flags = buffer[header + 13]!
+    const isSyn = (flags & SYN) !== 0
+    const sequence = buffer.readUInt32BE(header + 4) + Number(isSyn)
+    const acknowledged = flags & ACK ? buffer.readUInt32BE(header + 8) : undefined
+    const segment = { key, sequence, acknowledged, isSyn, marks, part: this.#part }
+    const original = findOriginal(this.#table.newest, segment, this.#hasSeveralParts)
+    if (original !== undefined) {
+      const { connection, side } = original
+      this.#introductions.addAlias(connection, side === 0 ? key : reversed(key))
+      return this.#table.addRoutes(connection, key, side)
+    }
+    const connection = new TrackedConnection(key, marks, this.#part, at)
     this.#introductions.prepare(connection)
     return this.#table.add(connection, key)
   }
 
+  /** The addresses of a route now belong to a new connection. */
+  #replace({ connection, key, side }: Route, at: number): void {
+    const isAlias = !connection.key.equals(side === 0 ? key : reversed(key))
+    if (isAlias) this.#table.removeRoutes(connection, key)
+    else this.#forget(connection, at, 'idle')
+  }
+
   #forget(connection: TrackedConnection, at: number, how: StreamEnd): void {
-    this.#table.remove(connection, connection.key)
+    this.#table.remove(connection)
     this.#waiting.delete(connection)
     if (!connection.isIgnored) connection.end(at, how, this.#progress)
+    if (connection.isIgnored) return
+    const [a, b] = connection.halves
+    const usedBytes = a.position - a.missingBytes + b.position - b.missingBytes
+    this.#account.duplicateBytes += connection.segmentBytes - usedBytes
   }
 
   #receive(
@@ -154,6 +204,8 @@ export class Reassembly implements SegmentSink {
     }
     half.canReceive(buffer.readUInt16BE(header + 14) > 0)
     const end = start + to - from + missing
+    connection.segmentBytes += to - from
+    if (start < 0 || half.isEnded) this.#countLate(connection, half, start, end - missing)
     // Where several captures have a segment, the first one counts. The others repeat nothing.
     const isCopy = connection.part !== this.#part && end <= half.position
     if (end > start && !half.isEnded && !isCopy) {
@@ -172,6 +224,16 @@ export class Reassembly implements SegmentSink {
       connection.settle(at, this.#progress)
       if (connection.isWaiting) this.#waiting.add(connection)
     }
+  }
+
+  /** Counts bytes that precede the first captured ones, or follow the end of their direction. */
+  #countLate(connection: TrackedConnection, half: Half, start: number, end: number): void {
+    // A keep-alive probe repeats one byte.
+    if (end - start <= 1) return
+    const before = Math.max(0, Math.min(end, 0) - start)
+    const after = half.isEnded ? Math.max(0, end - Math.max(start, half.position)) : 0
+    this.#account.undecodedBytes.late += before + after
+    connection.segmentBytes -= before + after
   }
 }
 

@@ -45,6 +45,8 @@ export interface Connection {
   readonly number: number
   readonly client: Endpoint
   readonly nsqd: Endpoint
+  /** nsqd's addresses on the other side of a NAT. Grows when the capture shows one. */
+  readonly nsqdAliases?: readonly Endpoint[]
   readonly openedAt: number
   /** The capture began when the connection was already open: the first bytes are somewhere inside the conversation. */
   readonly isMidStream: boolean

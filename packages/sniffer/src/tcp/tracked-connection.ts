@@ -1,16 +1,25 @@
 // A connection in the capture, as reassembly keeps it.
 
 import { Half } from './half.ts'
+import type { Marks } from './marks.ts'
 import { isWaiting, type Progress, settle } from './ordering.ts'
-import type { StreamEnd } from './stream.ts'
+import type { Endpoint, StreamEnd } from './stream.ts'
 
 export type Side = 0 | 1
 
 export class TrackedConnection {
   /** The addresses of source and destination, then their ports, as in the packets of side 0. */
-  readonly key: Buffer
+  key: Buffer
+  /** The same for each other side of a NAT on which the connection was captured. */
+  readonly aliases: Buffer[] = []
+  /** Set once the connection has been introduced. */
+  nsqd: { readonly side: Side; readonly aliases: Endpoint[] } | undefined
+  /** Payload bytes in its segments, with duplicates. */
+  segmentBytes = 0
   readonly halves: readonly [Half, Half] = [new Half(), new Half()]
   readonly openedAt: number
+  /** Of its first packet. */
+  readonly marks: Marks
   /** Which of several captures brought the last new bytes. */
   part: number
   lastAt: number
@@ -25,7 +34,8 @@ export class TrackedConnection {
   older: TrackedConnection | undefined
   newer: TrackedConnection | undefined
 
-  constructor(key: Buffer, part: number, at: number) {
+  constructor(key: Buffer, marks: Marks, part: number, at: number) {
+    this.marks = marks
     this.key = key
     this.part = part
     this.openedAt = at

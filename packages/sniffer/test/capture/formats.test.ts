@@ -80,16 +80,15 @@ test('a capture that ends inside a packet is read up to there', () => {
 })
 
 const damaged: readonly (readonly [string, Buffer, RegExp])[] = [
-  ['an empty file', Buffer.alloc(0), /^it is empty$/],
-  ['text', Buffer.from('GET / HTTP/1.1\r\nHost: example\r\n'), /neither pcap nor pcapng.*47455420/],
-  ['a few bytes', Buffer.from('hello'), /neither pcap nor pcapng/],
+  ['an empty file', Buffer.alloc(0), /^is empty$/],
+  ['text', Buffer.from('GET / HTTP/1.1\r\nHost: example\r\n'), /not a pcap or pcapng.*47455420/],
+  ['a few bytes', Buffer.from('hello'), /not a pcap or pcapng/],
   ['a modified pcap', Buffer.concat([Buffer.from('34cdb2a1', 'hex'), Buffer.alloc(40)]), /editcap/],
   [
     'a packet too long',
     overwritten(pcap(PACKETS), 32, 300_000),
-    /damaged at byte 24.*300000 bytes/,
+    /damaged at byte 24.*length 300000/,
   ],
-  ['an unknown link type', pcap(PACKETS, { linkType: 147 }), /link type 147/],
   ['a block too long', overwritten(pcapng([]), 4, 2 ** 31), /damaged at byte 0.*2147483648/],
   ['a block of two lengths', overwritten(pcapng([]), 24, 32), /damaged at byte 0: .*two lengths/],
 ]

@@ -136,19 +136,29 @@ test('extension headers of IPv6 are stepped over', () => {
   assert.equal(connections[0]!.nsqd.text, 'hello')
 })
 
+/** UDP and Geneve headers, with options of that many words. */
+function geneve(words: number, type: number): Buffer {
+  return Buffer.concat([int16(50_000, 6081, 0, 0, words << 8, type), Buffer.alloc(4 + 4 * words)])
+}
+
 test('tunnels are looked into when asked', () => {
   const outer = Buffer.from([192, 168, 0, 1, 192, 168, 0, 2])
   const vxlan = Buffer.concat([int16(50_000, 4789, 0, 0), Buffer.alloc(8)])
+  const linuxVxlan = Buffer.concat([int16(50_000, 8472, 0, 0), Buffer.alloc(8)])
   const wraps: readonly ((packet: Buffer) => Buffer)[] = [
     (packet) => ipv4(outer, packet, 4),
     (packet) => ipv4(outer, Buffer.concat([vxlan, ethernet(packet)]), 17),
+    (packet) => ipv4(outer, Buffer.concat([linuxVxlan, ethernet(packet)]), 17),
+    (packet) => ipv4(outer, Buffer.concat([geneve(0, 0x6558), ethernet(packet)]), 17),
+    (packet) => ipv4(outer, Buffer.concat([geneve(3, 0x6558), ethernet(packet)]), 17),
+    (packet) => ipv4(outer, Buffer.concat([geneve(1, 0x0800), packet]), 17),
     (packet) => ipv4(outer, Buffer.concat([int16(0, 0x0800), packet]), 47),
     (packet) => ipv4(outer, Buffer.concat([int16(0x2000, 0x6558, 0, 1), ethernet(packet)]), 47),
   ]
   for (const wrap of wraps) {
     for (const looksInto of [true, false]) {
       const { connections, reassembly } = listen()
-      const packets = new CapturedPackets(reassembly, looksInto)
+      const packets = new CapturedPackets(reassembly, looksInto ? reassembly : undefined)
       for (const one of segments) {
         const packet = wrap(ip(one))
         packets.packet(packet, 0, packet.length, 0, one.at, 101)

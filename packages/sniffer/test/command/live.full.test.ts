@@ -50,10 +50,10 @@ $CAT story.pcapng`
 test('what tcpdump captures is shown, and what it lost', () => {
   const { lines, stderr, status } = sniffWith({ tcpdump: TCPDUMP })
   assert.equal(lines.length, 22)
-  assert.match(stderr, /^tsq sniff: tcpdump captures "tcp port 4150" on /)
+  assert.match(stderr, /^tsq sniff: tcpdump captures "tcp port 4150 or tcp port 4151" on /)
   assert.match(stderr, /29 packets/)
-  assert.match(stderr, /2 packets lost by the capture/)
-  assert.match(stderr, /tcpdump ended/)
+  assert.match(stderr, /2 packets dropped by the capture/)
+  assert.match(stderr, /tcpdump exited early/)
   assert.equal(status, 1)
 })
 
@@ -89,22 +89,27 @@ test('dumpcap captures where tcpdump may not', () => {
   const { lines, stderr } = sniffWith({ tcpdump: FORBIDDEN, dumpcap: DUMPCAP })
   assert.equal(lines.length, 22)
   assert.match(stderr, /dumpcap captures/)
-  assert.match(stderr, /3 packets lost by the capture/)
+  assert.match(stderr, /3 packets dropped by the capture/)
 })
 
 const wrong: readonly (readonly [string, Record<string, string>, string[], RegExp])[] = [
-  ['no program', {}, [], /^tsq sniff: capturing needs tcpdump, which isn't installed: \S+ install/],
+  [
+    'no program',
+    {},
+    [],
+    /^tsq sniff: live capture needs tcpdump, which is not installed: \S+ install/,
+  ],
   [
     'a wrong interface',
     { tcpdump: `echo 'tcpdump: eth77: No such device exists' >&2; exit 1` },
     ['-i=eth77'],
-    /^tsq sniff: there is no interface "eth77" here: -i=lo/,
+    /^tsq sniff: no such interface "eth77"; try -i=lo/,
   ],
   [
     'a wrong filter',
     { tcpdump: `echo "tcpdump: can't parse filter expression: syntax error" >&2; exit 1` },
     ['-bpf=tcp prt 1'],
-    /^tsq sniff: can't capture: tcpdump: can't parse filter expression: syntax error\n$/,
+    /^tsq sniff: cannot capture: tcpdump: can't parse filter expression: syntax error\n$/,
   ],
   [
     'no rights',
@@ -112,7 +117,7 @@ const wrong: readonly (readonly [string, Record<string, string>, string[], RegEx
     [],
     process.getuid?.() === 0
       ? /--cap-add=NET_RAW/
-      : /sudo tcpdump .*'tcp port 4150' \| tsq sniff -/,
+      : /sudo tcpdump .*'tcp port 4150 or tcp port 4151' \| tsq sniff -/,
   ],
 ]
 for (const [name, programs, words, expected] of wrong) {

@@ -13,6 +13,8 @@ import { story } from '../support/story.ts'
 
 const SNIFF = path.resolve(import.meta.dirname, '../support/sniff.js')
 
+const ACCOUNT = 'tsq sniff: capture complete: 29 packets, 498 of 498 payload bytes decoded\n'
+
 function sniff(words: readonly string[], input?: Buffer) {
   const { stdout, stderr, status } = spawnSync(process.execPath, [SNIFF, ...words], {
     encoding: 'utf8',
@@ -27,7 +29,7 @@ test('a capture is read from a file, a packed file, several files and standard i
   writeFileSync(file, pcap(story()))
   writeFileSync(folder.at('story.pcap.gz'), gzipSync(pcap(story())))
   const expected = sniff([file])
-  assert.deepEqual([expected.status, expected.stderr, expected.lines.length], [0, '', 22])
+  assert.deepEqual([expected.status, expected.stderr, expected.lines.length], [0, ACCOUNT, 22])
   assert.deepEqual(sniff([folder.at('story.pcap.gz')]), expected)
   assert.deepEqual(sniff(['-'], pcapng(story(), { resolution: 9 })), expected)
 
@@ -65,13 +67,13 @@ test('what several machines captured is told once', () => {
   for (const late of [3_000, -3_000]) {
     writeFileSync(other, pcap(story().map((packet) => ({ ...packet, at: packet.at + late }))))
     const clock = `--clock-ahead=${other}=${late / 1_000}ms`
-    assert.deepEqual(sniff([clock, other, one]), expected)
+    assert.deepEqual(sniff([clock, other, one]).lines, expected.lines)
     const latencies = ({ lines }: ReturnType<typeof sniff>): unknown[] =>
       lines.map((line) => (JSON.parse(line) as { latency_ns?: number }).latency_ns)
     assert.deepEqual(latencies(sniff(['--json', other, one])), latencies(sniff(['--json', one])))
   }
   const wrong = sniff(['--clock-ahead=third.pcap=1s', other, one])
-  assert.match(wrong.stderr, /names third\.pcap, which is none of the captures/)
+  assert.match(wrong.stderr, /names third\.pcap, which is not one of the captures/)
 })
 
 test('packets with wrong checksums are passed over, when that is asked for', () => {
@@ -87,7 +89,7 @@ test('packets with wrong checksums are passed over, when that is asked for', () 
     pcap(packets.toSpliced(7, 0, { at, bytes: broken })),
   )
   assert.deepEqual(lines, expected.lines)
-  assert.match(stderr, /1 packet passed over: their checksums are wrong/)
+  assert.match(stderr, /1 packet with a wrong checksum skipped/)
 })
 
 test('a filter chooses events', () => {
@@ -102,12 +104,12 @@ test('a capture that is cut off is read up to there, and that is said', () => {
 })
 
 const wrong: readonly (readonly [words: readonly string[], status: number, stderr: RegExp])[] = [
-  [['missing.pcap'], 1, /^tsq sniff: missing\.pcap: there is no such file\n$/],
+  [['missing.pcap'], 1, /^tsq sniff: missing\.pcap: no such file\n$/],
   [['-', 'topik == "a"'], 2, /topik/],
   [
     ['missing.pcap', '--json', '--for=1s'],
     1,
-    /^tsq sniff: --for has no effect when reading a capture\n/,
+    /^tsq sniff: --for has no effect when reading a file\n/,
   ],
   [['--port=0'], 2, /must be a port/],
   [['conn'], 2, /missing <number>/],
@@ -123,6 +125,6 @@ for (const [words, expected, text] of wrong) {
 
 test('what is no capture is refused', () => {
   const { status, stderr } = sniff(['-'], Buffer.from('GET / HTTP/1.1 and so on'))
-  assert.match(stderr, /^tsq sniff: -: it is neither pcap nor pcapng/)
+  assert.match(stderr, /^tsq sniff: -: not a pcap or pcapng capture/)
   assert.equal(status, 1)
 })

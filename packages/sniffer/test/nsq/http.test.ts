@@ -104,7 +104,7 @@ test('an answer that is missing is not taken for that to the next publish', () =
   )
 })
 
-test('a connection that was open before is joined with its first answer', () => {
+test('a connection that was open before loses no request', () => {
   const first = steps.filter(({ connection }) => connection === 1)
   const second = steps.filter(({ connection }) => connection === 2)
   const kept = [...first, ...second.map((step) => ({ ...step, connection: 1 }))]
@@ -116,6 +116,8 @@ test('a connection that was open before is joined with its first answer', () => 
   assert.deepEqual(
     events.map(({ kind, command }) => [kind, command]),
     [
+      ['pub', 'PUB'],
+      ['ok', 'PUB'],
       ['pub', 'DPUB'],
       ['ok', 'DPUB'],
     ],

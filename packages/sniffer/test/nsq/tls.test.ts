@@ -113,7 +113,7 @@ void suite('TLS', async () => {
     assert.deepEqual(kinds(), ['open', 'identify', 'ok', encrypted, 'close'])
     const others = new KeyLog()
     others.add(`CLIENT_RANDOM ${'ab'.repeat(32)} ${'cd'.repeat(48)}\n`)
-    assert.match(kinds(others)[3]!, /the key log has no key for it$/)
+    assert.match(kinds(others)[3]!, /no matching key in the key log$/)
   })
 
   await test('secrets may come later than what they are for', async () => {
@@ -250,6 +250,6 @@ function sniff(words: readonly string[], capture: Buffer): string[] {
     encoding: 'utf8',
     input: capture,
   })
-  assert.equal(stderr, '')
+  assert.match(stderr, /capture complete|encrypted with TLS/)
   return stdout.split('\n').slice(0, -1)
 }

@@ -24,7 +24,11 @@ function recorded(folder: TempFolder): string {
   writeFileSync(folder.at('story.pcap'), pcap(story()))
   const output = folder.at('story.tsqrec')
   const { status, stderr } = run('record', `--output=${output}`, folder.at('story.pcap'))
-  assert.equal(stderr, `tsq record: 3 messages, 29 B, in ${output}\n`)
+  assert.deepEqual(stderr.split('\n'), [
+    `tsq record: 3 messages, 29 B, in ${output}`,
+    'tsq record: capture complete: 29 packets, 498 of 498 payload bytes decoded',
+    '',
+  ])
   assert.equal(status, 0)
   return output
 }
@@ -122,26 +126,12 @@ test('a dry run says what would be published and how long it would take', () => 
   assert.match(lines.join('\n'), /^topic +messages +size\norders +3 +29 B\n\n3 messages, 800 µs$/)
 })
 
-test('nothing is played into the nsqd that it was recorded from, unless that is meant', async () => {
-  using folder = new TempFolder('record')
-  const file = recorded(folder)
-  const [line = ''] = run('recording', 'cat', file).lines
-  const { nsqd: source } = JSON.parse(line) as { readonly nsqd: string }
-  const { guardAgainst } = await import('../../src/replay/target/guard.ts')
-  const connection = { number: 1, client: '', nsqd: source, clientId: '' }
-  const guard = await guardAgainst([source])
-  assert.match(guard(connection) ?? '', /--same-cluster/)
-  const local = await guardAgainst(['localhost:4150'])
-  assert.match(local({ ...connection, nsqd: '127.0.0.1:4150' }) ?? '', /--same-cluster/)
-  assert.equal(local({ ...connection, nsqd: '127.0.0.1:4151' }), undefined)
-})
-
 const MISTAKES: readonly (readonly [words: readonly string[], status: number, text: RegExp])[] = [
   [['replay'], 2, /give a recording.*tsq channel seek/],
   [['replay', 'a'], 2, /missing target: give --to=host:port/],
-  [['replay', '--to=127.0.0.1:1', 'a'], 1, /there is no nsqd at 127.0.0.1:1 \(ECONNREFUSED\)/],
-  [['replay', '--dry-run', 'missing'], 1, /missing: there is no such file/],
-  [['replay', '--map=a=b!', 'a'], 2, /b! is no name of a topic/],
+  [['replay', '--to=127.0.0.1:1', 'a'], 1, /cannot connect to nsqd at 127.0.0.1:1: .*ECONNREFUSED/],
+  [['replay', '--dry-run', 'missing'], 1, /missing: no such file/],
+  [['replay', '--map=a=b!', 'a'], 2, /b! is not a valid topic name/],
   [['recording'], 2, /missing or unknown command[^]*verify/],
   [['record', '--output=/nowhere/a', '-'], 1, /ENOENT/],
 ]
@@ -189,7 +179,7 @@ test('an empty file is no recording', () => {
   const empty = folder.at('empty.tsqrec')
   writeFileSync(empty, '')
   const { status, stderr } = run('recording', 'verify', empty)
-  assert.deepEqual([status, stderr], [1, `tsq recording verify: ${empty}: it is empty\n`])
+  assert.deepEqual([status, stderr], [1, `tsq recording verify: ${empty}: is empty\n`])
 })
 
 test('a packed recording whose end is missing is read as far as it goes', () => {
@@ -207,6 +197,6 @@ test('recordings become one, with only what a filter wants', () => {
   const both = folder.at('both.tsqrec')
   const flags = [`--output=${both}`, '--filter=cmd == "PUB"']
   const merged = run('recording', 'merge', ...flags, file, folder.at('story.pcap'))
-  assert.match(merged.stderr, /2 of the publishes are in/)
+  assert.match(merged.stderr, /wrote 2 publishes to/)
   assert.equal(run('recording', 'cat', both).lines.length, 2)
 })

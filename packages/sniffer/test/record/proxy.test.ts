@@ -32,7 +32,7 @@ test('when nothing can be written any more, clients are still passed on', async 
   renameSync(folder.at('records'), folder.at('away'))
   using client = await Client.open(address)
   await client.publish('orders', 'first')
-  await recorder.saying('nothing more is recorded, only passed on: ENOENT')
+  await recorder.saying('recording has stopped, forwarding continues')
   await client.publish('orders', 'second')
   recorder.signal('SIGINT')
   assert.equal(await recorder.end(), 1, recorder.said)

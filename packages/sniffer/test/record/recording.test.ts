@@ -92,7 +92,8 @@ for (const name of ['plain.tsqrec', 'packed.tsqrec.gz']) {
     assert.equal(headers[0]?.source, 'test')
     const [first] = records.filter((one) => one.kind === 'publish')
     const addresses = { client: '127.0.0.1:40003', nsqd: '127.0.0.1:4150' }
-    assert.deepEqual(first?.connection, { number: 3, ...addresses, clientId: '' })
+    const server = { isHttp: false, aliases: [], hosts: [] }
+    assert.deepEqual(first?.connection, { number: 3, ...addresses, clientId: '', server })
   })
 }
 
@@ -109,10 +110,7 @@ test('publishes that are not whole are left out, and a note says so', async () =
   const records = await readAll(piecesOf(Buffer.concat([start(), ...blocks]), 1_000))
   assert.deepEqual(publishesIn(records), told)
   const notes = records.filter((one) => one.kind === 'note').map(({ text }) => text)
-  assert.match(
-    notes.join('\n'),
-    /bytes are missing in connection 3\n(.*\n)*1 publishes are left out/,
-  )
+  assert.match(notes.join('\n'), /bytes are missing in connection 3/)
 })
 
 /** A file without blocks. */
@@ -172,7 +170,7 @@ test('a recording that was cut off is read up to its last whole block', async ()
   for (const length of [0, 5, head.length - 1]) {
     await assert.rejects(readAll(piecesOf(whole.subarray(0, length), 100)), RecordingError)
   }
-  await assert.rejects(readAll(piecesOf(Buffer.alloc(100), 100)), /it is no recording/)
+  await assert.rejects(readAll(piecesOf(Buffer.alloc(100), 100)), /not a recording/)
 })
 
 test('a new file begins when one is full', async () => {

@@ -77,7 +77,7 @@ test('a second Ctrl-C waits for no answers', async () => {
     using replay = new Command('replay', `--to=127.0.0.1:${port}`, recordingOf(folder, 60_000))
     if (!published.signal.aborted) await once(published.signal, 'abort')
     replay.signal('SIGINT')
-    await replay.saying('waits for the answers')
+    await replay.saying('waiting for outstanding responses')
     replay.signal('SIGINT')
     assert.equal(await replay.end(), 1, replay.said)
     const [, due, acked, refused, givenUp] =

@@ -1,7 +1,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import path from 'node:path'
-import type { Readable } from 'node:stream'
+import type { Readable, Writable } from 'node:stream'
 
 const RUN = path.resolve(import.meta.dirname, 'run.js')
 
@@ -10,17 +10,23 @@ export class Command implements Disposable {
   /** What it wrote so far. */
   printed = ''
   said = ''
-  readonly #child: ChildProcessByStdio<null, Readable, Readable>
+  readonly #child: ChildProcessByStdio<Writable, Readable, Readable>
   readonly #closed: Promise<unknown[]>
 
   constructor(...words: readonly string[]) {
     // A group of its own, to which a terminal would send its signals.
-    const stdio = ['ignore', 'pipe', 'pipe'] as const
+    const stdio = ['pipe', 'pipe', 'pipe'] as const
     const child = spawn(process.execPath, [RUN, ...words], { stdio: [...stdio], detached: true })
     this.#child = child
     child.stdout.on('data', (bytes: Buffer) => (this.printed += bytes.toString()))
     child.stderr.on('data', (bytes: Buffer) => (this.said += bytes.toString()))
+    child.stdin.on('error', () => {})
     this.#closed = once(child, 'close')
+  }
+
+  /** It stays open until the command ends. */
+  get stdin(): Writable {
+    return this.#child.stdin
   }
 
   async saying(text: string): Promise<void> {

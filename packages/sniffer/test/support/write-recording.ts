@@ -1,15 +1,16 @@
 import { BlockWriter } from '../../src/record/format/block-writer.ts'
+import type { RecordedConnection } from '../../src/record/format/recorded.ts'
 import { RecordingFile } from '../../src/record/recording-file.ts'
 import type { Answered } from '../../src/replay/source/ordered.ts'
 
 /** Makes a recording of publishes. */
 export function writeRecording(path: string, publishes: readonly Answered[]): string {
   const file = new RecordingFile({ path, source: 'test', maxBytes: 0, maxAgeMs: 0 })
-  let nsqd = ''
-  const blocks = new BlockWriter(file.write, () => `a:1\n${nsqd}\n`)
+  let current!: RecordedConnection
+  const blocks = new BlockWriter(file.write, () => current)
   for (const { publish, code } of publishes) {
     const { sequence, at, connection, topic, delayMs, command, body } = publish
-    nsqd = connection.nsqd
+    current = connection
     const delay = delayMs === undefined ? Number.NaN : delayMs * 1_000
     blocks.publish(sequence, at, connection.number, topic, delay, command, body)
     if (code !== undefined) blocks.outcome(sequence, at, code)

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { whyNoCapture } from '@tsq/testing'
 
-import { readStreamInto } from '../../src/capture/input.ts'
 import { LiveCapture } from '../../src/capture/live.ts'
 import { Proxy } from '../../src/capture/proxy.ts'
 import { Sniffer } from '../../src/sniffer.ts'
@@ -42,13 +41,13 @@ interface Listening {
 
 async function onTheWire(nsqd: string): Promise<Listening> {
   const filter = `tcp port ${nsqd.slice(nsqd.lastIndexOf(':') + 1)}`
-  const live = await LiveCapture.start({ interface: 'lo', filter, headersOnly: false })
-  const never = new AbortController().signal
-  const all = readStreamInto(sniffer.newReader(), live.output, () => undefined, never)
+  const live = await LiveCapture.start({ interface: 'lo', filter, headersOnly: false, command: '' })
+  const reader = sniffer.newReader()
+  live.output.on('data', (piece: Buffer) => reader.write(piece))
   const stop = async (): Promise<void> => {
     await sleep(LAST_PACKETS_MS)
     live.stop()
-    await all
+    await live.ended
     sniffer.end()
   }
   return { address: nsqd, stop }

@@ -1,7 +1,7 @@
 // A connection that is joined in the middle, or lost because bytes are missing. Where commands and frames begin can only be
-// guessed then, since a body may hold anything, NSQ's own bytes too. So guesses are followed in silence until both sides agree:
+// guessed then, since a body may hold anything, NSQ's own bytes too. So events are held until both sides agree:
 //
-// - the client finishes a message that nsqd was seen to deliver, or
+// - the client finishes a message that nsqd was seen to deliver, or answers a heartbeat, or
 // - twice in a row the client asks something, and nsqd answers just as often before the client says more, or
 // - there are about as many answers as questions, and either ten reads in a row were whole commands, or there were more questions than
 //   a client leaves open.

@@ -13,6 +13,8 @@ interface Synchronous extends InflateRaw {
  * missing.
  */
 export class DeflateLayer implements Layer {
+  readonly encoding = 'deflate'
+  skippedBytes = 0
   readonly #reader: Reader
   readonly #inflate: Synchronous
   #isBroken = false
@@ -23,10 +25,11 @@ export class DeflateLayer implements Layer {
   }
 
   read(bytes: Buffer, at: number): void {
-    if (this.#isBroken) return
-    const plain = this.#restore(bytes)
-    if (plain === undefined) this.skip(bytes.length, at)
-    else if (plain.length > 0) this.#reader.read(plain, at)
+    const plain = this.#isBroken ? undefined : this.#restore(bytes)
+    if (plain === undefined) {
+      this.skippedBytes += bytes.length
+      this.skip(bytes.length, at)
+    } else if (plain.length > 0) this.#reader.read(plain, at)
   }
 
   skip(_length: number, at: number): void {

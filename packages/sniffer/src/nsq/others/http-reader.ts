@@ -10,12 +10,17 @@ const LF = 0x0a
 /** Tells the parser to expect the next head instead of a body. */
 const SKIP_BODY = 2
 
+// The default, ASCII, would clear the high bit of every byte in a header.
+HTTPParser.encoding = 'latin1'
+
 export interface Head {
   /** Of a request. */
   readonly method: string
   readonly url: string
   /** Of a response. */
   readonly status: number
+  /** Names and values, alternating. */
+  readonly headers: readonly string[]
   readonly beganAt: number
 }
 
@@ -24,13 +29,17 @@ interface HttpReaderOptions {
   /** Matches the start of a head. After a gap, reading resumes at the first segment that matches. */
   readonly first: RegExp
   readonly maxBytes: number
-  readonly hasBody: (head: Head) => boolean
+  /** Called at the end of each head. Returns whether a body may follow. */
+  readonly begin: (head: Head) => boolean
   readonly finish: (head: Head, body: Body, at: number) => void
   /** Called when messages are missing or invalid. */
   readonly lose: () => void
 }
 
 export class HttpReader implements Layer {
+  skippedBytes = 0
+  /** The bytes of an unfinished message. */
+  pendingBytes = 0
   readonly #options: HttpReaderOptions
   readonly #parser: InstanceType<typeof HTTPParser>
   readonly #body = new Body()
@@ -50,10 +59,11 @@ export class HttpReader implements Layer {
         method: HTTPParser.methods[method] ?? '',
         url,
         status: statusCode,
+        headers,
         beganAt: this.#beganAt,
       }
       this.#head = head
-      this.#beginBody(options.hasBody(head) ? headers : [])
+      this.#beginBody(options.begin(head) ? headers : [])
       return this.#chunks === undefined ? SKIP_BODY : 0
     }
     this.#parser[HTTPParser.kOnBody] = (chunk, _offset, length) => {
@@ -77,9 +87,15 @@ export class HttpReader implements Layer {
     this.#isLost &&= !this.#options.first.test(bytes.toString('latin1', 0, 1_024))
     let from = 0
     while (from < bytes.length && !this.#isLost) {
-      from += this.#hasSizedBody ? this.#body.take(bytes, from) : this.#parseLine(bytes, from, at)
+      const used = this.#hasSizedBody
+        ? this.#body.take(bytes, from)
+        : this.#parseLine(bytes, from, at)
+      from += used
+      if (this.#isLost) this.skippedBytes += used
+      else this.pendingBytes += used
       this.#finishIfComplete(at)
     }
+    this.skippedBytes += bytes.length - from
   }
 
   skip(length: number, at: number): void {
@@ -126,6 +142,7 @@ export class HttpReader implements Layer {
   }
 
   #lose(): void {
+    this.skippedBytes += this.pendingBytes
     this.#reset()
     this.#isLost = true
     this.#options.lose()
@@ -136,5 +153,6 @@ export class HttpReader implements Layer {
     this.#head = undefined
     this.#chunks = undefined
     this.#parsedBytes = 0
+    this.pendingBytes = 0
   }
 }

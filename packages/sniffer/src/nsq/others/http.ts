@@ -1,16 +1,21 @@
 // Publishes over nsqd's HTTP API, which many producers use: `POST /pub?topic=…` and `/mpub`.
 
+import type { CaptureAccount } from '../../account.ts'
 import type { Body } from '../body.ts'
 import type { CommandName } from '../command-names.ts'
 import type { Layer } from '../direction.ts'
-import { type Head, HttpReader } from './http-reader.ts'
+import { bytesOf, translatePublish } from './http-publish.ts'
+import { HttpReader } from './http-reader.ts'
 
-const LF = 0x0a
-const REQUEST = /^(?:GET|HEAD|POST|PUT|DELETE|OPTIONS) \/\S* HTTP\/1\.[01]\r\n/
+/** The start of a request line is enough, because a segment can end inside a long one. */
+const REQUEST = /^[A-Z]{3,7} (?:[/*]|https?:\/\/)/
+/** More requests than this without a response mean that the responses are not captured. */
+const MAX_OPEN = 10_000
 const RESPONSE = /^HTTP\/1\.[01] (\d{3})/
 
 /** What a connection does with publishes and their answers. */
 export interface HttpListener {
+  readonly account: CaptureAccount
   published(
     command: CommandName,
     topic: string,
@@ -35,80 +40,66 @@ export function isRequest(start: Buffer): boolean {
   return REQUEST.test(start.toString('latin1', 0, 1_024))
 }
 
-/** What reads both sides of a connection to nsqd's HTTP API. */
+/** A request and its response. nsqd can refuse a request before it has received the body. */
+interface Exchange {
+  readonly method: string
+  /** Undefined until the request is complete. */
+  isPublish?: boolean
+  response?: { readonly reason: string; readonly text: string }
+}
+
+/** Returns the readers for both sides of a connection to nsqd's HTTP API. */
 export function httpLayers(
   listener: HttpListener,
   maxBytes: number,
 ): { readonly requests: Layer; readonly answers: Layer } {
   /** Requests that await their response, oldest first. */
-  const open: { readonly method: string; readonly isPublish: boolean }[] = []
+  const open: Exchange[] = []
+  let current: Exchange
   const lose = (): void => {
     open.length = 0
     listener.forgetQuestions()
+  }
+  const report = ({ isPublish, response }: Exchange, at: number): void => {
+    if (isPublish === true && response !== undefined) {
+      listener.answeredPlainly(response.reason, response.text, at)
+    }
   }
   const requests = new HttpReader({
     type: 'REQUEST',
     first: REQUEST,
     maxBytes,
-    hasBody: () => true,
     lose,
-    finish: (head, body, at) =>
-      void open.push({ method: head.method, isPublish: publish(listener, head, body, at) }),
+    begin: ({ method }) => {
+      if (open.length === MAX_OPEN) lose()
+      current = { method }
+      open.push(current)
+      return true
+    },
+    finish: (head, body, at) => {
+      const publish = translatePublish(head, body)
+      current.isPublish = publish !== undefined
+      if (publish === undefined) return
+      if (publish.hasChannel) listener.account.channelPublishes += 1
+      listener.published(publish.command, publish.topic, publish.delay, body, head.beganAt, at)
+      report(current, at)
+    },
   })
   const answers = new HttpReader({
     type: 'RESPONSE',
     first: RESPONSE,
     maxBytes,
-    hasBody: ({ status }) =>
-      status >= 200 && status !== 204 && status !== 304 && open[0]?.method !== 'HEAD',
     lose,
+    begin: ({ status }) =>
+      status >= 200 && status !== 204 && status !== 304 && open[0]?.method !== 'HEAD',
     finish: ({ status }, body, at) => {
-      if (status < 200 || open.shift()?.isPublish !== true) return
-      const said = Buffer.from(body.source.subarray(body.start, body.end)).toString('utf8')
-      if (status < 300) listener.answeredPlainly('', '', at)
-      else listener.answeredPlainly(`HTTP_${status}`, said, at)
+      const exchange = status < 200 ? undefined : open.shift()
+      if (exchange === undefined) return
+      const isOk = status < 300
+      const text = isOk ? '' : bytesOf(body).toString()
+      exchange.response = { reason: isOk ? '' : `HTTP_${status}`, text }
+      report(exchange, at)
     },
   })
   return { requests, answers }
-}
-
-/** Returns whether the request publishes. */
-function publish(
-  listener: HttpListener,
-  { method, url, beganAt }: Head,
-  body: Body,
-  at: number,
-): boolean {
-  const [, name, query = ''] = /^(?:POST|PUT) \/(pub|mpub)\?(\S*)$/.exec(`${method} ${url}`) ?? []
-  if (name === undefined) return false
-  const parameters = new URLSearchParams(query)
-  const topic = parameters.get('topic') ?? ''
-  const defer = parameters.get('defer')
-  const isText = name === 'mpub' && !/^(?:true|1)$/.test(parameters.get('binary') ?? '')
-  const command = name === 'mpub' ? 'MPUB' : defer === null ? 'PUB' : 'DPUB'
-  const delay = defer === null ? Number.NaN : Number(defer) * 1_000
-  if (isText && body.end - body.start === body.size) {
-    const batch = batchOf(Buffer.from(body.source.subarray(body.start, body.end)))
-    body.place(batch, 0, batch.length)
-  }
-  listener.published(command, topic, delay, body, beganAt, at)
-  return true
-}
-
-/** Lines as an MPUB has them: count(int32) (size(int32) body)*. Empty ones are no messages. */
-function batchOf(lines: Buffer): Buffer {
-  const parts: Buffer[] = []
-  for (let from = 0; from < lines.length;) {
-    const lf = lines.indexOf(LF, from)
-    const end = lf === -1 ? lines.length : lf
-    if (end > from) {
-      const size = Buffer.alloc(4)
-      size.writeUInt32BE(end - from)
-      parts.push(size, lines.subarray(from, end))
-    }
-    from = end + 1
-  }
-  const count = Buffer.alloc(4)
-  count.writeUInt32BE(parts.length / 2)
-  return Buffer.concat([count, ...parts])
 }

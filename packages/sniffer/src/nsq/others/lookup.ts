@@ -39,14 +39,22 @@ class LookupSide implements Layer {
   readonly #take: (held: Buffer, at: number) => number
   #held: Buffer = Buffer.alloc(0)
   #isLost = false
+  skippedBytes = 0
 
   constructor(begins: (bytes: Buffer) => boolean, take: (held: Buffer, at: number) => number) {
     this.#begins = begins
     this.#take = take
   }
 
+  get pendingBytes(): number {
+    return this.#held.length
+  }
+
   read(bytes: Buffer, at: number): void {
-    if (this.#isLost && !this.#begins(bytes)) return
+    if (this.#isLost && !this.#begins(bytes)) {
+      this.skippedBytes += bytes.length
+      return
+    }
     this.#isLost = false
     this.#held = Buffer.concat([this.#held, bytes])
     while (this.#held.length > 0) {
@@ -58,6 +66,7 @@ class LookupSide implements Layer {
   }
 
   skip(): void {
+    this.skippedBytes += this.#held.length
     this.#held = Buffer.alloc(0)
     this.#isLost = true
   }

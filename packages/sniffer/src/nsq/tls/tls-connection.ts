@@ -20,7 +20,7 @@ export interface TlsOptions {
   /** What each side says inside. */
   readonly inside: Readonly<Record<TlsSide, Layer>>
   /** It is known what can be read. @param version such as `TLS 1.3`; empty where that was not seen */
-  readonly onEncrypted: (version: string, text: string, at: number) => void
+  readonly onEncrypted: (version: string, text: string, at: number, isReadable: boolean) => void
 }
 
 export class TlsConnection {
@@ -100,13 +100,13 @@ export class TlsConnection {
     const isReadable = this.#find('client') !== undefined
     const hasSecrets = (this.#options.secrets?.size ?? 0) > 0
     const isWhole = this.#client !== undefined && this.#server !== undefined
-    const why = isWhole ? 'the key log has no key for it' : 'its beginning is missing'
+    const why = isWhole ? 'no matching key in the key log' : 'handshake not captured'
     const texts = [
       name === '' ? '' : `to ${name}`,
       isReadable ? 'decrypted' : 'encrypted from here on',
       hasSecrets && !isReadable ? why : '',
     ]
     const version = VERSIONS.get(this.#server?.version ?? 0) ?? ''
-    this.#options.onEncrypted(version, texts.filter(Boolean).join(', '), at)
+    this.#options.onEncrypted(version, texts.filter(Boolean).join(', '), at, isReadable)
   }
 }

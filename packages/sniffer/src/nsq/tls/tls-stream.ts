@@ -35,6 +35,12 @@ export interface TlsWatcher {
 
 /** Hands out what is in the records. Behind missing bytes it finds the next one that can be opened. */
 export class TlsStream implements Layer {
+  readonly encoding = 'tls'
+  /** Bytes received, and those in records that were decrypted or belong to the handshake. */
+  #receivedBytes = 0
+  #usedBytes = 0
+  /** Encrypted records before the first that could be opened. With a wrong key they are not the handshake. */
+  #handshakeBytes = 0
   readonly #watcher: TlsWatcher
   readonly #inside: Layer
   /** The record that is read, or what is searched. */
@@ -61,12 +67,26 @@ export class TlsStream implements Layer {
     this.#inside = inside
   }
 
+  get skippedBytes(): number {
+    const usedBytes = this.#usedBytes + (this.#isOpen ? this.#handshakeBytes : 0)
+    return this.#receivedBytes - usedBytes - this.pendingBytes
+  }
+
+  get pendingBytes(): number {
+    return this.#isClosed || this.#isSearching ? 0 : this.#length
+  }
+
   read(bytes: Buffer, at: number): void {
+    this.#receivedBytes += bytes.length
+    this.#read(bytes, at)
+  }
+
+  #read(bytes: Buffer, at: number): void {
     let from = 0
     while (from < bytes.length && !this.#isClosed) {
       if (this.#watcher.isWaiting) {
         const rest = Buffer.from(bytes.subarray(from))
-        this.#watcher.hold(() => this.read(rest, at), rest.length)
+        this.#watcher.hold(() => this.#read(rest, at), rest.length)
         return
       }
       if (this.#isSearching) {
@@ -126,6 +146,7 @@ export class TlsStream implements Layer {
     this.#length = 0
     this.#missing = 0
     const type = record[0]!
+    if (type !== DATA) this.#usedBytes += record.length
     if (type === DATA) {
       if (isWhole) this.#open(record, at)
       else this.#miss(bytes, at)
@@ -141,6 +162,8 @@ export class TlsStream implements Layer {
       return
     }
     const opened = this.#try(record, this.#skipped)
+    if (opened !== undefined) this.#usedBytes += record.length
+    else if (!this.#isOpen) this.#handshakeBytes += record.length
     if (opened !== undefined) this.#take(opened, at)
     // Else it belongs to the handshake, which has keys of its own.
     else if (this.#isOpen) this.#lose(record.length, at)
@@ -200,8 +223,9 @@ export class TlsStream implements Layer {
       if (opened === undefined) continue
       this.#isSearching = false
       this.#length = 0
+      this.#usedBytes += to - from
       this.#take(opened, at)
-      this.read(all.subarray(to), at)
+      this.#read(all.subarray(to), at)
       return
     }
     this.#isClosed = this.#tries <= 0 || this.#opener === undefined

@@ -9,13 +9,15 @@ const QUIET = 1_000_000
 const ENOUGH = 10
 
 /**
- * Finds the command that an answer belongs to. nsqd answers in order; so when bytes are missing, it is not known which answer is whose
- * until there is a pause.
+ * Finds the command that a response belongs to. nsqd responds in order, but after missing bytes an unknown number of
+ * earlier commands is still open. Until the next pause, each response is then paired with the oldest known command,
+ * without a latency. That pairing is right from the first moment at which the client has no command open.
  */
 export class Questions {
   /** Its columns belong to whoever has a position. */
   readonly awaited = new Awaited()
   #isInStep: boolean
+  #isPipelined = false
   #asked = 0
   #mostOpen = 0
   /** When the client or nsqd last spoke; infinite where that is not known. */
@@ -31,13 +33,19 @@ export class Questions {
     const isPause = at - this.#lastAt > QUIET
     const alwaysWaits = this.#asked >= ENOUGH && this.#mostOpen === 1
     this.#lastAt = at
-    if (!this.#isInStep && !isPause && !alwaysWaits) return -1
-    this.#isInStep = true
-    const position = this.awaited.push(command, topic, at)
+    if (!this.#isInStep && (isPause || alwaysWaits)) this.settle()
+    const position = this.awaited.push(command, topic, this.#isInStep ? at : Number.NaN)
     if (position === -1) this.lose()
+    if (this.awaited.size > 1) this.#isPipelined = true
+    if (!this.#isInStep) return position
     this.#asked += 1
     this.#mostOpen = Math.max(this.#mostOpen, this.awaited.size)
     return position
+  }
+
+  /** Whether the next response may belong to another command than the one it is paired with. */
+  get isInDoubt(): boolean {
+    return !this.#isInStep && (this.#isPipelined || this.awaited.size === 0)
   }
 
   /** The position of the command that this answers; -1 where it is not known. */

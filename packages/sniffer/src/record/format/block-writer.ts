@@ -17,11 +17,13 @@ import {
   PUBLISH_BYTES,
   PUBLISHING,
   RECORD_HEADER_BYTES,
+  SERVER,
   TOPIC,
   writeSequence,
   writeTime,
   writeUint32,
 } from './format.ts'
+import type { RecordedConnection } from './recorded.ts'
 
 const BLOCK_BYTES = 1 << 20
 const BLOCK_AGE = 1_000_000
@@ -34,7 +36,7 @@ const MAX_UINT32 = 0xffff_ffff
 /** Makes blocks of records: of 1 MiB, or of a second. */
 export class BlockWriter {
   readonly #onBlock: (block: Buffer) => void
-  readonly #describe: () => string
+  readonly #describe: () => Omit<RecordedConnection, 'number'>
   #buffer: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES)
   #length = BLOCK_HEADER_BYTES
   #records = 0
@@ -48,6 +50,7 @@ export class BlockWriter {
   #lastTopic: string | undefined
   #lastTopicNumber = 0
   #lastConnection = -1
+  #lastServer = ''
   /** What this block has named so far. */
   readonly #topics = new Map<string, number>()
   readonly #connections = new Set<number>()
@@ -56,9 +59,17 @@ export class BlockWriter {
    * @param onBlock gets a block that is borrowed for the call
    * @param describe says which connection the publish has that is being written
    */
-  constructor(onBlock: (block: Buffer) => void, describe: () => string) {
+  constructor(
+    onBlock: (block: Buffer) => void,
+    describe: () => Omit<RecordedConnection, 'number'>,
+  ) {
     this.#onBlock = onBlock
     this.#describe = describe
+  }
+
+  /** The size of the block that is not written yet. */
+  get pendingBytes(): number {
+    return this.#length
   }
 
   /**
@@ -154,6 +165,7 @@ export class BlockWriter {
     this.#connections.clear()
     this.#lastSequence = 0
     this.#lastConnection = -1
+    this.#lastServer = ''
     this.#lastTopic = undefined
   }
 
@@ -178,7 +190,15 @@ export class BlockWriter {
   #useConnection(number: number, at: number): void {
     this.#lastConnection = number
     if (this.#connections.has(number)) return
-    const text = Buffer.from(this.#describe())
+    const { client, nsqd, clientId, server } = this.#describe()
+    const json = server === undefined ? '' : JSON.stringify(server)
+    if (json !== this.#lastServer) {
+      const bytes = Buffer.from(json)
+      const serverAt = this.#begin(SERVER, bytes.length, at)
+      bytes.copy(this.#buffer, serverAt)
+      this.#lastServer = json
+    }
+    const text = Buffer.from(`${client}\n${nsqd}\n${clientId}`)
     const offset = this.#begin(CONNECTION, 4 + text.length, at)
     this.#connections.add(number)
     this.#buffer.writeUInt32LE(number, offset)

@@ -19,9 +19,16 @@ import {
   readTime,
   readUint32,
   RECORD_HEADER_BYTES,
+  SERVER,
   TOPIC,
 } from './format.ts'
-import type { Recorded, RecordedConnection, RecordedPublish, Records } from './recorded.ts'
+import type {
+  Recorded,
+  RecordedConnection,
+  RecordedPublish,
+  RecordedServer,
+  Records,
+} from './recorded.ts'
 
 /** So many publishes are objects at a time. More of them would live long enough to make collecting them dear. */
 const TOGETHER = 256
@@ -41,6 +48,7 @@ class Block implements Records {
   readonly #payload: Buffer
   readonly #topics: string[] = []
   readonly #connections = new Map<number, RecordedConnection>()
+  #server: RecordedServer | undefined
 
   constructor(payload: Buffer) {
     this.#payload = payload
@@ -117,8 +125,12 @@ class Block implements Records {
     if (kind === TOPIC) this.#topics[content.readUInt16LE()] = content.toString('latin1', 2)
     else if (kind === CONNECTION) {
       const number = content.readUInt32LE()
-      const [client = '', nsqd = '', clientId = ''] = content.toString('utf8', 4).split('\n')
-      this.#connections.set(number, { number, client, nsqd, clientId })
+      const [client = '', nsqd = '', ...id] = content.toString('utf8', 4).split('\n')
+      const connection = { number, client, nsqd, clientId: id.join('\n') }
+      const server = this.#server
+      this.#connections.set(number, server === undefined ? connection : { ...connection, server })
+    } else if (kind === SERVER) {
+      this.#server = content.length === 0 ? undefined : JSON.parse(content.toString())
     } else if (kind === OUTCOME) {
       const sequence = readSequence(content, 0)
       const count = content.readUInt32LE(8)

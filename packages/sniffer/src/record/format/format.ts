@@ -10,6 +10,9 @@
 // kind 4, outcome    => first sequence(uint64) how many(uint32) error code, empty for OK
 // kind 5, note       => time(int64) text
 // kind 6, next PUB   => microseconds since the publish before it(uint32) connection(uint32) topic(uint16) body
+// kind 7, server     => JSON: what else is known about the nsqd of the connections that follow in the block
+//
+// Readers skip kinds that they do not know. Every note reports a loss.
 //
 // A next PUB has the sequence number that follows that of the publish before it in its block, and no delay. Most publishes are such.
 //
@@ -28,6 +31,7 @@ export const PUBLISH = 3
 export const OUTCOME = 4
 export const NOTE = 5
 export const NEXT_PUB = 6
+export const SERVER = 7
 
 /** What stands before the body of a publish. */
 export const PUBLISH_BYTES = 27

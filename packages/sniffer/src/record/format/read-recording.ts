@@ -44,7 +44,7 @@ export async function* readRecording(
     yield* scanner.read(start.subarray(header.bytes), false)
     start = undefined
   }
-  if (start !== undefined) throw new RecordingError('it ends before it has begun')
+  if (start !== undefined) throw new RecordingError('truncated inside its header')
   yield* scanner.read(Buffer.alloc(0), true)
 }
 
@@ -109,15 +109,15 @@ class BlockScanner {
 function readHeader(start: Buffer): { value: RecordingHeader; bytes: number } | undefined {
   const at = FILE_MAGIC.length + 4
   if (start.length < at) return undefined
-  if (!isRecording(start)) throw new RecordingError('it is no recording')
+  if (!isRecording(start)) throw new RecordingError('not a recording')
   const length = start.readUInt32LE(FILE_MAGIC.length)
-  if (length > MAX_HEADER_BYTES) throw new RecordingError('its header is damaged')
+  if (length > MAX_HEADER_BYTES) throw new RecordingError('damaged header')
   if (start.length < at + length) return undefined
   try {
     const value = JSON.parse(start.toString('utf8', at, at + length)) as RecordingHeader
     return { value, bytes: at + length }
   } catch (cause) {
-    throw new RecordingError('its header is damaged', { cause })
+    throw new RecordingError('damaged header', { cause })
   }
 }
 

@@ -2,11 +2,23 @@
 
 import type { CommandName } from '../../nsq/command-names.ts'
 
+/** What identifies an nsqd besides the address that a client connected to. */
+export interface RecordedServer {
+  /** Whether that address is its HTTP API. */
+  readonly isHttp: boolean
+  /** The same address on the other side of a NAT, host:port. */
+  readonly aliases: readonly string[]
+  /** The IP addresses of its machine, if the recording was made there. */
+  readonly hosts: readonly string[]
+}
+
 export interface RecordedConnection {
   readonly number: number
   readonly client: string
   readonly nsqd: string
   readonly clientId: string
+  /** Older recordings lack it. */
+  readonly server?: RecordedServer | undefined
 }
 
 export interface RecordedPublish {

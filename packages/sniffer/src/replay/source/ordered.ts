@@ -27,20 +27,26 @@ export interface OrderOptions {
   readonly source?: number
   /** In microseconds; 0 to wait for nothing. */
   readonly ahead?: number
+  /** Everything is released when no block arrives for this long. */
+  readonly quietMs?: number | undefined
   readonly onOther?: (record: Exclude<Recorded, RecordedPublish>) => void
 }
 
 /** The publishes of a recording in the order of their times, with their answers. */
 export async function* inOrder(
   blocks: AsyncIterable<Records>,
-  { source = 0, ahead = AHEAD, onOther }: OrderOptions = {},
+  { source = 0, ahead = AHEAD, quietMs, onOther }: OrderOptions = {},
 ): Publishes {
   const answers = new Answers()
   const held = new Held()
   let newest = 0
   const answered = (publishes: readonly RecordedPublish[]): readonly Answered[] =>
     publishes.map((publish) => ({ publish, code: answers.take(publish.sequence), source }))
-  for await (const block of blocks) {
+  for await (const block of quietMs === undefined ? blocks : withPauses(blocks, quietMs)) {
+    if (block === undefined) {
+      while (!held.isEmpty) for (const publishes of held.next()) yield answered(publishes)
+      continue
+    }
     for (const record of block.others) {
       if (record.kind === 'outcome') answers.add(record)
       else onOther?.(record)
@@ -53,6 +59,26 @@ export async function* inOrder(
     }
   }
   while (!held.isEmpty) for (const publishes of held.next()) yield answered(publishes)
+}
+
+/** Yields undefined once when the next block takes longer than `quietMs`. */
+async function* withPauses(
+  blocks: AsyncIterable<Records>,
+  quietMs: number,
+): AsyncGenerator<Records | undefined> {
+  const iterator = blocks[Symbol.asyncIterator]()
+  for (;;) {
+    const next = iterator.next()
+    let timer: NodeJS.Timeout | undefined
+    const pause = new Promise<undefined>(
+      (resolve) => (timer = setTimeout(resolve, quietMs, undefined)),
+    )
+    const first = await Promise.race([next, pause]).finally(() => clearTimeout(timer))
+    if (first === undefined) yield undefined
+    const result = await next
+    if (result.done === true) return
+    yield result.value
+  }
 }
 
 /** Blocks whose turn has not come. Only some of their publishes are objects at a time. */

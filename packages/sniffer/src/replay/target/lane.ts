@@ -6,6 +6,7 @@ import { RawJson } from '@tsq/protocol'
 
 import type { Account, Tally } from '../account.ts'
 import type { RecordedMessage } from '../../record/messages.ts'
+import { adviceFor, type ClientOptions } from './reach.ts'
 
 /** Publishes without an answer on one connection. */
 const MAX_OPEN = 1_000
@@ -14,12 +15,18 @@ const MAX_OPEN_BYTES = 16 * 1024 * 1024
 const ENOUGH_ROOM = 0.5
 const RETRY_MS = 100
 const LARGEST_BODY_BYTES = 0x7fff_0000
+/** nsqd's default for `--max-body-size`. */
+const DEFAULT_MAX_BODY_BYTES = 5 << 20
+const SIZE_BYTES = 4
 
 /** What a replay calls itself in IDENTIFY, so that it knows its own publishes when it hears them. */
 export const OWN_CLIENT_ID = `tsq-replay-${process.pid}`
 
 export interface LaneOptions {
   readonly giveUpAfterMs: number
+  readonly client?: ClientOptions | undefined
+  /** Called when the target will refuse every publish. */
+  readonly onFatal: (reason: string) => void
   /** Aborts when nothing may be tried again. */
   readonly signal: AbortSignal
 }
@@ -31,6 +38,8 @@ export interface Sending {
   readonly messages: readonly RecordedMessage[]
   readonly bytes: number
   readonly delayMs: number | undefined
+  /** Lines that fit in an HTTP request may be too large as one MPUB, which adds a size to each. */
+  readonly isHttp: boolean
   /** Called when nsqd has taken it. */
   readonly onAcked: (() => void) | undefined
 }
@@ -51,6 +60,7 @@ export class Lane {
     this.#account = account
     this.#options = options
     this.#producer = new Producer({
+      ...options.client,
       nsqd: target,
       clientId: OWN_CLIENT_ID,
       maxMessageBytes: LARGEST_BODY_BYTES,
@@ -126,8 +136,12 @@ export class Lane {
     const isOver = signal.aborted || performance.now() >= lastMs
     const mayComeYet = error instanceof NsqError && error.retryable
     if (error instanceof ClosedError || (mayComeYet && isOver)) tally.givenUp += 1
-    else if (!mayComeYet) this.#account.refuse(tally, codeOf(error))
-    else {
+    else if (!mayComeYet) {
+      const { message } = error as Error
+      this.#account.refuse(tally, codeOf(error), message)
+      const advice = adviceFor(error)
+      if (advice !== undefined) this.#options.onFatal(`${this.target}: ${message}; ${advice}`)
+    } else {
       if (error instanceof OutcomeUnknownError) tally.maybeTwice += messages.length
       setTimeout(() => this.#try(sending, lastMs), RETRY_MS)
       return
@@ -144,7 +158,17 @@ export class Lane {
     if (this.#open === 0) this.#onIdle?.()
   }
 
-  #publish({ topic, messages, delayMs }: Sending): Promise<unknown> {
+  #publish({ topic, messages, delayMs, bytes, isHttp }: Sending): Promise<unknown> {
+    if (!isHttp || bytes <= DEFAULT_MAX_BODY_BYTES)
+      return this.#publishAll(topic, messages, delayMs)
+    return Promise.all(split(messages).map((part) => this.#publishAll(topic, part, delayMs)))
+  }
+
+  #publishAll(
+    topic: string,
+    messages: readonly RecordedMessage[],
+    delayMs: number | undefined,
+  ): Promise<unknown> {
     const [first] = messages
     if (messages.length === 1) {
       const { body, headers } = first!
@@ -166,6 +190,21 @@ export class Lane {
       ),
     )
   }
+}
+
+/** Batches that an nsqd with default limits accepts. */
+function split(messages: readonly RecordedMessage[]): RecordedMessage[][] {
+  const parts: RecordedMessage[][] = []
+  let bytes = Infinity
+  for (const message of messages) {
+    bytes += SIZE_BYTES + message.body.length
+    if (bytes > DEFAULT_MAX_BODY_BYTES) {
+      parts.push([])
+      bytes = 2 * SIZE_BYTES + message.body.length
+    }
+    parts.at(-1)!.push(message)
+  }
+  return parts
 }
 
 interface PromiseWithRoom {

@@ -1,11 +1,14 @@
 // Finds the targets, and says at once when one isn't there.
 
-import { once } from 'node:events'
-import { connect } from 'node:net'
-
+import { Producer, type ProducerOptions, ServerError } from '@tsq/client'
 import { ClusterInfo, tcpAddressOf } from '@tsq/clusterinfo'
 
-const REACHED_WITHIN_MS = 5_000
+/** The options of every connection to a target. */
+export type ClientOptions = Omit<ProducerOptions, 'nsqd'>
+
+const TLS_ADVICE =
+  'add --producer-opt=tls_v1, and --producer-opt=tls_root_ca_file,FILE for a private CA'
+const AUTH_ADVICE = 'give a valid secret with --producer-opt=auth_secret,SECRET'
 
 /**
  * The nsqds that any nsqlookupd lists, `host:port`.
@@ -23,16 +26,25 @@ export async function nsqdsOf(lookupds: readonly string[]): Promise<string[]> {
   }
 }
 
-/** @throws {Error} when nobody takes connections there */
-export async function reach(address: string): Promise<void> {
-  const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
-  const socket = connect({ host, port: Number(port) })
+/** @throws {Error} unless a connection can be set up, with TLS and AUTH if these are needed */
+export async function reach(address: string, options: ClientOptions): Promise<void> {
+  await using producer = new Producer({ ...options, nsqd: address })
+  // `connect` rejects with the same error.
+  producer.on('error', () => {})
   try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(REACHED_WITHIN_MS) })
+    await producer.connect()
   } catch (error) {
-    const { code = 'no answer' } = error as NodeJS.ErrnoException
-    throw new Error(`there is no nsqd at ${address} (${code})`, { cause: error })
-  } finally {
-    socket.destroy()
+    const advice = adviceFor(error)
+    const text = `cannot connect to nsqd at ${address}: ${(error as Error).message}`
+    throw new Error(advice === undefined ? text : `${text}; ${advice}`, { cause: error })
   }
+}
+
+/** The client option that avoids an error, if there is one. */
+export function adviceFor(error: unknown): string | undefined {
+  const { code = '', message = '' } = error as NodeJS.ErrnoException
+  if (/TLS required|certificate/i.test(message)) return TLS_ADVICE
+  const isAuth =
+    error instanceof ServerError ? error.serverCode === 'E_AUTH_FIRST' : code.startsWith('ERR_AUTH')
+  return isAuth ? AUTH_ADVICE : undefined
 }

@@ -1,6 +1,7 @@
 // Where publishes go: to every target, or to one of them.
 
 import type { RecordedConnection } from '../../record/format/recorded.ts'
+import { addressOf, splitAddress } from '../../tcp/address.ts'
 
 export interface Target {
   /** `host:port` of an nsqd. */
@@ -21,10 +22,18 @@ export function parseTarget(text: string): Target {
 export function targetsFor(
   targets: readonly Target[],
   isMirrored: boolean,
-  { nsqd, number }: RecordedConnection,
+  connection: RecordedConnection,
 ): readonly string[] {
-  const fitting = targets.filter(({ from }) => from === undefined || from === nsqd)
+  const { number } = connection
+  const fitting = targets.filter(({ from }) => from === undefined || isAt(connection, from))
   const addresses = fitting.map(({ address }) => address)
   if (isMirrored || addresses.length < 2) return addresses
   return [addresses[number % addresses.length]!]
+}
+
+/** An nsqd's TCP address also stands for the HTTP port that follows it. */
+function isAt({ nsqd, server }: RecordedConnection, from: string): boolean {
+  const tcp = server?.isHttp === true ? splitAddress(from) : undefined
+  const http = tcp && addressOf({ host: tcp.host, port: tcp.port + 1 })
+  return [nsqd, ...(server?.aliases ?? [])].some((address) => address === from || address === http)
 }

@@ -3,12 +3,14 @@
 import { findingsIn } from '../../measure/findings.ts'
 import type { Durations } from '../../measure/durations.ts'
 import type { Traffic } from '../../measure/traffic.ts'
+import { accountJson } from '../../pipeline/account-report.ts'
+import { safeJson } from '../safe-text.ts'
 import { channelsOf, clientsOf, topicsOf } from './traffic-tables.ts'
 import type { Totals } from '../view.ts'
 
 /** Durations are nanoseconds, as in the lines of events; `t` is text for the same reason. */
 export function summaryJson(traffic: Traffic, totals: Totals): string {
-  return JSON.stringify({
+  const json = JSON.stringify({
     t: Number.isNaN(traffic.firstAt) ? undefined : `${traffic.firstAt}000`,
     span_ns: nanoseconds(traffic.lastAt - traffic.firstAt),
     packets: totals.packets,
@@ -48,7 +50,9 @@ export function summaryJson(traffic: Traffic, totals: Totals): string {
     errors: [...traffic.errors.values()],
     most_attempts: traffic.mostAttempts.list,
     findings: findingsIn(traffic),
+    account: totals.account && accountJson(totals.account),
   })
+  return safeJson(json)
 }
 
 function durations(histogram: Durations) {

@@ -74,7 +74,7 @@ export function wrongWith({ missingBytes, skippedBytes }: Traffic, lostPackets: 
   const parts = [
     lostPackets > 0 && `${counted(lostPackets, 'packet')} lost`,
     missingBytes > 0 && `${size(missingBytes)} not captured`,
-    skippedBytes > 0 && `${size(skippedBytes)} not understood`,
+    skippedBytes > 0 && `${size(skippedBytes)} skipped`,
   ]
   return parts.filter(Boolean).join(', ')
 }

@@ -24,7 +24,9 @@ export function readKeyLog(keyLog: KeyLog, path: string, isLive: boolean): void 
   }
   keyLog.end()
   if (keyLog.size === 0) {
-    throw new Error(`${path}: no secrets of TLS are in it; "node --tls-keylog=FILE" writes some`)
+    throw new Error(
+      `${path}: contains no TLS secrets; write a key log with --tls-keylog on nsqd or node`,
+    )
   }
 }
 
@@ -35,7 +37,7 @@ function readFrom(path: string, offset: number, mayBeMissing: boolean): Buffer {
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
     if (isMissing && mayBeMissing) return Buffer.alloc(0)
-    throw new Error(`${path}: ${isMissing ? 'there is no such file' : (error as Error).message}`, {
+    throw new Error(`${path}: ${isMissing ? 'no such file' : (error as Error).message}`, {
       cause: error,
     })
   }

@@ -1,0 +1,88 @@
+// The account of a capture, in words and as JSON.
+
+import { type CaptureAccount, type Reason, REASONS } from '../account.ts'
+import { counted, whole } from '../show/units.ts'
+import type { Sniffer } from '../sniffer.ts'
+
+export const EXPLANATIONS: Readonly<Record<Reason, string>> = {
+  missing:
+    'missing from the capture (dropped packets, a short snapshot length, or only one direction captured)',
+  skipped:
+    'skipped to find the next command or frame (the capture began inside one, bytes are missing, or the protocol is not NSQ)',
+  tls: 'encrypted with TLS; decrypting needs --tls-keylog and a capture that includes the handshake',
+  deflate:
+    'compressed with deflate, which can be decoded only from the start of a connection; start capturing before the client connects, or use --proxy',
+  tunnel: 'inside tunnels; add --decapsulate',
+  late: "captured out of order, before the start or after the end of a connection; with several machines' captures, check --clock-ahead",
+  partial: 'in a command or frame that was unfinished when the capture ended',
+  aborted: 'in a command or frame that was unfinished when its connection closed',
+}
+
+/** What was lost, one sentence each. Empty if the account is complete. */
+export function lossesIn(account: CaptureAccount): string[] {
+  const reasons = REASONS.filter((reason) => reason !== 'aborted')
+  return [...undecodedLines(account, reasons), ...account.problems]
+}
+
+export function accountLines(account: CaptureAccount, packets: number): string[] {
+  const { isComplete, payloadBytes, decodedBytes, duplicateBytes } = account
+  const parts = [
+    counted(packets, 'packet'),
+    `${whole(decodedBytes)} of ${counted(payloadBytes, 'payload byte')} decoded`,
+    ...(duplicateBytes > 0 ? [`${counted(duplicateBytes, 'duplicate byte')} ignored`] : []),
+  ]
+  const details = [...lossesIn(account), ...undecodedLines(account, ['aborted'])]
+  return [
+    `capture ${isComplete ? 'complete' : 'incomplete'}: ${parts.join(', ')}`,
+    ...details.map((line) => `  ${line}`),
+  ]
+}
+
+export function accountJson(account: CaptureAccount): object {
+  return {
+    complete: account.isComplete,
+    payload_bytes: account.payloadBytes,
+    decoded_bytes: account.decodedBytes,
+    undecoded_bytes: account.undecodedBytes,
+    duplicate_bytes: account.duplicateBytes,
+    problems: account.problems,
+  }
+}
+
+export interface Circumstances {
+  readonly ports: readonly number[]
+  readonly source: 'files' | 'live' | 'proxy'
+}
+
+/** The likely reason why a capture showed no messages, with the flag that helps. */
+export function whyNoMessages(sniffer: Sniffer, { ports, source }: Circumstances): string {
+  const { account, packets, wrongSums } = sniffer
+  const watched = `${ports.length === 1 ? 'port' : 'ports'} ${ports.join(', ')}`
+  const largest = REASONS.reduce((most, reason) =>
+    account.undecodedBytes[reason] > account.undecodedBytes[most] ? reason : most,
+  )
+  if (wrongSums > 0)
+    return 'checksums are wrong, as is usual with offloading; omit --check-checksums'
+  if (account.undecodedBytes[largest] > 0) {
+    const advice = largest === 'missing' ? '; capture whole packets in both directions (--bpf)' : ''
+    const more = largest === 'skipped' ? '; check --port, and capture for longer (--for)' : advice
+    return `traffic on ${watched} was ${EXPLANATIONS[largest]}${more}`
+  }
+  if (source === 'proxy') return 'no client sent any through the address given with --proxy'
+  const others = sniffer.busiestOtherPorts(3)
+  if (others.length > 0) {
+    return `none on ${watched}, but there is traffic on other ports; try --port=${others.join(',')}`
+  }
+  if (account.payloadBytes > 0) {
+    return `the connections on ${watched} carried none; check that --port lists nsqd's TCP and HTTP ports`
+  }
+  if (source === 'live') return `no traffic on ${watched}; check --port, -i and --decapsulate`
+  if (packets.packets === 0) return "the capture has no packets; check tcpdump's -i and filter"
+  return `no TCP payload on ${watched}; check --port, and tcpdump's -i and filter`
+}
+
+function undecodedLines({ undecodedBytes }: CaptureAccount, reasons: readonly Reason[]): string[] {
+  return reasons
+    .filter((reason) => undecodedBytes[reason] > 0)
+    .map((reason) => `${counted(undecodedBytes[reason], 'byte')} ${EXPLANATIONS[reason]}`)
+}

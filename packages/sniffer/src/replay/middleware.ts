@@ -1,0 +1,128 @@
+// `--middleware`: publishes pass through the user's program as JSON Lines.
+
+import { type ChildProcessByStdio, spawn } from 'node:child_process'
+import type { Readable, Writable } from 'node:stream'
+
+import { publishLine } from '../record/publish-line.ts'
+import { readLines } from '../record/read-lines.ts'
+import { inOrder, type Publishes } from './source/ordered.ts'
+
+type Child = ChildProcessByStdio<Writable, Readable, null>
+
+/** The program may drop, change, add and buffer lines: its output is not matched with its input. */
+export class Middleware implements Disposable {
+  /** Publishes written to the program, and read from it. */
+  sent = 0
+  received = 0
+  readonly #command: string
+  readonly #timeoutMs: number
+  #child: Child | undefined
+  #isAborted = false
+  /** The program is given up on while both hold: it has input to work on, and its output is awaited. */
+  #hasWork = false
+  #isAwaited = false
+  #timer: NodeJS.Timeout | undefined
+  #failure: Error | undefined
+
+  /** @param command for the shell @param timeoutMs how long the program may neither read nor write */
+  constructor(command: string, timeoutMs: number) {
+    this.#command = command
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Starts the program. @throws {Error} if it fails, stalls or prints an invalid line */
+  async *apply(publishes: Publishes): Publishes {
+    // In a process group of its own, so that Ctrl-C lets it finish its input.
+    const child = spawn(this.#command, {
+      shell: true,
+      detached: true,
+      stdio: ['pipe', 'pipe', 'inherit'],
+    })
+    this.#child = child
+    this.#hasWork = false
+    child.once('error', (error) => this.#fail(error))
+    // A program may stop reading early, as `head` does. Its exit code decides.
+    child.stdin.on('error', () => {})
+    this.#feed(publishes, child.stdin).catch((error: unknown) => this.#fail(error as Error))
+    try {
+      for await (const run of inOrder(readLines(this.#output(child)), { ahead: 0 })) {
+        this.received += run.length
+        yield run
+      }
+    } catch (error) {
+      if (this.#isAborted) return
+      throw (
+        this.#failure ?? new Error(`--middleware: ${(error as Error).message}`, { cause: error })
+      )
+    } finally {
+      this.#kill()
+    }
+  }
+
+  /** Ends the program and its output. */
+  abort(): void {
+    this.#isAborted = true
+    this.#kill()
+  }
+
+  [Symbol.dispose](): void {
+    this.abort()
+  }
+
+  async *#output(child: Child): AsyncGenerator<Buffer> {
+    const exited = new Promise<string | number | null>((resolve) => {
+      child.once('close', (code, signal) => resolve(signal ?? code))
+    })
+    this.#watch({ isAwaited: true })
+    for await (const piece of child.stdout as AsyncIterable<Buffer>) {
+      this.#watch({ isAwaited: false })
+      yield piece
+      this.#watch({ isAwaited: true })
+    }
+    this.#watch({ hasWork: true })
+    const status = await exited
+    if (this.#failure !== undefined) throw this.#failure
+    if (status !== 0) throw new Error(`"${this.#command}" exited with ${status}`)
+  }
+
+  async #feed(publishes: Publishes, stdin: Writable): Promise<void> {
+    for await (const run of publishes) {
+      if (stdin.destroyed) return
+      if (run.length === 0) continue
+      this.sent += run.length
+      this.#watch({ hasWork: true })
+      const text = run.map((answered) => `${publishLine(answered)}\n`).join('')
+      await new Promise((resolve) => stdin.write(text, resolve))
+      this.#watch({ hasWork: stdin.destroyed })
+    }
+    stdin.end()
+    this.#watch({ hasWork: true })
+  }
+
+  /** Notes progress, and restarts the timeout. */
+  #watch({ hasWork = this.#hasWork, isAwaited = this.#isAwaited }): void {
+    this.#hasWork = hasWork
+    this.#isAwaited = isAwaited
+    clearTimeout(this.#timer)
+    if (!hasWork || !isAwaited || this.#child === undefined) return
+    const text = '--middleware: the program neither reads nor writes; see --give-up-after'
+    this.#timer = setTimeout(() => this.#fail(new Error(text)), this.#timeoutMs)
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error
+    this.#kill()
+  }
+
+  #kill(): void {
+    const child = this.#child
+    this.#child = undefined
+    clearTimeout(this.#timer)
+    if (child === undefined) return
+    child.stdin.destroy()
+    child.stdout.destroy()
+    if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
+    if (process.platform === 'win32') child.kill()
+    else process.kill(-child.pid, 'SIGKILL')
+  }
+}

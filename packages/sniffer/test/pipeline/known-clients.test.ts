@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Traffic } from '../../src/measure/traffic.ts'
+import { KnownClients } from '../../src/pipeline/known-clients.ts'
+import { Sniffer } from '../../src/sniffer.ts'
+import { Conversation, START } from '../support/conversation.ts'
+import { pcap } from '../support/files.ts'
+import { PORTS } from '../support/heard.ts'
+import { onEthernet } from '../support/packets.ts'
+import { IDS, message } from '../support/story.ts'
+
+test('names are looked up again, and apply to connections that are already being decoded', async (t) => {
+  const channels = [{ channel_name: 'billing', clients: [{ remote_address: '10.0.0.7:40001' }] }]
+  const responses = [
+    new Response('', { status: 503 }),
+    Response.json({ topics: [{ topic_name: 'orders', channels }] }),
+  ]
+  t.mock.method(globalThis, 'fetch', async () => responses.shift())
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  using known = new KnownClients()
+  const traffic = new Traffic()
+  const options = { ports: PORTS, keptBytes: 0, looksIntoTunnels: false }
+  const sniffer = new Sniffer({ ...options, before: (one) => known.find(one) }, (event) =>
+    traffic.event(event),
+  )
+  const conversation = new Conversation()
+  for (const id of IDS)
+    conversation.say('nsqd', message(id, 'x', 1, START)).say('client', `FIN ${id}\n`)
+  const packets = onEthernet(conversation.segments)
+  const warnings: string[] = []
+  let onUpdate = (): void => {}
+
+  await known.start({
+    addresses: ['nsqd.invalid:1'],
+    isGuessed: false,
+    onUpdate: () => onUpdate(),
+    warn: (text) => void warnings.push(text),
+  })
+  sniffer.newReader().write(pcap(packets.slice(0, 2)))
+  await new Promise<void>((resolve) => {
+    onUpdate = resolve
+    t.mock.timers.tick(10_000)
+  })
+  sniffer.recallNames()
+  sniffer.newReader().write(pcap(packets.slice(2)))
+
+  assert.deepEqual(warnings, ['cannot look up client names at nsqd.invalid:1: HTTP status 503'])
+  assert.deepEqual(
+    [...traffic.channels].map(([name, { finished, consumers }]) => [name, finished, consumers]),
+    [
+      ['?/?', 1, 0],
+      ['orders/billing', 1, 1],
+    ],
+  )
+})
