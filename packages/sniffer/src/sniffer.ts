@@ -103,6 +103,11 @@ export class Sniffer {
     return this.#reassembly.otherPorts.busiest(count)
   }
 
+  /** See {@link Reassembly.overlookedPorts}. */
+  get overlookedPorts(): number[] {
+    return this.#reassembly.overlookedPorts
+  }
+
   /** Asks `before` again about the connections whose subscription is still unknown. */
   recallNames(): void {
     for (const session of this.#decoder.sessions) {

@@ -19,11 +19,6 @@ export class Fragments {
   lost = 0
   readonly #packets = new Map<string, Packet>()
 
-  /** Packets that still lack fragments. */
-  get pending(): number {
-    return this.#packets.size
-  }
-
   /** @returns the addresses and then the data of the whole packet, when this was the last part that was missing */
   add(
     key: string,

@@ -54,7 +54,7 @@ export class IpReader {
 
   /** Fragments whose packet never became whole. */
   get lostFragments(): number {
-    return this.#fragments.lost + this.#fragments.pending
+    return this.#fragments.lost
   }
 
   /** @param missing how many bytes after `to` were not captured */

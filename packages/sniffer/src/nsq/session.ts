@@ -4,7 +4,6 @@ import {
   ATTEMPTS_OFFSET,
   extensionBytesAt,
   isFatalErrorCode,
-  MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
   MESSAGE_ID_OFFSET,
   readUint32,
@@ -21,6 +20,7 @@ import type { EventKind, NsqEvent } from './event.ts'
 import { type Identity, readGranted, readIdentity } from './identity.ts'
 import { InFlight } from './waiting/in-flight.ts'
 import type { BacklogMemory, Side } from './joining/backlog.ts'
+import { Holder } from './joining/holder.ts'
 import type { Joining } from './joining/joining.ts'
 import type { OtherRequest } from './joining/other-request.ts'
 import { Resync } from './joining/resync.ts'
@@ -38,8 +38,6 @@ const ID_WORDS = MESSAGE_ID_BYTES / 4
 const SIDES = 2
 /** What a consumer is subscribed to where that was not seen. */
 export const UNKNOWN = '?'
-/** Enough of a held body for the count of a batch, or the length of headers. */
-const LEAST_KEPT_BYTES = 16
 
 const LOOKUP_EVENTS = { REGISTER: 'register', UNREGISTER: 'unregister', PING: 'ping' } as const
 
@@ -72,6 +70,7 @@ export class Session implements ConnectionListener {
   readonly joining: Joining
   isHttp = false
   readonly #resync: Resync
+  readonly #holder: Holder
   readonly #client: ClientSide
   readonly #server: ServerSide
   readonly #context: SessionContext
@@ -103,6 +102,7 @@ export class Session implements ConnectionListener {
       this.#tell()
     })
     this.joining = this.#resync.joining
+    this.#holder = new Holder(this, this.#resync, options.keptBytes)
     const onOpaque = (encoding: OpaqueEncoding, matches: number): void => {
       this.suspect()
       // One match can be a coincidence.
@@ -245,7 +245,7 @@ export class Session implements ConnectionListener {
 
   subscribes(topic: string, channel: string, at: number): void {
     this.#ask('SUB', '', at)
-    if (!this.#client.isSure) return this.#holdSubscribe(topic, channel, at)
+    if (!this.#client.isSure) return this.#holder.subscribe(topic, channel, at)
     this.topic = topic
     this.channel = channel
     this.#begin('sub', at).command = 'SUB'
@@ -261,7 +261,7 @@ export class Session implements ConnectionListener {
     at: number,
   ): void {
     const position = this.#ask(command, topic, body.isTimed ? at : Number.NaN)
-    if (!this.#client.isSure) return this.#holdPublish(command, topic, delay, body, beganAt, at)
+    if (!this.#client.isSure) return this.#holder.publish(command, topic, delay, body, beganAt, at)
     const isBatch = command === 'MPUB' || command === 'MPUB_EXT'
     const event = this.#begin('pub', at)
     event.command = command
@@ -284,7 +284,7 @@ export class Session implements ConnectionListener {
 
   /** RDY */
   ready(count: number, at: number): void {
-    if (!this.#client.isSure) return this.#holdReady(count, at)
+    if (!this.#client.isSure) return this.#holder.ready(count, at)
     this.readyCount = count
     const event = this.#begin('rdy', at)
     event.command = 'RDY'
@@ -296,7 +296,7 @@ export class Session implements ConnectionListener {
   settled(command: 'FIN' | 'REQ', source: Buffer, idAt: number, delay: number, at: number): void {
     const position = this.#inFlight.table.find(source, idAt)
     if (this.isJoining && !this.#joinBy(position, at)) {
-      return this.#holdSettled(command, source, idAt, delay, at)
+      return this.#holder.settled(command, source, idAt, delay, at)
     }
     const event = this.#begin(command === 'FIN' ? 'fin' : 'req', at)
     event.command = command
@@ -313,7 +313,7 @@ export class Session implements ConnectionListener {
   touched(source: Buffer, idAt: number, at: number): void {
     const position = this.#inFlight.table.find(source, idAt)
     if (this.isJoining && !this.#joinBy(position, at)) {
-      return this.#holdSettled('TOUCH', source, idAt, Number.NaN, at)
+      return this.#holder.settled('TOUCH', source, idAt, Number.NaN, at)
     }
     const event = this.#begin('touch', at)
     event.command = 'TOUCH'
@@ -355,7 +355,10 @@ export class Session implements ConnectionListener {
     // Without the client's side a message that is never finished says nothing.
     const isHeld = isSure && this.#client.isSure
     this.#inFlight.deliver(header, idAt, at, body.isTimed, attempts, bytes, isHeld)
-    if (!isSure) return this.#holdDelivery(header, frameAt, body, at)
+    if (!isSure) {
+      const flight = this.#inFlight.table.find(header, idAt)
+      return this.#holder.delivery(header, frameAt, body, flight, at)
+    }
     this.#context.account.messages += 1
     if (this.topic === '') this.topic = this.channel = UNKNOWN
     const stampAt = frameAt + TIMESTAMP_OFFSET
@@ -383,7 +386,7 @@ export class Session implements ConnectionListener {
     if (!data.isWhole) return this.#loseAnswer(at)
     if (this.isJoining) {
       this.joining.answers()
-      if (this.#holdResponse('answered', data, at)) return
+      if (this.#holder.response('answered', data, at)) return
     }
     this.#hasFailed = false
     if (!this.#layers.takeAnswer(at)) {
@@ -398,7 +401,7 @@ export class Session implements ConnectionListener {
   /** An error. */
   refused(data: Body, at: number): void {
     if (!data.isWhole) return this.#loseAnswer(at)
-    if (this.isJoining && this.#holdResponse('refused', data, at)) return
+    if (this.isJoining && this.#holder.response('refused', data, at)) return
     const text = Buffer.from(data.source.subarray(data.start, data.end)).toString('utf8')
     const codeEnd = text.includes(' ') ? text.indexOf(' ') : text.length
     const code = text.slice(0, codeEnd)
@@ -480,64 +483,6 @@ export class Session implements ConnectionListener {
   get #isOwn(): boolean {
     const { ownClientId } = this.#context.options
     return ownClientId !== undefined && this.identity?.clientId === ownClientId
-  }
-
-  // Holding has methods of its own, because a closure in a hot method would cost an allocation on every call.
-
-  #holdPublish(
-    command: CommandName,
-    topic: string,
-    delay: number,
-    body: Body,
-    beganAt: number,
-    at: number,
-  ): void {
-    const copy = body.clone(Math.max(LEAST_KEPT_BYTES, this.#context.options.keptBytes))
-    const emit = (): void => this.published(command, topic, delay, copy, beganAt, at)
-    this.#resync.hold('client', 'publish', at, emit, { bodyBytes: copy.end })
-  }
-
-  #holdSubscribe(topic: string, channel: string, at: number): void {
-    this.suspect()
-    this.#resync.hold('client', 'other', at, () => this.subscribes(topic, channel, at))
-  }
-
-  #holdReady(count: number, at: number): void {
-    this.#resync.hold('client', 'other', at, () => this.ready(count, at))
-  }
-
-  #holdSettled(
-    command: 'FIN' | 'REQ' | 'TOUCH',
-    source: Buffer,
-    idAt: number,
-    delay: number,
-    at: number,
-  ): void {
-    const id = Buffer.from(source.subarray(idAt, idAt + MESSAGE_ID_BYTES))
-    this.#resync.hold('client', 'other', at, () => {
-      if (command === 'TOUCH') this.touched(id, 0, at)
-      else this.settled(command, id, 0, delay, at)
-    })
-  }
-
-  #holdDelivery(source: Buffer, frameAt: number, body: Body, at: number): void {
-    const header = Buffer.from(source.subarray(frameAt, frameAt + MESSAGE_FRAME_HEADER_BYTES))
-    const copy = body.clone(Math.max(LEAST_KEPT_BYTES, this.#context.options.keptBytes))
-    const flight = this.#inFlight.table.find(header, MESSAGE_ID_OFFSET)
-    const emit = (): void => this.delivered(header, 0, copy, at)
-    this.#resync.hold('nsqd', 'delivery', at, emit, { bodyBytes: copy.end, flight })
-  }
-
-  /** Returns false if the response is certain and follows no held publish. */
-  #holdResponse(method: 'answered' | 'refused', data: Body, at: number): boolean {
-    const { backlog } = this.#resync
-    if (this.#server.isSure && !backlog.hasPublishes) {
-      backlog.countResponse(this.#client.cursor.offset)
-      return false
-    }
-    const copy = data.clone(data.size)
-    this.#resync.hold('nsqd', 'response', at, () => this[method](copy, at), { bodyBytes: copy.end })
-    return true
   }
 
   #begin(kind: EventKind, at: number): NsqEvent {

@@ -1,11 +1,11 @@
 import { counted } from '../show/units.ts'
 import type { Sniffer } from '../sniffer.ts'
 
-/** Packets that were lost before their ports were known, one sentence for each cause. */
-export function packetProblems({ packets }: Sniffer, dropped: number): string[] {
+/** Traffic that reached no connection's decoder, one sentence for each cause. */
+export function packetProblems(sniffer: Sniffer, dropped: number): string[] {
+  const { packets } = sniffer
   const counts: readonly (readonly [number, string])[] = [
     [dropped, 'dropped by the capture, so counts are too low'],
-    [packets.ip.lostFragments, 'skipped because IP fragments are missing'],
     [packets.ip.truncatedHeaders, 'cut off inside the TCP header; capture with tcpdump -s 0'],
     ...[...packets.unknownLinks].map(
       ([type, count]) =>
@@ -15,7 +15,13 @@ export function packetProblems({ packets }: Sniffer, dropped: number): string[] 
         ] as const,
     ),
   ]
-  return counts
+  const skipped = counts
     .filter(([count]) => count > 0)
     .map(([count, text]) => `${counted(count, 'packet')} ${text}`)
+  const overlooked = sniffer.overlookedPorts.join(',')
+  if (overlooked === '') return skipped
+  return [
+    ...skipped,
+    `an nsqd on another port has connections that were not decoded; use --port=${overlooked}`,
+  ]
 }

@@ -116,9 +116,7 @@ export class Pipeline {
     try {
       await this.#run(this.#isStream, async () => {
         const parts = await this.#partsOf(inputs)
-        const isRecent = ({ input, firstAt }: Part): boolean =>
-          input.isStream && Math.abs(Date.now() - firstAt / US_PER_MS) < RECENT_MS
-        await this.#lookUpNames(parts.some(isRecent))
+        await this.#lookUpNames(parts.some(isLivePipe))
         await this.#read(parts, signal)
         if (signal.aborted && !this.#isStream)
           this.account.addProblem('stopped before the end of the input')
@@ -299,4 +297,8 @@ export class Pipeline {
     this.#waiting ??= waiting
     return this.#waiting
   }
+}
+
+function isLivePipe({ input, firstAt }: Part): boolean {
+  return input.isStream && Math.abs(Date.now() - firstAt / US_PER_MS) < RECENT_MS
 }

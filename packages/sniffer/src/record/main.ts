@@ -80,7 +80,10 @@ async function runRecord(
     forMs: values.forMs,
     keptBytes: LONGEST_BODY_BYTES,
     listener: recorder.event,
-    onProgress: (now) => void recorder.tick(now),
+    onProgress: (now) => {
+      recorder.tick(now)
+      return undefined
+    },
     warn,
   })
   using _ = onFirstSignal(() => pipeline.stop())

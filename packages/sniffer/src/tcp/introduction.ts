@@ -24,6 +24,8 @@ export interface Ports {
 
 /** Introduces connections when their first bytes are told, so that these can say what it is. */
 export class Introductions {
+  /** Ports that are not watched, on which a client began with NSQ's magic bytes. */
+  readonly detectedPorts = new Set<number>()
   readonly #ports: Ports
   readonly #onConnection: OnConnection
   #count = 0
@@ -93,6 +95,7 @@ export class Introductions {
       return
     }
     const nsqd = client === 0 ? 1 : 0
+    if (!this.#isWatched(key)) this.detectedPorts.add(portOf(key, nsqd))
     const nsqdAliases = connection.aliases.map((alias) => endpointOf(alias, nsqd))
     connection.nsqd = { side: nsqd, aliases: nsqdAliases }
     const introduced: Connection = {

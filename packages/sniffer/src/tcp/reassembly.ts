@@ -48,6 +48,18 @@ export class Reassembly implements SegmentSink {
     this.#part = part
   }
 
+  /**
+   * The ports to watch instead, if an nsqd was detected on another port and ignored connections have payload on that
+   * port or the next, where its HTTP API usually is. Otherwise empty.
+   */
+  get overlookedPorts(): number[] {
+    const detected = [...this.#introductions.detectedPorts]
+    const ignored = detected
+      .flatMap((port) => [port, port + 1])
+      .filter((port) => this.otherPorts.has(port))
+    return ignored.length === 0 ? [] : [...new Set([...this.#ports.nsqd, ...detected, ...ignored])]
+  }
+
   /** TCP segments so far. */
   get segments(): number {
     return this.#progress.packets

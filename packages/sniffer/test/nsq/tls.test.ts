@@ -154,7 +154,7 @@ void suite('TLS', async () => {
         { encoding: 'utf8' },
       ).stderr
     const output = folder.at('secret.tsqrec')
-    assert.match(record(folder.at('missing'), output), /missing: there is no such file/)
+    assert.match(record(folder.at('missing'), output), /missing: no such file/)
     assert.ok(!existsSync(output))
     assert.match(record(file, output), /^tsq record: 300 messages/)
   })

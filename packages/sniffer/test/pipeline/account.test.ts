@@ -119,3 +119,15 @@ test('the flags that the report names help', async () => {
   assert.deepEqual((await decode([pcap(tunnelled)], { decapsulate: true })).bodies, orders(3))
   assert.deepEqual((await decode([EMPTY[1]![1]], { ports: [5150] })).bodies, orders(3))
 })
+
+test('an nsqd that is detected on another port, but has earlier connections too, is reported', async () => {
+  const hosts = { ...V4, nsqdPort: 5150 }
+  const earlier = producer(orders(2), { client: 1 << 30 }).segments.slice(4)
+  const packets = [
+    ...onEthernet(segments, hosts),
+    ...onEthernet(earlier, { ...hosts, clientPort: 40_002 }),
+  ]
+  const { bodies, report, isComplete } = await decode([pcap(packets)])
+  assert.deepEqual([bodies, isComplete], [orders(3), false])
+  assert.match(report, /use --port=4150,4151,5150/)
+})

@@ -29,12 +29,12 @@ test('names are looked up again, and apply to connections that are already being
     conversation.say('nsqd', message(id, 'x', 1, START)).say('client', `FIN ${id}\n`)
   const packets = onEthernet(conversation.segments)
   const warnings: string[] = []
-  let onUpdate = (): void => {}
+  let onUpdate: (() => void) | undefined
 
   await known.start({
     addresses: ['nsqd.invalid:1'],
     isGuessed: false,
-    onUpdate: () => onUpdate(),
+    onUpdate: () => onUpdate?.(),
     warn: (text) => void warnings.push(text),
   })
   sniffer.newReader().write(pcap(packets.slice(0, 2)))

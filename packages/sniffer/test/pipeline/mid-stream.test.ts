@@ -152,3 +152,12 @@ test('an HTTP request whose body follows in another segment is decoded', async (
   }
   assertAll(await decoded(conversation), orders(2))
 })
+
+test('deflate is recognised when the end of each flush is a segment of its own, as Go sends it', async () => {
+  const conversation = new Conversation()
+  for (const body of orders(3)) {
+    const flushed = deflateRawSync(pub(body), { finishFlush: constants.Z_SYNC_FLUSH })
+    conversation.say('client', flushed.subarray(0, -4)).say('client', flushed.subarray(-4))
+  }
+  assert.match((await decoded(conversation)).report, /bytes compressed with deflate/)
+})

@@ -42,11 +42,12 @@ test('a program that fails, stalls or prints something else is an error', async 
   await assert.rejects(through('sleep 600', each(THREE), 20), /neither reads nor writes/)
 })
 
+async function* failing(): Publishes {
+  yield THREE
+  throw new Error('refused by the guard')
+}
+
 test('an error of the input is not blamed on the program', async () => {
-  async function* failing(): Publishes {
-    yield THREE
-    throw new Error('refused by the guard')
-  }
   await assert.rejects(through('cat', failing()), { message: 'refused by the guard' })
 })
 

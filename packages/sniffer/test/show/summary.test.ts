@@ -66,7 +66,7 @@ function slowConsumer(ready: number, handlerUs: number): string {
 test('a consumer whose handlers are the limit is named', () => {
   assert.match(
     slowConsumer(1, 10_000),
-    /orders\/slow: its consumers had all .* handlers are the limit/,
+    /orders\/slow: consumers were at their RDY limit .* handlers are the bottleneck/,
   )
   assert.match(slowConsumer(1, 10_000), / 100 % {2}/)
   assert.doesNotMatch(slowConsumer(2, 10_000), /orders\/slow: /)

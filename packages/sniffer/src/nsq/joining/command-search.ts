@@ -5,7 +5,6 @@ const LF = 0x0a
 export const MAX_SOUND_LINE_BYTES = 160
 const PUBLISH_LINE = /[MD]?PUB(?:_EXT)? [^ ]+(?: \d+)?\r?$/
 /** A publish with the first byte of its size, which is 0 below 16 MiB. Text never matches. */
-// oxlint-disable-next-line no-control-regex
 const EMBEDDED_PUBLISH = /PUB(?:_EXT)? [\w.#-]+(?: \d+)?\r?\n\0/
 
 /**

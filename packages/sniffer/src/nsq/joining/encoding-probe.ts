@@ -36,7 +36,8 @@ export class EncodingProbe {
 }
 
 function encodingOf(segment: Buffer): OpaqueEncoding | undefined {
-  if (segment.length < 5) return undefined
+  // Go sends the end of a flush as a segment of its own.
+  if (segment.length < 4) return undefined
   if (segment.readUIntBE(0, 3) === TLS_DATA) return 'tls'
   return segment.readUInt32BE(segment.length - 4) === DEFLATE_FLUSH ? 'deflate' : undefined
 }

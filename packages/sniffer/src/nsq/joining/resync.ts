@@ -40,6 +40,14 @@ export class Resync {
     this.backlog.add(event, offset, lostAt)
   }
 
+  /** Whether a response can be emitted at once. If so it is counted, and otherwise it must be held. */
+  passesResponse(): boolean {
+    const { client, nsqd } = this.#readers
+    if (!nsqd.isSure || this.backlog.hasPublishes) return false
+    this.backlog.countResponse(client.cursor.offset)
+    return true
+  }
+
   /** Call it before each of the client's reads. */
   clientSpeaks(view: Buffer, at: number): void {
     const { isSure, cursor } = this.#readers.client

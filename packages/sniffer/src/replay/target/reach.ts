@@ -42,7 +42,7 @@ export async function reach(address: string, options: ClientOptions): Promise<vo
 
 /** The client option that avoids an error, if there is one. */
 export function adviceFor(error: unknown): string | undefined {
-  const { code = '', message = '' } = error as NodeJS.ErrnoException
+  const { code = '', message } = error as NodeJS.ErrnoException
   if (/TLS required|certificate/i.test(message)) return TLS_ADVICE
   const isAuth =
     error instanceof ServerError ? error.serverCode === 'E_AUTH_FIRST' : code.startsWith('ERR_AUTH')
