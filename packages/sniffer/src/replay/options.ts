@@ -219,7 +219,7 @@ export const replayOptions = defineOptions({
   renamed: textList({
     flag: 'map',
     group: WHAT,
-    doc: 'rename a topic, such as orders=orders_test; *=replay_* renames all others',
+    doc: 'rename a topic, such as orders=orders_test. A rule for * applies to all other topics',
     check: (given) => given.map(problemOfRename).find((problem) => problem !== undefined),
   }),
   renamedBy: textList({
