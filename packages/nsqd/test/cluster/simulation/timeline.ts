@@ -90,7 +90,8 @@ export class ProcessClock implements Clock {
   }
 
   pauseFor(ms: number): void {
-    this.#pausedUntilMs = this.now() + ms
+    // Shortening a pause would reorder the bytes of a connection.
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.now() + ms)
   }
 
   now(): number {
