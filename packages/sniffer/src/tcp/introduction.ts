@@ -24,6 +24,8 @@ export interface Ports {
 
 /** Introduces connections when their first bytes are told, so that these can say what it is. */
 export class Introductions {
+  /** Ports that are not watched, on which a client began with NSQ's magic bytes. */
+  readonly detectedPorts = new Set<number>()
   readonly #ports: Ports
   readonly #onConnection: OnConnection
   #count = 0
@@ -37,6 +39,20 @@ export class Introductions {
   prepare(connection: TrackedConnection): void {
     connection.halves[0].listener = this.#doorman(connection, 0)
     connection.halves[1].listener = this.#doorman(connection, 1)
+  }
+
+  /** Adds the addresses that a connection has on the other side of a NAT. @param key of side 0 */
+  addAlias(connection: TrackedConnection, key: Buffer): void {
+    const { nsqd } = connection
+    nsqd?.aliases.push(endpointOf(key, nsqd.side))
+    // A published port may differ from nsqd's own. The watched one says which side nsqd is.
+    const isBetter = nsqd === undefined && !this.#isWatched(connection.key) && this.#isWatched(key)
+    connection.aliases.push(isBetter ? connection.key : key)
+    if (isBetter) connection.key = key
+  }
+
+  #isWatched(key: Buffer): boolean {
+    return this.#ports.nsqd.includes(portOf(key, 0)) || this.#ports.nsqd.includes(portOf(key, 1))
   }
 
   #doorman(connection: TrackedConnection, side: Side): StreamListener {
@@ -79,10 +95,14 @@ export class Introductions {
       return
     }
     const nsqd = client === 0 ? 1 : 0
+    if (!this.#isWatched(key)) this.detectedPorts.add(portOf(key, nsqd))
+    const nsqdAliases = connection.aliases.map((alias) => endpointOf(alias, nsqd))
+    connection.nsqd = { side: nsqd, aliases: nsqdAliases }
     const introduced: Connection = {
       number: ++this.#count,
       client: endpointOf(key, client),
       nsqd: endpointOf(key, nsqd),
+      nsqdAliases,
       openedAt,
       isMidStream,
       network: { fromClient: halves[client], fromNsqd: halves[nsqd] },
