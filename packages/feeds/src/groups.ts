@@ -34,7 +34,7 @@ export class Groups {
 
   /** @throws {Error} with what is wrong, for the operator */
   constructor(tables: readonly ConfigTable[] = []) {
-    this.#groups = new Map(tables.map(parseGroup))
+    this.#groups = new Map(tables.map((table) => parseGroup(withNumbers(table) as ConfigTable)))
     if (this.#groups.size < tables.length) throw new Error('groups must have different names')
   }
 
@@ -57,6 +57,15 @@ export class Groups {
   get haveAggregated(): boolean {
     return [...this.#groups.values()].some(({ type }) => type !== 'flat')
   }
+}
+
+/** The TOML parser returns integers as bigint, and the option converts only those at the top level. */
+function withNumbers(value: unknown): unknown {
+  if (typeof value === 'bigint') return Number(value)
+  if (Array.isArray(value)) return value.map(withNumbers)
+  if (value instanceof Date) return value.toISOString()
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withNumbers(inner)]))
 }
 
 function parseGroup(table: ConfigTable): [string, Group] {
