@@ -40,7 +40,7 @@ class Checker<Context> {
       case 'number':
         return { kind: 'constant', constant: node.value, start, end }
       case 'text':
-        return this.#fail(node, "a text can't be used as a number")
+        return this.#fail(node, 'a string cannot be used as a number')
       case 'name':
         return this.#numberNamed(node, node.name, 'number')
       case 'call':
@@ -72,8 +72,8 @@ class Checker<Context> {
       }
     }
     const shown = this.#text.slice(start, end)
-    const hint = node.kind === 'number' ? `write "${shown}" for a text` : undefined
-    return this.#fail(node, `${shown} is a number, where a text is needed`, hint)
+    const hint = node.kind === 'number' ? `write "${shown}" for a string` : undefined
+    return this.#fail(node, `${shown} is a number, but a string is expected`, hint)
   }
 
   #fail(span: Span, reason: string, hint?: string): never {
@@ -91,7 +91,7 @@ class Checker<Context> {
       this.#fail(span, `${text} is a function`, `write ${text}(…)`)
     }
     const known = [...names.keys(), ...(paths?.keys() ?? [])].filter((one) => !one.startsWith('#'))
-    return this.#fail(span, `there is no name ${text}`, didYouMean(text, known))
+    return this.#fail(span, `unknown name ${text}`, didYouMean(text, known))
   }
 
   /** The longest beginning that stands for paths decides. */
@@ -111,7 +111,7 @@ class Checker<Context> {
     if (name.type === 'text') {
       this.#fail(
         span,
-        `${text} is a text, where a number is needed`,
+        `${text} is a string, but a number is expected`,
         `compare it, as in ${text} == "…"`,
       )
     }
@@ -183,7 +183,7 @@ class Checker<Context> {
         ? `${written} is a name; write it without parentheses`
         : didYouMean(name, functions.keys())
       const at = { start: span.start, end: span.start + written.length }
-      return this.#fail(at, `there is no function ${written}`, hint)
+      return this.#fail(at, `unknown function ${written}`, hint)
     }
     const { takes, required = takes.length } = definition
     if (values.length < required || values.length > takes.length) {
@@ -198,7 +198,7 @@ class Checker<Context> {
   #argument(node: Node, type: Form): Term<Context> {
     if (type === 'text') {
       if (node.kind === 'text') return this.#textOf(node)
-      return this.#fail(node, 'here a text in quotes is needed')
+      return this.#fail(node, 'expected a quoted string')
     }
     return node.kind === 'name' ? this.#numberNamed(node, node.name, type) : this.number(node)
   }

@@ -11,7 +11,7 @@ const SHOWN_AROUND = 50
  * An expression that can't be used. The message has the line, the column and the text underlined:
  *
  * ```
- * line 1, column 1: there is no name topc
+ * line 1, column 1: unknown name topc
  *   topc == "orders"
  *   ^^^^
  *   did you mean topic?

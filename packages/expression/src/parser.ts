@@ -113,7 +113,7 @@ class Parser {
   #expect(value: string, opening: Span): Token {
     const token = this.#next
     if (this.#skip(value)) return token
-    if (token.kind === 'end') this.#fail(opening, `here a ${value} is missing at the end`)
+    if (token.kind === 'end') this.#fail(opening, `missing ${value}`)
     return this.#fail(token, `expected ${value} instead of ${shown(token)}`)
   }
 
@@ -128,16 +128,16 @@ class Parser {
     if (token.kind === 'sign') {
       const isChain = (LEVELS[COMPARISONS] as readonly string[]).includes(value)
       const hint = isChain ? 'write a < b && b < c for a < b < c' : undefined
-      this.#fail(token, `${value} can't stand here`, hint)
+      this.#fail(token, `unexpected ${value}`, hint)
     }
     const operator = token.kind === 'name' ? WORDS.get(value.toLowerCase()) : undefined
     if (operator !== undefined)
-      this.#fail(token, `there is no operator ${value}`, `did you mean ${operator}?`)
+      this.#fail(token, `unknown operator ${value}`, `did you mean ${operator}?`)
     const isTextOperator = value === 'in' || value === 'contains'
-    if (isTextOperator) this.#fail(token, `there is no operator ${value} here`)
+    if (isTextOperator) this.#fail(token, `operator ${value} is not available here`)
     const first = this.#text.slice(before.start, before.end)
     const hint = first.length < 30 ? `is an operator missing between ${first} and this?` : undefined
-    return this.#fail(token, `${shown(token)} can't stand here`, hint)
+    return this.#fail(token, `unexpected ${shown(token)}`, hint)
   }
 
   #made<T extends Node>(node: T): T {
@@ -152,7 +152,7 @@ class Parser {
   #deeper<T>(read: () => T): T {
     this.#depth += 1
     if (this.#depth > this.#limits.depth) {
-      this.#fail(this.#next, `this stands deeper than ${this.#limits.depth} levels`)
+      this.#fail(this.#next, `the expression is nested deeper than ${this.#limits.depth} levels`)
     }
     const result = read()
     this.#depth -= 1
@@ -202,7 +202,7 @@ class Parser {
       this.#at += 1
       const opening = this.#next
       if (!this.#skip('(')) {
-        this.#fail(opening, 'in is followed by a list', 'such as cmd in ("FIN", "REQ")')
+        this.#fail(opening, 'in must be followed by a list', 'such as cmd in ("FIN", "REQ")')
       }
       const list = this.#list(opening)
       if (list.length === 0) this.#fail(opening, 'the list is empty')
@@ -216,7 +216,7 @@ class Parser {
     if (wanted.kind !== 'text') {
       return this.#fail(
         wanted,
-        `${operator} is followed by a text in quotes, not by ${shown(wanted)}`,
+        `${operator} must be followed by a quoted string, not ${shown(wanted)}`,
       )
     }
     this.#at += 1
@@ -269,7 +269,7 @@ class Parser {
     if (token.kind === 'end') {
       const last = this.#tokens[this.#at - 1]
       if (last === undefined) this.#fail(token, 'the expression is empty')
-      this.#fail(last, `something is missing after ${shown(last)}`)
+      this.#fail(last, `expected a value after ${shown(last)}`)
     }
     this.#at += 1
     if (token.kind === 'number')
@@ -281,7 +281,7 @@ class Parser {
       const values = this.#list(opening)
       return this.#made({ kind: 'call', name: token.value, values, start, end: this.#endOfLast })
     }
-    if (token.value !== '(') return this.#fail(token, `${token.value} can't stand here`)
+    if (token.value !== '(') return this.#fail(token, `unexpected ${token.value}`)
     const inner = this.#expression()
     this.#expect(')', token)
     // What is said about the expression later underlines the parentheses too.

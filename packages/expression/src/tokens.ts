@@ -82,7 +82,7 @@ function tokenAt(text: string, start: number): Token {
   throw new ExpressionError(
     text,
     { start, end: start + character.length },
-    `${character} means nothing here`,
+    `unexpected character ${character}`,
     meant === undefined ? undefined : `did you mean ${meant}?`,
   )
 }
@@ -104,13 +104,13 @@ function textAt(text: string, start: number): Token {
       throw new ExpressionError(
         text,
         span,
-        'a \\ stands only before a quote or another \\',
+        'a \\ may only precede a quote or another \\',
         'write \\\\ for one \\',
       )
     }
     value += escaped
   }
-  throw new ExpressionError(text, { start, end: text.length }, `the text has no closing ${quote}`)
+  throw new ExpressionError(text, { start, end: text.length }, `the string has no closing ${quote}`)
 }
 
 function numberAt(text: string, start: number): Token {
@@ -120,7 +120,7 @@ function numberAt(text: string, start: number): Token {
   if (unit === undefined) {
     const value = Number(digits)
     if (Number.isFinite(value)) return { kind: 'number', value, start, end }
-    throw new ExpressionError(text, { start, end }, 'the number is too big')
+    throw new ExpressionError(text, { start, end }, 'the number is too large')
   }
   const span = { start, end: end + unit.length }
   const factor = BYTES.get(unit)
@@ -134,7 +134,7 @@ function numberAt(text: string, start: number): Token {
   throw new ExpressionError(
     text,
     { start: end, end: span.end },
-    `there is no unit ${unit}`,
+    `unknown unit ${unit}`,
     meant === undefined
       ? 'units are ns us ms s m h d w, and B KB MB GB TB'
       : `did you mean ${meant}?`,

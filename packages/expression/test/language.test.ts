@@ -193,6 +193,6 @@ test('a language may take every path, and functions with texts and optional valu
   assert.equal(score('likes * 2 + in'), 11)
   assert.equal(score('dist(likes, place.x)'), 1)
   assert.equal(score('dist(likes, place.x, "m")'), 1_000)
-  assert.throws(() => score('likes in (1)'), /there is no operator in here/)
-  assert.throws(() => score('likes ~ "a"'), /~ can't stand here/)
+  assert.throws(() => score('likes in (1)'), /operator in is not available here/)
+  assert.throws(() => score('likes ~ "a"'), /unexpected ~/)
 })
