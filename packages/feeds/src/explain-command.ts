@@ -1,4 +1,4 @@
-// `tsq feeds explain`: says how a score comes about.
+// `tsq feeds explain`: shows the value of each part of a score.
 
 import path from 'node:path'
 
@@ -15,17 +15,17 @@ const options = defineOptions({
   at: text({
     flag: 'at',
     default: '',
-    doc: 'the time that the scores are for, such as 2026-07-01T12:00:00 in UTC; now if empty',
+    doc: 'time at which to evaluate the scores, such as 2026-07-01T12:00:00 (UTC); now if empty',
   }),
   ranking: text({
     flag: 'ranking',
     default: '',
-    doc: 'file of a ranking method as JSON: its functions and defaults, and its score if none is given',
+    doc: 'JSON file with a ranking method: its functions and defaults, and its score unless one is given',
   }),
   variables: text({
     flag: 'vars',
     default: '',
-    doc: 'what the score calls external, as JSON: {"X": 42}',
+    doc: 'values of the external variables, as JSON: {"X": 42}',
   }),
   json: boolean({ flag: 'json', default: false, doc: 'print JSON' }),
 })
@@ -44,13 +44,15 @@ function explainFiles(words: readonly string[], values: OptionsOf<typeof options
   const { at, ranking, variables, json } = values
   const [score, ...others] = words.filter((word) => !isFile(word))
   const files = words.filter(isFile)
-  if (others.length > 0) throw new UsageError(`there is more than one score: ${others[0]}`)
+  if (others.length > 0)
+    throw new UsageError(`expected one score expression, but also got ${others[0]}`)
   if (files.length === 0 || (score === undefined && ranking === '')) {
     throw new UsageError('needs a score or --ranking, and at least one .json file')
   }
   const now =
     at === '' ? Date.now() / 1_000 : toMoment(/^\d+(?:\.\d+)?$/.test(at) ? Number(at) : at)
-  if (Number.isNaN(now)) throw new UsageError(`--at ${at} is no time: write 2026-07-01T12:00:00`)
+  if (Number.isNaN(now))
+    throw new UsageError(`invalid --at ${at}: expected a time such as 2026-07-01T12:00:00`)
   const asked = { now, external: parseVariables(variables), seed: 0 }
   const activities = files.flatMap((file) => activitiesIn(file))
   const expression = rankingOf(ranking, score).score
@@ -63,7 +65,7 @@ function explainFiles(words: readonly string[], values: OptionsOf<typeof options
 
 function rankingOf(file: string, score: string | undefined): Ranking {
   const method = file === '' ? {} : readJson(file)
-  if (!isObject(method)) throw new Error(`${file} must have an object with score and functions`)
+  if (!isObject(method)) throw new Error(`${file} must contain an object with score and functions`)
   return parseRanking('given', score === undefined ? method : { ...method, score })
 }
 
@@ -76,7 +78,8 @@ function activitiesIn(file: string): [name: string, activity: Activity][] {
   const content = readJson(file)
   const list: unknown[] = Array.isArray(content) ? content : [content]
   return list.map((activity, index) => {
-    if (!isObject(activity)) throw new Error(`${file} must have an activity or a list of them`)
+    if (!isObject(activity))
+      throw new Error(`${file} must contain an activity or a list of activities`)
     const name = path.basename(file, '.json')
     const id = typeof activity['id'] === 'string' ? activity['id'] : ''
     const whole = { ...activity, id } as unknown as Activity
@@ -88,6 +91,6 @@ function readJson(file: string): unknown {
   try {
     return JSON.parse(readTextFile(file))
   } catch (error) {
-    throw new Error(`${file} can't be read: ${(error as Error).message}`, { cause: error })
+    throw new Error(`cannot read ${file}: ${(error as Error).message}`, { cause: error })
   }
 }

@@ -6,10 +6,11 @@ export const FAILURES = {
   FeedConfigException: { code: 6, status: 400 },
   RankingException: { code: 11, status: 400 },
   MissingRankingException: { code: 12, status: 400 },
-  MissingActivityException: { code: 13, status: 400 },
   AggregationException: { code: 14, status: 400 },
   DoesNotExistException: { code: 16, status: 404 },
   NotAllowedException: { code: 17, status: 403 },
+  ConflictException: { code: 21, status: 409 },
+  UnavailableException: { code: -1, status: 503 },
 } as const
 
 export type Failure = keyof typeof FAILURES
@@ -38,4 +39,14 @@ export class FeedError extends Error {
 /** @throws {FeedError} `InputException` */
 export function refuse(message: string): never {
   throw new FeedError('InputException', message)
+}
+
+/** @throws {FeedError} `NotAllowedException` */
+export function forbid(message: string): never {
+  throw new FeedError('NotAllowedException', message)
+}
+
+/** @throws {FeedError} `DoesNotExistException` */
+export function notFound(what: string): never {
+  throw new FeedError('DoesNotExistException', `${what} does not exist`)
 }

@@ -10,31 +10,31 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
-import type { Job } from './commands/command.ts'
-import { Cleaner } from './timelines/cleaner.ts'
-import { FanOut } from './timelines/fan-out.ts'
+import { Stamps } from './activity/ids.ts'
+import type { Coordinator, Term } from './cluster/coordinator.ts'
+import { Enricher } from './enrich/enricher.ts'
+import { Figures, metricsOf } from './figures.ts'
 import { Groups } from './groups.ts'
 import { parseSecrets } from './http/access.ts'
-import { feedsRoutes } from './http/routes.ts'
-import { type FeedsOptions, feedsOptions } from './options.ts'
-import { Figures, metricsOf } from './figures.ts'
+import { Cors } from './http/cors.ts'
+import { inStreamShape } from './http/errors.ts'
+import { type Context, MAX_BODY_BYTES } from './http/route.ts'
+import { feedsRoutes, type Readiness } from './http/routes.ts'
+import { type FeedsOptions, feedsOptions, feedsRules } from './options.ts'
 import { Claim } from './queue/claim.ts'
+import { Outage } from './queue/outage.ts'
 import { isOwnTopic, Queue } from './queue/queue.ts'
 import { Visits } from './queue/visits.ts'
+import { Writer } from './queue/writer.ts'
 import { RankedFeeds } from './rank/ranked-feeds.ts'
+import { Realtime } from './realtime/realtime.ts'
 import { KeptReads } from './store/kept.ts'
-import { ObservedStore } from './store/observed.ts'
-import { keptBytes, openStore } from './store/open.ts'
-import type { Store } from './store/store.ts'
-import { OldestRemover } from './timelines/oldest.ts'
+import { keptBytes, openCoordinator } from './store/open.ts'
 import { PulledFeeds } from './timelines/pulled.ts'
 import { VERSION_TEXT } from './version.ts'
 
 const DEFAULT_NSQD = '127.0.0.1:4150'
-/** Between two steps, and between the end of the store and its beginning. */
-const CLEANING_PAUSE_MS = 1_000
-const PAUSE_AFTER_ALL_MS = 3_600_000
-/** How long the start waits for an nsqd that is away. Without one feeds can be read. */
+/** How long the start waits for nsqd. Without it, feeds can still be read. */
 const NSQD_WITHIN_MS = 1_000
 
 /**
@@ -45,152 +45,106 @@ const NSQD_WITHIN_MS = 1_000
  * ```
  */
 export class Feeds implements AsyncDisposable {
+  readonly #options: FeedsOptions
+  readonly #nsqd: readonly string[]
   readonly #logger: Logger
-  readonly #store: Store
-  readonly #kept: KeptReads
+  readonly #coordinator: Coordinator
   readonly #claim: Claim
   readonly #queue: Queue
-  readonly #groups: Groups
-  readonly #ranked: RankedFeeds
-  readonly #pulled: PulledFeeds
-  readonly #figures = new Figures()
+  readonly #outage: Outage
+  readonly #context: Context
+  /** That of the current term, and those of earlier terms that are still closing. */
+  readonly #writers = new Set<Writer>()
   #warming: NodeJS.Timeout | undefined
   #http: HttpServer | undefined
-  #cleaning: NodeJS.Timeout | undefined
+  #endExemption: (() => void) | undefined
+  #realtime: Realtime | undefined
   #closing: Promise<void> | undefined
 
   /**
    * Opens the store and starts listening. If it fails, everything opened so far is closed again.
    *
-   * @param stop is called if another process turns out to have the same topics later on. By default they are closed.
-   * @throws {StartupError} with a sentence for the operator: options, data path, address, or topics that another process has.
+   * @param stop is called if a process with another store turns out to use the same topics. By default this one closes.
+   * @throws {StartupError} for invalid options, or a store, address or topic prefix that cannot be used.
    */
   static async start(
     given: Partial<FeedsOptions> = {},
     logger: Logger = silentLogger(),
     stop?: () => void,
   ): Promise<Feeds> {
-    const options = withDefaults(feedsOptions, given)
-    const { groups, topicPrefix } = options
-    const own = new Groups(groups).updates.find((topic) => isOwnTopic(topicPrefix, topic))
+    const options = withDefaults(feedsOptions, given, feedsRules)
+    const { topicPrefix, corsOrigins, permissions } = options
+    const groups = new Groups(options.groups, corsOrigins.length > 0 ? 'stream' : permissions)
+    const own = groups.updates.find((topic) => isOwnTopic(topicPrefix, topic))
     if (own !== undefined) {
-      throw new StartupError(`updates can't go to ${own}, which feeds use themselves`)
+      throw new StartupError(`the topic ${own} is reserved and cannot receive updates`)
     }
-    const store = await openStore(options)
-    const feeds = new Feeds(options, store, logger)
+    logger.info(VERSION_TEXT)
+    const feeds = new Feeds(options, groups, await openCoordinator(options, logger), logger)
     const { settled, lost } = feeds.#claim
+    const working = settled.then(() => feeds.#campaign())
     try {
-      const error = await Promise.race([settled, lost, sleep(NSQD_WITHIN_MS)])
+      await feeds.#startRealtime()
+      const error = await Promise.race([working, lost, sleep(NSQD_WITHIN_MS)])
       if (error !== undefined) throw error
-      await feeds.#listen(options)
+      await feeds.#listen()
     } catch (error) {
       await feeds.close()
       throw error
     }
-    void settled.then(() => feeds.#work(options))
     void lost.then(({ message }) => feeds.#leave(message, stop))
     return feeds
   }
 
-  private constructor(options: FeedsOptions, store: Store, logger: Logger) {
-    const { nsqdTcpAddresses: named, topicPrefix } = options
+  private constructor(
+    options: FeedsOptions,
+    groups: Groups,
+    coordinator: Coordinator,
+    logger: Logger,
+  ) {
+    const { nsqdTcpAddresses: named, topicPrefix, apiSecretFile: file } = options
+    const { store, sharedId } = coordinator
     const nsqd = named.length === 0 ? [DEFAULT_NSQD] : named
+    this.#options = options
+    this.#nsqd = nsqd
     this.#logger = logger
-    this.#groups = new Groups(options.groups)
-    const { rankings } = this.#groups
-    const observed = new ObservedStore(store)
-    this.#store = observed
-    this.#kept = new KeptReads(store, keptBytes(options))
-    this.#pulled = new PulledFeeds(this.#store, options.timelineEntries)
-    this.#ranked = new RankedFeeds({
-      store: this.#store,
-      pulled: this.#pulled,
-      rankings,
+    this.#coordinator = coordinator
+    this.#outage = new Outage(logger)
+    const stamps = new Stamps()
+    const kept = new KeptReads(store, keptBytes(options))
+    const pulled = new PulledFeeds(store, options.timelineEntries)
+    const enricher = new Enricher(kept, keptBytes(options))
+    const ranked = new RankedFeeds({
+      store,
+      pulled,
+      rankings: groups.rankings,
       nowMs: Date.now,
       granularityMs: options.rankGranularityMs,
       sessionMs: options.rankSessionMs,
       mostSessions: options.maxRankSessions,
       mostActivities: options.rankedActivities,
     })
-    observed.tell(this.#kept, this.#pulled)
-    if (rankings.size > 0) observed.tell(this.#ranked)
-    this.#claim = new Claim({ nsqd, topicPrefix, logger })
-    this.#queue = new Queue({
-      nsqd,
-      topicPrefix,
-      store: this.#store,
-      fanOut: new FanOut(this.#store, options, this.#groups),
-      figures: this.#figures,
-      logger,
-    })
-    logger.info(VERSION_TEXT)
-  }
-
-  async #listen(options: FeedsOptions): Promise<void> {
-    const { apiSecretFile: file, httpAddress: address, connectionBytes } = options
-    const secrets = parseSecrets(file === '' ? '' : readTextFile(file))
-    const logger = this.#logger
-    const context = {
-      store: this.#kept,
-      pulled: this.#pulled,
-      visits: new Visits((feed) => this.#queue.give([{ op: 'visit', feed }])),
-      figures: this.#figures,
+    coordinator.tell(kept, pulled, enricher.cache)
+    if (groups.rankings.size > 0) coordinator.tell(ranked)
+    this.#claim = new Claim({ nsqd, topicPrefix, sharedId, logger })
+    // With several processes, a client must be able to read its write through any of them.
+    const acceptsQueued = (): boolean => sharedId === undefined && !this.#outage.isOngoing
+    this.#queue = new Queue({ nsqd, topicPrefix, stamps, acceptsQueued, logger })
+    this.#context = {
+      store: kept,
+      catchUp: () => coordinator.catchUp(),
+      pulled,
+      visits: new Visits((feed) => this.#queue.enqueue([{ op: 'visit', feed }])),
+      figures: new Figures(),
       queue: this.#queue,
-      groups: this.#groups,
-      ranked: this.#ranked,
+      stamps,
+      groups,
+      ranked,
+      enricher,
       limits: options,
-      secrets,
+      secrets: parseSecrets(file === '' ? '' : readTextFile(file)),
       logger,
     }
-    const metrics = metricsOf({
-      figures: this.#figures,
-      missing: () => this.#ranked.missing,
-      rankedActivities: () => this.#ranked.activities,
-    })
-    this.#http = await HttpServer.start({
-      address,
-      routes: [...feedsRoutes(context), metrics.route()],
-      logger,
-      memory: new ConnectionMemory(connectionBytes),
-    })
-    const { rankGranularityMs: granularityMs } = options
-    if (granularityMs > 0 && this.#groups.rankings.size > 0) {
-      this.#warming = setInterval(() => this.#ranked.warm(), granularityMs / 2).unref()
-    }
-    logger.info(`HTTP: listening on ${this.httpAddress}`)
-  }
-
-  #leave(reason: string, stop: (() => void) | undefined): void {
-    this.#logger.fatal(reason)
-    if (stop === undefined) void this.close()
-    else stop()
-  }
-
-  /** Does what is in the topics, and cleans up. */
-  #work({ activeDays, postedEntries }: FeedsOptions): void {
-    if (this.#closing !== undefined) return
-    this.#queue.start()
-    const cleaner = new Cleaner(this.#store, { activeDays })
-    this.#clean(cleaner, new OldestRemover(this.#store, postedEntries), CLEANING_PAUSE_MS)
-  }
-
-  #clean(cleaner: Cleaner, remover: OldestRemover, pauseMs: number): void {
-    this.#cleaning = setTimeout(() => {
-      let isEnd = true
-      const step = async (): Promise<readonly Job[]> => {
-        // What says that something is gone is needed as long as earlier commands may come.
-        if (this.#queue.isCatchingUp) return []
-        isEnd = await cleaner.step()
-        return remover.step()
-      }
-      this.#queue
-        .alone(step)
-        .catch((error: unknown) => this.#logger.error('FEEDS: cleaning failed', { err: error }))
-        .finally(() => {
-          if (this.#closing !== undefined) return
-          this.#clean(cleaner, remover, isEnd ? PAUSE_AFTER_ALL_MS : CLEANING_PAUSE_MS)
-        })
-    }, pauseMs).unref()
   }
 
   /** `host:port` or a path, as bound. */
@@ -198,7 +152,12 @@ export class Feeds implements AsyncDisposable {
     return this.#http?.address ?? ''
   }
 
-  /** Answers requests under way, finishes messages in hand, and closes the store. One promise for every caller. */
+  /** As bound; empty if realtime is off. */
+  get realtimeAddress(): string {
+    return this.#realtime?.address ?? ''
+  }
+
+  /** Completes current requests and in-flight messages, and closes the store. One promise for every caller. */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
@@ -207,16 +166,120 @@ export class Feeds implements AsyncDisposable {
     return this.close()
   }
 
+  async #startRealtime(): Promise<void> {
+    const { realtimeAddress: address, realtimeClients: maxClients, corsOrigins } = this.#options
+    if (address === '') return
+    this.#realtime = await Realtime.start(this.#context, {
+      address,
+      maxClients,
+      cors: new Cors(corsOrigins),
+    })
+    this.#logger.info(`REALTIME: listening on ${this.realtimeAddress}`)
+  }
+
+  async #listen(): Promise<void> {
+    const { httpAddress, connectionBytes, corsOrigins, rankGranularityMs } = this.#options
+    const { figures, ranked, groups, secrets } = this.#context
+    const logger = this.#logger
+    const cors = new Cors(corsOrigins)
+    const metrics = metricsOf({
+      figures,
+      missing: () => ranked.missing,
+      rankedActivities: () => ranked.activities,
+      isWriter: () => this.#coordinator.isWriter,
+      realtimeClients: () => this.#realtime?.clients ?? 0,
+    })
+    this.#http = await HttpServer.start({
+      address: httpAddress,
+      routes: [...feedsRoutes(this.#context, () => this.#readiness()), metrics.route()],
+      gate: (request) => cors.preflight(request),
+      finish: (request, reply) =>
+        cors.withHeaders(request, inStreamShape(request, reply, MAX_BODY_BYTES)),
+      logger,
+      memory: new ConnectionMemory(connectionBytes),
+    })
+    this.#endExemption = cors.exempt(this.httpAddress)
+    if (rankGranularityMs > 0 && groups.rankings.size > 0) {
+      this.#warming = setInterval(() => ranked.warm(), rankGranularityMs / 2).unref()
+    }
+    if (secrets.size === 0) {
+      logger.warn(
+        'ACCESS: anyone can read and write all feeds; set --api-secret-file and --permissions=stream',
+      )
+    } else if (groups.mode === 'open') {
+      logger.warn(
+        "ACCESS: a user token can read other users' timelines and notifications; set --permissions=stream",
+      )
+    }
+    logger.info(`HTTP: listening on ${this.httpAddress}`)
+  }
+
+  #readiness(): Readiness {
+    const problems = [
+      !this.#claim.isConnected && 'not connected to nsqd',
+      this.#coordinator.problem,
+      this.#coordinator.isWriter &&
+        this.#outage.isOngoing &&
+        'writes to nsqd or the store are failing',
+    ].filter((problem) => typeof problem === 'string')
+    return { problems, writer: this.#coordinator.isWriter, realtime_address: this.realtimeAddress }
+  }
+
+  async #campaign(): Promise<undefined> {
+    if (this.#closing !== undefined) return undefined
+    await this.#coordinator.campaign({
+      stamps: this.#context.stamps,
+      isEligible: () => this.#closing === undefined && this.#claim.isConnected,
+      elected: (term) => this.#write(term),
+      notified: ({ applied, changes }) => {
+        this.#queue.applied(applied)
+        this.#realtime?.deliver(changes)
+      },
+    })
+    return undefined
+  }
+
+  #write(term: Term): void {
+    if (this.#closing !== undefined) return
+    const { groups, stamps, figures } = this.#context
+    const isShared = this.#coordinator.sharedId !== undefined
+    const writer = new Writer(term, {
+      nsqd: this.#nsqd,
+      options: this.#options,
+      groups,
+      queue: this.#queue,
+      stamps,
+      outage: this.#outage,
+      figures,
+      // The subscribers of other processes are not known here.
+      isSubscribed:
+        this.#options.realtimeAddress === ''
+          ? undefined
+          : (feed) => isShared || this.#realtime?.hasSubscribers(feed) === true,
+      isShared,
+      logger: this.#logger,
+    })
+    this.#writers.add(writer)
+    void term.ended.then(() => writer.close()).then(() => this.#writers.delete(writer))
+  }
+
+  #leave(reason: string, stop: (() => void) | undefined): void {
+    this.#logger.fatal(reason)
+    if (stop === undefined) void this.close()
+    else stop()
+  }
+
   async #shutDown(): Promise<void> {
     clearInterval(this.#warming)
-    clearTimeout(this.#cleaning)
-    // 1. No more requests come. Those under way still need the queue.
+    // 1. Stop accepting requests. Current ones still need the queue.
     if (this.#http !== undefined) this.#logger.info(`HTTP: closing ${this.httpAddress}`)
-    await this.#http?.close()
-    // 2. No more messages come. Those in hand still need the store.
-    await this.#queue.close()
-    await this.#claim.close()
-    // 3. Nobody uses the store any more.
-    await this.#store.close()
+    await Promise.all([this.#http?.close(), this.#realtime?.close()])
+    this.#endExemption?.()
+    // 2. Stop consuming. In-flight messages still need the store, and publish their jobs.
+    await Promise.all([...this.#writers].map((writer) => writer.close()))
+    await Promise.all([this.#queue.close(), this.#claim.close()])
+    this.#outage.close()
+    // 3. Let another process take over, and close the store.
+    await this.#coordinator.close()
   }
 }

@@ -5,7 +5,14 @@ import { parseTopicName } from '@tsq/protocol'
 
 import type { Activity } from './activity/activity.ts'
 import { parseTemplate, type Template } from './aggregate/template.ts'
-import { type FeedId, parseFeedId, slugOf } from './feed-id.ts'
+import { type FeedId, parseFeedId, slugOf, userOf } from './feed-id.ts'
+import {
+  type FeedAction,
+  parsePermissions,
+  type PermissionMode,
+  type Permissions,
+  permissionsOf,
+} from './permissions.ts'
 import { parseRankings, type Ranking } from './rank/ranking.ts'
 
 const TYPES = ['flat', 'aggregated', 'notification'] as const
@@ -20,26 +27,37 @@ export interface Group {
   readonly rankings: ReadonlyMap<string, Ranking>
   /** The topic that hears what comes to its feeds and leaves them. */
   readonly updates?: string | undefined
+  /** Overrides of the default permissions. */
+  readonly permissions: Partial<Permissions>
 }
 
-const KEYS = ['name', 'type', 'aggregation', 'ranking', 'updates']
+const KEYS = ['name', 'type', 'aggregation', 'ranking', 'updates', 'permissions']
 export const DEFAULT_AGGREGATION = '{{ verb }}_{{ time.strftime("%Y-%m-%d") }}'
-const FLAT: Group = { type: 'flat', template: () => '', rankings: new Map() }
+const FLAT: Group = { type: 'flat', template: () => '', rankings: new Map(), permissions: {} }
 /** Longer texts are kept as their hash. */
 const MAX_KEY_BYTES = 255
 
 /** The groups of the configuration. All others are flat. */
 export class Groups {
+  readonly mode: PermissionMode
   readonly #groups: ReadonlyMap<string, Group>
 
   /** @throws {Error} with what is wrong, for the operator */
-  constructor(tables: readonly ConfigTable[] = []) {
+  constructor(tables: readonly ConfigTable[] = [], mode: PermissionMode = 'open') {
+    this.mode = mode
     this.#groups = new Map(tables.map((table) => parseGroup(withNumbers(table) as ConfigTable)))
     if (this.#groups.size < tables.length) throw new Error('groups must have different names')
   }
 
   of(feed: FeedId): Group {
     return this.#groups.get(slugOf(feed)) ?? FLAT
+  }
+
+  /** Whether a user's token may do this with the feed. */
+  allows(user: string, action: FeedAction, feed: FeedId): boolean {
+    const { type, permissions } = this.of(feed)
+    const all = permissionsOf(this.mode, slugOf(feed), type === 'notification', permissions)
+    return all[action] === 'anyone' || (all[action] === 'owner' && userOf(feed) === user)
   }
 
   /** The ranking methods of those that have any. */
@@ -71,26 +89,28 @@ function withNumbers(value: unknown): unknown {
 function parseGroup(table: ConfigTable): [string, Group] {
   const { name, type = 'flat', aggregation = DEFAULT_AGGREGATION, ranking = {}, updates } = table
   if (typeof name !== 'string' || parseFeedId(`${name}:x`) === undefined) {
-    throw new Error(`group ${JSON.stringify(name)} must be named with letters, digits and _`)
+    throw new Error(`invalid group name ${JSON.stringify(name)}: expected letters, digits and "_"`)
   }
   const unknown = Object.keys(table).find((key) => !KEYS.includes(key))
   if (unknown !== undefined) {
-    throw new Error(`group ${name}: ${unknown} means nothing; there are ${KEYS.join(', ')}`)
+    throw new Error(`group ${name}: unknown key ${unknown}; expected one of ${KEYS.join(', ')}`)
   }
   if (!TYPES.includes(type as GroupType)) {
-    throw new Error(`group ${name}: type must be ${TYPES.join(', ')}`)
+    throw new Error(`group ${name}: type must be one of ${TYPES.join(', ')}`)
   }
-  if (typeof aggregation !== 'string') throw new Error(`group ${name}: aggregation must be text`)
+  if (typeof aggregation !== 'string')
+    throw new Error(`group ${name}: aggregation must be a string`)
   if (type !== 'flat' && 'ranking' in table) {
     throw new Error(`group ${name}: only flat feeds can be ranked`)
   }
   if (updates !== undefined && !isTopic(updates)) {
-    throw new Error(`group ${name}: updates must be the name of a topic`)
+    throw new Error(`group ${name}: updates must be a valid topic name`)
   }
-  const rankings = rankingsOf(name, ranking)
+  const rankings = inGroup(name, () => parseRankings(ranking))
+  const permissions = inGroup(name, () => parsePermissions(table['permissions'] ?? {}))
   try {
     const template = parseTemplate(aggregation)
-    return [name, { type: type as GroupType, template, rankings, updates }]
+    return [name, { type: type as GroupType, template, rankings, updates, permissions }]
   } catch (error) {
     throw new Error(`group ${name}: aggregation: ${(error as Error).message}`, { cause: error })
   }
@@ -100,9 +120,9 @@ function isTopic(given: unknown): given is string {
   return typeof given === 'string' && parseTopicName(given) !== undefined
 }
 
-function rankingsOf(group: string, given: unknown): ReadonlyMap<string, Ranking> {
+function inGroup<Result>(group: string, parse: () => Result): Result {
   try {
-    return parseRankings(given)
+    return parse()
   } catch (error) {
     throw new Error(`group ${group}: ${(error as Error).message}`, { cause: error })
   }

@@ -1,4 +1,4 @@
-/** How much is too much. Each refusal names the value and the limit. */
+/** Size limits. Each error names the value and the limit. */
 export interface Limits {
   /** One activity as JSON. */
   readonly activityBytes: number
@@ -21,13 +21,15 @@ export interface Limits {
   readonly variables: number
   /** Followers up to whom a feed is written to each of them. */
   readonly pushedFollowers: number
+  /** The data of a user, collection entry or reaction, as JSON. */
+  readonly recordBytes: number
 }
 
 export const DEFAULT_LIMITS: Limits = {
   activityBytes: 10 * 1_024,
   targets: 100,
   customFields: 100,
-  depth: 5,
+  depth: 64,
   activitiesPerAdd: 100,
   feedsPerAdd: 5_000,
   followsPerCall: 2_500,
@@ -37,4 +39,5 @@ export const DEFAULT_LIMITS: Limits = {
   postedEntries: 100_000,
   variables: 50,
   pushedFollowers: 100_000,
+  recordBytes: 10 * 1_024,
 }

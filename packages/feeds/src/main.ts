@@ -4,22 +4,23 @@ import type { Service } from '@tsq/daemon/command'
 import { Demo } from './demo/demo.ts'
 import { demoOptions } from './demo/options.ts'
 import { Feeds } from './feeds.ts'
-import { feedsOptions } from './options.ts'
+import { feedsOptions, feedsRules } from './options.ts'
 import { VERSION_TEXT } from './version.ts'
 
 export const feedsCommand: Service = {
   options: feedsOptions,
   hasConfig: true,
   hasVersion: true,
-  examples: ['--config=feeds.toml'],
+  examples: ['--config=feeds.toml --api-secret-file=secrets --permissions=stream'],
   notes: [
-    "It implements part of version 1.0 of Stream's API (getstream.io), for use with Stream's clients; see [the feeds guide](../../guides/feeds/feeds.md). Feeds are stored in LevelDB, in `feeds.level` under the data path, or with `--postgres-url` in the table `tsq_feeds`.",
+    "It implements version 1.0 of Stream's feeds API (getstream.io), for use with Stream's clients; see [the feeds guide](../../guides/feeds/feeds.md) and [the HTTP reference](../feeds-http.md). Feeds are stored in LevelDB, in `feeds.level` under the data path, or with `--postgres-url` in the table `tsq_feeds`.",
     'SIGINT and SIGTERM complete current requests and in-flight messages, then close the store. Messages left in nsqd are processed after the next start.',
   ],
   main: (argv) =>
     runDaemon({
       program: 'feeds',
       table: feedsOptions,
+      rules: feedsRules,
       versionText: VERSION_TEXT,
       argv,
       start: (values, logger, { stop }) => Feeds.start(values, logger, stop),

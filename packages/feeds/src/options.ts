@@ -1,5 +1,6 @@
 import {
   addressList,
+  choice,
   connectionBytesOption,
   defineOptions,
   duration,
@@ -9,13 +10,17 @@ import {
   readTextFile,
   tables,
   text,
+  textList,
 } from '@tsq/daemon'
 
 import { Groups } from './groups.ts'
 import { parseSecrets } from './http/access.ts'
+import { originProblem } from './http/cors.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
+import { PERMISSION_MODES } from './permissions.ts'
 
 const LISTENING = 'Listening'
+const ACCESS = 'Access'
 const QUEUE = 'Queue'
 const GROUPS = 'Groups'
 const STORAGE = 'Storage'
@@ -29,46 +34,81 @@ export const feedsOptions = defineOptions({
     flag: 'http-address',
     default: '127.0.0.1:4180',
     group: LISTENING,
-    doc: 'listen here for applications: host:port, or the path of a Unix socket',
+    doc: 'address of the HTTP API: host:port, or the path of a Unix socket',
   }),
+  realtimeAddress: text({
+    flag: 'realtime-address',
+    default: '',
+    group: LISTENING,
+    doc: 'address of the realtime (Faye) endpoint /faye, such as 127.0.0.1:4181; off if empty',
+  }),
+  realtimeClients: integer({
+    flag: 'max-realtime-clients',
+    default: 10_000,
+    min: 1,
+    group: LISTENING,
+    doc: 'maximum number of realtime clients of this process',
+  }),
+  connectionBytes: connectionBytesOption(LISTENING),
+
   apiSecretFile: text({
     flag: 'api-secret-file',
     default: '',
-    group: LISTENING,
-    doc: 'file with a line key:secret for each application, whose tokens are then asked for; without it anyone may read and write',
+    group: ACCESS,
+    doc: 'file with one key:secret line per application, which makes tokens mandatory; without it anyone can read and write',
     check: (file) => {
       try {
         return file !== '' && parseSecrets(readTextFile(file)).size === 0
-          ? 'has no secret in it'
+          ? 'contains no secret'
           : undefined
       } catch (error) {
-        return `can't be used: ${error instanceof Error ? error.message : String(error)}`
+        return `cannot be used: ${error instanceof Error ? error.message : String(error)}`
       }
     },
   }),
-  connectionBytes: connectionBytesOption(LISTENING),
+  permissions: choice({
+    flag: 'permissions',
+    choices: PERMISSION_MODES,
+    default: 'open',
+    group: ACCESS,
+    doc: 'default rules for user tokens: stream keeps timelines, notifications and follow lists private to their owner; open lets every user read them',
+  }),
+  corsOrigins: textList({
+    flag: 'cors-origin',
+    key: 'cors_origins',
+    group: ACCESS,
+    doc: 'origin whose pages may call the API and realtime, such as https://app.example.com, or * for all; implies --permissions=stream',
+    check: (origins) => origins.map(originProblem).find(Boolean),
+  }),
 
   nsqdTcpAddresses: addressList({
     flag: 'nsqd-tcp-address',
     key: 'nsqd_tcp_addresses',
     group: QUEUE,
-    doc: 'an nsqd through which everything goes, host:port; 127.0.0.1:4150 if none is named',
+    doc: 'nsqd that queues commands and fan-out jobs, host:port; 127.0.0.1:4150 if none is given',
   }),
   topicPrefix: text({
     flag: 'topic-prefix',
     default: 'feeds',
     group: QUEUE,
-    doc: 'what the names of its topics begin with: feeds.activities, feeds.fanout',
+    doc: 'prefix of the topic names, as in feeds.activities and feeds.fanout.high',
     check: (prefix) =>
       /^[\w.-]{1,40}$/.test(prefix)
         ? undefined
         : 'must be 1 to 40 letters, digits, ".", "_" and "-"',
   }),
+  activeDays: integer({
+    flag: 'active-days',
+    default: 7,
+    min: 1,
+    group: QUEUE,
+    doc: 'feeds read within this many days get high-priority fan-out',
+  }),
 
   groups: tables({
     flag: 'groups',
     group: GROUPS,
-    doc: 'what the feeds of a group have in common, one [[groups]] for each: its name, its type (flat, aggregated or notification), and as aggregation which activities stand together, or as ranking by which scores they can be read, and as updates a topic that hears what comes and goes. Other groups are flat',
+    doc: 'one [[groups]] table per feed group, with its name, type (flat, aggregated or notification), aggregation template, ranking methods, updates topic and permissions. Other groups are flat',
     check: (given) => {
       try {
         void new Groups(given)
@@ -78,45 +118,44 @@ export const feedsOptions = defineOptions({
       }
     },
   }),
-
   rankGranularityMs: duration({
     flag: 'rank-granularity',
     default: 60_000,
     group: GROUPS,
-    doc: 'scores are those of the last multiple of this time, so that many readers share them; 0 for the time of each request',
+    doc: "round a score's current time down to a multiple of this, so that readers share scores; 0 for exact times",
   }),
   rankSessionMs: duration({
     flag: 'rank-session',
     default: 300_000,
     group: GROUPS,
-    doc: 'so long after a ranked page the next one is still of the same scores',
+    doc: 'how long the order of a ranked page is kept for its next page',
   }),
   maxRankSessions: integer({
     flag: 'max-rank-sessions',
     default: 5_000,
     min: 1,
     group: GROUPS,
-    doc: 'ranked feeds whose scores are kept for the next page; with more, the oldest session ends early',
+    doc: 'maximum number of ranked orders kept for paging; the least recently used is dropped first',
   }),
   rankedActivities: integer({
     flag: 'ranked-activities',
     default: 500_000,
     min: 1,
     group: GROUPS,
-    doc: 'activities kept in memory to rank them, each once for every feed that shows it; as many again stay for feeds that are read later',
+    doc: 'maximum number of activities in memory for ranking, counted once per feed; as many again are cached for later reads',
   }),
 
   dataPath: text({
     flag: 'data-path',
     default: '',
     group: STORAGE,
-    doc: 'folder in which feeds are kept; the current one if empty. It must exist',
+    doc: 'existing directory for the LevelDB store; the current directory if empty',
   }),
   postgresUrl: text({
     flag: 'postgres-url',
     default: '',
     group: STORAGE,
-    doc: 'keep feeds in this database, and not in the data path: postgres://user@host/database. A password may also stand in ~/.pgpass or PGPASSWORD',
+    doc: 'use this PostgreSQL database as the store, which several processes can share: postgres://user@host/database. The password may be in ~/.pgpass or PGPASSWORD',
     check: (url) =>
       url === '' || /^postgres(?:ql)?:\/\//.test(url) ? undefined : 'must begin with postgres://',
   }),
@@ -126,41 +165,62 @@ export const feedsOptions = defineOptions({
     min: 1,
     max: 65_536,
     group: STORAGE,
-    doc: 'MiB of the store that are kept in memory once they were read',
+    doc: 'MiB for caching reads from the store; enriched activities may use half as much again',
   }),
 
-  activeDays: integer({
-    flag: 'active-days',
-    default: 7,
-    min: 1,
-    group: QUEUE,
-    doc: 'so long after a feed was read it gets what is new before others',
-  }),
-
-  activityBytes: limit('activityBytes', 'max-activity-size', 'bytes of an activity as JSON'),
-  targets: limit('targets', 'max-targets', "feeds in an activity's `to`"),
-  customFields: limit('customFields', 'max-custom-fields', 'custom fields of an activity'),
-  depth: limit('depth', 'max-depth', 'levels of objects and lists in a custom field'),
-  activitiesPerAdd: limit('activitiesPerAdd', 'max-activities', 'activities in one request'),
-  feedsPerAdd: limit('feedsPerAdd', 'max-feeds', 'feeds that one activity is added to at once'),
-  followsPerCall: limit('followsPerCall', 'max-follows', 'follows or unfollows in one request'),
-  copied: limit('copied', 'max-copied', 'activities copied when a feed is followed'),
-  pageSize: limit('pageSize', 'max-page-size', 'activities in one answer'),
+  activityBytes: limit(
+    'activityBytes',
+    'max-activity-size',
+    'maximum bytes of an activity as JSON',
+  ),
+  recordBytes: limit(
+    'recordBytes',
+    'max-data-size',
+    'maximum bytes of the data of a user, collection entry or reaction as JSON',
+  ),
+  targets: limit('targets', 'max-targets', "maximum number of feeds in an activity's `to`"),
+  customFields: limit(
+    'customFields',
+    'max-custom-fields',
+    'maximum number of custom fields of an activity',
+  ),
+  depth: limit('depth', 'max-depth', 'maximum nesting of objects and lists in a custom field'),
+  activitiesPerAdd: limit(
+    'activitiesPerAdd',
+    'max-activities',
+    'maximum number of activities in one request',
+  ),
+  feedsPerAdd: limit(
+    'feedsPerAdd',
+    'max-feeds',
+    'maximum number of feeds in one add_to_many request',
+  ),
+  followsPerCall: limit(
+    'followsPerCall',
+    'max-follows',
+    'maximum number of follows or unfollows in one request',
+  ),
+  copied: limit('copied', 'max-copied', 'maximum number of activities copied by a follow'),
+  pageSize: limit('pageSize', 'max-page-size', 'maximum number of activities in one response'),
   timelineEntries: limit(
     'timelineEntries',
     'timeline-size',
-    'activities of others that a feed keeps; the oldest go first',
+    'number of activities from followed feeds that a feed keeps; the oldest are dropped',
   ),
   postedEntries: limit(
     'postedEntries',
     'feed-size',
-    'activities added to a feed that it keeps; the oldest are removed some time later',
+    'number of its own activities that a feed keeps; the oldest are removed in the background',
   ),
-  variables: limit('variables', 'max-variables', 'variables with which a reader may rank a feed'),
+  variables: limit(
+    'variables',
+    'max-variables',
+    'maximum number of ranking variables in one request',
+  ),
   pushedFollowers: limit(
     'pushedFollowers',
     'pull-threshold',
-    'a feed with more followers is not written to each of them, but read by them',
+    'feeds with more followers than this are merged at read time instead of fanned out',
   ),
 })
 
@@ -173,3 +233,10 @@ function limit(
 }
 
 export type FeedsOptions = OptionsOf<typeof feedsOptions>
+
+/** What must hold across options. */
+export function feedsRules({ corsOrigins, apiSecretFile }: FeedsOptions): string[] {
+  return corsOrigins.includes('*') && apiSecretFile === ''
+    ? ['--cors-origin=* needs --api-secret-file, or any website could read and write all feeds']
+    : []
+}

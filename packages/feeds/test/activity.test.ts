@@ -11,7 +11,7 @@ import { formatTime, parseTime } from '../src/activity/time.ts'
 const RUN = { actor: 'user:eric', verb: 'run', object: 'exercise:42' }
 const NOW_MS = Date.parse('2026-07-01T12:00:00Z')
 const parse = (given: unknown): ReturnType<typeof parseActivity> =>
-  parseActivity(given, DEFAULT_LIMITS, NOW_MS)
+  parseActivity(given, { ...DEFAULT_LIMITS, depth: 5 }, NOW_MS)
 
 test('an activity gets an id and a time, and keeps custom fields', () => {
   const { id, ...rest } = parse({
@@ -86,18 +86,18 @@ test('what is wrong with an activity is said, with value and limit', () => {
   const nested = { a: { b: { c: { d: { e: {} } } } } }
   const cases: [unknown, RegExp][] = [
     ['run', /an activity must be an object, not "run"/],
-    [{ verb: 'run', object: 'x' }, /actor is missing/],
-    [{ ...RUN, verb: '' }, /verb is missing/],
-    [{ ...RUN, object: { id: 1 } }, /object must be text, not \{"id":1\}/],
-    [{ ...RUN, time: 'noon' }, /time "noon" is none/],
+    [{ verb: 'run', object: 'x' }, /actor is required/],
+    [{ ...RUN, verb: '' }, /verb is required/],
+    [{ ...RUN, object: { id: 1 } }, /object must be a string, not \{"id":1\}/],
+    [{ ...RUN, time: 'noon' }, /invalid time "noon"/],
     [{ ...RUN, to: 'user:1' }, /to must be a list/],
-    [{ ...RUN, to: ['user'] }, /"user" is no feed/],
+    [{ ...RUN, to: ['user'] }, /invalid feed id "user"/],
     [
       { ...RUN, to: Array.from({ length: 101 }, (_, at) => `a:${at}`) },
       /too many feeds in to: 101, the limit is 100/,
     ],
     [{ ...RUN, nested }, /nested is nested deeper than 5/],
-    [{ ...RUN, text: 'x'.repeat(10_240) }, /activity too big: \d+ bytes, the limit is 10240/],
+    [{ ...RUN, text: 'x'.repeat(10_240) }, /activity too large: \d+ bytes, the limit is 10240/],
     [
       { ...RUN, ...Object.fromEntries(Array.from({ length: 101 }, (_, at) => [`f${at}`, 1])) },
       /too many custom fields: 101, the limit is 100/,

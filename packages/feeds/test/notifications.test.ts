@@ -126,6 +126,6 @@ test('next goes on where a page ended, though its last group has moved to the to
 test('only flat feeds can be followed', async () => {
   await assert.rejects(
     client.feed('timeline', 'anna').follow('notification', 'zoe'),
-    /notification:zoe can't be followed: its group is notification.*"code":6/,
+    /notification:zoe cannot be followed: its type is notification.*"code":6/,
   )
 })

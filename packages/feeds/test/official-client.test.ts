@@ -89,17 +89,17 @@ test('adds an activity, which is there at once', async () => {
   assert.deepEqual(results, [activity])
 })
 
-test('adding the same again, as after a lost answer, changes nothing', async () => {
+test('adding the same foreign id and time again replaces the content', async () => {
   const feed = client.feed('user', 'again')
   const one = { foreign_id: 'post:1', time: '2026-07-01T12:00:00' }
   const { id } = await feed.addActivity(post('one', one))
   await client.activityPartialUpdate({ id, set: { likes: 3 } })
-  const again = await feed.addActivity(post('one', one))
+  const again = await feed.addActivity(post('two', one))
   assert.equal(again.id, id)
   const { results } = await feed.get()
   assert.deepEqual(
-    (results as unknown as { likes: number }[]).map(({ likes }) => likes),
-    [3],
+    (results as unknown as { text: string; likes?: number }[]).map((it) => [it.text, it.likes]),
+    [['two', undefined]],
   )
 })
 
@@ -242,16 +242,16 @@ test('lists and counts who follows whom', async () => {
   await feed.unfollow('user', 'lists_b')
   const targets = async (given: object): Promise<string[]> =>
     (await feed.following(given)).results.map((one) => one.target_id)
-  assert.deepEqual(await targets({}), ['user:lists_a', 'user:lists_c'])
-  assert.deepEqual(await targets({ limit: 1, offset: 1 }), ['user:lists_c'])
+  assert.deepEqual(await targets({}), ['user:lists_c', 'user:lists_a'])
+  assert.deepEqual(await targets({ limit: 1, offset: 1 }), ['user:lists_a'])
   assert.deepEqual(await targets({ filter: ['user:lists_b', 'user:lists_c'] }), ['user:lists_c'])
   const page = { limit: 1 }
   const { next } = (await feed.following(page)) as unknown as { readonly next: string }
-  assert.match(next, /following\/\?limit=1&after=user:lists_a$/)
+  assert.match(next, /following\/\?limit=1&after=[\da-f-]+$/)
   const rest = await fetch(`${new URL(next, service.url).href}&api_key=key`, {
     headers: { authorization: client.feed('timeline', 'lists').token ?? '' },
   })
-  assert.match(await rest.text(), /user:lists_c.*"next":"[^"]/)
+  assert.match(await rest.text(), /user:lists_a.*"next":"[^"]/)
   await fails(feed.following({ offset: 10_001 }), 400, 4, /offset 10001 .* the limit is 10000/)
   const { results } = await client.feed('user', 'lists_a').followers()
   assert.deepEqual(
@@ -265,19 +265,19 @@ test('lists and counts who follows whom', async () => {
 
 test('is told what is wrong by the codes of Stream', async () => {
   const feed = client.feed('user', 'errors')
-  await fails(feed.addActivity({ actor: 'a', verb: 'b' } as never), 400, 4, /object is missing/)
-  await fails(feed.get({ limit: 101 }), 400, 4, /limit 101 is too much, the limit is 100/)
-  await fails(feed.get({ id_lt: 'x' }), 400, 4, /id_lt x is no id/)
-  await fails(feed.follow('user', 'errors'), 400, 4, /can't follow itself/)
+  await fails(feed.addActivity({ actor: 'a', verb: 'b' } as never), 400, 4, /object is required/)
+  await fails(feed.get({ limit: 101 }), 400, 4, /limit 101 is too large, the limit is 100/)
+  await fails(feed.get({ id_lt: 'x' }), 400, 4, /invalid id_lt "x"/)
+  await fails(feed.follow('user', 'errors'), 400, 4, /cannot follow itself/)
   const unknown = { id: '00000000-0000-8000-8000-000000000000', set: { a: 1 } }
-  await fails(client.activityPartialUpdate(unknown), 400, 13, /there is no activity 00000000/)
+  await fails(client.activityPartialUpdate(unknown), 404, 16, /activity 00000000.* does not exist/)
   const stranger = connect('nobody', 'secret', 'app', options)
   await fails(stranger.feed('user', '1').get(), 401, 2, /api_key/)
   const liar = connect('key', 'wrong', 'app', options)
   await fails(liar.feed('user', '1').get(), 401, 3, /signature/)
 })
 
-test('lets a user read all feeds, and write to his own', async () => {
+test('lets a user read all feeds, and write to their own', async () => {
   const eric = connect('key', client.createUserToken('eric'), 'app', options)
   await eric.feed('user', 'eric').addActivity(post('mine'))
   const { results } = await eric.feed('user', 'pages').get({ limit: 1 })
@@ -286,35 +286,43 @@ test('lets a user read all feeds, and write to his own', async () => {
     eric.feed('user', 'pages').addActivity(post('theirs')),
     403,
     17,
-    /does not allow to write user:pages/,
+    /no permission to write user:pages/,
   )
+  await eric.feed('timeline', 'lists').get()
+  const own = eric.feed('user', 'eric')
+  await fails(own.addActivity(post('x', { actor: 'SU:bob' })), 403, 17, /cannot post as "SU:bob"/)
+  await fails(own.addActivity(post('x', { to: ['timeline:carl'] })), 403, 17, /to timeline:carl/)
   const reader = client.feed('user', 'pages', client.getReadOnlyToken('user', 'pages'))
-  await fails(reader.addActivity(post('x')), 403, 17, /does not allow/)
+  await fails(reader.addActivity(post('x')), 403, 17, /no permission/)
 })
 
 test("keeps a user from changing another one's activity by its foreign id and time", async () => {
   const named = { foreign_id: 'post:ann', time: '2026-07-01T12:00:00' }
+  const [hers, his] = [
+    { ...named, actor: 'SU:ann' },
+    { ...named, actor: 'SU:mal' },
+  ]
   const ann = connect('key', client.createUserToken('ann'), 'app', options)
   const mal = connect('key', client.createUserToken('mal'), 'app', options).feed('user', 'mal')
-  const { id } = await ann.feed('user', 'ann').addActivity(post('hers', named))
+  const { id } = await ann.feed('user', 'ann').addActivity(post('hers', hers))
   // This leaves a trace of the activity in his feed.
   await mal.removeActivity(id)
-  await fails(mal.addActivity(post('his', named)), 403, 17, /which mal may not change/)
+  await fails(mal.addActivity(post('his', his)), 403, 17, /which mal may not change/)
   const sending = mal.updateActivityToTargets(named.foreign_id, named.time, ['inbox:mal'])
   await fails(sending, 403, 17, /which mal may not change/)
   assert.deepEqual(await texts('user:ann'), ['hers'])
-  await ann.feed('pinned', 'ann').addActivity(post('hers', named))
+  await ann.feed('pinned', 'ann').addActivity(post('hers', hers))
   await ann.feed('user', 'ann').updateActivityToTargets(named.foreign_id, named.time, ['inbox:ann'])
   // A copy doesn't make it his.
-  await client.feed('saved', 'mal').addActivity(post('hers', named))
-  await fails(mal.addActivity(post('his', named)), 403, 17, /which mal may not change/)
+  await client.feed('saved', 'mal').addActivity(post('hers', hers))
+  await fails(mal.addActivity(post('his', his)), 403, 17, /which mal may not change/)
 })
 
 test('holds a token to its resource and action', async () => {
   const feedWith = (resource: string, action: string): ReturnType<typeof client.feed> =>
     client.feed('user', 'scoped', JWTScopeToken('secret', resource, action, { feedId: '*' }))
-  await fails(feedWith('collections', '*').addActivity(post('x')), 403, 17, /does not allow/)
-  await fails(feedWith('feed', '*').follow('user', 'other'), 403, 17, /does not allow/)
+  await fails(feedWith('collections', '*').addActivity(post('x')), 403, 17, /no permission/)
+  await fails(feedWith('feed', '*').follow('user', 'other'), 403, 17, /no permission/)
   // As Stream's client for Python makes them.
   await feedWith('feed', 'write').addActivity(post('x'))
   await feedWith('feed', 'read').get({ mark_seen: true })

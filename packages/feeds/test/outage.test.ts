@@ -14,6 +14,6 @@ test('without nsqd nothing is taken, and all can be read', async () => {
   const activity = { actor: 'anna', verb: 'run', object: 'a' }
   await feed.addActivity(activity)
   await service.stopNsqd()
-  await assert.rejects(feed.addActivity(activity), /nsqd or the store does not answer; try again/)
+  await assert.rejects(feed.addActivity(activity), /nsqd or the store is unavailable; try again/)
   assert.equal((await feed.get()).results.length, 1)
 })

@@ -29,7 +29,7 @@ test('following again and again takes nothing away', async () => {
   assert.deepEqual(await feeds.read('timeline:1'), [3, 2, 1])
 })
 
-test('activities go to the followers of their feed, and no further', async () => {
+test('activities go to the followers of their feed and of its targets, and no further', async () => {
   const feeds = new TestFeeds()
   await feeds.follow('timeline:1', 'user:1', 0)
   await feeds.follow('timeline:2', 'timeline:1', 0)
@@ -38,9 +38,9 @@ test('activities go to the followers of their feed, and no further', async () =>
   assert.deepEqual(await feeds.read('timeline:1'), [1])
   assert.deepEqual(await feeds.read('notification:1'), [1])
   assert.deepEqual(await feeds.read('timeline:2'), [])
-  assert.deepEqual(await feeds.read('timeline:3'), [])
+  assert.deepEqual(await feeds.read('timeline:3'), [1])
   const [entry] = await readEntries(feeds.store, 'notification:1' as FeedId, { limit: 1 })
-  assert.equal(entry?.origin, 'user:1')
+  assert.deepEqual([entry?.id !== undefined, entry?.origin], [true, undefined])
 })
 
 test('an activity that came in several ways is there once, and stays until the last is closed', async () => {

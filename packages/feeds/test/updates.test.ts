@@ -15,7 +15,7 @@ const groups = [
 
 test('updates can not go to the topics of feeds themselves', async () => {
   const options = { groups: [{ name: 'timeline', updates: 'feeds.activities' }] }
-  await assert.rejects(Feeds.start(options), /updates can't go to feeds\.activities/)
+  await assert.rejects(Feeds.start(options), /feeds\.activities is reserved/)
 })
 
 test('a topic hears what comes to the feeds of a group and leaves them', async () => {

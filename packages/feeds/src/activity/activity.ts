@@ -1,6 +1,6 @@
 import { isLosslessNumber, stringifyJson } from '@tsq/daemon/json'
 
-import { type FeedId, parseFeedId } from '../feed-id.ts'
+import { type FeedId, MAX_NAME_LENGTH, parseFeedId } from '../feed-id.ts'
 import { refuse } from '../feed-error.ts'
 import { activityId } from './ids.ts'
 import type { Limits } from '../limits.ts'
@@ -24,8 +24,13 @@ export interface Activity {
   readonly [field: string]: unknown
 }
 
-/** Fields that aren't the application's. */
-const OWN_FIELDS = new Set('id actor verb object target time foreign_id to origin'.split(' '))
+/** A space and a JWT. */
+const SIGNATURE = / [\w-]+\.[\w-]+\.[\w-]+$/
+
+/** The standard fields. All others are custom fields. */
+export const OWN_FIELDS = new Set(
+  'id actor verb object target time foreign_id to origin'.split(' '),
+)
 
 /**
  * Checks an activity as an application sends it, and gives it its id.
@@ -36,28 +41,42 @@ const OWN_FIELDS = new Set('id actor verb object target time foreign_id to origi
 export function parseActivity(given: unknown, limits: Limits, nowMs: number): Activity {
   if (!isObject(given)) refuse(`an activity must be an object, not ${describe(given)}`)
   checkSize(given, limits)
-  const micros = timeOf(given['time'], nowMs)
+  const givenMicros = timeOf(given['time'])
+  const micros = givenMicros ?? Math.round(nowMs * 1_000)
   const foreignId = optionalText(given, 'foreign_id')
   const target = optionalText(given, 'target')
   const to = parseTargets(given['to'], limits.targets)
-  return {
-    id: activityId(micros, foreignId),
+  const core = {
     actor: requiredText(given, 'actor'),
     verb: requiredText(given, 'verb'),
     object: requiredText(given, 'object'),
     ...(target === undefined ? {} : { target }),
+  }
+  const custom = customFields(given, limits)
+  // Without a foreign id, the same time and content are the same activity.
+  const content = (): string => `\0${stringifyJson(withSortedKeys({ ...core, ...custom }))}`
+  return {
+    id: activityId(micros, foreignId ?? (givenMicros === undefined ? undefined : content())),
+    ...core,
     time: formatTime(micros),
     ...(foreignId === undefined ? {} : { foreign_id: foreignId }),
     ...(to.length === 0 ? {} : { to }),
-    ...customFields(given, limits),
+    ...custom,
   }
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedKeys)
+  if (!isObject(value)) return value
+  const names = Object.keys(value).toSorted()
+  return Object.fromEntries(names.map((name) => [name, withSortedKeys(value[name])]))
 }
 
 /** @throws {FeedError} `InputException` */
 export function checkSize(activity: object, limits: Limits): void {
   const bytes = Buffer.byteLength(stringifyJson(activity))
   if (bytes > limits.activityBytes) {
-    refuse(`activity too big: ${bytes} bytes, the limit is ${limits.activityBytes}`)
+    refuse(`activity too large: ${bytes} bytes, the limit is ${limits.activityBytes}`)
   }
 }
 
@@ -74,7 +93,7 @@ function customFields(given: Record<string, unknown>, limits: Limits): Record<st
 export function checkDepth(name: string, value: unknown, limit: number): void {
   let layer = [value].filter(isNested)
   for (let depth = 1; layer.length > 0; depth++) {
-    if (depth > limit) refuse(`${name} is nested deeper than ${limit}`)
+    if (depth > limit) refuse(`${name} is nested deeper than ${limit} levels`)
     layer = layer.flatMap((one): unknown[] => Object.values(one)).filter(isNested)
   }
 }
@@ -91,48 +110,73 @@ export function checkChange(
 ): { set: Record<string, unknown>; unset: string[] } {
   if (!isObject(set)) refuse(`set must be an object, not ${describe(set)}`)
   if (!Array.isArray(unset) || !unset.every((path) => typeof path === 'string')) {
-    refuse(`unset must be a list of names, not ${describe(unset)}`)
+    refuse(`unset must be a list of field paths, not ${describe(unset)}`)
   }
   for (const path of [...Object.keys(set), ...unset]) {
     const [name = '', ...rest] = path.split('.')
-    if (OWN_FIELDS.has(name)) refuse(`${name} can't be changed by itself`)
+    if (OWN_FIELDS.has(name)) refuse(`${name} cannot be changed by a partial update`)
     if (path === '' || rest.length >= limits.depth) {
-      refuse(`${describe(path)} is no path of up to ${limits.depth} names`)
+      refuse(`invalid field path ${describe(path)}: expected 1 to ${limits.depth} names`)
     }
     if (Object.hasOwn(set, path)) checkDepth(path, set[path], limits.depth - rest.length)
   }
   return { set, unset }
 }
 
-function timeOf(given: unknown, nowMs: number): number {
-  if (given === undefined || given === null || given === '') return Math.floor(nowMs * 1_000)
-  const micros = typeof given === 'string' ? parseTime(given) : undefined
-  return micros ?? refuse(`time ${describe(given)} is none: write it as 2026-07-01T12:00:00.000000`)
+function timeOf(given: unknown): number | undefined {
+  return given === undefined || given === null || given === '' ? undefined : requireTime(given)
 }
 
-/** The feeds of a list. Stream's clients may also send pairs of a feed and its token. */
-export function parseTargets(given: unknown, limit: number): FeedId[] {
+/**
+ * @returns microseconds since 1970.
+ * @throws {FeedError} `InputException`
+ */
+export function requireTime(given: unknown): number {
+  const micros = typeof given === 'string' ? parseTime(given) : undefined
+  return (
+    micros ??
+    refuse(
+      `invalid time ${describe(given)}: expected a date from 1970 to 2255, such as 2026-07-01T12:00:00.000000`,
+    )
+  )
+}
+
+/** A list of feeds. Stream's clients may send each with a token, as a pair or after a space; it is dropped. */
+export function parseTargets(given: unknown, limit: number, name = 'to'): FeedId[] {
   if (given === undefined || given === null) return []
-  if (!Array.isArray(given)) refuse(`to must be a list of feeds, not ${describe(given)}`)
-  if (given.length > limit) refuse(`too many feeds in to: ${given.length}, the limit is ${limit}`)
-  return [...new Set(given.map((one: unknown) => requireFeed(Array.isArray(one) ? one[0] : one)))]
+  if (!Array.isArray(given)) refuse(`${name} must be a list of feeds, not ${describe(given)}`)
+  if (given.length > limit) {
+    refuse(`too many feeds in ${name}: ${given.length}, the limit is ${limit}`)
+  }
+  const feeds = given.map((one: unknown): unknown =>
+    Array.isArray(one) ? one[0] : typeof one === 'string' ? one.replace(SIGNATURE, '') : one,
+  )
+  return [...new Set(feeds.map(requireFeed))]
 }
 
 /** @throws {FeedError} `InputException` */
 export function requireFeed(given: unknown): FeedId {
   const feed = typeof given === 'string' ? parseFeedId(given) : undefined
-  return feed ?? refuse(`${describe(given)} is no feed: write group:user, such as timeline:eric`)
+  return (
+    feed ??
+    refuse(
+      `invalid feed id ${describe(given)}: expected group:user, each up to ${MAX_NAME_LENGTH} letters, digits and "_"; the user id may also contain "-"`,
+    )
+  )
 }
 
 function requiredText(given: Record<string, unknown>, name: string): string {
-  return optionalText(given, name) ?? refuse(`${name} is missing: an activity must have one`)
+  return optionalText(given, name) ?? refuse(`${name} is required`)
 }
 
-function optionalText(given: Record<string, unknown>, name: string): string | undefined {
+/** A string field that may be absent, null or empty. Numbers are converted. */
+export function optionalText(given: Record<string, unknown>, name: string): string | undefined {
   const value = given[name]
   if (value === undefined || value === null || value === '') return undefined
   if (typeof value === 'number' || isLosslessNumber(value)) return value.toString()
-  return typeof value === 'string' ? value : refuse(`${name} must be text, not ${describe(value)}`)
+  return typeof value === 'string'
+    ? value
+    : refuse(`${name} must be a string, not ${describe(value)}`)
 }
 
 function isNested(value: unknown): value is object {
@@ -143,8 +187,8 @@ export function isObject(value: unknown): value is Record<string, unknown> {
   return isNested(value) && !Array.isArray(value)
 }
 
-/** A value as an error shows it. */
-function describe(value: unknown): string {
+/** Formats a value for an error message. */
+export function describe(value: unknown): string {
   const text = stringifyJson(value) ?? 'nothing'
   return text.length > 60 ? `${text.slice(0, 60)}…` : text
 }

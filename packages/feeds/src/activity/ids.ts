@@ -8,6 +8,8 @@
 import { createHash, randomBytes } from 'node:crypto'
 
 const TICKS_PER_MICRO = 10n
+/** A stamp further ahead than this comes from a broken clock, and must not advance ours. */
+const MAX_SKEW_MS = 60_000
 
 function format(ticks: bigint, rest: Buffer): string {
   const time = ticks.toString(16).padStart(15, '0')
@@ -32,8 +34,16 @@ export function isId(text: string): boolean {
 
 /** The time in an id or a stamp, in microseconds. */
 export function timeOfId(id: string): number {
-  const ticks = BigInt(`0x${id.slice(0, 8)}${id.slice(9, 13)}${id.slice(15, 18)}`)
-  return Number(ticks / TICKS_PER_MICRO)
+  return Number(ticksOf(id) / TICKS_PER_MICRO)
+}
+
+function ticksOf(id: string): bigint {
+  return BigInt(`0x${id.slice(0, 8)}${id.slice(9, 13)}${id.slice(15, 18)}`)
+}
+
+/** A stamp just after the given one. */
+export function stampAfter(stamp: string): string {
+  return format(ticksOf(stamp) + 1n, Buffer.alloc(8))
 }
 
 /**
@@ -43,15 +53,30 @@ export function timeOfId(id: string): number {
 export class Stamps {
   readonly #nowMs: () => number
   readonly #writer = randomBytes(8)
+  readonly #suffix = format(0n, this.#writer).slice(-17)
   #lastTicks = 0n
 
   constructor(nowMs: () => number = Date.now) {
     this.#nowMs = nowMs
   }
 
+  /** Each stamp has a microsecond of its own, so the times derived from stamps differ too. */
   next(): string {
     const now = BigInt(Math.floor(this.#nowMs() * 1_000)) * TICKS_PER_MICRO
-    this.#lastTicks = now > this.#lastTicks ? now : this.#lastTicks + 1n
+    const following = this.#lastTicks + TICKS_PER_MICRO
+    this.#lastTicks = now > following ? now : following
     return format(this.#lastTicks, this.#writer)
+  }
+
+  /** Makes later stamps sort after one from another process, whose clock may be ahead. */
+  observe(stamp: string): void {
+    const ticks = ticksOf(stamp)
+    if (ticks <= this.#lastTicks) return
+    if (timeOfId(stamp) / 1_000 <= this.#nowMs() + MAX_SKEW_MS) this.#lastTicks = ticks
+  }
+
+  /** Whether this instance made the stamp. */
+  isOwn(stamp: string): boolean {
+    return stamp.endsWith(this.#suffix)
   }
 }

@@ -47,7 +47,7 @@ class Parser {
 
   whole(): Template {
     const { template, word } = this.#parts()
-    if (word !== undefined) this.#fail(word, `${word.text} without an if before it`)
+    if (word !== undefined) this.#fail(word, `${word.text} without a matching if`)
     return template
   }
 
@@ -75,7 +75,7 @@ class Parser {
   }
 
   #choice(start: Token): Template {
-    if (++this.#depth > MAX_DEPTH) this.#fail(start, `more than ${MAX_DEPTH} ifs in each other`)
+    if (++this.#depth > MAX_DEPTH) this.#fail(start, `more than ${MAX_DEPTH} nested ifs`)
     const cases: { test: Test; template: Template }[] = []
     let test: Test = this.#test()
     for (;;) {
@@ -128,7 +128,7 @@ class Parser {
   #value(token: Token): Value {
     if (token.kind === 'quoted') return () => token.text.slice(1, -1)
     if (token.kind === 'number') return () => Number(token.text)
-    if (token.kind !== 'name') this.#fail(token, 'expected a field or a text in quotes')
+    if (token.kind !== 'name') this.#fail(token, 'expected a field or a quoted string')
     const path = [token.text]
     while (this.#takes('.')) {
       const name = this.#next()
@@ -144,7 +144,7 @@ class Parser {
     if (format.kind !== 'quoted') this.#fail(format, 'expected a format such as "%Y-%m-%d"')
     const text = format.text.slice(1, -1)
     const unknown = unknownTimeCode(text)
-    if (unknown !== undefined) this.#fail(format, `${unknown} means nothing in a time`)
+    if (unknown !== undefined) this.#fail(format, `unknown time format code ${unknown}`)
     this.#expect(')')
     return (activity) => {
       const time = fieldOf(activity, path)
@@ -167,7 +167,7 @@ class Parser {
     if (token === undefined) {
       const rest = this.#text.slice(this.#at)
       const start = this.#at + rest.length - rest.trimStart().length
-      const reason = rest.trim() === '' ? 'it ends too early' : 'this can not be read'
+      const reason = rest.trim() === '' ? 'unexpected end of template' : 'unexpected character'
       throw new ExpressionError(this.#text, { start, end: start + 1 }, reason)
     }
     this.#at = token.end

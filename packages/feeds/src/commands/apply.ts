@@ -1,17 +1,14 @@
 // Commands become what the store says about activities, feeds and edges, by one rule: of two commands about the same thing the later one
 // counts. Timelines follow from that, by the jobs that come out: see timelines/fan-out.ts.
 
-import { stringifyJson } from '@tsq/daemon/json'
-
 import type { Command, CommandOf, Job } from './command.ts'
 import { changed, replaced } from '../activity/content.ts'
-import { detailsFor } from '../aggregate/details.ts'
 import { withMarks } from '../aggregate/marks.ts'
 import { EVERYTHING, followed, knows, NOTHING, unfollowed } from '../follows/edge.ts'
+import { followIndexChanges } from '../follows/follow.ts'
 import type { FeedId } from '../feed-id.ts'
-import { areRemoved, idsIn, removedAt, withId } from '../activity/foreign-ids.ts'
-import { addedAt, addedTo, removedFrom } from '../activity/place.ts'
 import { Groups } from '../groups.ts'
+import { recordKey } from '../records/record.ts'
 import { Draft } from '../store/draft.ts'
 import {
   activityKey,
@@ -19,13 +16,13 @@ import {
   followingOf,
   foreignKey,
   marksKey,
-  postedPlace,
   postedTo,
   readerKey,
-  sentPlace,
   within,
 } from '../store/keys.ts'
 import type { Store } from '../store/store.ts'
+import { add, erase, keysToAdd, keysToRemove, remove, send, setContent } from './placement.ts'
+import { keysAffectedBy, put } from './put.ts'
 
 /** Writes what the commands say. The jobs must be done some time after it. */
 export async function apply(
@@ -41,6 +38,7 @@ export async function apply(
     if (part.length === 0) continue
     const draft = new Draft(store)
     await draft.load(part.flatMap(keysOf))
+    await draft.load(part.flatMap((one) => (one.op === 'put' ? keysAffectedBy(draft, one) : [])))
     for (const command of part) jobs.push(...(await applyOne(store, draft, command, groups)))
     await store.write(draft.changes())
   }
@@ -51,25 +49,29 @@ function keysOf(command: Command): string[] {
   switch (command.op) {
     case 'add': {
       const { activity, feed, to } = command
-      const places = placesOf(activity.id, activity.foreign_id, feed, to)
-      return [activityKey(activity.id), ...places.flatMap(({ keys }) => keys)]
+      return keysToAdd(activity.id, activity.foreign_id, feed, to)
     }
     case 'remove':
       return 'id' in command
-        ? [postedPlace(command.id, command.feed), sentPlace(command.id, command.feed)]
+        ? keysToRemove(command.id, command.feed)
         : [foreignKey(command.feed, command.foreignId)]
     case 'replace':
       return [activityKey(command.activity.id)]
     case 'change':
+    case 'erase':
       return [activityKey(command.id)]
+    case 'put':
+      return [recordKey(command.kind, command.name)]
     case 'mark':
       return [marksKey(command.feed)]
     case 'visit':
       return [readerKey(command.feed)]
     case 'send': {
       const { id, foreignId, feed, to, notTo } = command
-      const places = placesOf(id, foreignId, feed, [...to, ...notTo])
-      return [activityKey(id), ...places.flatMap(({ keys }) => keys)]
+      return [
+        ...keysToAdd(id, foreignId, feed, to),
+        ...notTo.flatMap((one) => keysToRemove(id, one)),
+      ]
     }
     case 'follow':
     case 'unfollow':
@@ -90,11 +92,15 @@ async function applyOne(
     case 'remove':
       return remove(draft, command)
     case 'replace':
-      return say(draft, command.activity.id, (old) => replaced(old, command.activity, command.at))
+      return edit(draft, command.activity.id, (old) => replaced(old, command.activity, command.at))
     case 'change':
-      return say(draft, command.id, (old) => changed(old, command.set, command.unset, command.at))
+      return edit(draft, command.id, (old) => changed(old, command.set, command.unset, command.at))
     case 'send':
       return send(draft, command)
+    case 'erase':
+      return erase(store, draft, command)
+    case 'put':
+      return put(draft, command, groups)
     case 'mark': {
       const key = marksKey(command.feed)
       draft.set(key, withMarks(draft.get(key), command))
@@ -112,98 +118,9 @@ async function applyOne(
   return follow(store, draft, command)
 }
 
-/** A feed that an activity is added to. */
-interface Place {
-  readonly key: string
-  readonly foreign: string | undefined
-  readonly keys: readonly string[]
-  /** The feed that it is sent from; empty where it is posted. */
-  readonly origin: string
-}
-
-function placesOf(
-  id: string,
-  foreignId: string | undefined,
-  posted: FeedId | undefined,
-  to: readonly FeedId[],
-): Place[] {
-  const place = (key: string, feed: FeedId, origin: string): Place => {
-    const foreign = foreignId === undefined ? undefined : foreignKey(feed, foreignId)
-    return { key, foreign, origin, keys: foreign === undefined ? [key] : [key, foreign] }
-  }
-  const sent = to.map((feed) => place(sentPlace(id, feed), feed, posted ?? ''))
-  return posted === undefined ? sent : [place(postedPlace(id, posted), posted, ''), ...sent]
-}
-
-/** Puts the activity where no later command removed it, and says where that is. */
-function putInto(draft: Draft, places: readonly Place[], id: string, at: string): Place[] {
-  return places.filter(({ key, foreign, origin }) => {
-    if (foreign !== undefined) {
-      draft.set(foreign, withId(draft.get(foreign), id))
-      if (areRemoved(draft.get(foreign), at)) return false
-    }
-    draft.set(key, addedTo(draft.get(key), at, origin))
-    return draft.get(key)!.startsWith(`+${at}`)
-  })
-}
-
-function add(draft: Draft, { activity, feed, to, at }: CommandOf<'add'>, groups: Groups): Job[] {
-  const { id, foreign_id: foreignId } = activity
-  const places = putInto(draft, placesOf(id, foreignId, feed, to), id, at)
-  const key = activityKey(id)
-  const old = draft.get(key)
-  if (places.length > 0) draft.set(key, replaced(old, activity, at))
-  const sent: Job = { v: 1, op: 'sent', id, at }
-  if (feed === undefined) return [sent]
-  if (places.some((place) => place.key === postedPlace(id, feed))) {
-    const details = detailsFor(groups, stringifyJson(activity), at)
-    draft.set(postedTo(feed) + id, at + details(feed))
-  }
-  const job: Job = { v: 1, op: 'readers', feed, id, at }
-  // A command that sends it may have come first.
-  return to.length === 0 && old === undefined ? [job] : [job, sent]
-}
-
-async function remove(draft: Draft, command: CommandOf<'remove'>): Promise<Job[]> {
-  const { feed, at } = command
-  if ('id' in command) return removeOne(draft, feed, command.id, at)
-  const foreign = foreignKey(feed, command.foreignId)
-  draft.set(foreign, removedAt(draft.get(foreign), at))
-  const ids = idsIn(draft.get(foreign))
-  await draft.load(ids.flatMap((id) => [postedPlace(id, feed), sentPlace(id, feed)]))
-  return ids.flatMap((id) => removeOne(draft, feed, id, at))
-}
-
-function removeOne(draft: Draft, feed: FeedId, id: string, at: string): Job[] {
-  removePlace(draft, sentPlace(id, feed), at)
-  removePlace(draft, postedPlace(id, feed), at)
-  if (addedAt(draft.get(postedPlace(id, feed))) === undefined) {
-    draft.set(postedTo(feed) + id, undefined)
-  }
-  return [
-    { v: 1, op: 'readers', feed, id, at },
-    { v: 1, op: 'sent', id, at },
-  ]
-}
-
-function removePlace(draft: Draft, key: string, at: string): void {
-  draft.set(key, removedFrom(draft.get(key), at))
-}
-
-function say(draft: Draft, id: string, change: (old: string | undefined) => string): Job[] {
-  const key = activityKey(id)
-  draft.set(key, change(draft.get(key)))
+function edit(draft: Draft, id: string, change: (old: string | undefined) => string): Job[] {
+  setContent(draft, id, change(draft.get(activityKey(id))))
   return []
-}
-
-function send(draft: Draft, command: CommandOf<'send'>): Job[] {
-  const { feed, id, foreignId, to, notTo, at } = command
-  const places = placesOf(id, foreignId, feed, to).slice(1)
-  putInto(draft, places, id, at)
-  for (const one of notTo) removePlace(draft, sentPlace(id, one), at)
-  const key = activityKey(id)
-  draft.set(key, changed(draft.get(key), {}, [], at))
-  return [{ v: 1, op: 'sent', id, at }]
 }
 
 async function follow(
@@ -221,6 +138,7 @@ async function follow(
         : followed(old, at, await oldestCopied(store, target, command.copy, at))
     draft.set(key, edge)
     draft.set(followersOf(target) + source, edge)
+    draft.setAll(followIndexChanges(source, target, old, edge))
   }
   return [{ v: 1, op: 'edge', source, target }]
 }

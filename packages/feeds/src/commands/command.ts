@@ -1,19 +1,24 @@
 import type { Activity } from '../activity/activity.ts'
 import type { Mark } from '../aggregate/marks.ts'
 import type { FeedId } from '../feed-id.ts'
+import type { Put } from '../records/record.ts'
 
 /** What an application asks for. */
 export type Wish =
   | {
       readonly op: 'add'
       readonly activity: Activity
-      /** The feed whose followers get it. Without one it stays where it is sent. */
+      /** Absent for `add_to_many`, whose targets do not pass the activity to their followers. */
       readonly feed?: FeedId
-      /** Feeds that get it too, but whose followers don't. */
+      /** Feeds that get it too. */
       readonly to: readonly FeedId[]
     }
   | { readonly op: 'remove'; readonly feed: FeedId; readonly id: string }
   | { readonly op: 'remove'; readonly feed: FeedId; readonly foreignId: string }
+  /** Removes an activity from all feeds and deletes its content. */
+  | { readonly op: 'erase'; readonly id: string }
+  /** Creates, changes or deletes a user, collection entry or reaction. */
+  | ({ readonly op: 'put' } & Put)
   /** Replaces an activity in all feeds. */
   | { readonly op: 'replace'; readonly activity: Activity }
   /** Changes fields of an activity. A field is a path: `shares.total`. */
@@ -65,6 +70,8 @@ interface News {
   readonly id: string
   /** The stamp of the command; absent where nobody need be told. */
   readonly at?: string
+  /** Of a removed activity, whose content may be deleted before the update is sent. */
+  readonly foreignId?: string
   readonly after?: FeedId
   /** Followers met so far. */
   readonly count?: number
@@ -83,7 +90,7 @@ export type Job = { readonly v: 1 } &
     /** Then all. */
     | ({ readonly op: 'followers' } & News)
     /** The feeds to which an activity was sent, behind `after`. */
-    | { readonly op: 'sent'; readonly id: string; readonly at?: string; readonly after?: FeedId }
+    | ({ readonly op: 'sent' } & Pick<News, 'id' | 'at' | 'foreignId' | 'after'>)
     /** What `source` has of `target`. */
     | { readonly op: 'edge'; readonly source: FeedId; readonly target: FeedId }
     /** A feed is read these days: the feeds that it follows, behind `after`, must know. */

@@ -9,24 +9,24 @@ export const demoOptions = defineOptions({
   httpAddress: text({
     flag: 'http-address',
     default: '127.0.0.1:4191',
-    doc: 'listen here for browsers, host:port',
+    doc: 'address of the demo page, host:port',
   }),
   feedsHttpAddress: text({
     flag: 'feeds-http-address',
     default: '127.0.0.1:4180',
-    doc: 'the feeds in which the made-up people live, host:port. They ask for no secret, and allow pages of 1,000 activities',
+    doc: 'address of tsq feeds, host:port. It must run without --api-secret-file and with --max-page-size=1000; live updates need its --realtime-address',
     check: checkAddress,
   }),
   nsqdHttpAddress: text({
     flag: 'nsqd-http-address',
     default: '',
-    doc: 'the nsqd behind them, host:port, to show what waits in it',
+    doc: 'HTTP address of its nsqd, host:port, to show the backlog',
     check: (address) => (address === '' ? undefined : checkAddress(address)),
   }),
   nsqadminHttpAddress: text({
     flag: 'nsqadmin-http-address',
     default: '',
-    doc: 'where the page links to, host:port, for a look at the queue',
+    doc: 'address of nsqadmin, host:port, for a link on the page',
     check: (address) => (address === '' ? undefined : checkAddress(address)),
   }),
   people: integer({
@@ -34,14 +34,14 @@ export const demoOptions = defineOptions({
     default: MOST_PEOPLE,
     min: 2,
     max: MOST_PEOPLE,
-    doc: 'made-up people',
+    doc: 'number of simulated users',
   }),
   postsPerSecond: integer({
     flag: 'posts',
     default: 5,
     min: 0,
     max: 100,
-    doc: 'posts a second, of all of them',
+    doc: 'posts per second by all users together',
   }),
 })
 

@@ -1,7 +1,13 @@
 import { followedAt, isFollowing } from './edge.ts'
 import type { FeedId } from '../feed-id.ts'
-import { followersOf, followingOf, within } from '../store/keys.ts'
-import type { StoreReads } from '../store/store.ts'
+import {
+  followersOf,
+  followingOf,
+  newestFollowersOf,
+  newestFollowingOf,
+  within,
+} from '../store/keys.ts'
+import { type Change, scan, type StoreReads } from '../store/store.ts'
 
 /** One feed that follows another. */
 export interface Follow {
@@ -11,88 +17,122 @@ export interface Follow {
   readonly since: string
 }
 
-/** Edges read at a time. */
+/** Index entries read at a time. */
 const CHUNK = 1_000
 
 export interface Asked {
   readonly limit: number
-  /** Feeds passed over. */
   readonly offset?: number
-  /** Only feeds behind this one. */
-  readonly after?: FeedId
+  /** Only follows older than this stamp, or than the follow of this feed. */
+  readonly after?: string
   /** Only these feeds. */
   readonly among?: readonly FeedId[]
 }
 
-/** Whom a feed follows, by name. */
-export function following(store: StoreReads, source: FeedId, asked: Asked): Promise<Follow[]> {
-  return list(store, followingOf(source), asked, (target, since) => ({ source, target, since }))
+/** The feeds that a feed follows, the newest follow first. */
+export async function following(
+  store: StoreReads,
+  source: FeedId,
+  asked: Asked,
+): Promise<Follow[]> {
+  const found = await list(store, followingOf(source), newestFollowingOf(source), asked)
+  return found.map(([target, since]) => ({ source, target, since }))
 }
 
-/** Who follows a feed, by name. */
-export function followers(store: StoreReads, target: FeedId, asked: Asked): Promise<Follow[]> {
-  return list(store, followersOf(target), asked, (source, since) => ({ source, target, since }))
+/** The followers of a feed, the newest follow first. */
+export async function followers(
+  store: StoreReads,
+  target: FeedId,
+  asked: Asked,
+): Promise<Follow[]> {
+  const found = await list(store, followersOf(target), newestFollowersOf(target), asked)
+  return found.map(([source, since]) => ({ source, target, since }))
 }
+
+/** Keeps the indexes by time in step with an edge. */
+export function followIndexChanges(
+  source: FeedId,
+  target: FeedId,
+  oldEdge: string,
+  newEdge: string,
+): Change[] {
+  const entries = (edge: string, isKept: boolean): Change[] =>
+    isFollowing(edge)
+      ? [
+          [newestFollowingOf(source) + followedAt(edge), isKept ? target : undefined],
+          [newestFollowersOf(target) + followedAt(edge), isKept ? source : undefined],
+        ]
+      : []
+  return [...entries(oldEdge, false), ...entries(newEdge, true)]
+}
+
+type Listed = readonly [other: FeedId, since: string]
 
 async function list(
   store: StoreReads,
-  prefix: string,
+  edges: string,
+  index: string,
   { limit, offset = 0, after, among }: Asked,
-  follow: (other: FeedId, since: string) => Follow,
-): Promise<Follow[]> {
-  const found: Follow[] = []
-  let toPass = offset
-  const take = (other: string, edge: string): void => {
-    if (!isFollowing(edge) || found.length === limit) return
-    if (toPass > 0) toPass--
-    else found.push(follow(other as FeedId, followedAt(edge)))
+): Promise<Listed[]> {
+  const current = async (others: readonly FeedId[]): Promise<Listed[]> => {
+    const found = await store.get(others.map((other) => edges + other))
+    return found.flatMap((edge = '', at): Listed[] =>
+      isFollowing(edge) ? [[others[at]!, followedAt(edge)]] : [],
+    )
   }
-  if (among === undefined) {
-    await each(store, prefix, take, { after, isEnough: () => found.length === limit })
-  } else {
-    const edges = await store.get(among.map((other) => prefix + other))
-    for (const [at, other] of among.entries()) take(other, edges[at] ?? '')
+  let before = after ?? '~'
+  if (before.includes(':')) before = followedAt((await store.get([edges + before]))[0] ?? '')
+  const wanted = offset + limit
+  if (among !== undefined) {
+    return (await current([...new Set(among)]))
+      .filter(([, since]) => since < before)
+      .toSorted(([, left], [, right]) => (left < right ? 1 : -1))
+      .slice(offset, wanted)
   }
-  return found
+  const found: Listed[] = []
+  while (found.length < wanted) {
+    const count = Math.min(CHUNK, wanted - found.length)
+    const range = { after: index, before: index + before, limit: count, isBackward: true }
+    const entries = await store.range(range)
+    const since = new Map(await current(entries.map(([, other]) => other as FeedId)))
+    for (const [key, other] of entries) {
+      before = key.slice(index.length)
+      if (since.get(other as FeedId) === before) found.push([other as FeedId, before])
+    }
+    if (entries.length < count) break
+  }
+  return found.slice(offset)
 }
 
-/** How many follow a feed, and how many it follows; only those of certain groups where some are named. */
-export async function countFollows(
+/** Counts a feed's followers, optionally only those in the given groups. */
+export function countFollowers(
   store: StoreReads,
   feed: FeedId,
-  slugs: { readonly followers: readonly string[]; readonly following: readonly string[] },
-): Promise<{ followers: number; following: number }> {
-  const count = async (prefix: string, among: readonly string[]): Promise<number> => {
-    let sum = 0
-    const prefixes = among.length === 0 ? [prefix] : among.map((slug) => `${prefix}${slug}:`)
-    for (const one of prefixes) {
-      await each(store, one, (_, edge) => {
-        if (isFollowing(edge)) sum++
-      })
-    }
-    return sum
-  }
-  return {
-    followers: await count(followersOf(feed), slugs.followers),
-    following: await count(followingOf(feed), slugs.following),
-  }
+  slugs: readonly string[],
+): Promise<number> {
+  return countEdges(store, followersOf(feed), slugs)
 }
 
-interface Part {
-  readonly after?: string | undefined
-  readonly isEnough?: () => boolean
+/** Counts the feeds that a feed follows, optionally only those in the given groups. */
+export function countFollowing(
+  store: StoreReads,
+  feed: FeedId,
+  slugs: readonly string[],
+): Promise<number> {
+  return countEdges(store, followingOf(feed), slugs)
 }
 
-async function each(
+async function countEdges(
   store: StoreReads,
   prefix: string,
-  visit: (other: string, edge: string) => void,
-  { after = '', isEnough = () => false }: Part = {},
-): Promise<void> {
-  for (let last = after; !isEnough();) {
-    const edges = await store.range(within(prefix, CHUNK, last))
-    for (const [key, edge] of edges) visit(key.slice(prefix.length), edge)
-    if (edges.length < CHUNK) return
-    last = edges.at(-1)![0].slice(prefix.length)
+  slugs: readonly string[],
+): Promise<number> {
+  const prefixes = slugs.length === 0 ? [prefix] : slugs.map((slug) => `${prefix}${slug}:`)
+  let sum = 0
+  for (const one of new Set(prefixes)) {
+    for await (const edges of scan(store, within(one, 0))) {
+      sum += edges.filter(([, edge]) => isFollowing(edge)).length
+    }
   }
+  return sum
 }

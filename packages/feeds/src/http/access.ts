@@ -2,23 +2,38 @@
 
 import { subtle, type webcrypto } from 'node:crypto'
 
-import type { HttpRequest } from '@tsq/daemon'
 import { JOSEError, JWTExpired } from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
 
+import { describe } from '../activity/activity.ts'
 import { addedAt, MAX_POSTED, wasThere } from '../activity/place.ts'
-import { FeedError } from '../feed-error.ts'
+import { FeedError, forbid } from '../feed-error.ts'
 import { type FeedId, userOf } from '../feed-id.ts'
+import type { Groups } from '../groups.ts'
 import { postedPlaces, within } from '../store/keys.ts'
 import type { StoreReads } from '../store/store.ts'
 
 /** What a request wants to do. */
 export interface Need {
-  readonly resource: 'feed' | 'follower' | 'activities' | 'feed_targets'
+  readonly resource:
+    | 'feed'
+    | 'follower'
+    | 'activities'
+    | 'feed_targets'
+    | 'users'
+    | 'collections'
+    | 'reactions'
+    | 'data_privacy'
   readonly action: 'read' | 'mark' | 'write' | 'delete'
   /** Undefined where it is about no single feed. */
   readonly feed?: FeedId | undefined
+  readonly isServerOnly?: boolean
 }
+
+export type Claims = Readonly<Record<string, unknown>>
+
+/** What every request may do when no secrets are configured. */
+const UNRESTRICTED: Claims = { resource: '*', action: '*', feed_id: '*' }
 
 /** Secrets by API key; without any, nobody is asked for a token. */
 export type Secrets = ReadonlyMap<string, string>
@@ -38,27 +53,46 @@ export function parseSecrets(text: string): Secrets {
   return new Map(pairs)
 }
 
+/** @throws {FeedError} `ApiKeyException`, `AuthenticationFailed` */
+export async function authenticate(
+  secrets: Secrets,
+  apiKey: string | undefined,
+  token: string,
+): Promise<Claims> {
+  if (secrets.size === 0) return UNRESTRICTED
+  const secret = secrets.get(apiKey ?? '')
+  if (secret === undefined) throw new FeedError('ApiKeyException', 'api_key is missing or unknown')
+  return claimsOf(token, secret)
+}
+
 /**
  * @returns the user's id if it is a user's token.
- * @throws {FeedError} when the request's token doesn't allow it
+ * @throws {FeedError} `NotAllowedException`
  */
-export async function checkAccess(
-  request: HttpRequest,
-  secrets: Secrets,
-  need: Need,
-): Promise<string | undefined> {
-  if (secrets.size === 0) return undefined
-  const secret = secrets.get(request.query.get('api_key') ?? '')
-  if (secret === undefined) throw new FeedError('ApiKeyException', 'api_key is missing or unknown')
-  const claims = await claimsOf(request.headers.authorization ?? '', secret)
-  if (!allows(claims, need)) {
-    const about = need.feed === undefined ? 'this' : need.feed
-    throw new FeedError(
-      'NotAllowedException',
-      `the token does not allow to ${need.action} ${about}`,
-    )
-  }
-  return userIn(claims)
+export function authorize(claims: Claims, need: Need, groups: Groups): string | undefined {
+  if (allows(claims, need, groups)) return userIn(claims)
+  const { action, resource, feed } = need
+  const subject = resource === 'follower' ? 'follows' : resource
+  const about =
+    feed === undefined ? subject : resource === 'feed' ? feed : `the ${subject} of ${feed}`
+  return forbid(`the token has no permission to ${action} ${about}`)
+}
+
+/** A user posts only as `SU:id`, `id`, or that id with another prefix, such as `user:id`. */
+export function checkActor(user: string | undefined, actor: string): void {
+  if (user === undefined || actor === user || actor.replace(/^\w+:/, '') === user) return
+  forbid(`the token of ${user} cannot post as ${describe(actor)}; use the actor SU:${user}`)
+}
+
+/** Checks the feeds in `to` or `target_feeds`. */
+export function checkTargets(
+  groups: Groups,
+  user: string | undefined,
+  feeds: readonly FeedId[],
+): void {
+  if (user === undefined) return
+  const refused = feeds.find((feed) => !groups.allows(user, 'target', feed))
+  if (refused !== undefined) forbid(`the token has no permission to send activities to ${refused}`)
 }
 
 /**
@@ -80,10 +114,7 @@ export async function checkOwner(
   const homes = there.length > 0 ? there : places.filter(([, place]) => wasThere(place))
   const isOwn = homes.every(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
   if (isOwn && homes.length > 0 && places.length < MAX_POSTED) return
-  throw new FeedError(
-    'NotAllowedException',
-    `this foreign_id and time belong to activity ${id}, which ${user} may not change`,
-  )
+  forbid(`this foreign_id and time belong to activity ${id}, which ${user} may not change`)
 }
 
 async function claimsOf(token: string, secret: string): Promise<Record<string, unknown>> {
@@ -115,12 +146,27 @@ function userIn({ resource, user_id: user }: Record<string, unknown>): string | 
   return resource === undefined && typeof user === 'string' ? user : undefined
 }
 
-function allows(claims: Record<string, unknown>, { resource, action, feed }: Need): boolean {
-  const user = userIn(claims)
-  if (user !== undefined) {
-    // A user reads all feeds, and writes to those of his own.
-    return action === 'read' || (feed !== undefined && userOf(feed) === user)
+function userMay(user: string, need: Need, groups: Groups): boolean {
+  const { resource, action, feed, isServerOnly = false } = need
+  if (isServerOnly) return false
+  // The routes of users, collections and reactions check ownership themselves.
+  if (feed === undefined) return true
+  const isOwner = userOf(feed) === user
+  if (resource === 'follower') {
+    return action === 'read' ? groups.allows(user, 'list_follows', feed) : isOwner
   }
+  if (resource === 'feed_targets') {
+    return groups.mode === 'open' && isOwner && groups.allows(user, 'add', feed)
+  }
+  if (action === 'write') return groups.allows(user, 'add', feed)
+  if (action === 'delete') return groups.allows(user, 'remove', feed)
+  return groups.allows(user, 'read', feed) && (action === 'read' || isOwner)
+}
+
+export function allows(claims: Claims, need: Need, groups: Groups): boolean {
+  const user = userIn(claims)
+  if (user !== undefined) return userMay(user, need, groups)
+  const { resource, action, feed } = need
   // Stream's clients mark with the token that they read with.
   const claimed = action === 'mark' ? 'read' : action
   return (

@@ -1,5 +1,5 @@
-// Of one topic prefix there is one process: a second one would get half of all commands, and write them to a store of its own. So each
-// says that it is there, in a topic that all of them hear, and whoever finds another one there before him leaves.
+// A topic prefix belongs to one store: a process with another store would take half of the commands. Each process
+// therefore announces itself in a topic that all of them consume, and stops if one with another store was there first.
 
 import { hostname } from 'node:os'
 
@@ -8,12 +8,14 @@ import { type Logger, StartupError } from '@tsq/daemon'
 
 import { isObject } from '../activity/activity.ts'
 import { Stamps } from '../activity/ids.ts'
-import { RECONNECTING } from './reconnecting.ts'
+import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
 
 export interface ClaimOptions {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
   readonly topicPrefix: string
+  /** Processes with the same shared store may use the prefix together. */
+  readonly sharedId: string | undefined
   readonly logger: Logger
 }
 
@@ -24,6 +26,7 @@ interface Presence {
   readonly isSettled: boolean
   /** For people. */
   readonly who: string
+  readonly store?: string | undefined
 }
 
 /** How long others may take to answer. */
@@ -36,6 +39,7 @@ export class Claim implements AsyncDisposable {
   readonly lost: Promise<StartupError>
   readonly #topicPrefix: string
   readonly #topic: string
+  readonly #sharedId: string | undefined
   readonly #at = new Stamps().next()
   readonly #producers: readonly Producer[]
   readonly #consumer: Consumer
@@ -44,17 +48,28 @@ export class Claim implements AsyncDisposable {
   #settle!: () => void
   #lose!: (error: StartupError) => void
 
-  constructor({ nsqd, topicPrefix, logger }: ClaimOptions) {
+  constructor({ nsqd, topicPrefix, sharedId, logger }: ClaimOptions) {
+    this.#sharedId = sharedId
     this.#topicPrefix = topicPrefix
     this.#topic = `${topicPrefix}.processes#ephemeral`
     this.settled = new Promise((resolve) => (this.#settle = resolve))
     this.lost = new Promise((resolve) => (this.#lose = resolve))
     this.#producers = nsqd.map((one) => new Producer({ ...RECONNECTING, nsqd: one, logger }))
     const channel = `${this.#at}#ephemeral`
-    this.#consumer = new Consumer({ ...RECONNECTING, topic: this.#topic, channel, nsqd, logger })
+    this.#consumer = new Consumer({
+      ...(sharedId === undefined ? RECONNECTING : FAILING_OVER),
+      topic: this.#topic,
+      channel,
+      nsqd,
+      logger,
+    })
     // Also after each reconnect: others may have come meanwhile.
     this.#consumer.on('connect', () => this.#tell())
     this.#consumer.run((message) => this.#hear(message.json()))
+  }
+
+  get isConnected(): boolean {
+    return this.#consumer.stats.connections > 0
   }
 
   /** Leaves the prefix to others. */
@@ -69,7 +84,12 @@ export class Claim implements AsyncDisposable {
 
   #tell(): void {
     const who = `process ${process.pid} on ${hostname()}`
-    const presence: Presence = { at: this.#at, isSettled: this.#isSettled, who }
+    const presence: Presence = {
+      at: this.#at,
+      isSettled: this.#isSettled,
+      who,
+      store: this.#sharedId,
+    }
     const text = JSON.stringify(presence)
     // Where an nsqd is away, it is told after the reconnect.
     for (const producer of this.#producers) producer.publish(this.#topic, text).catch(() => {})
@@ -78,6 +98,8 @@ export class Claim implements AsyncDisposable {
   #hear(given: unknown): void {
     if (!isObject(given) || typeof given['at'] !== 'string') return
     const other = given as unknown as Presence
+    const isPeer = this.#sharedId !== undefined && other.store === this.#sharedId
+    if (isPeer && other.at !== this.#at) return
     if (other.at === this.#at) {
       // Whoever is there hears it now too.
       this.#timer ??= setTimeout(() => {
@@ -96,7 +118,7 @@ export class Claim implements AsyncDisposable {
     clearTimeout(this.#timer)
     this.#lose(
       new StartupError(
-        `another tsq feeds has the topics ${this.#topicPrefix}.*: ${who}. Stop it, or give this one a --topic-prefix of its own`,
+        `a tsq feeds with another store uses the topics ${this.#topicPrefix}.*: ${who}. Stop it, or set a different --topic-prefix`,
       ),
     )
   }

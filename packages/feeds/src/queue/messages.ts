@@ -7,6 +7,8 @@ import { isObject } from '../activity/activity.ts'
 import type { Command, Job } from '../commands/command.ts'
 import { parseFeedId } from '../feed-id.ts'
 import { isId } from '../activity/ids.ts'
+import { KIND } from '../records/reaction.ts'
+import { isRecordName, NAME, RECORD_KINDS } from '../records/record.ts'
 
 type Check = (value: unknown) => boolean
 type Shape = Readonly<Record<string, Check>>
@@ -32,12 +34,43 @@ const mark: Check = (value) =>
   isObject(value['groups']) &&
   Object.values(value['groups']).every(text)
 
+const matching =
+  (pattern: RegExp): Check =>
+  (value) =>
+    typeof value === 'string' && pattern.test(value)
+const shaped =
+  (shape: Shape): Check =>
+  (value) =>
+    isObject(value) && Object.entries(shape).every(([name, isRight]) => isRight(value[name]))
+
+const withData = shaped({ data: isObject })
+const reaction = shaped({
+  kind: matching(KIND),
+  activityId: id,
+  userId: matching(NAME),
+  parent: (value) => value === '' || matching(NAME)(value),
+  depth: count,
+  data: isObject,
+  targets: listOf(feed),
+  extra: isObject,
+})
+const puts = RECORD_KINDS.map((kind): Shape => ({
+  kind: (value) => value === kind,
+  name: (value) => typeof value === 'string' && isRecordName(kind, value),
+  value: optional(kind === 'reaction' ? reaction : withData),
+  created: optional(id),
+  follows: optional(id),
+  overwrite: optional(flag),
+}))
+
 const COMMANDS: Readonly<Record<string, readonly Shape[]>> = {
   add: [{ activity, feed: optional(feed), to: listOf(feed) }],
   remove: [
     { feed, id },
     { feed, foreignId: text },
   ],
+  erase: [{ id }],
+  put: puts,
   replace: [{ activity }],
   change: [{ id, set: isObject, unset: listOf(text) }],
   send: [{ feed, id, foreignId: optional(text), to: listOf(feed), notTo: listOf(feed) }],
@@ -51,6 +84,7 @@ const news: Shape = {
   feed,
   id,
   at: optional(id),
+  foreignId: optional(text),
   after: optional(feed),
   count: optional(count),
   begun: optional(id),
@@ -59,7 +93,7 @@ const news: Shape = {
 const JOBS: Readonly<Record<string, readonly Shape[]>> = {
   readers: [news],
   followers: [news],
-  sent: [{ id, at: optional(id), after: optional(feed) }],
+  sent: [{ id, at: optional(id), foreignId: optional(text), after: optional(feed) }],
   edge: [{ source: feed, target: feed }],
   visited: [{ feed, after: optional(feed) }],
   push: [{ feed, since: id, after: optional(feed) }],
@@ -68,7 +102,7 @@ const JOBS: Readonly<Record<string, readonly Shape[]>> = {
 /** @throws {Error} that says what is wrong with it */
 export function parseCommand(body: string): Command {
   const value = parse(body, COMMANDS)
-  if (!id(value['at'])) throw new Error(`at ${stringifyJson(value['at'])} is no stamp`)
+  if (!id(value['at'])) throw new Error(`invalid stamp ${stringifyJson(value['at'])}`)
   return value as unknown as Command
 }
 
@@ -82,17 +116,17 @@ function parse(
   known: Readonly<Record<string, readonly Shape[]>>,
 ): Record<string, unknown> {
   const value: unknown = parseJson(body)
-  if (!isObject(value)) throw new Error('it is no object')
+  if (!isObject(value)) throw new Error('the message is not a JSON object')
   const { v, op } = value
-  if (v !== 1) throw new Error(`version ${stringifyJson(v)} is not known here, only 1`)
+  if (v !== 1) throw new Error(`unsupported message version ${stringifyJson(v)}; expected 1`)
   const shapes = typeof op === 'string' && Object.hasOwn(known, op) ? known[op]! : []
-  if (shapes.length === 0) throw new Error(`op ${stringifyJson(op)} is not known`)
+  if (shapes.length === 0) throw new Error(`unknown op ${stringifyJson(op)}`)
   const wrong = shapes.map((shape) =>
     Object.entries(shape).find(([name, isRight]) => !isRight(value[name])),
   )
   if (wrong.includes(undefined)) return value
   const [name] = wrong[0]!
   throw new Error(
-    `${name} ${stringifyJson(value[name])?.slice(0, 100)} is not right for ${String(op)}`,
+    `invalid ${name} for op ${String(op)}: ${stringifyJson(value[name])?.slice(0, 100)}`,
   )
 }

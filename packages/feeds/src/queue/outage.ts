@@ -15,9 +15,13 @@ export class Outage {
     this.#quietMs = quietMs
   }
 
+  get isOngoing(): boolean {
+    return this.#failures > 0
+  }
+
   failed(error: unknown): void {
     if (this.#failures++ === 0) {
-      const text = 'FEEDS: nsqd or the store fails; messages wait until it works again'
+      const text = 'FEEDS: nsqd or the store is failing; messages are requeued until it recovers'
       this.#logger.error(text, { err: error })
     }
     clearTimeout(this.#timer)
@@ -30,7 +34,7 @@ export class Outage {
 
   #end(): void {
     this.#logger.info(
-      `FEEDS: nsqd and the store work again; ${this.#failures} messages had to wait`,
+      `FEEDS: nsqd and the store have recovered; ${this.#failures} messages were requeued`,
     )
     this.#failures = 0
   }

@@ -2,7 +2,7 @@ import { apply } from '../commands/apply.ts'
 import { type Command, type Job, type Priority, priorityOf } from '../commands/command.ts'
 import type { Figures } from '../figures.ts'
 import type { Done, FanOut } from '../timelines/fan-out.ts'
-import type { Told } from '../timelines/updates.ts'
+import type { FeedChange } from '../timelines/updates.ts'
 import type { Store } from '../store/store.ts'
 
 /** Commands and jobs that are done in one write. */
@@ -18,8 +18,15 @@ const LONGEST_RUN_MS = 100
 
 /** What is published once the store has written. */
 export interface Next {
+  /** The stamps of the commands in the batch. */
+  readonly applied: readonly string[]
   readonly jobs: readonly Job[]
-  readonly updates: Told
+  readonly updates: readonly FeedChange[]
+}
+
+interface Outcome extends Pick<Done, 'done' | 'updates'> {
+  readonly applied?: readonly string[]
+  readonly next: readonly Job[]
 }
 
 interface Waiting<Item> {
@@ -41,6 +48,8 @@ export class Worker {
   readonly #jobs: Readonly<Record<Priority, Waiting<Job>[]>> = { high: [], low: [] }
   readonly #others: Waiting<() => Promise<readonly Job[]>>[] = []
   #isRunning = false
+  /** Entries that were written with this round's commands. They count against its high-priority jobs. */
+  #changesAhead = 0
   /** When something else than a low job was done last. */
   #lastUrgentMs = -Infinity
 
@@ -82,11 +91,8 @@ export class Worker {
     // What arrives in this turn of the event loop belongs to the first batch.
     await Promise.resolve()
     while (this.#isUrgent || this.#jobs.low.length > 0) {
-      await this.#do(this.#commands, MOST_COMMANDS, async (items) => {
-        const next = await apply(this.#store, items, this.#fanOut.groups)
-        this.#figures.commands += items.length
-        return { done: items.length, next, updates: [] }
-      })
+      this.#changesAhead = 0
+      await this.#do(this.#commands, MOST_COMMANDS, (items) => this.#apply(items))
       await this.#doJobs('high')
       await this.#doJobs('low')
       await this.#do(this.#others, 1, async ([run]) => {
@@ -94,6 +100,32 @@ export class Worker {
       })
     }
     this.#isRunning = false
+  }
+
+  /**
+   * Applies commands and runs their first jobs at once, so that the response finds their effect: always in the targets of
+   * an activity, and in followers as far as one batch of jobs goes. A redelivered command yields the same jobs.
+   */
+  async #apply(commands: readonly Command[]): Promise<Outcome> {
+    const startMs = performance.now()
+    let jobs = await apply(this.#store, commands, this.#fanOut.groups)
+    const updates: FeedChange[] = []
+    const figures = this.#figures.fanOut.high
+    const run = async (some: readonly Job[]): Promise<void> => {
+      const found = await this.#fanOut.runSome(some, MOST_CHANGES.high)
+      const done = new Set(some.slice(0, found.done))
+      jobs = [...jobs.filter((job) => !done.has(job)), ...found.next]
+      for (const update of found.updates) updates.push(update)
+      figures.jobs += found.done
+      figures.entries += found.changes
+      figures.lagMs = performance.now() - startMs
+      this.#changesAhead += found.changes
+    }
+    while (jobs.some(isForTargets)) await run(jobs.filter(isForTargets))
+    const urgent = jobs.filter((job) => priorityOf(job) === 'high').slice(0, MOST_JOBS.high)
+    if (urgent.length > 0) await run(urgent)
+    this.#figures.commands += commands.length
+    return { done: commands.length, applied: commands.map(({ at }) => at), next: jobs, updates }
   }
 
   get #isUrgent(): boolean {
@@ -105,7 +137,10 @@ export class Worker {
       const now = performance.now()
       if (priority === 'high') this.#lastUrgentMs = now
       const isCalm = now - this.#lastUrgentMs > CALM_AFTER_MS
-      const most = isCalm ? MOST_WHEN_CALM : MOST_CHANGES[priority]
+      const spent = priority === 'high' ? this.#changesAhead : 0
+      const most = isCalm
+        ? MOST_WHEN_CALM
+        : Math.max(MOST_CHANGES.low, MOST_CHANGES[priority] - spent)
       const goesOn = (): boolean =>
         isCalm &&
         !this.#isUrgent &&
@@ -123,13 +158,13 @@ export class Worker {
   async #do<Item>(
     list: Waiting<Item>[],
     most: number,
-    run: (items: Item[]) => Promise<Pick<Done, 'done' | 'updates'> & { next: readonly Job[] }>,
+    run: (items: Item[]) => Promise<Outcome>,
   ): Promise<void> {
     if (list.length === 0) return
     const batch = list.slice(0, most)
     try {
-      const { done, next: jobs, updates } = await run(batch.map(({ item }) => item))
-      void this.#end(list.splice(0, done), { jobs, updates })
+      const { done, applied = [], next: jobs, updates } = await run(batch.map(({ item }) => item))
+      void this.#end(list.splice(0, done), { applied, jobs, updates })
     } catch (error) {
       for (const one of list.splice(0, batch.length)) one.failed(error)
     }
@@ -138,10 +173,14 @@ export class Worker {
   /** The next batch doesn't wait for nsqd. */
   async #end(batch: readonly Waiting<unknown>[], next: Next): Promise<void> {
     try {
-      if (next.jobs.length + next.updates.length > 0) await this.#publish(next)
+      await this.#publish(next)
       for (const one of batch) one.done()
     } catch (error) {
       for (const one of batch) one.failed(error)
     }
   }
+}
+
+function isForTargets({ op }: Job): boolean {
+  return op === 'sent'
 }

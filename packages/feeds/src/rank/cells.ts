@@ -8,7 +8,7 @@ import { cellOf, type Form, type Input } from '@tsq/expression'
 
 import type { Activity } from '../activity/activity.ts'
 import type { FeedEntry } from '../timelines/timeline.ts'
-import type { Scored } from './language.ts'
+import { REACTION_COUNTS, type Scored } from './language.ts'
 
 export interface Column {
   readonly form: Form
@@ -22,10 +22,15 @@ export interface Column {
 export type RankedEntry = Pick<FeedEntry, 'id' | 'origin'>
 
 const FIRST_SLOTS = 1_024
+export const NO_ACTIVITY = { id: '', actor: '', verb: '', object: '', time: '' }
 export const NOTHING_ASKED = { now: Number.NaN, external: {}, seed: 0 }
 
 export class Cells {
   readonly #columns = new Map<string, Column>()
+  /** Those among them that read reaction counts. */
+  readonly #countColumns: Column[] = []
+  /** By slot; only while a ranking reads them. */
+  readonly #counts: Scored['counts'][] = []
   readonly #slots = new Map<string, number>()
   readonly #free: number[] = []
   /** Activities that no timeline shows at the moment, the one shown last at the end. */
@@ -56,7 +61,12 @@ export class Cells {
     if (known !== undefined) return known
     const column = { form, read, cells: new Float64Array(FIRST_SLOTS), changedAt: 0 }
     this.#columns.set(key, column)
+    if (name.startsWith(`${REACTION_COUNTS}.`)) this.#countColumns.push(column)
     return column
+  }
+
+  get readsCounts(): boolean {
+    return this.#countColumns.length > 0
   }
 
   has(id: string): boolean {
@@ -64,14 +74,16 @@ export class Cells {
   }
 
   /** The slot of an activity, which stays until it is released as often. `read` is asked only if it is new. */
-  use(id: string, read: () => Activity): number {
+  use(id: string, read: () => Pick<Scored, 'activity' | 'counts'>): number {
     let slot = this.#slots.get(id)
     if (slot === undefined) {
       slot = this.#free.pop() ?? this.#slots.size
       if (slot === this.#uses.length) this.#grow()
       this.#slots.set(id, slot)
       this.#uses[slot] = 0
-      this.#fill(slot, read())
+      const { activity, counts } = read()
+      if (this.readsCounts) this.#counts[slot] = counts
+      this.#fill(slot, activity)
     }
     if (this.#uses[slot] === 0) this.#unused.delete(id)
     this.#uses[slot]! += 1
@@ -117,6 +129,18 @@ export class Cells {
     if (slot !== undefined) this.#fill(slot, activity)
   }
 
+  /** An activity has other reactions now. A kind never leaves the counts. */
+  updateCounts(id: string, counts: Scored['counts']): void {
+    const slot = this.#slots.get(id)
+    if (slot === undefined) return
+    this.#counts[slot] = counts
+    const scored = { activity: NO_ACTIVITY, counts, asked: NOTHING_ASKED }
+    for (const column of this.#countColumns) {
+      const count = column.read(scored)
+      if (count !== undefined) this.#set(column, slot, count)
+    }
+  }
+
   /** Whether one of these columns has another value in one of the slots than it had then. */
   isChanged(columns: readonly Column[], slots: Int32Array, since: number): boolean {
     if (columns.every(({ changedAt }) => changedAt <= since)) return false
@@ -124,15 +148,17 @@ export class Cells {
   }
 
   #fill(slot: number, activity: Activity): void {
-    const scored = { activity, asked: NOTHING_ASKED }
-    for (const column of this.#columns.values()) {
-      const cell = cellOf(column.read(scored), column.form)
-      if (Object.is(column.cells[slot], cell)) continue
-      column.cells[slot] = cell
-      this.#changes += 1
-      column.changedAt = this.#changes
-      this.#changedAt[slot] = this.#changes
-    }
+    const scored = { activity, counts: this.#counts[slot], asked: NOTHING_ASKED }
+    for (const column of this.#columns.values()) this.#set(column, slot, column.read(scored))
+  }
+
+  #set(column: Column, slot: number, value: unknown): void {
+    const cell = cellOf(value, column.form)
+    if (Object.is(column.cells[slot], cell)) return
+    column.cells[slot] = cell
+    this.#changes += 1
+    column.changedAt = this.#changes
+    this.#changedAt[slot] = this.#changes
   }
 
   #grow(): void {

@@ -36,7 +36,7 @@ export const rand: FunctionDefinition = {
     from + (to - from) * uniform(seed, id, place, 0),
   refuse: (given) =>
     given.length === 1
-      ? { reason: 'rand takes no value or two', hint: 'write rand(0, 10) for a number below 10' }
+      ? { reason: 'rand takes 0 or 2 arguments', hint: 'write rand(0, 10) for a number below 10' }
       : undefined,
 }
 
@@ -66,7 +66,7 @@ export const randNormal: FunctionDefinition = {
   refuse: (given) =>
     given.length > 0 && given.length < 4
       ? {
-          reason: 'rand_normal takes no value or four',
+          reason: 'rand_normal takes 0 or 4 arguments',
           hint: 'write rand_normal(from, to, deviation, mean)',
         }
       : undefined,

@@ -36,17 +36,18 @@ const NO_NAMES = { names: new Map(), functions: new Map() }
 export function decayFunction(name: string, settings: DecaySettings): FunctionDefinition {
   const { base, direction = 'both', scale: written } = settings
   const unknown = Object.keys(settings).find((key) => !KEYS.includes(key))
-  if (unknown !== undefined) fail(name, `${unknown} means nothing; there are ${KEYS.join(', ')}`)
+  if (unknown !== undefined)
+    fail(name, `unknown key ${unknown}; expected one of ${KEYS.join(', ')}`)
   if (!Object.hasOwn(CURVES, base))
     fail(name, `base must be one of ${Object.keys(CURVES).join(', ')}`)
   if (!Object.hasOwn(SIDES, direction))
-    fail(name, `direction must be ${Object.keys(SIDES).join(', ')}`)
+    fail(name, `direction must be one of ${Object.keys(SIDES).join(', ')}`)
   const isDuration = typeof written === 'string' && DURATION.test(written)
   const scale = numberIn(name, 'scale', written)
   const offset = numberIn(name, 'offset', settings.offset ?? 0)
   const decay = numberIn(name, 'decay', settings.decay ?? 0.5)
   if (!(scale > 0)) fail(name, `scale must be above 0, not ${written}`)
-  if (!(offset >= 0)) fail(name, `offset must not be below 0, as ${settings.offset} is`)
+  if (!(offset >= 0)) fail(name, `offset must be at least 0, not ${settings.offset}`)
   if (!(decay > 0 && decay < 1)) fail(name, `decay must be between 0 and 1, not ${settings.decay}`)
   const origin = originOf(name, settings.origin ?? (isDuration ? 'now' : 0))
   return {
@@ -57,7 +58,7 @@ export function decayFunction(name: string, settings: DecaySettings): FunctionDe
       !isDuration || given?.isTime
         ? undefined
         : {
-            reason: `${name} decays with time, and this is none`,
+            reason: `${name} decays with time, but this value is not a time`,
             hint: `define a function whose scale is a number, such as {"base": "${base}", "scale": 100}, or write to_unix_timestamp(…) for a time`,
           },
   }

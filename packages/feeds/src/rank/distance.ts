@@ -22,7 +22,7 @@ export const distance: FunctionDefinition = {
   refuse: (given) => {
     const unit = given[4]?.constant
     if (unit === undefined || UNITS.has(String(unit))) return undefined
-    return { reason: `dist knows no unit ${unit}`, hint: 'units are "km", "M" and "N"' }
+    return { reason: `unknown unit ${unit} for dist`, hint: 'units are "km", "M" and "N"' }
   },
 }
 

@@ -17,6 +17,8 @@ import { distance } from './distance.ts'
 /** All that one score depends on. */
 export interface Scored {
   readonly activity: Activity
+  /** Its reactions, by kind. */
+  readonly counts?: ReadonlyMap<string, number> | undefined
   /** The feed it came from, if not the one that is read. */
   readonly origin?: string | undefined
   /** Whether the feed's reader marked it. */
@@ -34,6 +36,8 @@ export interface Asked {
   /** Below 2 ** 32. What `rand` gives depends on it. */
   readonly seed: number
 }
+
+export const REACTION_COUNTS = 'reaction_counts'
 
 const TEXTS = ['actor', 'verb', 'object', 'target', 'type'] as const
 
@@ -90,6 +94,16 @@ export function scoreLanguage(
           isShared: true,
           read: ({ asked }) => valueAt(asked.external, path),
           otherwise: valueAt(defaults, ['external', ...path]),
+        }),
+      ],
+      [
+        REACTION_COUNTS,
+        (path: readonly string[]): Name<Scored> => ({
+          type: 'any',
+          // An application may keep the counts in a custom field of this name instead.
+          read: ({ activity, counts }) =>
+            counts?.get(path.join('.')) ?? valueAt(activity[REACTION_COUNTS], path),
+          otherwise: valueAt(defaults, [REACTION_COUNTS, ...path]) ?? 0,
         }),
       ],
       [

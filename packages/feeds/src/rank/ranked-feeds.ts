@@ -4,7 +4,7 @@ import type { Marks } from '../aggregate/marks.ts'
 import { FeedError, refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Observer } from '../store/observed.ts'
-import type { Change, Store } from '../store/store.ts'
+import type { Change, StoreReads } from '../store/store.ts'
 import type { PulledFeeds } from '../timelines/pulled.ts'
 import type { RankedEntry } from './cells.ts'
 import type { Asked } from './language.ts'
@@ -15,7 +15,7 @@ import { Timelines } from './timelines.ts'
 import { Scorer, type Window } from './window.ts'
 
 export interface RankedFeedsOptions {
-  readonly store: Store
+  readonly store: StoreReads
   readonly pulled: PulledFeeds
   /** By the names of feed groups, then by their own. */
   readonly rankings: ReadonlyMap<string, ReadonlyMap<string, Ranking>>
@@ -50,6 +50,8 @@ export interface RankedPage {
   readonly results: readonly (RankedEntry & { readonly score: number })[]
   /** Leads to the next page; undefined where there is none. */
   readonly next: string | undefined
+  /** The offset of the next page. */
+  readonly end: number
 }
 
 interface Session {
@@ -108,10 +110,13 @@ export class RankedFeeds implements Observer {
     const slug = feed.slice(0, feed.indexOf(':'))
     const scorer = this.#scorers.get(`${slug} ${name}`)
     if (scorer === undefined) {
-      throw new FeedError('MissingRankingException', `feed group ${slug} has no ranking ${name}`)
+      throw new FeedError(
+        'MissingRankingException',
+        `feed group ${slug} has no ranking named ${JSON.stringify(name)}`,
+      )
     }
     const place = after === undefined ? this.#first(scorer.ranking, offset) : placeOf(after)
-    if (place === undefined) refuse('next is none that a ranked page ended with')
+    if (place === undefined) refuse('invalid after: use the next of a ranked page')
     const { rankedAt, seed } = place
     const asked: Asked = { now: rankedAt / 1_000, external: variables, seed }
     const begun = this.#resume(feed, scorer.ranking, place)
@@ -169,9 +174,10 @@ export class RankedFeeds implements Observer {
     const results = rows.map((row) => ({ ...entries[row]!, score: scores[row]! }))
     const offset = start + rows.length
     const last = offset < order.length ? results.at(-1) : undefined
-    if (last === undefined) return { ranking, marks, rankedAt, results, next: undefined }
+    if (last === undefined)
+      return { ranking, marks, rankedAt, results, next: undefined, end: offset }
     const next = { rankedAt, seed, offset, session: this.#keep(feed, window), last }
-    return { ranking, marks, rankedAt, results, next: textOfPlace(next) }
+    return { ranking, marks, rankedAt, results, next: textOfPlace(next), end: offset }
   }
 
   /** Readers of the same scores go on with the same session. */

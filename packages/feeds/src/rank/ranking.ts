@@ -30,7 +30,7 @@ export interface Ranking {
  * @throws {FeedError} `RankingException`, with the place in the score that is wrong
  */
 export function parseRankings(given: unknown): ReadonlyMap<string, Ranking> {
-  if (!isObject(given)) refuse('ranking methods must be an object with each under its name')
+  if (!isObject(given)) refuse('ranking must be a table of ranking methods by name')
   const entries = Object.entries(given)
   if (entries.length > MOST_RANKINGS) {
     refuse(`too many ranking methods: ${entries.length}, the limit is ${MOST_RANKINGS}`)
@@ -40,13 +40,13 @@ export function parseRankings(given: unknown): ReadonlyMap<string, Ranking> {
 
 export function parseRanking(name: string, given: unknown): Ranking {
   if (!RANKING_NAME.test(name))
-    refuse(`ranking ${name}: names are 1 to 64 letters, digits, _ and -`)
+    refuse(`invalid ranking name ${name}: expected 1 to 64 letters, digits, "_" and "-"`)
   if (!isObject(given) || typeof given['score'] !== 'string') {
-    refuse(`ranking ${name} must be an object with a text as its score`)
+    refuse(`ranking ${name} must be an object with a score string`)
   }
   const unknown = Object.keys(given).find((key) => !KEYS.includes(key))
   if (unknown !== undefined) {
-    refuse(`ranking ${name}: ${unknown} means nothing; there are ${KEYS.join(', ')}`)
+    refuse(`ranking ${name}: unknown key ${unknown}; expected one of ${KEYS.join(', ')}`)
   }
   const { score: text, defaults = {}, functions = {} } = given
   if (!isObject(defaults)) refuse(`ranking ${name}: defaults must be an object`)
@@ -73,8 +73,8 @@ function functionsOf(given: Record<string, unknown>): Map<string, FunctionDefini
   return new Map(
     Object.entries(given).map(([written, settings]) => {
       const name = written.toLowerCase()
-      if (!FUNCTION_NAME.test(name)) throw new TypeError(`function ${written}: this is no name`)
-      if (isBuiltIn(name)) throw new TypeError(`function ${name} is there already; choose another`)
+      if (!FUNCTION_NAME.test(name)) throw new TypeError(`invalid function name ${written}`)
+      if (isBuiltIn(name)) throw new TypeError(`function ${name} is built in; choose another name`)
       if (!isObject(settings)) throw new TypeError(`function ${name} must be an object`)
       return [name, decayFunction(name, settings as unknown as DecaySettings)]
     }),
@@ -99,7 +99,7 @@ export function parseVariables(
   try {
     given = JSON.parse(text)
   } catch {
-    refuse('ranking_vars is no JSON; write it as {"X": 42}, URL-encoded')
+    refuse('ranking_vars is not valid JSON; expected an object such as {"X": 42}')
   }
   if (!isObject(given)) refuse('ranking_vars must be an object, such as {"X": 42}')
   const count = Object.keys(given).length

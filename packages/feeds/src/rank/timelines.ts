@@ -2,8 +2,9 @@ import type { Activity } from '../activity/activity.ts'
 import { type Marks, readMarks } from '../aggregate/marks.ts'
 import { textOf } from '../activity/content.ts'
 import type { FeedId } from '../feed-id.ts'
+import { countsKey, parseCounts } from '../records/reaction.ts'
 import { marksKey, TIMELINES } from '../store/keys.ts'
-import type { Change, Store } from '../store/store.ts'
+import type { Change, StoreReads } from '../store/store.ts'
 import type { PulledFeeds } from '../timelines/pulled.ts'
 import { readEntries, readTexts } from '../timelines/timeline.ts'
 import { Cells, type RankedEntry } from './cells.ts'
@@ -30,6 +31,8 @@ interface Reading {
   readonly feed: FeedId
   /** Activities that were written meanwhile. */
   readonly written: Map<string, string>
+  /** The same for their reaction counts. */
+  readonly counted: Map<string, string | undefined>
   /** Feeds to which something was posted, or from which it was removed. */
   readonly posted: Set<string>
   readonly waiting: Waiting[]
@@ -50,7 +53,7 @@ const LEAST_IN_A_TIMELINE = 10
 /** Keeps the timelines that were read last, with what rankings need of their activities. */
 export class Timelines {
   readonly cells: Cells
-  readonly #store: Store
+  readonly #store: StoreReads
   readonly #pulled: PulledFeeds
   readonly #mostActivities: number
   /** Those read last are at the end. */
@@ -62,7 +65,7 @@ export class Timelines {
   #size = 0
 
   /** @param mostActivities in all timelines together: one that is in ten of them counts ten times. */
-  constructor(store: Store, pulled: PulledFeeds, mostActivities: number) {
+  constructor(store: StoreReads, pulled: PulledFeeds, mostActivities: number) {
     this.#store = store
     this.#pulled = pulled
     this.#mostActivities = mostActivities
@@ -110,6 +113,7 @@ export class Timelines {
       if (kind === 'activity') this.#activityChanged(name, textOf(value))
       else if (kind === 'timeline' || kind === 'following') this.#feedChanged(name as FeedId)
       else if (kind === 'marks') this.#marked(name as FeedId, readMarks(value))
+      else if (kind === 'counts') this.#counted(name, value)
       else if (kind === 'posted') this.#posted(name as FeedId)
       else if (kind === 'pulled') this.forget()
     }
@@ -121,6 +125,12 @@ export class Timelines {
     if (timeline === undefined) return
     timeline.marks = marks
     timeline.windows.clear()
+  }
+
+  #counted(id: string, counts: string | undefined): void {
+    if (!this.cells.readsCounts) return
+    for (const { counted } of this.#readings) counted.set(id, counts)
+    if (this.cells.has(id)) this.cells.updateCounts(id, parseCounts(counts))
   }
 
   #posted(feed: FeedId): void {
@@ -176,6 +186,7 @@ export class Timelines {
     const reading: Reading = {
       feed,
       written: new Map(),
+      counted: new Map(),
       posted: new Set(),
       waiting: [],
       isOld: false,
@@ -215,7 +226,11 @@ export class Timelines {
     }
   }
 
-  async #load({ feed, written }: Reading): Promise<{ timeline: Timeline; isWhole: boolean }> {
+  async #load({
+    feed,
+    written,
+    counted,
+  }: Reading): Promise<{ timeline: Timeline; isWhole: boolean }> {
     const [marks] = await this.#store.get([marksKey(feed)])
     const pulled = await this.#pulled.of(feed)
     const found = await readEntries(this.#store, feed, { limit: MOST_RANKED }, pulled)
@@ -224,14 +239,21 @@ export class Timelines {
       // What was in memory before the last read may have left it meanwhile.
       const ids = found.map(({ id }) => id).filter((id) => !this.cells.has(id) && !texts.has(id))
       if (ids.length === 0) break
-      const read = await readTexts(this.#store, ids)
+      const [read, counts] = await Promise.all([
+        readTexts(this.#store, ids),
+        this.cells.readsCounts ? this.#store.get(ids.map(countsKey)) : [],
+      ])
       ids.forEach((id, at) => texts.set(id, read[at]))
+      counts.forEach((text, at) => counted.has(ids[at]!) || counted.set(ids[at]!, text))
     }
     const there = found.filter(({ id }) => {
       return this.cells.has(id) || (written.get(id) ?? texts.get(id)) !== undefined
     })
     const slots = Int32Array.from(there, ({ id }) =>
-      this.cells.use(id, () => JSON.parse(written.get(id) ?? texts.get(id)!) as Activity),
+      this.cells.use(id, () => ({
+        activity: JSON.parse(written.get(id) ?? texts.get(id)!) as Activity,
+        counts: counted.get(id) === undefined ? undefined : parseCounts(counted.get(id)),
+      })),
     )
     const entries = there.map((entry, row) => this.cells.shared(slots[row]!, entry))
     const timeline: Timeline = {

@@ -3,7 +3,7 @@
 import { cellOf, type ColumnExpression, compileColumns, type Input } from '@tsq/expression'
 
 import { isMarked, type Marks } from '../aggregate/marks.ts'
-import { type Cells, type Column, NOTHING_ASKED, type RankedEntry } from './cells.ts'
+import { type Cells, type Column, NO_ACTIVITY, NOTHING_ASKED, type RankedEntry } from './cells.ts'
 import { type Asked, OF_THE_FEED, type Scored } from './language.ts'
 import { orderOf } from './order.ts'
 import type { Ranking } from './ranking.ts'
@@ -23,7 +23,6 @@ export interface Window {
 
 /** A timeline keeps the scores of so many questions. */
 const MOST_WINDOWS = 8
-const NO_ACTIVITY = { id: '', actor: '', verb: '', object: '', time: '' }
 
 /** What a score may know of an activity in a feed. */
 export function inFeed(

@@ -29,6 +29,15 @@ export class Draft {
     this.#changed.add(key)
   }
 
+  setAll(changes: readonly Change[]): void {
+    for (const [key, value] of changes) this.set(key, value)
+  }
+
+  /** The keys with this prefix that were set, and that a range of the store would therefore miss. */
+  changedKeys(prefix: string): string[] {
+    return [...this.#changed].filter((key) => key.startsWith(prefix))
+  }
+
   changes(): Change[] {
     return [...this.#changed].map((key) => [key, this.#values.get(key)])
   }

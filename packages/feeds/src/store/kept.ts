@@ -2,7 +2,7 @@
 
 import { LRUCache } from 'lru-cache'
 
-import { POSTED, TIMELINES } from './keys.ts'
+import { nameOf, POSTED, REACTION_LISTS, TIMELINES } from './keys.ts'
 import type { Observer } from './observed.ts'
 import { type Change, type Entry, type Range, type StoreReads, textOfRange } from './store.ts'
 
@@ -10,6 +10,7 @@ import { type Change, type Entry, type Range, type StoreReads, textOfRange } fro
 const OBJECT_BYTES = 100
 /** Parts of one feed that are kept. Readers who ask for others are few. */
 const MOST_PARTS = 8
+const CACHED_LISTS = [TIMELINES, POSTED, REACTION_LISTS]
 
 /** Parts of a feed, by their bounds. */
 type Parts = Map<string, Entry[]>
@@ -64,7 +65,7 @@ export class KeptReads implements StoreReads, Observer {
     const { after, before } = range
     const name = nameOf(after)
     const isOfOneFeed = name !== after && before.startsWith(name)
-    const isPage = isOfOneFeed && (name.startsWith(TIMELINES) || name.startsWith(POSTED))
+    const isPage = isOfOneFeed && CACHED_LISTS.some((prefix) => name.startsWith(prefix))
     if (!isPage) return this.#store.range(range)
     const bounds = textOfRange(range)
     const known = this.#parts.get(name)?.get(bounds)
@@ -93,11 +94,6 @@ export class KeptReads implements StoreReads, Observer {
       for (const name of names) if (isLast(name)) this.#underWay.delete(name)
     }
   }
-}
-
-function nameOf(key: string): string {
-  const end = key.indexOf(' ', key.indexOf(' ') + 1)
-  return end === -1 ? key : key.slice(0, end)
 }
 
 function bytesOf(text: string): number {

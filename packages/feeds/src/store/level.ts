@@ -39,7 +39,7 @@ export class LevelStore implements Store {
       // Only the cause says what was wrong.
       const { cause = error } = error as Error
       const { code, message } = cause as { readonly code?: string; readonly message: string }
-      const problem = code === 'LEVEL_LOCKED' ? 'another process has it open' : message
+      const problem = code === 'LEVEL_LOCKED' ? 'it is in use by another process' : message
       throw new StartupError(`failed to open data-path: ${folder}: ${problem}`, { cause: error })
     }
     return new LevelStore(database)

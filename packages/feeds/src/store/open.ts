@@ -1,8 +1,11 @@
 import path from 'node:path'
 
-import { withDefaults } from '@tsq/daemon'
+import { type Logger, StartupError, withDefaults } from '@tsq/daemon'
 
+import type { Coordinator } from '../cluster/coordinator.ts'
+import { SoleWriter } from '../cluster/sole-writer.ts'
 import { type FeedsOptions, feedsOptions } from '../options.ts'
+import { upgrade } from './format.ts'
 import { LevelStore } from './level.ts'
 import { PostgresStore } from './postgres.ts'
 import type { Store } from './store.ts'
@@ -15,6 +18,21 @@ export function openStore(given: Partial<FeedsOptions>): Promise<Store> {
   const { postgresUrl, dataPath } = options
   if (postgresUrl !== '') return PostgresStore.open(postgresUrl)
   return LevelStore.open(path.resolve(dataPath, STORE_FOLDER), { cacheBytes: keptBytes(options) })
+}
+
+/** Opens the store, upgrades its format and prepares to write to it. @throws {StartupError} */
+export async function openCoordinator(options: FeedsOptions, logger: Logger): Promise<Coordinator> {
+  const store = await openStore(options)
+  try {
+    await upgrade(store, logger)
+    return new SoleWriter(store)
+  } catch (error) {
+    await store.close()
+    if (error instanceof StartupError) throw error
+    throw new StartupError(`failed to open the feeds store: ${(error as Error).message}`, {
+      cause: error,
+    })
+  }
 }
 
 /** Half of the memory is for the store's own blocks, half for what pages read of it. */

@@ -34,3 +34,15 @@ export interface Store extends StoreReads, AsyncDisposable {
   write(changes: readonly Change[]): Promise<void>
   close(): Promise<void>
 }
+
+const SCAN_ENTRIES = 1_000
+
+/** Reads a whole range in ascending order, a chunk at a time. Its `limit` is ignored. */
+export async function* scan(store: StoreReads, range: Range): AsyncGenerator<Entry[]> {
+  for (let { after } = range; ;) {
+    const entries = await store.range({ after, before: range.before, limit: SCAN_ENTRIES })
+    if (entries.length > 0) yield entries
+    if (entries.length < SCAN_ENTRIES) return
+    after = entries.at(-1)![0]
+  }
+}

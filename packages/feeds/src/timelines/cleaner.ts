@@ -6,6 +6,7 @@ import type { FeedId } from '../feed-id.ts'
 import { idsIn, removedSince, withIds } from '../activity/foreign-ids.ts'
 import { activityId } from '../activity/ids.ts'
 import { addedAt, originOf, removedAt } from '../activity/place.ts'
+import { isLive, parseRecord, RECORD_KINDS } from '../records/record.ts'
 import { postedPlace, postedTo, PULLED_FEEDS, readerKey, sentPlace, within } from '../store/keys.ts'
 import type { Change, Entry, Store } from '../store/store.ts'
 import { PUSHED } from './pulled.ts'
@@ -42,6 +43,7 @@ export class Cleaner {
       ['following ', lookAtEdge],
       ['foreign ', (entry, before) => this.#lookAtForeignId(entry, before)],
       ['place ', (entry, before) => this.#lookAtPlace(entry, before)],
+      ...RECORD_KINDS.map((kind) => [`${kind} `, lookAtRecord] as const),
       [PULLED_FEEDS, (entry) => this.#lookAtPulled(entry)],
       [
         'reader ',
@@ -111,6 +113,12 @@ export class Cleaner {
 
 function lookAtActivity([key, value]: Entry, before: string): Change | undefined {
   return value.endsWith('\n') && value < before ? [key, undefined] : undefined
+}
+
+function lookAtRecord([key, value]: Entry, before: string): Change | undefined {
+  const record = parseRecord(value)!
+  const { at } = record
+  return !isLive(record) && at < before ? [key, undefined] : undefined
 }
 
 function lookAtEdge([key, value]: Entry, before: string): Change | undefined {

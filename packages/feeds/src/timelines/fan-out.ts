@@ -4,34 +4,30 @@
 
 import type { Job, JobOf } from '../commands/command.ts'
 import { detailsFor, withoutDetails } from '../aggregate/details.ts'
-import { gone, textOf } from '../activity/content.ts'
+import { textOf } from '../activity/content.ts'
 import { isFollowing, isOver, shows } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { Stamps } from '../activity/ids.ts'
 import { Groups } from '../groups.ts'
 import type { Limits } from '../limits.ts'
-import { addedAt, MAX_POSTED, originOf, removedAt, stampOf, wasThere } from '../activity/place.ts'
 import {
   activeFollowersOf,
   activityKey,
   followersOf,
   followingOf,
-  postedPlace,
-  postedPlaces,
   postedTo,
   pulledKey,
   readerKey,
-  SENT,
-  sentPlaces,
   timelineOf,
   within,
 } from '../store/keys.ts'
 import { SharedRanges } from '../store/shared-ranges.ts'
 import type { Change, Entry, Store } from '../store/store.ts'
 import { PUSHED, pushingSince } from './pulled.ts'
+import { toTargets } from './targets.ts'
 import { type Batch, toFollowers, toReaders } from './to-followers.ts'
 import { Trimmer } from './trimmer.ts'
-import { type Told, Updates } from './updates.ts'
+import { type FeedChange, Updates } from './updates.ts'
 
 /** Feeds that one job looks at. What is left is another job, so that no feed holds up all others. */
 const FEEDS_PER_JOB = 1_000
@@ -46,7 +42,7 @@ export interface Done {
   readonly changes: number
   /** What is left to do. */
   readonly next: Job[]
-  readonly updates: Told
+  readonly updates: readonly FeedChange[]
 }
 
 /** Brings timelines up to date. One call at a time, and none while commands are applied. */
@@ -57,6 +53,7 @@ export class FanOut {
   readonly #feedsPerJob: number
   readonly #trimmer: Trimmer
   readonly #stamps = new Stamps()
+  #isWatched: ((feed: FeedId) => boolean) | undefined
 
   constructor(store: Store, limits: Limits, groups = new Groups(), feedsPerJob = FEEDS_PER_JOB) {
     this.#store = store
@@ -64,6 +61,11 @@ export class FanOut {
     this.groups = groups
     this.#feedsPerJob = feedsPerJob
     this.#trimmer = new Trimmer(store, limits.timelineEntries)
+  }
+
+  /** Reports the changes of these feeds as updates. */
+  watch(isWatched: (feed: FeedId) => boolean): void {
+    this.#isWatched = isWatched
   }
 
   /** Does the jobs, and returns what is left to do. */
@@ -89,7 +91,7 @@ export class FanOut {
       feedsPerJob: Math.min(this.#feedsPerJob, mostChanges),
       stamp,
       rest: [],
-      updates: this.groups.updates.length > 0 ? new Updates(this.groups, stamp) : undefined,
+      updates: this.#isWatched && new Updates(this.#isWatched, stamp),
     }
     const { done, changes } = await this.#look(jobs, mostChanges, batch)
     let count = changes.length
@@ -145,7 +147,7 @@ export class FanOut {
       case 'followers':
         return toFollowers(batch, job)
       case 'sent':
-        return this.#toAddressed(job, batch)
+        return toTargets(batch, job)
       case 'edge':
         return this.#alongEdge(job, batch)
       case 'visited':
@@ -159,7 +161,7 @@ export class FanOut {
   /** The entries behind `after`, and a job for those that are too many. */
   async #next(
     prefix: string,
-    job: JobOf<'sent' | 'visited' | 'push'>,
+    job: JobOf<'visited' | 'push'>,
     { rest }: Batch,
     limit = this.#feedsPerJob,
   ): Promise<Entry[]> {
@@ -202,37 +204,6 @@ export class FanOut {
     return isEnd ? [...changes.flat(), [pulledKey(target), PUSHED]] : changes.flat()
   }
 
-  async #toAddressed(job: JobOf<'sent'>, batch: Batch): Promise<Change[]> {
-    const { id, at, after } = job
-    const [content] = await this.#store.get([activityKey(id)])
-    const posted = await this.#store.range(within(postedPlaces(id), MAX_POSTED))
-    const sent = await this.#next(sentPlaces(id), job, batch)
-    const homes = new Map(
-      posted.map(([key, place]) => [key.slice(postedPlaces(id).length), addedAt(place)]),
-    )
-    const text = textOf(content)
-    const changes = sent.map(([key, place]): Change => {
-      const feed = key.slice(sentPlaces(id).length) as FeedId
-      const origin = originOf(place)
-      const since = addedAt(place)
-      // What is removed from where it was sent from is removed everywhere.
-      const isThere = since !== undefined && (origin === '' || (homes.get(origin) ?? '~') <= since)
-      const value = isThere ? origin + detailsFor(this.groups, text, since)(feed) : undefined
-      if (stampOf(place) === at) batch.updates?.note(feed, id, isThere, at)
-      return [`${timelineOf(feed)}${id} ${SENT}`, value]
-    })
-    const isWhole = after === undefined && sent.length < this.#feedsPerJob
-    const isNowhere =
-      posted.every(([, place]) => addedAt(place) === undefined) &&
-      changes.every(([, value]) => value === undefined)
-    const places = [...posted, ...sent].map(([, place]) => place)
-    if (isWhole && isNowhere && places.some(wasThere)) {
-      const goneAt = places.map((place) => removedAt(place) ?? '').toSorted()
-      changes.push([activityKey(id), gone(content, goneAt.at(-1) ?? '')])
-    }
-    return changes
-  }
-
   async #alongEdge({ source, target }: JobOf<'edge'>, { stamp }: Batch): Promise<Change[]> {
     const activeKey = activeFollowersOf(target) + source
     const [edge = '', reader, active] = await this.#store.get([
@@ -254,8 +225,9 @@ export class FanOut {
         .map(([key, value]) => [key.slice(timeline.length, -ending.length), value]),
     )
     const others = [...present.keys()].filter((id) => !since.has(id))
-    const places = await this.#store.get(others.map((id) => postedPlace(id, target)))
-    const known = [...since, ...others.map((id, at) => [id, addedAt(places[at])] as const)]
+    const posted = await this.#store.get(others.map((id) => postedTo(target) + id))
+    const stamps = posted.map((value) => value && withoutDetails(value))
+    const known = [...since, ...others.map((id, at) => [id, stamps[at]] as const)]
     const shown = new Map(known.filter(([id, at]) => at !== undefined && shows(edge, id, at)))
     const values = await this.#valuesOf(
       source,

@@ -9,7 +9,7 @@ import { shows } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { followingOf, POSTED, postedTo, PULLED_FEEDS, within } from '../store/keys.ts'
 import type { Observer } from '../store/observed.ts'
-import type { Change, Entry, Store } from '../store/store.ts'
+import type { Change, Entry, StoreReads } from '../store/store.ts'
 import type { FeedEntry } from './timeline.ts'
 
 export const PULLED = 'pulled'
@@ -37,12 +37,12 @@ export const NOTHING_PULLED: PulledEntries = {
 
 /** Keeps in memory which feeds are read by their followers, and their newest activities. */
 export class PulledFeeds implements Observer {
-  readonly #store: Store
+  readonly #store: StoreReads
   readonly #mostEntries: number
   #origins: Promise<ReadonlySet<FeedId>> | undefined
   readonly #newest = new Map<string, Promise<readonly Entry[]>>()
 
-  constructor(store: Store, mostEntries: number) {
+  constructor(store: StoreReads, mostEntries: number) {
     this.#store = store
     this.#mostEntries = mostEntries
   }

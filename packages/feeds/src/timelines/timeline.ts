@@ -1,4 +1,3 @@
-import { withoutDetails } from '../aggregate/details.ts'
 import { textOf } from '../activity/content.ts'
 import type { FeedId } from '../feed-id.ts'
 import { activityKey, postedTo, SENT, timelineOf, within } from '../store/keys.ts'
@@ -70,9 +69,8 @@ async function newest(
   for (const [words, value] of timeline!) {
     const [id = '', origin = ''] = words.split(' ')
     if (pulled.origins.has(origin)) continue
-    const from = origin === SENT ? withoutDetails(value) : origin
-    if (!found.has(id))
-      found.set(id, { id, origin: (from || undefined) as FeedId | undefined, value })
+    if (found.has(id)) continue
+    found.set(id, { id, origin: origin === SENT ? undefined : (origin as FeedId), value })
   }
   for (const entry of pulled.entries) {
     if (!found.has(entry.id) && isIn(page, entry.id)) found.set(entry.id, entry)

@@ -1,7 +1,7 @@
 // An activity came to a feed or left it. First those of its followers hear of it who read their feeds these days, in the topic `high`, then
 // all others, in `low`. Where there are too many of them, they read the feed themselves instead: see pulled.ts.
 
-import { detailsFor } from '../aggregate/details.ts'
+import { detailsFor, withoutDetails } from '../aggregate/details.ts'
 import { addedAt, stampOf } from '../activity/place.ts'
 import { textOf } from '../activity/content.ts'
 import type { Job, JobOf } from '../commands/command.ts'
@@ -14,7 +14,9 @@ import {
   activityKey,
   followersOf,
   postedPlace,
+  postedTo,
   pulledKey,
+  sentPlace,
   timelineOf,
   within,
 } from '../store/keys.ts'
@@ -49,8 +51,9 @@ export async function toReaders(batch: Batch, job: JobOf<'readers'>): Promise<Ch
   const { feed, id, after, begun = batch.stamp, count = 0 } = job
   const { isPulled, news, change } = await postedIn(batch, job)
   if (after === undefined) news?.(feed, true)
-  const { at: given } = job
-  const all: Job = { v: 1, op: 'followers', feed, id, begun, ...(given && { at: given }) }
+  const { at: given, foreignId } = job
+  const cause = { ...(given && { at: given }), ...(foreignId && { foreignId }) }
+  const all: Job = { v: 1, op: 'followers', feed, id, begun, ...cause }
   if (isPulled) {
     rest.push(all)
     return []
@@ -100,25 +103,28 @@ export async function toFollowers(batch: Batch, job: JobOf<'followers'>): Promis
 /** Whether the feed is read by its followers, and what an activity of it changes with one of them. */
 async function postedIn(
   { store, groups, updates }: Batch,
-  { feed, id, at }: JobOf<'readers'> | JobOf<'followers'>,
+  { feed, id, at, foreignId }: JobOf<'readers'> | JobOf<'followers'>,
 ): Promise<{
   isPulled: boolean
   /** Tells a feed's group that the activity came or left. Undefined if another command has changed that since. */
   news: ((feed: FeedId, isMeant: boolean) => void) | undefined
   change: (follower: Entry) => Change[]
 }> {
-  const keys = [pulledKey(feed), postedPlace(id, feed)]
+  const keys = [pulledKey(feed), postedTo(feed) + id, postedPlace(id, feed), sentPlace(id, feed)]
   if (groups.haveAggregated) keys.push(activityKey(id))
-  const [pulled, place, content] = await store.get(keys)
-  const since = addedAt(place)
+  const [pulled, posted, own, sent, content] = await store.get(keys)
+  const since = posted && withoutDetails(posted)
   const details = detailsFor(groups, textOf(content), since ?? '')
   const start = followersOf(feed).length
-  const isCurrent = place !== undefined && at === stampOf(place)
+  const isSuperseded = (place = ''): boolean => stampOf(place) > at! || addedAt(place) === at
+  const isCurrent =
+    at !== undefined && (since === undefined ? ![own, sent].some(isSuperseded) : since === at)
   const news =
     updates === undefined || !isCurrent
       ? undefined
       : (whose: FeedId, isMeant: boolean): void => {
-          if (isMeant) updates.note(whose, id, since !== undefined, at)
+          const origin = whose === feed ? undefined : feed
+          if (isMeant) updates.note(whose, id, since !== undefined, { at, foreignId, origin })
         }
   const change = ([key, edge]: Entry): Change[] => {
     if (isOver(edge)) return []

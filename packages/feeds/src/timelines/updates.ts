@@ -1,51 +1,64 @@
 import { activityId, timeOfId } from '../activity/ids.ts'
 import type { FeedId } from '../feed-id.ts'
-import type { Groups } from '../groups.ts'
 
-/** What came to a feed and what left it: ids of activities, as they lie in the topic that the feed's group names. */
+/** The ids of activities that were added to a feed or removed from it, as published to its group's topic. */
 export interface Update {
   readonly feed: FeedId
   readonly new: readonly string[]
   readonly deleted: readonly string[]
 }
 
-/** What is told of feeds, by topic. */
-export type Told = readonly (readonly [topic: string, updates: readonly Update[]])[]
+/** An update with what realtime messages also need. */
+export interface FeedChange extends Update {
+  /** Of the deleted activities that had one, by id. */
+  readonly foreignIds: Readonly<Record<string, string>>
+  /** Of the new activities that came from a followed feed, by id. */
+  readonly origins: Readonly<Record<string, FeedId>>
+}
 
-/** Nobody wants to hear of what is older, such as all that comes again from a topic's history. */
-const NEWS_FOR_MICROS = 3_600_000_000
+/** Older changes, such as those replayed from a topic's history, produce no update. */
+const MAX_AGE_MICROS = 3_600_000_000
 
-/** Collects what one batch of jobs changes in feeds whose group tells of it. */
+interface Cause {
+  /** The stamp of the command. */
+  readonly at: string
+  readonly foreignId?: string | undefined
+  readonly origin?: FeedId | undefined
+}
+
+/** Collects what one batch of jobs changes in the feeds that are watched. */
 export class Updates {
-  readonly #groups: Groups
+  readonly #isWatched: (feed: FeedId) => boolean
   readonly #since: string
-  readonly #topics = new Map<string, Map<FeedId, Map<string, boolean>>>()
+  /** By feed and id. */
+  readonly #feeds = new Map<FeedId, Map<string, readonly [isThere: boolean, cause: Cause]>>()
 
   /** @param stamp of the batch. */
-  constructor(groups: Groups, stamp: string) {
-    this.#groups = groups
-    this.#since = activityId(timeOfId(stamp) - NEWS_FOR_MICROS, '')
+  constructor(isWatched: (feed: FeedId) => boolean, stamp: string) {
+    this.#isWatched = isWatched
+    this.#since = activityId(timeOfId(stamp) - MAX_AGE_MICROS, '')
   }
 
-  /** @param at the stamp of the command that did it, if it is what counts for the activity now. */
-  note(feed: FeedId, id: string, isThere: boolean, at: string): void {
-    const topic = this.#groups.of(feed).updates
-    if (topic === undefined || at < this.#since) return
-    let feeds = this.#topics.get(topic)
-    if (feeds === undefined) this.#topics.set(topic, (feeds = new Map()))
-    let ids = feeds.get(feed)
-    if (ids === undefined) feeds.set(feed, (ids = new Map()))
-    ids.set(id, isThere)
+  note(feed: FeedId, id: string, isThere: boolean, cause: Cause): void {
+    if (cause.at < this.#since || !this.#isWatched(feed)) return
+    let ids = this.#feeds.get(feed)
+    if (ids === undefined) this.#feeds.set(feed, (ids = new Map()))
+    ids.set(id, [isThere, cause])
   }
 
-  get all(): Told {
-    return [...this.#topics].map(([topic, feeds]) => {
-      const updates = [...feeds].map(([feed, ids]) => {
-        const some = (isThere: boolean): string[] =>
-          [...ids].filter(([, is]) => is === isThere).map(([id]) => id)
-        return { feed, new: some(true), deleted: some(false) }
-      })
-      return [topic, updates] as const
+  get all(): FeedChange[] {
+    return [...this.#feeds].map(([feed, ids]) => {
+      const added: string[] = []
+      const deleted: string[] = []
+      const foreignIds: Record<string, string> = {}
+      const origins: Record<string, FeedId> = {}
+      for (const [id, [isThere, { foreignId, origin }]] of ids) {
+        if (isThere) added.push(id)
+        else deleted.push(id)
+        if (isThere && origin !== undefined) origins[id] = origin
+        if (!isThere && foreignId !== undefined) foreignIds[id] = foreignId
+      }
+      return { feed, new: added, deleted, foreignIds, origins }
     })
   }
 }

@@ -110,11 +110,14 @@ test('marks hold until something newer comes, in whatever order they are made', 
 
 test('a wrong group is refused with a sentence', () => {
   const cases: [object, RegExp][] = [
-    [{}, /group undefined must be named/],
-    [{ name: 'a b' }, /group "a b" must be named/],
-    [{ name: 'news', type: 'round' }, /group news: type must be flat, aggregated, notification/],
-    [{ name: 'news', colour: 1 }, /group news: colour means nothing/],
-    [{ name: 'news', updates: 'a b' }, /group news: updates must be the name of a topic/],
+    [{}, /invalid group name undefined/],
+    [{ name: 'a b' }, /invalid group name "a b"/],
+    [
+      { name: 'news', type: 'round' },
+      /group news: type must be one of flat, aggregated, notification/,
+    ],
+    [{ name: 'news', colour: 1 }, /group news: unknown key colour/],
+    [{ name: 'news', updates: 'a b' }, /group news: updates must be a valid topic name/],
     [{ name: 'news', aggregation: '{{ verb' }, /group news: aggregation: line 1, column 8/],
   ]
   for (const [table, message] of cases) {

@@ -45,15 +45,15 @@ test('choices', () => {
 
 test('mistakes are shown where they are', () => {
   const cases: [string, RegExp][] = [
-    ['{{ verb', /column 8: it ends too early/],
+    ['{{ verb', /column 8: unexpected end of template/],
     ['{{ verb %}', /column 9: expected }}/],
     ['{{ }}', /column 4: expected a field/],
-    ['a {% endif %}', /column 6: endif without an if/],
+    ['a {% endif %}', /column 6: endif without a matching if/],
     ['{% if verb %}x', /column 4: this if has no endif/],
-    ['{% if verb = 1 %}x{% endif %}', /column 12: this can not be read/],
-    ['{{ time.strftime("%Q") }}', /column 18: %Q means nothing in a time/],
-    ['{{ time.strftime("%") }}', /% means nothing/],
-    ['{% if a %}'.repeat(33), /more than 32 ifs/],
+    ['{% if verb = 1 %}x{% endif %}', /column 12: unexpected character/],
+    ['{{ time.strftime("%Q") }}', /column 18: unknown time format code %Q/],
+    ['{{ time.strftime("%") }}', /unknown time format code %/],
+    ['{% if a %}'.repeat(33), /more than 32 nested ifs/],
   ]
   for (const [text, message] of cases) assert.throws(() => parseTemplate(text), { message })
 })

@@ -34,13 +34,12 @@ export class Model {
         const { id } = activity
         this.#contents.set(id, structuredClone(activity))
         this.#foreignIds.set(id, activity.foreign_id ?? '')
-        for (const one of to) this.#sent.set(`${one} ${id}`, feed ?? '')
-        if (feed === undefined) return
-        this.postedIn(feed).add(id)
-        for (const edge of this.#follows) {
-          const [source, target] = edge.split(' ')
-          if (target === feed) this.#timelines.add(`${source} ${id} ${feed}`)
+        if (feed === undefined) {
+          for (const one of to) this.#sent.set(`${one} ${id}`, '')
+          return
         }
+        this.#post(feed, id)
+        for (const one of to) this.#send(feed, one, id)
         return
       }
       case 'remove': {
@@ -61,8 +60,8 @@ export class Model {
       }
       case 'send': {
         const { feed, id, to, notTo } = command
-        if (this.postedIn(feed).has(id)) for (const one of to) this.#sent.set(`${one} ${id}`, feed)
-        for (const one of notTo) this.#sent.delete(`${one} ${id}`)
+        if (this.postedIn(feed).has(id)) for (const one of to) this.#send(feed, one, id)
+        for (const one of notTo) this.#remove(one, id)
         return
       }
       case 'follow': {
@@ -86,15 +85,31 @@ export class Model {
       case 'visit':
         return
       case 'mark':
-        throw new Error('marks are no part of the model')
+      case 'erase':
+      case 'put':
+        throw new Error(`${command.op} is not part of the model`)
     }
+  }
+
+  #post(feed: string, id: string): void {
+    this.postedIn(feed).add(id)
+    for (const edge of this.#follows) {
+      const [source, target] = edge.split(' ')
+      if (target === feed) this.#timelines.add(`${source} ${id} ${feed}`)
+    }
+  }
+
+  /** A target holds the activity as its own. */
+  #send(home: string, target: string, id: string): void {
+    this.#sent.set(`${target} ${id}`, home)
+    this.#post(target, id)
   }
 
   #remove(feed: string, id: string): void {
     this.#sent.delete(`${feed} ${id}`)
     if (!this.postedIn(feed).delete(id)) return
     for (const [key, origin] of this.#sent) {
-      if (origin === feed && key.endsWith(` ${id}`)) this.#sent.delete(key)
+      if (origin === feed && key.endsWith(` ${id}`)) this.#remove(key.split(' ')[0]!, id)
     }
     for (const entry of this.#timelines) {
       if (entry.endsWith(` ${id} ${feed}`)) this.#timelines.delete(entry)

@@ -165,7 +165,8 @@ export function commandFor(
       break
   }
   if (home === undefined || !isThere) return undefined
-  const to = given.to.filter((one) => one !== home)
+  // The API sends an activity only to targets that do not have it.
+  const to = given.to.filter((one) => one !== home && !model.postedIn(one).has(id))
   const notTo = given.notTo.filter((one) => one !== home && !to.includes(one))
   return { v: 1, op: 'send', at, feed: home, id, foreignId, to, notTo }
 }

@@ -33,7 +33,7 @@ for (let likes = 0; likes < COUNT; likes++) {
     likes,
   }
   cells.shared(
-    cells.use(id, () => activity),
+    cells.use(id, () => ({ activity })),
     { id, origin: undefined },
   )
 }

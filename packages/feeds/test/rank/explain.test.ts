@@ -66,9 +66,9 @@ test('it takes functions, defaults and the score from a ranking method', () => {
 test('it says what is wrong', () => {
   const wrong = run('likez(1)', ann)
   assert.deepEqual([wrong.status, wrong.out], [1, ''])
-  assert.match(wrong.err, /column 1: there is no function likez/)
+  assert.match(wrong.err, /column 1: unknown function likez/)
   assert.match(run('likes').err, /Usage: tsq feeds explain/)
   assert.equal(run('likes').status, 2)
-  assert.match(run('likes', ann, '--at=soon').err, /--at soon is no time/)
-  assert.match(run('likes', fileOf('broken', '{')).err, /broken.json can't be read/)
+  assert.match(run('likes', ann, '--at=soon').err, /invalid --at soon/)
+  assert.match(run('likes', fileOf('broken', '{')).err, /cannot read .*broken.json/)
 })

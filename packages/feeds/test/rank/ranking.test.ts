@@ -97,17 +97,20 @@ test('a ranking knows what its scores depend on', () => {
 const MISTAKES: readonly (readonly [method: unknown, message: RegExp])[] = [
   [
     { score: 'decay_gaus(time)' },
-    /column 1: there is no function decay_gaus\n[^]*did you mean decay_gauss\?/,
+    /column 1: unknown function decay_gaus\n[^]*did you mean decay_gauss\?/,
   ],
-  [{ score: 'decay_linear(popularity)' }, /decays with time, and this is none\n[^]*"scale": 100/],
-  [{ score: 'likes +' }, /ranking some: line 1, column 7: something is missing after \+/],
-  [{ score: 'dist(1, 2, 3, 4, "miles")' }, /dist knows no unit miles\n[^]*"km", "M" and "N"/],
-  [{ score: 'rand(1)' }, /rand takes no value or two/],
-  [{ score: 'rand_normal(1, 2)' }, /rand_normal takes no value or four/],
-  [{ score: 'verb + 1' }, /verb is a text, where a number is needed/],
+  [
+    { score: 'decay_linear(popularity)' },
+    /decays with time, but this value is not a time\n[^]*"scale": 100/,
+  ],
+  [{ score: 'likes +' }, /ranking some: line 1, column 7: expected a value after \+/],
+  [{ score: 'dist(1, 2, 3, 4, "miles")' }, /unknown unit miles for dist\n[^]*"km", "M" and "N"/],
+  [{ score: 'rand(1)' }, /rand takes 0 or 2 arguments/],
+  [{ score: 'rand_normal(1, 2)' }, /rand_normal takes 0 or 4 arguments/],
+  [{ score: 'verb + 1' }, /verb is a string, but a number is expected/],
   [{ score: 'ln(0 - 1)' }, /ln\(-1\) has no value/],
-  [{ score: 7 }, /ranking some must be an object with a text as its score/],
-  [{ score: '1', default: {} }, /default means nothing; there are score, defaults, functions/],
+  [{ score: 7 }, /ranking some must be an object with a score string/],
+  [{ score: '1', default: {} }, /unknown key default; expected one of score, defaults, functions/],
   [
     { score: '1', functions: { f: { base: 'gauss', scale: 1 } } },
     /function f: base must be one of/,
@@ -120,10 +123,10 @@ const MISTAKES: readonly (readonly [method: unknown, message: RegExp])[] = [
   ],
   [
     { score: '1', functions: { f: { base: 'decay_exp', scale: 1, speed: 1 } } },
-    /speed means nothing; there are base,/,
+    /unknown key speed; expected one of base,/,
   ],
-  [{ score: '1', functions: { log: {} } }, /function log is there already/],
-  [{ score: '1', functions: { 'a b': {} } }, /function a b: this is no name/],
+  [{ score: '1', functions: { log: {} } }, /function log is built in/],
+  [{ score: '1', functions: { 'a b': {} } }, /invalid function name a b/],
 ]
 
 test('a wrong ranking is refused when it is configured, with the place and what to do', () => {
@@ -144,7 +147,7 @@ test('a wrong ranking is refused when it is configured, with the place and what 
 test("the reader's variables are checked", () => {
   assert.deepEqual(parseVariables('{"X": 42}'), { X: 42 })
   assert.deepEqual(parseVariables(undefined), {})
-  assert.throws(() => parseVariables('{X}'), /ranking_vars is no JSON/)
+  assert.throws(() => parseVariables('{X}'), /ranking_vars is not valid JSON/)
   assert.throws(() => parseVariables('[1]'), /ranking_vars must be an object/)
   const many = JSON.stringify(Object.fromEntries(Array.from({ length: 51 }, (_, at) => [at, 1])))
   assert.throws(() => parseVariables(many), /too many variables in ranking_vars: 51/)

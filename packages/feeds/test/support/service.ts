@@ -35,6 +35,10 @@ export class TestService implements AsyncDisposable {
     return `http://${this.#feeds!.httpAddress}/api/`
   }
 
+  get realtimeUrl(): string {
+    return `http://${this.#feeds!.realtimeAddress}/faye`
+  }
+
   /** @throws {AssertionError} with the answer, unless it is one of success. */
   async send(method: string, what: string, body = {}): Promise<{ readonly id: string }> {
     const answer = await fetch(`${this.url}v1.0/${what}`, { method, body: JSON.stringify(body) })

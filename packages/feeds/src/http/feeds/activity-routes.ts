@@ -1,124 +1,130 @@
-import type { HttpRequest, Route } from '@tsq/daemon'
+import type { Route } from '@tsq/daemon'
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import {
   type Activity,
   checkChange,
   checkSize,
+  describe,
   isObject,
-  parseActivity,
+  optionalText,
   parseTargets,
-} from '../activity/activity.ts'
-import type { Wish } from '../commands/command.ts'
-import { withChanges } from '../activity/content.ts'
-import { FeedError, refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import { activityId, isId } from '../activity/ids.ts'
-import { readTexts } from '../timelines/timeline.ts'
-import { parseTime } from '../activity/time.ts'
-import { checkOwner } from './access.ts'
-import { bodyOf, type Context, feedIn, route } from './route.ts'
+  requireTime,
+} from '../../activity/activity.ts'
+import { withChanges } from '../../activity/content.ts'
+import { activityId } from '../../activity/ids.ts'
+import { shapedFields } from '../../activity/shape.ts'
+import type { Wish } from '../../commands/command.ts'
+import { notFound, refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { readTexts } from '../../timelines/timeline.ts'
+import { checkOwner, checkTargets } from '../access.ts'
+import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { type Call, type Context, feedIn, route, withoutBraces } from '../route.ts'
+import { parseNow } from './adding.ts'
+import { requireId } from './feed-routes.ts'
+import { ENRICHMENT_PARAMETERS, enrichmentOf, resultsOf } from './results.ts'
 
 /** Feeds in one message, so that it stays small. */
 const FEEDS_PER_COMMAND = 1_000
+const CHANGE_FIELDS = ['id', 'foreign_id', 'foreignID', 'time', 'set', 'unset']
+const TARGET_FIELDS = ['foreign_id', 'time', 'new_targets', 'added_targets', 'removed_targets']
 
-/** What is done with activities wherever they are. */
+/** Reads and changes activities in all their feeds. */
 export function activityRoutes(context: Context): Route[] {
-  const read = (request: HttpRequest): Promise<string> => readMany(context, request)
+  const write = { method: 'POST', resource: 'activities', isServerOnly: true } as const
   return [
     ...['activities/', 'enrich/activities/'].map((path) =>
-      route(context, { method: 'GET', path, resource: 'activities', action: 'read', answer: read }),
+      route(context, {
+        method: 'GET',
+        path,
+        resource: 'activities',
+        parameters: ['ids', 'foreign_ids', 'timestamps', ...ENRICHMENT_PARAMETERS],
+        answer: (call) => readMany(context, call),
+      }),
     ),
+    route(context, { ...write, path: 'activities/', answer: (call) => replace(context, call) }),
+    route(context, { ...write, path: 'activity/', answer: (call) => change(context, call) }),
     route(context, {
-      method: 'POST',
-      path: 'activities/',
-      resource: 'activities',
-      action: 'write',
-      answer: (request) => replace(context, request),
-    }),
-    route(context, {
-      method: 'POST',
-      path: 'activity/',
-      resource: 'activities',
-      action: 'write',
-      answer: (request) => change(context, request),
-    }),
-    route(context, {
-      method: 'POST',
+      ...write,
       path: 'feed/add_to_many/',
       resource: 'feed',
-      action: 'write',
-      answer: (request) => addToMany(context, request),
+      answer: (call) => addToMany(context, call),
     }),
     route(context, {
       method: 'POST',
       path: 'feed_targets/:slug/:user/activity_to_targets/',
       resource: 'feed_targets',
-      action: 'write',
-      answer: (request, user) => send(context, request, user),
+      answer: (call) => send(context, call),
     }),
   ]
 }
 
-function idOf(foreignId: unknown, time: unknown): string {
-  const micros = typeof time === 'string' ? parseTime(time) : undefined
-  if (typeof foreignId !== 'string' || foreignId === '') refuse('foreign_id is missing')
-  if (micros === undefined) refuse(`time ${stringifyJson(time)} is none`)
-  return activityId(micros, foreignId)
+function idOf(given: Record<string, unknown>): string {
+  const foreignId = optionalText(given, 'foreign_id') ?? refuse('foreign_id is required')
+  return activityId(requireTime(given['time']), foreignId)
 }
 
-/** @throws {FeedError} `MissingActivityException` */
+/** @throws {FeedError} `DoesNotExistException` */
 async function readAll({ store }: Context, ids: readonly string[]): Promise<Activity[]> {
   const texts = await readTexts(store, ids)
-  return texts.map((text, at) => {
-    if (text !== undefined) return parseJson(text) as Activity
-    throw new FeedError('MissingActivityException', `there is no activity ${ids[at]}`)
-  })
+  return texts.map((text, at) => parseJson(text ?? notFound(`activity ${ids[at]}`)) as Activity)
 }
 
-async function readMany({ store, limits }: Context, { query }: HttpRequest): Promise<string> {
-  const words = (name: string): string[] => (query.get(name) ?? '').split(',').filter(Boolean)
-  const times = words('timestamps')
-  const ids = query.has('ids')
-    ? words('ids').map((id) => (isId(id) ? id : refuse(`${id} is no id of an activity`)))
-    : words('foreign_ids').map((foreignId, at) => idOf(foreignId, times[at]))
-  if (ids.length === 0) refuse('ids are missing, or foreign_ids with timestamps')
-  if (ids.length > limits.pageSize) {
-    refuse(`too many ids: ${ids.length}, the limit is ${limits.pageSize}`)
+function responseOf(activity: Activity): object {
+  return { ...shapedFields(activity), origin: null }
+}
+
+async function readMany(context: Context, call: Call): Promise<string> {
+  const { params } = call
+  const [given, foreignIds, times] = ['ids', 'foreign_ids', 'timestamps'].map((name) =>
+    params.list(name),
+  ) as [string[], string[], string[]]
+  if ((given.length === 0) === (foreignIds.length === 0) || foreignIds.length !== times.length) {
+    refuse('give either ids, or foreign_ids with as many timestamps')
   }
-  const texts = await readTexts(store, ids)
-  return `"results":[${texts.filter((text) => text !== undefined).join(',')}]`
+  const ids = [
+    ...given.map((id) => requireId(id, 'activity id')),
+    ...foreignIds.map((foreignId, at) => idOf({ foreign_id: foreignId, time: times[at] })),
+  ]
+  listOf(ids, 'ids', context.limits.pageSize)
+  const results = await resultsOf(
+    context,
+    ids.map((id) => ({ id })),
+    enrichmentOf(call),
+  )
+  return `"results":[${results.join(',')}]`
 }
 
-function listIn(request: HttpRequest, name: string, limit: number): Record<string, unknown>[] {
-  const body = bodyOf(request)
-  const list = isObject(body) ? body[name] : undefined
-  if (!Array.isArray(list) || !list.every(isObject)) refuse(`${name} must be a list of objects`)
-  if (list.length > limit) refuse(`too many ${name}: ${list.length}, the limit is ${limit}`)
-  return list
-}
-
-async function replace(context: Context, request: HttpRequest): Promise<string> {
-  const { limits, queue } = context
-  const given = listIn(request, 'activities', limits.activitiesPerAdd)
-  const ids = given.map((one) => idOf(one['foreign_id'], one['time']))
-  const old = await readAll(context, ids)
+/** An activity that is in no feed is stored all the same, and can be read by its id. */
+async function replace(context: Context, { request }: Call): Promise<string> {
+  const { store, limits, queue } = context
+  const { activities } = fieldsOf(bodyOf(request), ['activities'])
+  const given = listOf(activities, 'activities', limits.activitiesPerAdd).map((one) =>
+    isObject(one) ? one : refuse(`an activity must be an object, not ${describe(one)}`),
+  )
+  const texts = await readTexts(store, given.map(idOf))
   const wishes = given.map((one, at): Wish => {
-    // Where it is sent is changed by itself.
-    const { to } = old[at]!
-    const activity = parseActivity({ ...one, to }, limits, Date.now())
-    return { op: 'replace', activity }
+    const { to = [] } = JSON.parse(texts[at] ?? '{}') as Partial<Activity>
+    if (parseTargets(one['to'], limits.targets).some((feed) => !to.includes(feed))) {
+      refuse('an update cannot add feeds to "to"; use activity_to_targets')
+    }
+    return { op: 'replace', activity: parseNow(context, { ...one, to }) }
   })
   await queue.give(wishes)
   return ''
 }
 
-async function change(context: Context, request: HttpRequest): Promise<string> {
+async function change(context: Context, { request }: Call): Promise<string> {
   const { limits, queue } = context
-  const given = listIn(request, 'changes', limits.activitiesPerAdd)
-  const ids = given.map(({ id, foreign_id: foreignId, time }) =>
-    typeof id === 'string' && isId(id) ? id : idOf(foreignId, time),
-  )
+  const body = bodyOf(request)
+  const isBatch = isObject(body) && 'changes' in body
+  const given = (
+    isBatch
+      ? listOf(fieldsOf(body, ['changes'])['changes'], 'changes', limits.activitiesPerAdd)
+      : [body]
+  ).map((one) => fieldsOf(one, CHANGE_FIELDS, 'a change'))
+  const ids = given.map((one) => (one['id'] ? requireId(one['id'], 'activity id') : idOf(one)))
   const old = await readAll(context, ids)
   const wishes = given.map(({ set = {}, unset = [] }, at): Wish => {
     const fields = checkChange(set, unset, limits)
@@ -127,16 +133,20 @@ async function change(context: Context, request: HttpRequest): Promise<string> {
     return { op: 'change', id: ids[at]!, ...fields }
   })
   await queue.give(wishes)
-  return `"activities":${stringifyJson(await readAll(context, ids))}`
+  const results = (await readAll(context, ids)).map(responseOf)
+  return isBatch
+    ? `"activities":${stringifyJson(results)}`
+    : withoutBraces(stringifyJson(results[0]))
 }
 
-async function addToMany({ limits, queue }: Context, request: HttpRequest): Promise<string> {
-  const body = bodyOf(request)
-  if (!isObject(body) || !isObject(body['activity'])) refuse('activity is missing')
-  if (body['activity']['to'] !== undefined) refuse('an activity for many feeds has no to')
-  const activity = parseActivity(body['activity'], limits, Date.now())
-  const feeds = parseTargets(body['feeds'], limits.feedsPerAdd)
-  if (feeds.length === 0) refuse('feeds are missing')
+async function addToMany(context: Context, { request }: Call): Promise<string> {
+  const { limits, queue } = context
+  const body = fieldsOf(bodyOf(request), ['activity', 'feeds'])
+  const activity = parseNow(context, body['activity'])
+  if (activity.to !== undefined)
+    refuse('add_to_many does not support "to"; list the feeds in "feeds"')
+  const feeds = parseTargets(body['feeds'], limits.feedsPerAdd, 'feeds')
+  if (feeds.length === 0) refuse('feeds must not be empty')
   const wishes: Wish[] = []
   for (let at = 0; at < feeds.length; at += FEEDS_PER_COMMAND) {
     wishes.push({ op: 'add', activity, to: feeds.slice(at, at + FEEDS_PER_COMMAND) })
@@ -145,40 +155,34 @@ async function addToMany({ limits, queue }: Context, request: HttpRequest): Prom
   return ''
 }
 
-async function send(
-  context: Context,
-  request: HttpRequest,
-  user: string | undefined,
-): Promise<string> {
+async function send(context: Context, { request, user }: Call): Promise<string> {
+  const { store, groups, limits, queue } = context
   const feed = feedIn(request)
   const body = bodyOf(request)
-  const given = Array.isArray(body) ? (body as unknown[]) : [body]
-  const { limits, queue } = context
-  if (given.length > limits.activitiesPerAdd) {
-    refuse(`too many activities: ${given.length}, the limit is ${limits.activitiesPerAdd}`)
-  }
-  const asked = given.map((one) => (isObject(one) ? one : refuse('the body must be an object')))
-  const ids = asked.map((one) => idOf(one['foreign_id'], one['time']))
+  const given = listOf(Array.isArray(body) ? body : [body], 'activities', limits.activitiesPerAdd)
+  const asked = given.map((one) => fieldsOf(one, TARGET_FIELDS))
+  const ids = asked.map(idOf)
   const old = await readAll(context, ids)
-  await Promise.all(ids.map((id) => checkOwner(context.store, user, id)))
+  await Promise.all(ids.map((id) => checkOwner(store, user, id)))
   const changes = asked.map((one, at) => newTargets(old[at]!, one, feed, limits.targets))
+  for (const { added } of changes) checkTargets(groups, user, added)
   const wishes = changes.flatMap(({ added, removed, to }, at): Wish[] => {
-    const id = ids[at]!
-    const foreignId = String(asked[at]!['foreign_id'])
+    const { id, foreign_id: foreignId = '' } = old[at]!
+    const field = to.length === 0 ? { set: {}, unset: ['to'] } : { set: { to }, unset: [] }
     return [
       { op: 'send', feed, id, foreignId, to: added, notTo: removed },
-      { op: 'change', id, set: { to }, unset: [] },
+      { op: 'change', id, ...field },
     ]
   })
   await queue.give(wishes)
   const results = changes.map(({ added, removed, to }, at) => ({
-    activity: { ...old[at], to },
+    activity: responseOf({ ...old[at]!, to }),
     added,
     removed,
   }))
   return Array.isArray(body)
     ? `"results":${stringifyJson(results)}`
-    : stringifyJson(results[0]).slice(1, -1)
+    : withoutBraces(stringifyJson(results[0]))
 }
 
 function newTargets(
@@ -187,11 +191,16 @@ function newTargets(
   home: FeedId,
   limit: number,
 ): { added: FeedId[]; removed: FeedId[]; to: FeedId[] } {
-  const list = (name: string): FeedId[] | undefined =>
-    given[name] === undefined ? undefined : parseTargets(given[name], limit)
-  const removed = list('removed_targets') ?? []
-  const changed = [...old.filter((one) => !removed.includes(one)), ...(list('added_targets') ?? [])]
-  const to = [...new Set(list('new_targets') ?? changed)].filter((one) => one !== home)
+  const list = (name: string): FeedId[] => parseTargets(given[name], limit, name)
+  const [added, removed] = [list('added_targets'), list('removed_targets')]
+  const isReplaced = given['new_targets'] !== undefined
+  if (isReplaced && added.length + removed.length > 0) {
+    refuse('new_targets cannot be combined with added_targets or removed_targets')
+  }
+  const wanted = isReplaced
+    ? list('new_targets')
+    : [...old.filter((one) => !removed.includes(one)), ...added]
+  const to = [...new Set(wanted)].filter((one) => one !== home)
   if (to.length > limit) refuse(`too many feeds in to: ${to.length}, the limit is ${limit}`)
   return {
     to,

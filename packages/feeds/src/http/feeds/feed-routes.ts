@@ -1,142 +1,121 @@
-import type { HttpRequest, Route } from '@tsq/daemon'
-import { stringifyJson } from '@tsq/daemon/json'
+import type { Route } from '@tsq/daemon'
 
-import { type Activity, isObject, parseActivity } from '../activity/activity.ts'
-import type { Wish } from '../commands/command.ts'
-import { refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import { isId } from '../activity/ids.ts'
-import { addedAt } from '../activity/place.ts'
-import { postedPlace } from '../store/keys.ts'
-import { type FeedEntry, type Page, readEntries, readTexts } from '../timelines/timeline.ts'
-import { checkOwner } from './access.ts'
+import { describe } from '../../activity/activity.ts'
+import { isId } from '../../activity/ids.ts'
+import { FeedError, refuse } from '../../feed-error.ts'
+import { type FeedId, slugOf } from '../../feed-id.ts'
+import { parseVariables } from '../../rank/ranking.ts'
+import { type Page, readEntries } from '../../timelines/timeline.ts'
+import type { Params } from '../params.ts'
+import { type Call, type Context, feedIn, MAX_OFFSET, route } from '../route.ts'
+import { addActivities } from './adding.ts'
 import { readGroupPage } from './group-page.ts'
 import { isMarking, markActivities } from './marking.ts'
-import { readRankedPage } from './ranked-page.ts'
-import { resultsOf, withOrigin } from './results.ts'
-import { BASE, bodyOf, type Context, feedIn, isYes, MAX_OFFSET, numberIn, route } from './route.ts'
+import { readRankedPage, variablesIn } from './ranked-page.ts'
+import { ENRICHMENT_PARAMETERS, enrichmentOf, pageUrl, resultsOf } from './results.ts'
 
 const DEFAULT_PAGE_SIZE = 25
+const PAGE_PARAMETERS = [
+  ...'limit offset id_lt id_lte id_gt id_gte after mark_seen mark_read'.split(' '),
+  // `refresh` asks for current scores, which every first page has.
+  ...'ranking ranking_vars rankingVars withScoreVars refresh'.split(' '),
+  ...ENRICHMENT_PARAMETERS,
+]
 
 /** Adds, reads and removes activities of one feed. */
 export function feedRoutes(context: Context): Route[] {
-  const read = (request: HttpRequest): Promise<string> => readPage(context, request)
   return [
     route(context, {
       method: 'POST',
       path: 'feed/:slug/:user/',
       resource: 'feed',
-      action: 'write',
-      answer: (request, user) => add(context, feedIn(request), bodyOf(request), user),
+      answer: (call) => addActivities(context, call),
     }),
     ...['feed/:slug/:user/', 'enrich/feed/:slug/:user/'].map((path) =>
-      route(context, { method: 'GET', path, resource: 'feed', action: actionOf, answer: read }),
+      route(context, {
+        method: 'GET',
+        path,
+        resource: 'feed',
+        action: (params) => (isMarking(params) ? 'mark' : 'read'),
+        parameters: PAGE_PARAMETERS,
+        answer: (call) => readPage(context, call),
+      }),
     ),
     route(context, {
       method: 'DELETE',
       path: 'feed/:slug/:user/:id/',
       resource: 'feed',
-      action: 'delete',
-      answer: (request) => remove(context, request),
+      parameters: ['foreign_id'],
+      answer: (call) => remove(context, call),
     }),
   ]
 }
 
-function actionOf(request: HttpRequest): 'read' | 'mark' {
-  return isMarking(request) ? 'mark' : 'read'
-}
-
-async function add(
-  context: Context,
-  feed: FeedId,
-  body: unknown,
-  user: string | undefined,
-): Promise<string> {
-  const { limits } = context
-  const given = isObject(body) && Array.isArray(body['activities']) ? body['activities'] : undefined
-  if (given !== undefined && given.length > limits.activitiesPerAdd) {
-    refuse(`too many activities: ${given.length}, the limit is ${limits.activitiesPerAdd}`)
-  }
-  const nowMs = Date.now()
-  const activities = (given ?? [body]).map((one: unknown) => parseActivity(one, limits, nowMs))
-  const texts = await addNew(context, feed, activities, user)
-  return given === undefined ? texts[0]!.slice(1, -1) : `"activities":[${texts.join(',')}]`
-}
-
-/** What is in the feed already stays as it is: the application only didn't hear of it. */
-async function addNew(
-  { store, queue }: Context,
-  feed: FeedId,
-  activities: readonly Activity[],
-  user: string | undefined,
-): Promise<string[]> {
-  const ids = activities.map(({ id }) => id)
-  const [places, texts] = await Promise.all([
-    store.get(ids.map((id) => postedPlace(id, feed))),
-    readTexts(store, ids),
-  ])
-  const elsewhere = ids.filter(
-    (_, at) => texts[at] !== undefined && addedAt(places[at]) === undefined,
-  )
-  await Promise.all(elsewhere.map((id) => checkOwner(store, user, id)))
-  const wishes: Wish[] = []
-  const answers = activities.map((activity, at) => {
-    const known = addedAt(places[at]) === undefined ? undefined : texts[at]
-    if (known !== undefined) return known
-    const to = (activity.to ?? []).filter((one) => one !== feed)
-    wishes.push({ op: 'add', feed, activity, to })
-    return stringifyJson(activity)
-  })
-  await queue.give(wishes)
-  return answers.map((text) => withOrigin(text, undefined))
-}
-
-async function readPage(context: Context, request: HttpRequest): Promise<string> {
-  const { store, pulled, groups, limits, visits } = context
+async function readPage(context: Context, call: Call): Promise<string> {
+  const { groups, limits, visits } = context
+  const { request, params } = call
   const feed = feedIn(request)
   visits.note(feed)
-  const page = pageOf(request, limits.pageSize)
-  if (groups.of(feed).type !== 'flat') return readGroupPage(context, request, feed, page)
-  if (request.query.get('ranking')) return readRankedPage(context, request, feed, page)
-  const entries = await readEntries(store, feed, page, await pulled.of(feed))
-  const results = await resultsOf(store, entries)
-  await markActivities(context, request, feed, entries)
-  const last = entries.length === page.limit ? entries.at(-1) : undefined
-  return `"results":[${results.join(',')}],"next":${JSON.stringify(nextOf(request, page, last))}`
+  const page = pageOf(params, limits.pageSize)
+  const ranking = params.text('ranking')
+  const { type } = groups.of(feed)
+  if (type === 'flat' && ranking !== undefined) return readRankedPage(context, call, feed, page)
+  if (ranking !== undefined) {
+    throw new FeedError(
+      'MissingRankingException',
+      `${type} feeds such as ${slugOf(feed)} cannot be ranked`,
+    )
+  }
+  // Clients send these with unranked reads too.
+  parseVariables(variablesIn(params), limits.variables)
+  return (type === 'flat' ? readFlatPage : readGroupPage)(context, call, feed, page)
 }
 
-function pageOf(request: HttpRequest, most: number): Page {
+async function readFlatPage(
+  context: Context,
+  call: Call,
+  feed: FeedId,
+  page: Page,
+): Promise<string> {
+  const { store, pulled } = context
+  const { limit, after, from } = page
+  if (call.params.text('after') !== undefined)
+    refuse('an unranked flat feed is paged by id_lt, not after')
+  const entries = limit === 0 ? [] : await readEntries(store, feed, page, await pulled.of(feed))
+  const results = await resultsOf(context, entries, enrichmentOf(call))
+  await markActivities(context, call.params, feed, entries)
+  const last = entries.length === limit ? entries.at(-1) : undefined
+  const end = after === undefined ? from && `&id_gte=${from}` : `&id_gt=${after}`
+  const next = last && pageUrl(call, feed, `id_lt=${last.id}&limit=${limit}${end ?? ''}`)
+  return `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
+}
+
+function pageOf(params: Params, most: number): Page {
   const id = (name: string): string | undefined => {
-    const text = request.query.get(name)?.toLowerCase()
-    if (text === undefined || text === '') return undefined
-    return isId(text) ? text : refuse(`${name} ${text} is no id of an activity`)
+    const text = params.text(name)
+    return text && requireId(text, name)
   }
   const bounds = { after: id('id_gt'), from: id('id_gte'), before: id('id_lt'), upTo: id('id_lte') }
+  if ((bounds.after && bounds.from) ?? (bounds.before && bounds.upTo)) {
+    refuse('give only one of id_lt and id_lte, and only one of id_gt and id_gte')
+  }
   const given = Object.entries(bounds).filter((entry) => entry[1] !== undefined)
-  const limit = numberIn(request, 'limit', DEFAULT_PAGE_SIZE, most)
-  if (limit === 0) refuse('limit must be at least 1')
   return {
-    limit,
-    offset: numberIn(request, 'offset', 0, MAX_OFFSET),
+    limit: params.count('limit', Math.min(DEFAULT_PAGE_SIZE, most), most),
+    offset: params.count('offset', 0, MAX_OFFSET),
     ...(Object.fromEntries(given) as Partial<Page>),
   }
 }
 
-/** The address of the page behind this one; empty where there is none. */
-function nextOf(request: HttpRequest, page: Page, last: FeedEntry | undefined): string {
-  if (last === undefined) return ''
-  const { slug = '', user = '' } = request.params
-  const { limit, after, from } = page
-  const end = after === undefined ? from && `&id_gte=${from}` : `&id_gt=${after}`
-  return `${BASE}feed/${slug}/${user}/?id_lt=${last.id}&limit=${limit}${end ?? ''}`
+/** @throws {FeedError} `InputException` */
+export function requireId(given: unknown, name: string): string {
+  const id = typeof given === 'string' ? given.toLowerCase() : ''
+  return isId(id) ? id : refuse(`invalid ${name} ${describe(given)}: expected a UUID`)
 }
 
-async function remove({ queue }: Context, request: HttpRequest): Promise<string> {
-  const feed = feedIn(request)
+async function remove({ queue }: Context, { request, params }: Call): Promise<string> {
   const { id = '' } = request.params
-  const isForeign = isYes(request.query.get('foreign_id'))
-  if (!isForeign && !isId(id.toLowerCase())) refuse(`${id} is no id of an activity`)
-  const which = isForeign ? { foreignId: id } : { id: id.toLowerCase() }
-  await queue.give([{ op: 'remove', feed, ...which }])
+  const which = params.flag('foreign_id') ? { foreignId: id } : { id: requireId(id, 'activity id') }
+  await queue.give([{ op: 'remove', feed: feedIn(request), ...which }])
   return `"removed":${JSON.stringify(id)}`
 }

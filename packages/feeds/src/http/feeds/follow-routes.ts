@@ -1,106 +1,112 @@
-import type { HttpRequest, Route } from '@tsq/daemon'
+import type { Route } from '@tsq/daemon'
 
-import { isObject, requireFeed } from '../activity/activity.ts'
-import type { Wish } from '../commands/command.ts'
-import { FeedError, refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import { type Asked, countFollows, type Follow, followers, following } from '../follows/follow.ts'
-import { timeOfId } from '../activity/ids.ts'
-import { formatTime } from '../activity/time.ts'
-import { bodyOf, type Context, feedIn, isYes, MAX_OFFSET, numberIn, route } from './route.ts'
+import { describe, requireFeed } from '../../activity/activity.ts'
+import { isId, timeOfId } from '../../activity/ids.ts'
+import { formatTime } from '../../activity/time.ts'
+import type { Wish } from '../../commands/command.ts'
+import { FeedError, forbid, refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { countFollowers, countFollowing, followers, following } from '../../follows/follow.ts'
+import { bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
+import { type Call, type Context, type Endpoint, feedIn, MAX_OFFSET, route } from '../route.ts'
 
 const DEFAULT_COPIED = 100
 const DEFAULT_LISTED = 25
 const MOST_LISTED = 1_000
+const LIST_PARAMETERS = ['limit', 'offset', 'filter', 'after']
 
-/** Who follows whom. */
+/** Follows, unfollows, and their lists and counts. */
 export function followRoutes(context: Context): Route[] {
-  const { queue, store, limits } = context
-  return [
-    route(context, {
-      method: 'POST',
-      path: 'feed/:slug/:user/following/',
-      resource: 'follower',
-      action: 'write',
-      answer: async (request) => {
-        const body = bodyOf(request)
-        if (!isObject(body)) refuse('the body must be an object with a target')
-        await queue.give([follow(context, feedIn(request), body, DEFAULT_COPIED)])
-        return ''
-      },
+  const endpoints: Omit<Endpoint, 'resource'>[] = [
+    // JavaScript says `following`; Python and Go say `follows`.
+    ...['following', 'follows'].flatMap((word): Omit<Endpoint, 'resource'>[] => {
+      const path = `feed/:slug/:user/${word}/`
+      return [
+        { method: 'POST', path, answer: (call) => followOne(context, call) },
+        {
+          method: 'DELETE',
+          path: `${path}:target/`,
+          parameters: ['keep_history'],
+          answer: (call) => unfollowOne(context, call),
+        },
+        {
+          method: 'GET',
+          path,
+          parameters: LIST_PARAMETERS,
+          answer: (call) => list(context, call, following),
+        },
+      ]
     }),
-    route(context, {
-      method: 'DELETE',
-      path: 'feed/:slug/:user/following/:target/',
-      resource: 'follower',
-      action: 'delete',
-      answer: async (request) => {
-        const target = requireFeed(request.params['target'])
-        const keep = isYes(request.query.get('keep_history'))
-        await queue.give([{ op: 'unfollow', source: feedIn(request), target, keep }])
-        return ''
-      },
-    }),
-    route(context, {
-      method: 'GET',
-      path: 'feed/:slug/:user/following/',
-      resource: 'follower',
-      action: 'read',
-      answer: async (request) => {
-        const asked = askedIn(request)
-        const found = await following(store, feedIn(request), asked)
-        return list(found) + nextOf(request, asked, found.at(asked.limit - 1)?.target)
-      },
-    }),
-    route(context, {
+    {
       method: 'GET',
       path: 'feed/:slug/:user/followers/',
-      resource: 'follower',
-      action: 'read',
-      answer: async (request) => {
-        const asked = askedIn(request)
-        const found = await followers(store, feedIn(request), asked)
-        return list(found) + nextOf(request, asked, found.at(asked.limit - 1)?.source)
-      },
-    }),
-    route(context, {
+      parameters: LIST_PARAMETERS,
+      answer: (call) => list(context, call, followers),
+    },
+    {
       method: 'GET',
       path: 'stats/follow/',
-      resource: 'follower',
-      action: 'read',
-      answer: (request) => statistics(context, request),
-    }),
-    route(context, {
+      parameters: ['followers', 'following', 'followers_slugs', 'following_slugs'],
+      answer: (call) => statistics(context, call),
+    },
+    {
       method: 'POST',
       path: 'follow_many/',
-      resource: 'follower',
-      action: 'write',
-      answer: async (request) => {
-        const copied = numberIn(request, 'activity_copy_limit', DEFAULT_COPIED, limits.copied)
-        const follows = listIn(request, limits.followsPerCall)
-        await queue.give(
-          follows.map((one) => follow(context, requireFeed(one['source']), one, copied)),
-        )
-        return ''
-      },
-    }),
-    route(context, {
+      isServerOnly: true,
+      parameters: ['activity_copy_limit'],
+      answer: (call) => followMany(context, call),
+    },
+    {
       method: 'POST',
       path: 'unfollow_many/',
-      resource: 'follower',
-      action: 'write',
-      answer: async (request) => {
-        const unfollows = listIn(request, limits.followsPerCall).map((one): Wish => ({
-          op: 'unfollow',
-          source: requireFeed(one['source']),
-          target: requireFeed(one['target']),
-          keep: one['keep_history'] === true,
-        }))
-        await queue.give(unfollows)
-        return ''
-      },
-    }),
+      isServerOnly: true,
+      answer: (call) => unfollowMany(context, call),
+    },
   ]
+  return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'follower' }))
+}
+
+async function followOne(context: Context, { request, user }: Call): Promise<string> {
+  const { queue, groups, limits } = context
+  const body = fieldsOf(bodyOf(request), ['target', 'target_token', 'activity_copy_limit'])
+  const wish = follow(context, feedIn(request), body, Math.min(DEFAULT_COPIED, limits.copied))
+  if (user !== undefined && !groups.allows(user, 'follow', wish.target)) {
+    forbid(`the token has no permission to follow ${wish.target}`)
+  }
+  await queue.give([wish])
+  return ''
+}
+
+async function unfollowOne({ queue }: Context, { request, params }: Call): Promise<string> {
+  const target = requireFeed(request.params['target'])
+  const keep = params.flag('keep_history')
+  await queue.give([{ op: 'unfollow', source: feedIn(request), target, keep }])
+  return ''
+}
+
+async function followMany(context: Context, { request, params }: Call): Promise<string> {
+  const { queue, limits } = context
+  const copied = params.count(
+    'activity_copy_limit',
+    Math.min(DEFAULT_COPIED, limits.copied),
+    limits.copied,
+  )
+  const wishes = listOf(bodyOf(request), 'follows', limits.followsPerCall).map((given) => {
+    const one = fieldsOf(given, ['source', 'target', 'activity_copy_limit'], 'a follow')
+    return follow(context, requireFeed(one['source']), one, copied)
+  })
+  await queue.give(wishes)
+  return ''
+}
+
+async function unfollowMany({ queue, limits }: Context, { request }: Call): Promise<string> {
+  const wishes = listOf(bodyOf(request), 'unfollows', limits.followsPerCall).map((given): Wish => {
+    const one = fieldsOf(given, ['source', 'target', 'keep_history'], 'an unfollow')
+    const [source, target] = [requireFeed(one['source']), requireFeed(one['target'])]
+    return { op: 'unfollow', source, target, keep: flagOf(one, 'keep_history') }
+  })
+  await queue.give(wishes)
+  return ''
 }
 
 function follow(
@@ -108,65 +114,64 @@ function follow(
   source: FeedId,
   given: Record<string, unknown>,
   copied: number,
-): Wish {
+): Extract<Wish, { op: 'follow' }> {
   const target = requireFeed(given['target'])
-  if (source === target) refuse(`${source} can't follow itself`)
+  if (source === target) refuse(`${source} cannot follow itself`)
   const { type } = groups.of(target)
   if (type !== 'flat') {
-    throw new FeedError('FeedConfigException', `${target} can't be followed: its group is ${type}`)
+    throw new FeedError(
+      'FeedConfigException',
+      `${target} cannot be followed: its type is ${type}, not flat`,
+    )
   }
   const copy = given['activity_copy_limit'] ?? copied
   if (typeof copy !== 'number' || !Number.isInteger(copy) || copy < 0 || copy > limits.copied) {
     refuse(
-      `activity_copy_limit ${JSON.stringify(copy)} must be a whole number up to ${limits.copied}`,
+      `activity_copy_limit must be an integer from 0 to ${limits.copied}, not ${describe(copy)}`,
     )
   }
   return { op: 'follow', source, target, copy }
 }
 
-function listIn(request: HttpRequest, limit: number): Record<string, unknown>[] {
-  const body = bodyOf(request)
-  if (!Array.isArray(body) || !body.every(isObject)) refuse('the body must be a list of objects')
-  if (body.length > limit) refuse(`too many in one call: ${body.length}, the limit is ${limit}`)
-  return body
-}
-
-function askedIn(request: HttpRequest): Asked {
-  const filter = request.query.get('filter') ?? ''
-  const after = request.query.get('after') ?? ''
-  return {
-    limit: numberIn(request, 'limit', DEFAULT_LISTED, MOST_LISTED),
-    offset: numberIn(request, 'offset', 0, MAX_OFFSET),
-    ...(after === '' ? {} : { after: requireFeed(after) }),
-    ...(filter === '' ? {} : { among: filter.split(',').map(requireFeed) }),
-  }
-}
-
-function list(follows: readonly Follow[]): string {
+async function list(
+  { store }: Context,
+  { request, params }: Call,
+  read: typeof following,
+): Promise<string> {
+  const among = params.list('filter').map(requireFeed)
+  const after = params.text('after')
+  const limit = params.count('limit', DEFAULT_LISTED, MOST_LISTED)
+  const follows = await read(store, feedIn(request), {
+    limit,
+    offset: params.count('offset', 0, MAX_OFFSET),
+    ...(after !== undefined && { after: isId(after) ? after : requireFeed(after) }),
+    ...(among.length > 0 && { among }),
+  })
   const results = follows.map(({ source, target, since }) => {
     const at = formatTime(timeOfId(since))
     return { feed_id: source, target_id: target, created_at: at, updated_at: at }
   })
-  return `"results":${JSON.stringify(results)}`
+  const last = follows[limit - 1]
+  const path = request.url.split('?', 1)[0]
+  const next = last && `${path}?limit=${limit}&after=${last.since}${params.repeat(['filter'])}`
+  return `"results":${JSON.stringify(results)},"next":${JSON.stringify(next ?? '')}`
 }
 
-/** The address of the feeds behind the last one; empty where there are none. */
-function nextOf({ url }: HttpRequest, { limit, among }: Asked, last: FeedId | undefined): string {
-  const isEnd = last === undefined || among !== undefined
-  const path = url.split('?', 1)[0]
-  return `,"next":"${isEnd ? '' : `${path}?limit=${limit}&after=${last}`}"`
-}
-
-async function statistics({ store }: Context, { query }: HttpRequest): Promise<string> {
-  const feed = requireFeed(query.get('followers') ?? query.get('following'))
-  const slugs = (name: string): string[] => (query.get(name) ?? '').split(',').filter(Boolean)
-  const counts = await countFollows(store, feed, {
-    followers: slugs('followers_slugs'),
-    following: slugs('following_slugs'),
-  })
+async function statistics({ store }: Context, { params }: Call): Promise<string> {
+  const count = async (
+    side: string,
+    other: string,
+    read: typeof countFollowers,
+  ): Promise<object> => {
+    const feed = requireFeed(params.text(side) ?? params.text(other))
+    const slugs = params.list(`${side}_slugs`)
+    const invalid = slugs.find((slug) => !/^\w+$/.test(slug))
+    if (invalid !== undefined) refuse(`invalid group name ${describe(invalid)} in ${side}_slugs`)
+    return { feed, count: await read(store, feed, slugs) }
+  }
   const results = {
-    followers: { feed, count: counts.followers },
-    following: { feed, count: counts.following },
+    followers: await count('followers', 'following', countFollowers),
+    following: await count('following', 'followers', countFollowing),
   }
   return `"results":${JSON.stringify(results)}`
 }

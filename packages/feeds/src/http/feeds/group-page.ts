@@ -1,29 +1,32 @@
-import type { HttpRequest } from '@tsq/daemon'
-
-import { isMarked, type Mark, readMarks } from '../aggregate/marks.ts'
-import { type ActivityGroup, readGroups } from '../aggregate/read-groups.ts'
-import { refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import { isId, timeOfId } from '../activity/ids.ts'
-import { marksKey } from '../store/keys.ts'
-import { formatTime } from '../activity/time.ts'
-import type { Page } from '../timelines/timeline.ts'
-import { markGroups } from './marking.ts'
-import { resultsOf } from './results.ts'
-import { BASE, type Context } from './route.ts'
+import { describe } from '../../activity/activity.ts'
+import { isMarked, type Mark, readMarks } from '../../aggregate/marks.ts'
+import { type ActivityGroup, readGroups } from '../../aggregate/read-groups.ts'
+import { refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { isId, timeOfId } from '../../activity/ids.ts'
+import { marksKey } from '../../store/keys.ts'
+import { formatTime } from '../../activity/time.ts'
+import type { Page } from '../../timelines/timeline.ts'
+import { isMarking, markGroups } from './marking.ts'
+import { enrichmentOf, pageUrl, resultsOf } from './results.ts'
+import type { Call, Context } from '../route.ts'
 
 /** A page of a feed in which activities stand together. Notification feeds say what is new in it, as it was before this reading. */
 export async function readGroupPage(
   context: Context,
-  request: HttpRequest,
+  call: Call,
   feed: FeedId,
   page: Page,
 ): Promise<string> {
   const { store, pulled, groups, limits } = context
   const isNotification = groups.of(feed).type === 'notification'
+  if (!isNotification && isMarking(call.params))
+    refuse('aggregated feeds cannot be marked as seen or read')
+  const enrichment = enrichmentOf(call)
   const all = await readGroups(store, groups, feed, limits.timelineEntries, await pulled.of(feed))
-  const start = startOf(all, page, request.query.get('after'))
-  const shown = all.slice(start, start + page.limit)
+  const start = startOf(all, page, call.params.text('after'))
+  const end = endOf(all, page)
+  const shown = all.slice(start, Math.min(end, start + page.limit))
   const [value] = isNotification ? await store.get([marksKey(feed)]) : []
   const { seen, read } = readMarks(value)
   const results = await Promise.all(
@@ -32,18 +35,18 @@ export async function readGroupPage(
         ? { is_seen: isMarked(seen, group), is_read: isMarked(read, group) }
         : {}
       const fields = JSON.stringify({ ...fieldsOf(group), ...state })
-      const activities = await resultsOf(store, group.entries)
+      const activities = await resultsOf(context, group.entries, enrichment)
       return `${fields.slice(0, -1)},"activities":[${activities.join(',')}]}`
     }),
   )
-  const last = start + page.limit < all.length ? shown.at(-1) : undefined
+  const last = start + page.limit < end ? shown.at(-1) : undefined
+  const bounds = call.params.repeat(['id_gt', 'id_gte'])
   const next =
-    last === undefined
-      ? ''
-      : `${BASE}feed/${feed.replace(':', '/')}/?id_lt=${last.id}&limit=${page.limit}&after=${last.updatedAt}`
-  const answer = `"results":[${results.join(',')}],"next":"${next}"`
+    last &&
+    pageUrl(call, feed, `id_lt=${last.id}&limit=${page.limit}&after=${last.updatedAt}${bounds}`)
+  const answer = `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
   if (!isNotification) return answer
-  await markGroups(context, request, feed, { all, shown })
+  await markGroups(context, call.params, feed, { all, shown })
   const unmarked = (of: Mark): number => all.filter((group) => !isMarked(of, group)).length
   return `${answer},"unseen":${unmarked(seen)},"unread":${unmarked(read)}`
 }
@@ -67,17 +70,24 @@ function fieldsOf(group: ActivityGroup): object {
  */
 function startOf(
   all: readonly ActivityGroup[],
-  { offset = 0, before, after, from, upTo }: Page,
+  { offset = 0, before, upTo }: Page,
   lastStamp: string | undefined,
 ): number {
-  if (after !== undefined || from !== undefined) refuse('groups are paged by id_lt or offset')
   if (lastStamp !== undefined) {
-    if (!isId(lastStamp)) refuse(`after ${lastStamp} does not come from the next of a page`)
+    if (!isId(lastStamp)) refuse(`invalid after ${describe(lastStamp)}: use the next of a page`)
     return all.filter(({ updatedAt }) => updatedAt >= lastStamp).length + offset
   }
   const named = before ?? upTo
   if (named === undefined) return offset
-  const at = all.findIndex(({ id }) => id === named)
-  if (at === -1) refuse(`there is no group ${named} in the feed any more`)
-  return at + (before === undefined ? 0 : 1) + offset
+  return indexOf(all, named) + (before === undefined ? 0 : 1) + offset
+}
+
+function endOf(all: readonly ActivityGroup[], { after, from }: Page): number {
+  if (after !== undefined) return indexOf(all, after)
+  return from === undefined ? all.length : indexOf(all, from) + 1
+}
+
+function indexOf(all: readonly ActivityGroup[], group: string): number {
+  const at = all.findIndex(({ id }) => id === group)
+  return at === -1 ? refuse(`the feed has no group ${group}; it may have been removed`) : at
 }

@@ -1,12 +1,12 @@
 // `mark_seen` and `mark_read` of a request: true, current or ids.
 
-import type { HttpRequest } from '@tsq/daemon'
-
-import { activityId, isId } from '../activity/ids.ts'
-import { type Mark, type Marked, markOfAll, markOfEach, NO_MARK } from '../aggregate/marks.ts'
-import { refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import type { Context } from './route.ts'
+import { describe } from '../../activity/activity.ts'
+import { isId } from '../../activity/ids.ts'
+import { type Mark, type Marked, markOfAll, markOfEach, NO_MARK } from '../../aggregate/marks.ts'
+import { refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { type Params, parseFlag } from '../params.ts'
+import type { Context } from '../route.ts'
 
 /** What can be marked in a feed. */
 interface Markable {
@@ -15,19 +15,21 @@ interface Markable {
   readonly some: (ids: readonly string[]) => Mark
 }
 
-/** Whether somebody marks what he reads. */
-export function isMarking({ query }: HttpRequest): boolean {
-  return query.has('mark_seen') || query.has('mark_read')
+/** Whether the request marks anything. */
+export function isMarking(params: Params): boolean {
+  return ['mark_seen', 'mark_read'].some(
+    (name) => parseFlag(params.text(name) ?? 'false') !== false,
+  )
 }
 
 /** Marks the groups that the request asks for. `all` has the newest first. */
 export function markGroups(
   context: Context,
-  request: HttpRequest,
+  params: Params,
   feed: FeedId,
   { all, shown }: { readonly all: readonly Marked[]; readonly shown: readonly Marked[] },
 ): Promise<void> {
-  return mark(context, request, feed, {
+  return mark(context, params, feed, {
     shown,
     all: () => markOfAll(all, Date.now()),
     some: (ids) => markOfEach(all.filter(({ id }) => ids.includes(id))),
@@ -37,15 +39,15 @@ export function markGroups(
 /** The same for activities that stand alone: a score may ask for it. */
 export async function markActivities(
   context: Context,
-  request: HttpRequest,
+  params: Params,
   feed: FeedId,
   shown: Markable['shown'],
 ): Promise<void> {
-  if (!isMarking(request)) return
-  const now = activityId(Date.now() * 1_000, undefined)
+  if (!isMarking(params)) return
+  const now = context.stamps.next()
   // Only the newest marks are kept. Made-up ids in the future would keep out all others for good.
   const counts = (id: string): boolean => id < now || shown.some((one) => one.id === id)
-  await mark(context, request, feed, {
+  await mark(context, params, feed, {
     shown,
     all: () => ({ all: now, groups: {} }),
     some: (ids) => markOfEach(ids.filter(counts).map((id) => ({ id, updatedAt: id }))),
@@ -54,22 +56,23 @@ export async function markActivities(
 
 async function mark(
   { queue }: Context,
-  request: HttpRequest,
+  params: Params,
   feed: FeedId,
   markable: Markable,
 ): Promise<void> {
-  const seen = markIn(request, 'mark_seen', markable)
-  const read = markIn(request, 'mark_read', markable)
+  const seen = markIn(params, 'mark_seen', markable)
+  const read = markIn(params, 'mark_read', markable)
   if (seen === NO_MARK && read === NO_MARK) return
   await queue.give([{ op: 'mark', feed, seen, read }])
 }
 
-function markIn(request: HttpRequest, name: string, { shown, all, some }: Markable): Mark {
-  const text = request.query.get(name) ?? ''
-  if (text === '' || text === 'false') return NO_MARK
-  if (text === 'true' || text === 'all') return all()
+function markIn(params: Params, name: string, { shown, all, some }: Markable): Mark {
+  const text = params.text(name) ?? 'false'
+  const flag = parseFlag(text)
+  if (flag === false) return NO_MARK
+  if (flag === true || text === 'all') return all()
   const ids = text === 'current' ? shown.map(({ id }) => id) : text.split(',')
   const wrong = ids.find((id) => !isId(id))
-  if (wrong !== undefined) refuse(`${name} must be true, current or ids, not ${wrong}`)
+  if (wrong !== undefined) refuse(`${name} must be true, current or ids, not ${describe(wrong)}`)
   return some(ids)
 }

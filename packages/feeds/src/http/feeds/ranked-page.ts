@@ -1,73 +1,78 @@
-import type { HttpRequest } from '@tsq/daemon'
 import { valuesRead } from '@tsq/expression'
 
-import type { Activity } from '../activity/activity.ts'
-import { refuse } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
-import type { RankedEntry } from '../rank/cells.ts'
-import type { RankedPage } from '../rank/ranked-feeds.ts'
-import { parseVariables } from '../rank/ranking.ts'
-import { inFeed } from '../rank/window.ts'
-import { formatTime } from '../activity/time.ts'
-import { type Page, readTexts } from '../timelines/timeline.ts'
+import type { Activity } from '../../activity/activity.ts'
+import { withOrigin } from '../../activity/shape.ts'
+import { formatTime } from '../../activity/time.ts'
+import { refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import type { RankedPage } from '../../rank/ranked-feeds.ts'
+import { parseVariables } from '../../rank/ranking.ts'
+import { inFeed } from '../../rank/window.ts'
+import { countsKey, parseCounts } from '../../records/reaction.ts'
+import { type Page, readTexts } from '../../timelines/timeline.ts'
+import type { Params } from '../params.ts'
+import type { Call, Context } from '../route.ts'
 import { markActivities } from './marking.ts'
-import { withOrigin } from './results.ts'
-import { BASE, type Context, isYes } from './route.ts'
+import { activitiesOf, enrichmentOf, pageUrl } from './results.ts'
 
-/** Answers for a feed in the order of a ranking. */
+/** Stream's documentation has one name, and its JavaScript client sends the other. */
+export function variablesIn(params: Params): string | undefined {
+  return params.json('ranking_vars') ?? params.json('rankingVars')
+}
+
+/** A page of a feed in the order of a ranking. */
 export async function readRankedPage(
   context: Context,
-  request: HttpRequest,
+  call: Call,
   feed: FeedId,
   { limit, offset = 0, ...bounds }: Page,
 ): Promise<string> {
-  const { store, ranked, limits } = context
-  const { query, params } = request
-  const [bound] = Object.keys(bounds)
-  if (bound !== undefined) refuse('a ranked feed is not paged by id: use next, or offset')
-  const after = query.get('after')
-  // Stream's documents have one name, its client sends the other.
-  const variables = query.get('ranking_vars') ?? query.get('rankingVars')
+  const { ranked, limits } = context
+  const { params } = call
+  if (Object.keys(bounds).length > 0) refuse('a ranked feed is paged by next or offset, not by id')
+  const after = params.text('after')
+  const variables = variablesIn(params)
   const page = await ranked.read(feed, {
-    ranking: query.get('ranking')!,
+    ranking: params.text('ranking')!,
     limit,
     offset,
     ...(after === undefined ? {} : { after }),
     variables: parseVariables(variables, limits.variables),
   })
-  const texts = await readTexts(
-    store,
-    page.results.map(({ id }) => id),
-  )
-  await markActivities(context, request, feed, page.results)
-  const hasVariables = isYes(query.get('withScoreVars'))
-  const results = page.results.flatMap((entry, at) => {
-    const { origin, score } = entry
+  const ids = page.results.map(({ id }) => id)
+  const texts = await activitiesOf(context, ids, enrichmentOf(call))
+  const inputs = params.flag('withScoreVars') ? await scoreInputs(context, page) : []
+  await markActivities(context, params, feed, page.results)
+  const results = page.results.flatMap(({ origin, score }, at) => {
     const text = texts[at]
-    // One may have been removed since the page was begun.
+    // One may have been removed since the first page.
     if (text === undefined) return []
-    const values = hasVariables ? `,"score_vars":${valuesOf(page, text, entry)}` : ''
-    // What isn't finite is null.
-    const scored = `${text.slice(0, -1)},"score":${JSON.stringify(score)}${values}}`
-    return [withOrigin(scored, origin)]
+    const values = inputs[at] === undefined ? '' : `,"score_vars":${inputs[at]}`
+    // A score that is not finite becomes null.
+    return [withOrigin(`${text.slice(0, -1)},"score":${JSON.stringify(score)}${values}}`, origin)]
   })
-  const asked = { ranking: query.get('ranking'), ranking_vars: variables }
-  const kept = Object.entries({ ...asked, withScoreVars: query.get('withScoreVars') }).flatMap(
-    ([name, value]) => (value === undefined ? [] : [`&${name}=${encodeURIComponent(value)}`]),
-  )
-  const { slug = '', user = '' } = params
+  const kept =
+    params.repeat(['ranking', 'withScoreVars']) +
+    (variables === undefined ? '' : `&ranking_vars=${encodeURIComponent(variables)}`)
+  // The Go client drops `after` and keeps `offset`. With `after`, `offset` is not used.
   const next =
-    page.next === undefined
-      ? ''
-      : `${BASE}feed/${slug}/${user}/?limit=${limit}${kept.join('')}&after=${page.next}`
+    page.next && pageUrl(call, feed, `limit=${limit}&offset=${page.end}${kept}&after=${page.next}`)
   const rankedAt = formatTime(page.rankedAt * 1_000)
-  return `"results":[${results.join(',')}],"next":${JSON.stringify(next)},"ranked_at":"${rankedAt}"`
+  return `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')},"ranked_at":"${rankedAt}"`
 }
 
-/** The values that went into a score, as JSON. */
-function valuesOf({ ranking, asked, marks }: RankedPage, text: string, entry: RankedEntry): string {
-  const activity = JSON.parse(text) as Activity
-  return JSON.stringify(
-    Object.fromEntries(valuesRead(ranking.score, { activity, ...inFeed(entry, marks), asked })),
-  )
+/** The values that went into each score, as JSON. */
+async function scoreInputs(
+  { store }: Context,
+  { ranking, asked, marks, results }: RankedPage,
+): Promise<(string | undefined)[]> {
+  const ids = results.map(({ id }) => id)
+  const [texts, counts] = await Promise.all([readTexts(store, ids), store.get(ids.map(countsKey))])
+  return results.map((entry, at) => {
+    const text = texts[at]
+    if (text === undefined) return undefined
+    const activity = JSON.parse(text) as Activity
+    const scored = { activity, counts: parseCounts(counts[at]), ...inFeed(entry, marks), asked }
+    return JSON.stringify(Object.fromEntries(valuesRead(ranking.score, scored)))
+  })
 }

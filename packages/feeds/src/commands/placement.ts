@@ -1,0 +1,161 @@
+// Adds activities to feeds and removes them. Of two commands about one activity and feed, the later stamp wins.
+
+import { stringifyJson } from '@tsq/daemon/json'
+
+import { actorChanges, stringField } from '../activity/actors.ts'
+import { changed, replaced, textOf } from '../activity/content.ts'
+import { areRemoved, idsIn, removedAt, withId } from '../activity/foreign-ids.ts'
+import { addedAt, addedTo, removedFrom, stampOf } from '../activity/place.ts'
+import { detailsFor } from '../aggregate/details.ts'
+import type { FeedId } from '../feed-id.ts'
+import type { Groups } from '../groups.ts'
+import type { Draft } from '../store/draft.ts'
+import { activityKey, foreignKey, postedPlace, postedTo, sentPlace, within } from '../store/keys.ts'
+import { scan, type StoreReads } from '../store/store.ts'
+import type { CommandOf, Job } from './command.ts'
+
+/** A feed that an activity is added to. */
+interface Place {
+  readonly key: string
+  readonly foreign: string | undefined
+  /** The feed that it is sent from; empty where it is posted. */
+  readonly origin: string
+}
+
+function placesOf(
+  id: string,
+  foreignId: string | undefined,
+  posted: FeedId | undefined,
+  to: readonly FeedId[],
+): Place[] {
+  const place = (key: string, feed: FeedId, origin: string): Place => {
+    const foreign = foreignId === undefined ? undefined : foreignKey(feed, foreignId)
+    return { key, foreign, origin }
+  }
+  const sent = to.map((feed) => place(sentPlace(id, feed), feed, posted ?? ''))
+  return posted === undefined ? sent : [place(postedPlace(id, posted), posted, ''), ...sent]
+}
+
+/** The keys that must be loaded to add an activity to these feeds. */
+export function keysToAdd(
+  id: string,
+  foreignId: string | undefined,
+  posted: FeedId | undefined,
+  to: readonly FeedId[],
+): string[] {
+  const places = placesOf(id, foreignId, posted, to)
+  const keys = places.flatMap(({ key, foreign }) =>
+    foreign === undefined ? [key] : [key, foreign],
+  )
+  return [activityKey(id), ...keys]
+}
+
+/** The keys that must be loaded to remove an activity from a feed. */
+export function keysToRemove(id: string, feed: FeedId): string[] {
+  return [activityKey(id), postedPlace(id, feed), sentPlace(id, feed)]
+}
+
+/** Puts the activity where no later command removed it, and returns those places. */
+function putInto(draft: Draft, places: readonly Place[], id: string, at: string): Place[] {
+  return places.filter(({ key, foreign, origin }) => {
+    if (foreign !== undefined) {
+      draft.set(foreign, withId(draft.get(foreign), id))
+      if (areRemoved(draft.get(foreign), at)) return false
+    }
+    draft.set(key, addedTo(draft.get(key), at, origin))
+    return draft.get(key)!.startsWith(`+${at}`)
+  })
+}
+
+/** Replaces an activity's stored content, and updates the index of actors. */
+export function setContent(draft: Draft, id: string, content: string): void {
+  const key = activityKey(id)
+  draft.setAll(actorChanges(id, textOf(draft.get(key)), textOf(content)))
+  draft.set(key, content)
+}
+
+export function add(
+  draft: Draft,
+  { activity, feed, to, at }: Omit<CommandOf<'add'>, 'v' | 'op'>,
+  groups: Groups,
+): Job[] {
+  const { id, foreign_id: foreignId } = activity
+  const places = putInto(draft, placesOf(id, foreignId, feed, to), id, at)
+  const old = draft.get(activityKey(id))
+  if (places.length > 0) setContent(draft, id, replaced(old, activity, at))
+  const sent: Job = { v: 1, op: 'sent', id, at }
+  if (feed === undefined) return [sent]
+  if (places.some((place) => place.key === postedPlace(id, feed))) {
+    const details = detailsFor(groups, stringifyJson(activity), at)
+    draft.set(postedTo(feed) + id, at + details(feed))
+  }
+  const job: Job = { v: 1, op: 'readers', feed, id, at }
+  // A command that sends it may have come first.
+  return to.length === 0 && old === undefined ? [job] : [job, sent]
+}
+
+export async function remove(draft: Draft, command: CommandOf<'remove'>): Promise<Job[]> {
+  const { feed, at } = command
+  if ('id' in command) return removeOne(draft, feed, command.id, at)
+  const foreign = foreignKey(feed, command.foreignId)
+  draft.set(foreign, removedAt(draft.get(foreign), at))
+  const ids = idsIn(draft.get(foreign))
+  await draft.load(ids.flatMap((id) => keysToRemove(id, feed)))
+  return ids.flatMap((id) => removeOne(draft, feed, id, at))
+}
+
+export function removeOne(draft: Draft, feed: FeedId, id: string, at: string): Job[] {
+  const job = takeOut(draft, feed, id, at, [sentPlace(id, feed), postedPlace(id, feed)])
+  return [job, { v: 1, op: 'sent', id, ...removalOf(draft, id, at) }]
+}
+
+/** Marks the places as removed, and returns the job for the feed's followers. */
+function takeOut(draft: Draft, feed: FeedId, id: string, at: string, keys: readonly string[]): Job {
+  // The second condition holds when the command is redelivered.
+  const wasThere = keys.some((key) => {
+    const place = draft.get(key)
+    return addedAt(place) !== undefined || stampOf(place ?? '') === at
+  })
+  for (const key of keys) draft.set(key, removedFrom(draft.get(key), at))
+  // If a later command has sent it here, the `sent` job restores the entry.
+  if (addedAt(draft.get(postedPlace(id, feed))) === undefined) {
+    draft.set(postedTo(feed) + id, undefined)
+  }
+  return { v: 1, op: 'readers', feed, id, ...(wasThere && removalOf(draft, id, at)) }
+}
+
+/** What an update event says about a removal. */
+function removalOf(draft: Draft, id: string, at: string): { at: string; foreignId?: string } {
+  const foreignId = stringField(textOf(draft.get(activityKey(id))), 'foreign_id')
+  return foreignId === undefined ? { at } : { at, foreignId }
+}
+
+export function send(draft: Draft, command: CommandOf<'send'>): Job[] {
+  const { feed, id, foreignId, to, notTo, at } = command
+  putInto(draft, placesOf(id, foreignId, feed, to).slice(1), id, at)
+  const jobs = notTo.map((one) => takeOut(draft, one, id, at, [sentPlace(id, one)]))
+  const key = activityKey(id)
+  draft.set(key, changed(draft.get(key), {}, [], at))
+  return [...jobs, { v: 1, op: 'sent', id, at }]
+}
+
+/** Removes an activity from every feed that has it, and deletes its content at once. */
+export async function erase(
+  store: StoreReads,
+  draft: Draft,
+  { id, at }: CommandOf<'erase'>,
+): Promise<Job[]> {
+  const prefix = `place ${id} `
+  const keys = draft.changedKeys(prefix)
+  for await (const entries of scan(store, within(prefix, 0))) {
+    for (const [key] of entries) keys.push(key)
+  }
+  const feeds = [...new Set(keys.map((key) => key.slice(key.lastIndexOf(' ') + 1) as FeedId))]
+  await draft.load(feeds.flatMap((feed) => keysToRemove(id, feed)))
+  const jobs = feeds.map((feed) =>
+    takeOut(draft, feed, id, at, [sentPlace(id, feed), postedPlace(id, feed)]),
+  )
+  // Content begins with its stamp. It is newer if the activity was added again before this command was redelivered.
+  if ((draft.get(activityKey(id)) ?? '') < at) setContent(draft, id, `${at}\n`)
+  return [...jobs, { v: 1, op: 'sent', id }]
+}

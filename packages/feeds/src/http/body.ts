@@ -1,0 +1,55 @@
+import { isUtf8 } from 'node:buffer'
+
+import type { HttpRequest } from '@tsq/daemon'
+import { parseJson } from '@tsq/daemon/json'
+
+import { checkDepth, describe, isObject } from '../activity/activity.ts'
+import { refuse } from '../feed-error.ts'
+import { refuseName } from './params.ts'
+
+/** Deeper JSON would overflow the stack of the functions that write it. */
+export const MAX_BODY_DEPTH = 500
+
+/** @throws {FeedError} `InputException` */
+export function bodyOf({ body }: HttpRequest): unknown {
+  if (!isUtf8(body)) refuse('the body is not valid UTF-8')
+  let value: unknown
+  try {
+    value = parseJson(body.toString())
+  } catch {
+    refuse('the body is not valid JSON')
+  }
+  checkDepth('the body', value, MAX_BODY_DEPTH)
+  return value
+}
+
+/**
+ * An object with only these fields. A field that is null counts as absent, as Python and Go send it.
+ *
+ * @throws {FeedError} `InputException`
+ */
+export function fieldsOf(
+  given: unknown,
+  known: readonly string[],
+  what = 'the body',
+): Record<string, unknown> {
+  if (!isObject(given)) refuse(`${what} must be an object, not ${describe(given)}`)
+  const entries = Object.entries(given).filter(([, value]) => value !== null)
+  for (const [name] of entries) if (!known.includes(name)) refuseName('field', name, known)
+  return Object.fromEntries(entries)
+}
+
+/** @throws {FeedError} `InputException` */
+export function listOf(given: unknown, name: string, limit: number): unknown[] {
+  if (!Array.isArray(given)) refuse(`${name} must be a list, not ${describe(given)}`)
+  if (given.length > limit) refuse(`too many ${name}: ${given.length}, the limit is ${limit}`)
+  return given
+}
+
+/** @throws {FeedError} `InputException` */
+export function flagOf(fields: Record<string, unknown>, name: string): boolean {
+  const { [name]: value = false } = fields
+  return typeof value === 'boolean'
+    ? value
+    : refuse(`${name} must be true or false, not ${describe(value)}`)
+}

@@ -1,0 +1,75 @@
+import { stringifyJson } from '@tsq/daemon/json'
+
+import { type Activity, isObject, parseActivity } from '../../activity/activity.ts'
+import { timeOfId } from '../../activity/ids.ts'
+import { addedAt } from '../../activity/place.ts'
+import { shaped, withOrigin } from '../../activity/shape.ts'
+import type { Wish } from '../../commands/command.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { postedPlace, sentPlace } from '../../store/keys.ts'
+import { readTexts } from '../../timelines/timeline.ts'
+import { checkActor, checkOwner, checkTargets } from '../access.ts'
+import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { type Call, type Context, feedIn, withoutBraces } from '../route.ts'
+
+/** An activity without a time gets a microsecond of its own, so the last of a batch is the newest. */
+export function parseNow({ limits, stamps }: Context, given: unknown): Activity {
+  return parseActivity(given, limits, timeOfId(stamps.next()) / 1_000)
+}
+
+/** Adds one activity or a batch. An activity that the feed has already is replaced. */
+export async function addActivities(context: Context, { request, user }: Call): Promise<string> {
+  const { store, queue, groups, limits } = context
+  const feed = feedIn(request)
+  const body = bodyOf(request)
+  // With a verb, `activities` is a custom field.
+  const isBatch = isObject(body) && 'activities' in body && !('verb' in body)
+  const given = isBatch
+    ? listOf(fieldsOf(body, ['activities'])['activities'], 'activities', limits.activitiesPerAdd)
+    : [body]
+  const activities = given.map((one) => parseNow(context, one))
+  for (const { actor, to = [] } of activities) {
+    checkActor(user, actor)
+    checkTargets(groups, user, to)
+  }
+  // Of the same activity twice in a batch, the last counts.
+  const distinct = [...new Map(activities.map((one) => [one.id, one])).values()]
+  const ids = distinct.map(({ id }) => id)
+  const [places, texts] = await Promise.all([
+    store.get(ids.map((id) => postedPlace(id, feed))),
+    readTexts(store, ids),
+  ])
+  const wishes = await Promise.all(
+    distinct.map(async (activity, at): Promise<Wish[]> => {
+      const old = texts[at]
+      const isHere = old !== undefined && addedAt(places[at]) !== undefined
+      if (isHere && old === stringifyJson(activity)) return []
+      if (old !== undefined) await checkOwner(store, user, activity.id)
+      const to = (activity.to ?? []).filter((one) => one !== feed)
+      if (!isHere) return [{ op: 'add', feed, activity, to }]
+      const oldTo = (JSON.parse(old) as Activity).to ?? []
+      const dropped = oldTo.filter((one) => !to.includes(one))
+      return [
+        ...(await retarget(context, feed, activity, to, dropped)),
+        { op: 'replace', activity },
+      ]
+    }),
+  )
+  await queue.give(wishes.flat())
+  const results = activities.map((activity) => withOrigin(shaped(stringifyJson(activity))))
+  return isBatch ? `"activities":[${results.join(',')}]` : withoutBraces(results[0]!)
+}
+
+/** Targets that have the activity are left alone, so they are not notified again. */
+async function retarget(
+  { store }: Context,
+  feed: FeedId,
+  { id, foreign_id: foreignId }: Activity,
+  targets: readonly FeedId[],
+  notTo: readonly FeedId[],
+): Promise<Wish[]> {
+  const places = await store.get(targets.map((one) => sentPlace(id, one)))
+  const to = targets.filter((_, at) => addedAt(places[at]) === undefined)
+  if (to.length + notTo.length === 0) return []
+  return [{ op: 'send', feed, id, ...(foreignId !== undefined && { foreignId }), to, notTo }]
+}

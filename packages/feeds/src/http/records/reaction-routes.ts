@@ -1,0 +1,190 @@
+import { randomUUID } from 'node:crypto'
+
+import type { Route } from '@tsq/daemon'
+
+import {
+  checkSize,
+  describe,
+  optionalText,
+  OWN_FIELDS,
+  parseTargets,
+} from '../../activity/activity.ts'
+import { REFERENCES_ONLY } from '../../enrich/enrichment.ts'
+import { notFound, refuse } from '../../feed-error.ts'
+import {
+  KIND,
+  MAX_DEPTH,
+  MAX_KINDS,
+  MAX_TARGETS,
+  type Reaction,
+  readCounts,
+  subjectOf,
+} from '../../records/reaction.ts'
+import { isLive, type LiveRecord, readRecord } from '../../records/record.ts'
+import { checkTargets } from '../access.ts'
+import { bodyOf, fieldsOf } from '../body.ts'
+import { requireId } from '../feeds/feed-routes.ts'
+import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
+import {
+  checkOwnedBy,
+  createOne,
+  removeOne,
+  requireData,
+  requireName,
+  requireRecord,
+  update,
+} from './writing.ts'
+
+const CONTENT_FIELDS = ['data', 'target_feeds', 'target_feeds_extra_data']
+
+/** Adds, reads, changes and deletes single reactions. */
+export function reactionRoutes(context: Context): Route[] {
+  const path = 'reaction/:id/'
+  const endpoints: Omit<Endpoint, 'resource'>[] = [
+    { method: 'POST', path: 'reaction/', answer: (call) => add(context, call) },
+    { method: 'GET', path, answer: (call) => read(context, call) },
+    { method: 'PUT', path, answer: (call) => replace(context, call) },
+    {
+      method: 'DELETE',
+      path,
+      parameters: ['soft', 'user_id'],
+      answer: (call) => drop(context, call),
+    },
+    {
+      method: 'PUT',
+      path: `${path}restore/`,
+      parameters: ['user_id'],
+      answer: (call) => restore(context, call),
+    },
+  ]
+  return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'reactions' }))
+}
+
+/** @throws {FeedError} `InputException` */
+export function requireKind(given: unknown): string {
+  if (typeof given === 'string' && KIND.test(given)) return given
+  return refuse(`invalid kind ${describe(given)}: expected 1 to 64 characters without commas`)
+}
+
+async function respond(
+  { enricher }: Context,
+  id: string,
+  record: LiveRecord<Reaction>,
+): Promise<string> {
+  return withoutBraces(await enricher.reaction(id, record, REFERENCES_ONLY))
+}
+
+function contentOf(
+  { limits, groups }: Context,
+  user: string | undefined,
+  body: Record<string, unknown>,
+): Pick<Reaction, 'data' | 'targets' | 'extra'> {
+  const targets = parseTargets(body['target_feeds'], MAX_TARGETS, 'target_feeds')
+  checkTargets(groups, user, targets)
+  const extra = requireData(body['target_feeds_extra_data'], limits, 'target_feeds_extra_data')
+  checkSize(extra, limits)
+  const reserved = Object.keys(extra).find((name) => OWN_FIELDS.has(name) || name === 'reaction')
+  if (reserved !== undefined) refuse(`target_feeds_extra_data cannot set ${reserved}`)
+  return { data: requireData(body['data'], limits), targets, extra }
+}
+
+async function add(context: Context, { request, user }: Call): Promise<string> {
+  const body = fieldsOf(bodyOf(request), [
+    'id',
+    'kind',
+    'activity_id',
+    'parent',
+    'user_id',
+    ...CONTENT_FIELDS,
+  ])
+  const id = requireName(optionalText(body, 'id') ?? randomUUID(), 'reaction id')
+  const userId = requireName(optionalText(body, 'user_id') ?? user, 'user_id')
+  checkOwnedBy(user, userId, `the reactions of ${userId}`)
+  const reaction: Reaction = {
+    kind: requireKind(body['kind']),
+    userId,
+    ...(await positionOf(context, body)),
+    ...contentOf(context, user, body),
+  }
+  const counts = await readCounts(context.store, subjectOf(reaction))
+  if (!counts.has(reaction.kind) && counts.size >= MAX_KINDS) {
+    refuse(`too many kinds of reactions to one activity or reaction, the limit is ${MAX_KINDS}`)
+  }
+  return respond(context, id, await createOne(context, 'reaction', id, reaction))
+}
+
+async function positionOf(
+  { store }: Context,
+  body: Record<string, unknown>,
+): Promise<Pick<Reaction, 'activityId' | 'parent' | 'depth'>> {
+  const [parent, given] = [optionalText(body, 'parent'), optionalText(body, 'activity_id')]
+  if (parent === undefined) {
+    return {
+      activityId: requireId(given ?? refuse('activity_id or parent is required'), 'activity_id'),
+      parent: '',
+      depth: 1,
+    }
+  }
+  const record = await readRecord(store, 'reaction', parent)
+  if (!isLive(record) || record.value.isSoftDeleted === true) {
+    refuse(`the parent reaction ${describe(parent)} does not exist`)
+  }
+  const { activityId, depth } = record.value
+  if (depth >= MAX_DEPTH) refuse(`reactions cannot be nested deeper than ${MAX_DEPTH} levels`)
+  if ((given?.toLowerCase() ?? activityId) !== activityId)
+    refuse('activity_id differs from that of the parent')
+  return { activityId, parent, depth: depth + 1 }
+}
+
+function idIn({ request }: Call): string {
+  return requireName(request.params['id'], 'reaction id')
+}
+
+/** Only servers see a soft-deleted reaction. */
+async function read(context: Context, call: Call): Promise<string> {
+  const id = idIn(call)
+  const record = await requireRecord(context, 'reaction', id)
+  if (record.value.isSoftDeleted === true && call.user !== undefined)
+    notFound(`reaction ${describe(id)}`)
+  return respond(context, id, record)
+}
+
+/** The reaction, if the caller may change it. A server can name the user that it acts for. */
+async function ownReaction(
+  context: Context,
+  call: Call,
+): Promise<[id: string, record: LiveRecord<Reaction>]> {
+  const id = idIn(call)
+  const record = await requireRecord(context, 'reaction', id)
+  checkOwnedBy(call.user ?? call.params.text('user_id'), record.value.userId, `reaction ${id}`)
+  return [id, record]
+}
+
+async function replace(context: Context, call: Call): Promise<string> {
+  const [id, old] = await ownReaction(context, call)
+  if (old.value.isSoftDeleted === true) notFound(`reaction ${describe(id)}`)
+  const content = contentOf(context, call.user, fieldsOf(bodyOf(call.request), CONTENT_FIELDS))
+  return respond(
+    context,
+    id,
+    await update(context, 'reaction', id, old, { ...old.value, ...content }),
+  )
+}
+
+async function drop(context: Context, call: Call): Promise<string> {
+  const [id, old] = await ownReaction(context, call)
+  if (!call.params.flag('soft')) await removeOne(context, 'reaction', id, old)
+  else if (old.value.isSoftDeleted === true) notFound(`reaction ${describe(id)}`)
+  else await update(context, 'reaction', id, old, { ...old.value, isSoftDeleted: true })
+  return ''
+}
+
+async function restore(context: Context, call: Call): Promise<string> {
+  const [id, old] = await ownReaction(context, call)
+  if (old.value.isSoftDeleted !== true) notFound(`soft-deleted reaction ${describe(id)}`)
+  return respond(
+    context,
+    id,
+    await update(context, 'reaction', id, old, { ...old.value, isSoftDeleted: false }),
+  )
+}

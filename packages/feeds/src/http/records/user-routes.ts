@@ -1,0 +1,129 @@
+import type { Route } from '@tsq/daemon'
+import { stringifyJson } from '@tsq/daemon/json'
+
+import { refuse } from '../../feed-error.ts'
+import { parseFeedId } from '../../feed-id.ts'
+import { countFollowers, countFollowing } from '../../follows/follow.ts'
+import { isLive, readRecords, type Values } from '../../records/record.ts'
+import { userView } from '../../records/views.ts'
+import { bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
+import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
+import {
+  checkOwnedBy,
+  conflict,
+  create,
+  MAX_BATCH,
+  remove,
+  removeOne,
+  requireData,
+  requireName,
+  requireRecord,
+  update,
+} from './writing.ts'
+
+export function userRoutes(context: Context): Route[] {
+  const one = { path: 'user/:id/' }
+  const many = { path: 'users/', isServerOnly: true }
+  const endpoints: Omit<Endpoint, 'resource'>[] = [
+    {
+      method: 'POST',
+      path: 'user/',
+      parameters: ['get_or_create'],
+      answer: (call) => add(context, call),
+    },
+    {
+      ...one,
+      method: 'GET',
+      parameters: ['with_follow_counts'],
+      answer: (call) => read(context, call),
+    },
+    { ...one, method: 'PUT', answer: (call) => replace(context, call) },
+    { ...one, method: 'DELETE', answer: (call) => drop(context, call) },
+    { ...many, method: 'POST', answer: (call) => addMany(context, call) },
+    { ...many, method: 'GET', parameters: ['ids'], answer: (call) => readMany(context, call) },
+    { ...many, method: 'DELETE', parameters: ['ids'], answer: (call) => dropMany(context, call) },
+  ]
+  return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'users' }))
+}
+
+function parseUser({ limits }: Context, given: unknown): [id: string, value: Values['user']] {
+  const { id, data } = fieldsOf(given, ['id', 'data'], 'a user')
+  return [requireName(id, 'user id'), { data: requireData(data, limits) }]
+}
+
+function idIn({ request }: Call): string {
+  return requireName(request.params['id'], 'user id')
+}
+
+function idsIn({ params }: Call): string[] {
+  const ids = listOf(params.list('ids'), 'ids', MAX_BATCH).map((id) => requireName(id, 'user id'))
+  return ids.length === 0 ? refuse('ids is required') : [...new Set(ids)]
+}
+
+async function add(context: Context, { request, params, user }: Call): Promise<string> {
+  const [id, value] = parseUser(context, bodyOf(request))
+  checkOwnedBy(user, id, `user ${id}`)
+  const mayExist = params.flag('get_or_create')
+  const [written] = await create(context, 'user', new Map([[id, value]]))
+  if (!written!.isWritten && !mayExist) conflict('user', id)
+  return withoutBraces(stringifyJson(userView(id, written!.record)))
+}
+
+async function read(context: Context, call: Call): Promise<string> {
+  const id = idIn(call)
+  const view = userView(id, await requireRecord(context, 'user', id))
+  const counts = call.params.flag('with_follow_counts') && (await followCounts(context, id))
+  return withoutBraces(stringifyJson({ ...view, ...counts }))
+}
+
+/** Only follows from `timeline` to `user` feeds count. */
+async function followCounts({ store }: Context, id: string): Promise<object> {
+  const [posts, timeline] = [parseFeedId(`user:${id}`), parseFeedId(`timeline:${id}`)]
+  return {
+    followers_count: posts === undefined ? 0 : await countFollowers(store, posts, ['timeline']),
+    following_count: timeline === undefined ? 0 : await countFollowing(store, timeline, ['user']),
+  }
+}
+
+async function replace(context: Context, call: Call): Promise<string> {
+  const id = idIn(call)
+  checkOwnedBy(call.user, id, `user ${id}`)
+  const body = fieldsOf(bodyOf(call.request), ['id', 'data'])
+  const [givenId, value] = parseUser(context, { id, ...body })
+  if (givenId !== id) refuse('the id of a user cannot be changed')
+  const record = await update(context, 'user', id, await requireRecord(context, 'user', id), value)
+  return withoutBraces(stringifyJson(userView(id, record)))
+}
+
+async function drop(context: Context, call: Call): Promise<string> {
+  const id = idIn(call)
+  checkOwnedBy(call.user, id, `user ${id}`)
+  await removeOne(context, 'user', id, await requireRecord(context, 'user', id))
+  return ''
+}
+
+async function addMany(context: Context, { request }: Call): Promise<string> {
+  const body = fieldsOf(bodyOf(request), ['users', 'override'])
+  const users = new Map(
+    listOf(body['users'], 'users', MAX_BATCH).map((one) => parseUser(context, one)),
+  )
+  const written = await create(context, 'user', users, flagOf(body, 'override'))
+  const views = [...users.keys()].flatMap((id, at) => {
+    const { record, isWritten } = written[at]!
+    return isWritten ? [userView(id, record)] : []
+  })
+  return `"created_users":${stringifyJson(views)}`
+}
+
+async function readMany({ store }: Context, call: Call): Promise<string> {
+  const ids = idsIn(call)
+  const records = await readRecords(store, 'user', ids)
+  const views = records.flatMap((record, at) =>
+    isLive(record) ? [userView(ids[at]!, record)] : [],
+  )
+  return `"users":${stringifyJson(views)}`
+}
+
+async function dropMany(context: Context, call: Call): Promise<string> {
+  return `"deleted_user_ids":${JSON.stringify(await remove(context, 'user', idsIn(call)))}`
+}

@@ -1,0 +1,200 @@
+import { Consumer, type Message, ServerError } from '@tsq/client'
+import type { Logger } from '@tsq/daemon'
+
+import { type Stamps, timeOfId } from '../activity/ids.ts'
+import type { Term } from '../cluster/coordinator.ts'
+import { type Job, PRIORITIES, type Priority, priorityOf } from '../commands/command.ts'
+import type { FeedId } from '../feed-id.ts'
+import type { Figures } from '../figures.ts'
+import type { Groups } from '../groups.ts'
+import type { FeedsOptions } from '../options.ts'
+import { Cleaner } from '../timelines/cleaner.ts'
+import { FanOut } from '../timelines/fan-out.ts'
+import { OldestRemover } from '../timelines/oldest.ts'
+import type { FeedChange, Update } from '../timelines/updates.ts'
+import { parseCommand, parseJob } from './messages.ts'
+import type { Outage } from './outage.ts'
+import { commandTopic, type Queue } from './queue.ts'
+import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
+import { type Next, Worker } from './worker.ts'
+
+export interface WriterParts {
+  /** `host:port` of each nsqd. */
+  readonly nsqd: readonly string[]
+  readonly options: FeedsOptions
+  readonly groups: Groups
+  readonly queue: Queue
+  readonly stamps: Stamps
+  readonly outage: Outage
+  readonly figures: Figures
+  /** Whether a feed may have realtime subscribers; undefined if realtime is off. */
+  readonly isSubscribed: ((feed: FeedId) => boolean) | undefined
+  /** Whether other processes can take over. */
+  readonly isShared: boolean
+  readonly logger: Logger
+}
+
+/** How long a message waits when the store cannot write. */
+const STORE_PAUSE_MS = 1_000
+/** The longest backoff when messages fail one after another. */
+const LONGEST_PAUSE_MS = 5_000
+/** A command this old comes from the topic's history. More like it may follow for `LATE_FOR_MS`. */
+const LATE_MS = 86_400_000
+const LATE_FOR_MS = 3_600_000
+const UPDATES_PER_PUBLISH = 1_000
+const COMMANDS_IN_FLIGHT = 2_000
+const JOBS_IN_FLIGHT = 200
+/** Between two cleaning steps, and between two passes over the store. */
+const CLEANING_PAUSE_MS = 1_000
+const PAUSE_AFTER_ALL_MS = 3_600_000
+
+/** Consumes commands and jobs for one term, and cleans the store. A message is finished once the store has its effect. */
+export class Writer {
+  readonly #parts: WriterParts
+  readonly #term: Term
+  readonly #worker: Worker
+  readonly #consumers: Consumer[] = []
+  /** When a command from the topic's history was last applied. */
+  #lastLateMs = -Infinity
+  #cleaning: NodeJS.Timeout | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(term: Term, parts: WriterParts) {
+    const { options, groups, figures, isSubscribed } = parts
+    this.#parts = parts
+    this.#term = term
+    const fanOut = new FanOut(term.store, options, groups)
+    if (groups.updates.length > 0 || isSubscribed !== undefined) {
+      fanOut.watch((feed) => groups.of(feed).updates !== undefined || isSubscribed?.(feed) === true)
+    }
+    this.#worker = new Worker(term.store, fanOut, (next) => this.#publish(next), figures)
+    this.#consumeCommands()
+    for (const priority of PRIORITIES) this.#consumeJobs(priority)
+    const cleaner = new Cleaner(term.store, options)
+    this.#clean(cleaner, new OldestRemover(term.store, options.postedEntries), CLEANING_PAUSE_MS)
+  }
+
+  /** Completes or requeues the messages in flight. The others stay in nsqd. */
+  close(): Promise<void> {
+    clearTimeout(this.#cleaning)
+    return (this.#closing ??= Promise.all(this.#consumers.map((one) => one.close())).then(() => {}))
+  }
+
+  #consumeCommands(): void {
+    const { options, stamps } = this.#parts
+    this.#consume(commandTopic(options.topicPrefix), 'apply', COMMANDS_IN_FLIGHT, (body) => {
+      const command = parseCommand(body)
+      stamps.observe(command.at)
+      return async () => {
+        await this.#worker.command(command)
+        const givenMs = timeOfId(command.at) / 1_000
+        if (givenMs < Date.now() - LATE_MS) this.#lastLateMs = performance.now()
+      }
+    })
+  }
+
+  #consumeJobs(priority: Priority): void {
+    const figures = this.#parts.figures.fanOut[priority]
+    this.#consume(this.#jobTopic(priority), 'write', JOBS_IN_FLIGHT, (body, publishedAt) => {
+      const job = parseJob(body)
+      return async () => {
+        await this.#worker.job(job)
+        figures.lagMs = Math.max(0, Date.now() - publishedAt.getTime())
+      }
+    })
+  }
+
+  #jobTopic(priority: Priority): string {
+    return `${this.#parts.options.topicPrefix}.fanout.${priority}`
+  }
+
+  async #publish({ applied, jobs, updates }: Next): Promise<void> {
+    const { queue, isSubscribed } = this.#parts
+    await Promise.all([
+      ...PRIORITIES.map(async (priority) => {
+        const some = jobs.filter((job) => priorityOf(job) === priority)
+        if (some.length > 0) await queue.publish(this.#jobTopic(priority), some)
+      }),
+      this.#publishUpdates(updates),
+    ])
+    const changes =
+      isSubscribed === undefined ? [] : updates.filter(({ feed }) => isSubscribed(feed))
+    if (applied.length + changes.length > 0) await this.#term.announce({ applied, changes })
+  }
+
+  /** A topic that refuses updates does not block fan-out. */
+  async #publishUpdates(changes: readonly FeedChange[]): Promise<void> {
+    const { groups, queue, logger } = this.#parts
+    for (const topic of new Set(groups.updates)) {
+      const updates = changes
+        .filter(({ feed }) => groups.of(feed).updates === topic)
+        .map((one): Update => ({ feed: one.feed, new: one.new, deleted: one.deleted }))
+      try {
+        for (let at = 0; at < updates.length; at += UPDATES_PER_PUBLISH) {
+          await queue.publish(topic, updates.slice(at, at + UPDATES_PER_PUBLISH))
+        }
+      } catch (error) {
+        if (!(error instanceof ServerError)) throw error
+        logger.warn(`FEEDS: failed to publish updates to ${topic} - ${error.serverText}`)
+      }
+    }
+  }
+
+  #consume(
+    topic: string,
+    channel: string,
+    maxInFlight: number,
+    read: (body: string, publishedAt: Date) => () => Promise<void>,
+  ): void {
+    const { nsqd, isShared, logger } = this.#parts
+    const consumer = new Consumer({
+      ...(isShared ? FAILING_OVER : RECONNECTING),
+      topic,
+      channel,
+      nsqd,
+      maxInFlight,
+      maxBackoffMs: LONGEST_PAUSE_MS,
+      logger,
+    })
+    consumer.run(async (message) => {
+      // An invalid message throws here, which counts as an attempt.
+      const run = read(message.text(), message.publishedAt)
+      await this.#orLater(message, run)
+    })
+    this.#consumers.push(consumer)
+  }
+
+  /** A failure of the store or nsqd is not the message's fault, so it does not count as an attempt. */
+  async #orLater(message: Message, run: () => Promise<void>): Promise<void> {
+    try {
+      await run()
+    } catch (error) {
+      // After the term has ended, the next writer gets the message.
+      if (this.#closing === undefined) this.#parts.outage.failed(error)
+      this.#parts.figures.postponed++
+      message.requeue(STORE_PAUSE_MS, { counts: false, backoff: true })
+    }
+  }
+
+  #clean(cleaner: Cleaner, remover: OldestRemover, pauseMs: number): void {
+    this.#cleaning = setTimeout(() => {
+      let isEnd = true
+      const step = async (): Promise<readonly Job[]> => {
+        // Tombstones are needed while older commands may still arrive.
+        if (performance.now() - this.#lastLateMs < LATE_FOR_MS) return []
+        isEnd = await cleaner.step()
+        return remover.step()
+      }
+      this.#worker
+        .alone(step)
+        .catch((error: unknown) => {
+          if (this.#closing !== undefined) return
+          this.#parts.logger.error('FEEDS: cleaning failed', { err: error })
+        })
+        .finally(() => {
+          if (this.#closing !== undefined) return
+          this.#clean(cleaner, remover, isEnd ? PAUSE_AFTER_ALL_MS : CLEANING_PAUSE_MS)
+        })
+    }, pauseMs).unref()
+  }
+}

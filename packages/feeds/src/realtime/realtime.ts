@@ -1,0 +1,185 @@
+import { createServer, type IncomingMessage, type Server } from 'node:http'
+import type { Socket } from 'node:net'
+
+import { formatListenAddress, listen } from '@tsq/daemon'
+
+import type { FeedId } from '../feed-id.ts'
+import type { Cors } from '../http/cors.ts'
+import type { Context } from '../http/route.ts'
+import type { FeedChange } from '../timelines/updates.ts'
+import { type Adapter, loadFaye } from './faye.ts'
+import { News } from './news.ts'
+import { Sessions } from './sessions.ts'
+import { Subscriptions } from './subscriptions.ts'
+
+export interface RealtimeOptions {
+  readonly address: string
+  readonly maxClients: number
+  readonly cors: Cors
+}
+
+const PATH = /^\/faye\/?(?:\?|$)/
+/** How long a poll is held. A session ends after twice this time without one. */
+const POLL_SECONDS = 25
+const MAX_REQUEST_BYTES = 64 * 1_024
+/** A connection with more unsent output, or without any traffic for this long, is closed. */
+const MAX_UNSENT_BYTES = 1_024 * 1_024
+const IDLE_MS = 3 * POLL_SECONDS * 1_000
+const SWEEP_MS = 1_000
+/** A client has a WebSocket or a poll, and short requests beside it. */
+const CONNECTIONS_PER_CLIENT = 3
+/** Changes of subscribed feeds that wait to be sent, and those that are rendered together. */
+const MAX_PENDING = 50_000
+const RENDERED_TOGETHER = 100
+
+/** Sends the changes of feeds to their subscribers, over Bayeux as Faye speaks it. */
+export class Realtime {
+  readonly #context: Context
+  readonly #adapter: Adapter
+  readonly #server: Server
+  readonly #sockets = new Set<Socket>()
+  readonly #subscriptions: Subscriptions
+  readonly #sessions: Sessions
+  readonly #news: News
+  readonly #pending: FeedChange[] = []
+  #sweeping: NodeJS.Timeout | undefined
+  #isSending = false
+  #address = ''
+
+  /** @throws {ListenError} */
+  static async start(context: Context, options: RealtimeOptions): Promise<Realtime> {
+    const realtime = new Realtime(context, options)
+    realtime.#address = formatListenAddress(await listen(realtime.#server, options.address))
+    realtime.#sweeping = setInterval(() => realtime.#dropSlowClients(), SWEEP_MS).unref()
+    return realtime
+  }
+
+  private constructor(context: Context, { maxClients, cors }: RealtimeOptions) {
+    this.#context = context
+    this.#adapter = new (loadFaye().NodeAdapter)({
+      mount: '/faye',
+      timeout: POLL_SECONDS,
+      ping: POLL_SECONDS,
+      maxLength: MAX_REQUEST_BYTES,
+    })
+    this.#subscriptions = new Subscriptions(context.groups)
+    this.#sessions = new Sessions(this.#adapter, this.#subscriptions, context.secrets, maxClients)
+    this.#news = new News(context)
+    this.#server = createServer(
+      { headersTimeout: 10_000, requestTimeout: 30_000 },
+      (request, response) => {
+        const isPoll = request.method === 'POST' || request.method === 'OPTIONS'
+        const isStream = request.headers.accept?.includes('text/event-stream') === true
+        const status = refusalOf(request, cors) ?? (isPoll && !isStream ? undefined : 405)
+        if (status === undefined) this.#adapter.handle(request, response)
+        else response.writeHead(status, { 'Content-Type': 'text/plain' }).end(REASONS[status])
+      },
+    )
+    this.#server.maxConnections = maxClients * CONNECTIONS_PER_CLIENT
+    this.#server.setTimeout(IDLE_MS)
+    this.#server.on('connection', (socket) => {
+      this.#sockets.add(socket)
+      socket.once('close', () => this.#sockets.delete(socket))
+    })
+    this.#server.on('upgrade', (request, socket, head) => {
+      socket.on('error', () => socket.destroy())
+      const status = refusalOf(request, cors)
+      if (status === undefined) this.#upgrade(request, socket as Socket, head)
+      else
+        socket.end(
+          `HTTP/1.1 ${status} Refused\r\nConnection: close\r\n\r\n${REASONS[status]}`,
+          () => socket.destroy(),
+        )
+    })
+  }
+
+  get address(): string {
+    return this.#address
+  }
+
+  get clients(): number {
+    return this.#sessions.size
+  }
+
+  hasSubscribers(feed: FeedId): boolean {
+    return this.#subscriptions.has(feed)
+  }
+
+  /** Sends in the background, in order. */
+  deliver(changes: readonly FeedChange[]): void {
+    for (const change of changes) {
+      if (!this.#subscriptions.has(change.feed)) continue
+      if (this.#pending.length < MAX_PENDING) this.#pending.push(change)
+      else this.#context.figures.realtimeDropped++
+    }
+    if (!this.#isSending) void this.#sendPending()
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#sweeping)
+    this.#pending.length = 0
+    this.#adapter.close()
+    const closed = new Promise((resolve) => this.#server.close(resolve))
+    for (const socket of this.#sockets) socket.destroy()
+    await closed
+  }
+
+  #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
+    try {
+      this.#adapter.handleUpgrade(request, socket, head)
+      // The kernel closes the connection if the peer has vanished and Faye's pings go unacknowledged.
+      socket.setKeepAlive(true, IDLE_MS)
+    } catch {
+      // Faye throws for a malformed handshake.
+      socket.destroy()
+    }
+  }
+
+  async #sendPending(): Promise<void> {
+    this.#isSending = true
+    const { figures, logger } = this.#context
+    while (this.#pending.length > 0) {
+      const changes = this.#pending.splice(0, RENDERED_TOGETHER)
+      try {
+        const messages = await Promise.all(changes.map((change) => this.#news.messageFor(change)))
+        for (const [at, { feed }] of changes.entries()) {
+          for (const subscription of messages[at] === undefined
+            ? []
+            : this.#subscriptions.of(feed)) {
+            this.#sessions.send(subscription, { ...messages[at], app_id: subscription.appId })
+            figures.realtimeSent++
+          }
+        }
+      } catch (error) {
+        figures.realtimeDropped += changes.length
+        logger.error(`REALTIME: dropped the changes of ${changes.length} feeds`, { err: error })
+      }
+    }
+    this.#isSending = false
+  }
+
+  #dropSlowClients(): void {
+    for (const socket of this.#sockets) {
+      if (socket.writableLength <= MAX_UNSENT_BYTES) continue
+      this.#context.logger.warn(
+        `REALTIME: closing the connection of slow client ${socket.remoteAddress}`,
+      )
+      socket.destroy()
+    }
+  }
+}
+
+const REASONS = {
+  403: 'cross-origin request refused; see --cors-origin',
+  404: 'the realtime endpoint is /faye',
+  405: 'use POST or a WebSocket',
+} as const
+
+/** Browsers do not apply CORS to WebSockets, so the origin is checked here. */
+function refusalOf({ url = '', headers }: IncomingMessage, cors: Cors): 403 | 404 | undefined {
+  if (!PATH.test(url)) return 404
+  const origin = headers.origin ?? ''
+  const host = headers['x-forwarded-host'] ?? headers.host
+  const isSameHost = URL.canParse(origin) && new URL(origin).host === host
+  return origin === '' || isSameHost || cors.allows(origin) ? undefined : 403
+}

@@ -1,0 +1,259 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { ACTIVITY, Api, type Json, SERVER_TOKEN, startWithSecret } from '../support/api.ts'
+
+const ORIGIN = 'https://app.example.com'
+const time = '2026-07-01T12:00:00'
+const service = await startWithSecret({
+  corsOrigins: ['https://App.example.com:443/'],
+  groups: [
+    { name: 'notification', type: 'notification', aggregation: '{{ object }}' },
+    { name: 'digest', type: 'aggregated' },
+    {
+      name: 'ranked',
+      ranking: {
+        best: { score: 'likes * external.x', defaults: { likes: 1n, external: { x: 1n } } },
+      },
+    },
+    { name: 'topic', permissions: { read: 'anyone', target: 'anyone', add: 'server' } },
+  ],
+})
+const api = new Api(service.url)
+const ann = api.as('ann')
+
+test('a target holds an activity as its own, passes it on, and loses it with the first feed', async () => {
+  await api.ok('POST feed/timeline/fan/follows/', { target: 'team:x', target_token: SERVER_TOKEN })
+  const { id, to } = await api.ok('POST feed/user/to/', {
+    ...ACTIVITY,
+    to: [`team:x ${SERVER_TOKEN}`],
+  })
+  assert.deepEqual(to, ['team:x'])
+  await api.ok('POST feed/timeline/late/follows/', { target: 'team:x' })
+  const origins = (): Promise<unknown> =>
+    Promise.all(
+      ['team/x/', 'timeline/fan/', 'timeline/late/'].map((feed) => api.read(feed, 'origin')),
+    )
+  assert.deepEqual(await origins(), [[null], ['team:x'], ['team:x']])
+  await api.ok(`DELETE feed/user/to/${id}/`)
+  assert.deepEqual(await origins(), [[], [], []])
+})
+
+test('adding again replaces the content and the targets', async () => {
+  const named = { ...ACTIVITY, foreign_id: 'again', time }
+  await api.ok('POST feed/user/again/', { ...named, to: ['inbox:a', 'inbox:b'] })
+  await api.ok('POST feed/user/again/', { ...named, object: 'new', to: ['inbox:b', 'inbox:c'] })
+  const feeds = ['user/again/', 'inbox/a/', 'inbox/b/', 'inbox/c/']
+  assert.deepEqual(await Promise.all(feeds.map((feed) => api.read(feed))), [
+    ['new'],
+    [],
+    ['new'],
+    ['new'],
+  ])
+  await api.ok('POST feed_targets/user/again/activity_to_targets/', {
+    foreign_id: 'again',
+    time,
+    new_targets: [],
+  })
+  assert.deepEqual(await api.read('user/again/', 'to'), [undefined])
+})
+
+test('without a foreign id, equal time and content are one activity', async () => {
+  await api.ok('POST feed/user/same/', { ...ACTIVITY, time, a: 1, b: { c: 2, d: 3 } })
+  await api.ok('POST feed/user/same/', { b: { d: 3, c: 2 }, a: 1, time: `${time}+00`, ...ACTIVITY })
+  await api.ok('POST feed/user/same/', { ...ACTIVITY, time, a: 2 })
+  assert.deepEqual(
+    (await api.read('user/same/', 'a')).toSorted((a, b) => a - b),
+    [1, 2],
+  )
+})
+
+test('the last activity of a batch is the newest', async () => {
+  const objects = Array.from({ length: 100 }, (_, at) => String(at))
+  await api.ok('POST feed/user/batch/', {
+    activities: objects.map((object) => ({ ...ACTIVITY, object })),
+  })
+  assert.deepEqual(await api.read('user/batch/?limit=100'), objects.toReversed())
+})
+
+test('activities have the same fields on every route', async () => {
+  const document = JSON.parse(`${'{"content":['.repeat(10)}"text"${']}'.repeat(10)}`)
+  const added = await api.ok('POST feed/user/shape/', {
+    ...ACTIVITY,
+    activities: ['hiking'],
+    document,
+  })
+  const { id } = added
+  const expected = {
+    ...ACTIVITY,
+    id,
+    time: added.time,
+    target: '',
+    foreign_id: '',
+    origin: null,
+    activities: ['hiking'],
+    document,
+  }
+  assert.deepEqual(added, expected)
+  for (const path of ['feed/user/shape/', `activities/?ids=${id}`]) {
+    assert.deepEqual((await api.ok(`GET ${path}`)).results, [expected])
+  }
+  assert.deepEqual(await api.ok('POST activity/', { id, set: { n: 1 }, unset: null }), {
+    ...expected,
+    n: 1,
+  })
+})
+
+test('an update of an unknown activity stores it', async () => {
+  await api.ok('POST activities/', { activities: [{ ...ACTIVITY, foreign_id: 7, time }] })
+  assert.equal((await api.ok(`GET activities/?foreign_ids=7&timestamps=${time}`)).results.length, 1)
+})
+
+test('follows are listed newest first, also across an unfollow between pages', async () => {
+  for (const user of ['b', 'd', 'a', 'c'])
+    await api.ok('POST feed/timeline/list/follows/', { target: `user:${user}` })
+  const first = await api.ok('GET feed/timeline/list/follows/?limit=2')
+  await api.ok('DELETE feed/timeline/list/follows/user:a/?keep_history=True')
+  const second = await api.ok(`GET ${first.next}`)
+  const targets = [...first.results, ...second.results].map((one: Json) => one.target_id)
+  assert.deepEqual(targets, ['user:c', 'user:a', 'user:d', 'user:b'])
+  assert.deepEqual(await api.read('timeline/list/follows/?after=user:d', 'target_id'), ['user:b'])
+})
+
+test('a notification feed gives its counts with limit=0, and one group by its id', async () => {
+  for (const object of ['a', 'b', 'c'])
+    await api.ok('POST feed/notification/n/', { ...ACTIVITY, object })
+  assert.deepEqual(
+    await api.ok('GET feed/notification/n/?limit=0&mark_seen=True&mark_read=False'),
+    { results: [], next: '', unseen: 3, unread: 3 },
+  )
+  const { results, unseen, unread } = await api.ok('GET feed/notification/n/')
+  assert.deepEqual([unseen, unread], [0, 3])
+  const { id } = results[1]
+  assert.deepEqual(await api.read(`notification/n/?id_lte=${id}&id_gte=${id}`, 'group'), ['b'])
+})
+
+test('a ranked page continues by its cursor, or by its offset alone', async () => {
+  await api.ok('POST feed/ranked/r/', {
+    activities: [3, 5, undefined, 4, 2].map((likes) => ({ ...ACTIVITY, likes })),
+  })
+  const { next } = await api.ok('GET feed/ranked/r/?ranking=best&limit=2')
+  for (const url of [next, next.replace(/&after=.*/, '')]) {
+    assert.deepEqual(
+      (await api.ok(`GET ${url}`)).results.map((one: Json) => one.score),
+      [3, 2],
+    )
+  }
+  assert.deepEqual(
+    await api.read('ranked/r/?ranking=best&rankingVars[x]=-2&limit=1', 'score'),
+    [-2],
+  )
+})
+
+test('every refusal has the shape of Stream, and says why', async () => {
+  await api.fails(404, /unknown path/, 'GET nothing/')
+  await api.fails(405, /does not support PATCH/, 'PATCH feed/user/a/')
+  await api.fails(413, /limit is 4194304/, 'POST feed/user/a/', ' '.repeat(4_194_305))
+  for (const path of [
+    'files/',
+    'images/',
+    'og/',
+    'audit_logs/',
+    'moderation/flag',
+    'enrich/personalization/feed/',
+    '/personalization/v1.0/x/',
+    '/analytics/v1.0/impression/',
+  ]) {
+    await api.fails(404, /^tsq feeds does not support/, `POST ${path}`)
+  }
+  await api.fails(400, /parameter "limt"; did you mean limit/, 'GET feed/user/a/?limt=1')
+  await api.fails(400, /single value/, 'GET feed/user/a/?limit=1&limit=2')
+  await api.fails(400, /true or false/, 'GET feed/user/a/?withReactionCounts=yes')
+  await api.fails(400, /cannot be ranked/, 'GET feed/digest/a/?ranking=best')
+  await api.fails(400, /cannot be marked/, 'GET feed/digest/a/?mark_seen=true')
+  await api.fails(400, /unsupported field "limit"/, 'POST feed/user/a/follows/', {
+    target: 'user:b',
+    limit: 1,
+  })
+  await api.fails(400, /invalid time/, 'POST feed/user/a/', {
+    ...ACTIVITY,
+    time: '2026-02-30T12:00:00',
+  })
+  await api.fails(
+    400,
+    /nested deeper/,
+    'POST feed/user/a/',
+    `${'['.repeat(50_000)}${']'.repeat(50_000)}`,
+  )
+  await api.fails(
+    400,
+    /invalid group name/,
+    'GET stats/follow/?followers=user:a&followers_slugs=%00',
+  )
+})
+
+test("a user's token follows Stream's rules, which a group can adjust", async () => {
+  const allowed: [string, object?][] = [
+    ['GET feed/user/bob/'],
+    ['GET feed/notification/ann/?mark_seen=true'],
+    ['GET feed/topic/news/'],
+    ['GET feed/user/ann/followers/'],
+    ['POST feed/timeline/ann/follows/', { target: 'timeline:bob' }],
+    ['POST feed/timeline/ann/follows/', { target: 'topic:news' }],
+    [
+      'POST feed/user/ann/',
+      { ...ACTIVITY, to: ['timeline:ann', 'notification:bob', 'topic:news'] },
+    ],
+    ['POST feed/user/ann/', { ...ACTIVITY, actor: 'user:ann' }],
+  ]
+  for (const [request, body] of allowed) await ann.ok(request, body)
+  const refused: [string, object?][] = [
+    ['GET feed/timeline/bob/'],
+    ['GET enrich/feed/notification/bob/'],
+    ['GET feed/private/bob/'],
+    ['GET feed/user/bob/?mark_seen=true'],
+    ['GET feed/user/bob/followers/'],
+    ['POST feed/timeline/ann/follows/', { target: 'private:bob' }],
+    ['POST feed/timeline/bob/follows/', { target: 'user:ann' }],
+    ['POST feed/topic/ann/', ACTIVITY],
+    ['POST feed/user/ann/', { ...ACTIVITY, actor: 'SU:bob' }],
+    ['POST feed/user/ann/', { activities: [ACTIVITY, { ...ACTIVITY, actor: 'SU:joann' }] }],
+    ['POST feed/user/ann/', { ...ACTIVITY, to: ['timeline:bob'] }],
+    ['POST feed_targets/user/ann/activity_to_targets/', {}],
+    ['POST feed/add_to_many/', {}],
+    ['POST follow_many/', []],
+    ['POST unfollow_many/', []],
+    ['POST activity/', {}],
+    ['POST activities/', {}],
+    ['GET users/?ids=bob'],
+    ['POST collections/', {}],
+    ['GET data_privacy/export_ids/ann'],
+  ]
+  for (const [request, body] of refused) await ann.fails(403, /token/, request, body)
+})
+
+test('only the configured origin may call from a browser', async () => {
+  const from = (origin: string, request: string, body?: object): Promise<Response> =>
+    ann.fetch(request, body, { origin, 'sec-fetch-site': 'cross-site' })
+  const preflight = await from(ORIGIN, 'OPTIONS feed/user/ann/')
+  assert.match(preflight.headers.get('access-control-allow-headers')!, /X-Stream-Client/)
+  const responses = [
+    preflight,
+    await from(ORIGIN, 'POST feed/user/ann/', ACTIVITY),
+    await from(ORIGIN, 'POST feed/user/bob/', ACTIVITY),
+    await from(ORIGIN, 'GET nothing/'),
+    await from('https://other.example.com', 'OPTIONS feed/user/ann/'),
+    await from('https://other.example.com', 'POST feed/user/ann/', ACTIVITY),
+  ]
+  assert.deepEqual(
+    responses.map(({ status, headers }) => [status, headers.get('access-control-allow-origin')]),
+    [
+      [200, ORIGIN],
+      [201, ORIGIN],
+      [403, ORIGIN],
+      [404, ORIGIN],
+      [403, null],
+      [403, null],
+    ],
+  )
+})
