@@ -3,6 +3,7 @@ import path from 'node:path'
 import { type Logger, StartupError, withDefaults } from '@tsq/daemon'
 
 import type { Coordinator } from '../cluster/coordinator.ts'
+import { ElectedWriter } from '../cluster/elected-writer.ts'
 import { SoleWriter } from '../cluster/sole-writer.ts'
 import { type FeedsOptions, feedsOptions } from '../options.ts'
 import { upgrade } from './format.ts'
@@ -25,7 +26,13 @@ export async function openCoordinator(options: FeedsOptions, logger: Logger): Pr
   const store = await openStore(options)
   try {
     await upgrade(store, logger)
-    return new SoleWriter(store)
+    if (!(store instanceof PostgresStore)) return new SoleWriter(store)
+    const { topicPrefix, realtimeAddress } = options
+    return await ElectedWriter.open(store, {
+      topicPrefix,
+      hasRealtime: realtimeAddress !== '',
+      logger,
+    })
   } catch (error) {
     await store.close()
     if (error instanceof StartupError) throw error

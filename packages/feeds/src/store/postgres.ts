@@ -1,57 +1,76 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { randomInt } from 'node:crypto'
 
 import { StartupError } from '@tsq/daemon'
 import type * as Postgres from 'pg'
 
-import { clientClass } from './postgres-client.ts'
-import type { Change, Entry, Range, Store } from './store.ts'
+import { PostgresPool } from './postgres-pool.ts'
+import type { SharedStore, Swap } from './shared-store.ts'
+import type { Change, Entry, Range } from './store.ts'
 
 const TABLE = 'tsq_feeds'
 /** Reads that run at the same time. */
 const READERS = 8
-const CONNECT_WITHIN_MS = 10_000
-/** A process that was killed may still have the lock for a moment. */
-const LOCK_TRIES = 5
-const LOCK_PAUSE_MS = 200
+const READ_WITHIN_MS = 4_000
+const WRITE_WITHIN_MS = 8_000
+const INSPECT = `SELECT current_setting('server_encoding') AS encoding, to_regclass('${TABLE}') IS NOT NULL AS "hasTable"`
+/** One transaction. Without the lock, concurrent creations fail on PostgreSQL's own catalog. */
 const CREATE = `
+  SELECT pg_advisory_xact_lock(hashtext('${TABLE}'), 0);
   CREATE TABLE IF NOT EXISTS ${TABLE} (key text COLLATE "C" PRIMARY KEY, value text NOT NULL)
   WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_analyze_scale_factor = 0.1)`
-const LOCK = `SELECT pg_try_advisory_lock(hashtext('${TABLE}')) AS "isMine"`
+/** A process of format 1 takes the first lock exclusively, and knows nothing of fencing. The second shows presence. */
+const JOIN = `SELECT pg_try_advisory_lock_shared(hashtext('${TABLE}')) AS "isAdmitted",
+  pg_advisory_lock_shared(hashtext('${TABLE}'), $1)`
+const IS_PRESENT = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS "isPresent"`
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
 const range = (direction: 'ASC' | 'DESC'): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
-/** One statement, and so all of it or nothing. What is there already costs no new row. */
-const WRITE = `
-  WITH gone AS (DELETE FROM ${TABLE} WHERE key = ANY($1))
-  INSERT INTO ${TABLE} AS old SELECT * FROM unnest($2::text[], $3::text[])
-  ON CONFLICT (key) DO UPDATE SET value = excluded.value WHERE old.value <> excluded.value`
+const PUT_IF_ABSENT = `INSERT INTO ${TABLE} VALUES ($1, $2) ON CONFLICT DO NOTHING`
+/** Each write is one statement, so it is atomic and holds no lock while it waits for the client. */
+const changing = (condition: string): string => `
+  gone AS (DELETE FROM ${TABLE} WHERE key = ANY($1) AND ${condition}),
+  put AS (
+    INSERT INTO ${TABLE} AS old SELECT * FROM unnest($2::text[], $3::text[]) WHERE ${condition}
+    ON CONFLICT (key) DO UPDATE SET value = excluded.value WHERE old.value <> excluded.value)`
+const WRITE = `WITH ${changing('true')} SELECT`
+const SWAP = `
+  WITH fence AS (UPDATE ${TABLE} SET value = $6 WHERE key = $4 AND value = $5 RETURNING key),
+  ${changing('EXISTS (SELECT FROM fence)')}
+  SELECT CASE WHEN $7 THEN pg_notify('${TABLE}', '') END FROM fence`
 
 interface Row {
   readonly key: string
   readonly value: string
 }
 
-/**
- * A store in a database of PostgreSQL, for those who have one that is looked after, or more feeds than fit on the disk beside. Everything is written
- * through one connection, which has the lock on the table: who lost it can't write.
- */
-export class PostgresStore implements Store {
-  readonly #Client: typeof Postgres.Client
-  readonly #url: string
-  readonly #readers: Postgres.Pool
-  #writer: Promise<Postgres.Client> | undefined
-  #isClosed = false
+/** A store in one table of a PostgreSQL database. */
+export class PostgresStore implements SharedStore {
+  readonly processId = randomInt(1, 2 ** 31)
+  readonly #readers: PostgresPool
+  readonly #writer: PostgresPool
+  /** One connection that holds this process's locks and receives notifications. */
+  readonly #session: PostgresPool
+  #onWake: (() => void) | undefined
+  #closing: Promise<void> | undefined
 
   /**
-   * Connects, and makes the table.
+   * Connects, and creates the table if it does not exist.
    *
-   * @throws {StartupError} with a sentence for the operator, also where another process uses the table
+   * @throws {StartupError}
    */
   static async open(url: string): Promise<PostgresStore> {
     const store = new PostgresStore(await import('pg'), url)
     try {
-      const writer = await store.#connected()
-      await writer.query(CREATE)
+      const [found] = await store.#session.query<{ encoding: string; hasTable: boolean }>({
+        text: INSPECT,
+      })
+      if (found!.encoding !== 'UTF8') {
+        throw new Error(
+          `the database has the encoding ${found!.encoding}; create one with ENCODING 'UTF8'`,
+        )
+      }
+      // CREATE needs the privilege even if the table exists.
+      if (!found!.hasTable) await store.#writer.query({ text: CREATE })
     } catch (error) {
       await store.close()
       const reason = error instanceof AggregateError ? error.errors[0] : error
@@ -62,16 +81,15 @@ export class PostgresStore implements Store {
   }
 
   private constructor(library: typeof Postgres, url: string) {
-    this.#Client = clientClass(library)
-    this.#url = url
-    this.#readers = new library.Pool({ ...this.#settings(), Client: this.#Client, max: READERS })
-    // A connection that breaks while nobody uses it is replaced by the next reader.
-    this.#readers.on('error', () => {})
+    this.#readers = new PostgresPool(library, url, { size: READERS, timeoutMs: READ_WITHIN_MS })
+    this.#writer = new PostgresPool(library, url, { size: 1, timeoutMs: WRITE_WITHIN_MS })
+    const prepare = (client: Postgres.ClientBase): Promise<void> => this.#join(client)
+    this.#session = new PostgresPool(library, url, { size: 1, timeoutMs: READ_WITHIN_MS, prepare })
   }
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
     if (keys.length === 0) return []
-    const { rows } = await this.#readers.query<Row>({ name: 'get', text: GET, values: [keys] })
+    const rows = await this.#readers.query<Row>({ name: 'get', text: GET, values: [keys] })
     const values = new Map(rows.map(({ key, value }) => [key, value]))
     return keys.map((key) => values.get(key))
   }
@@ -79,66 +97,60 @@ export class PostgresStore implements Store {
   async range({ after, before, limit, isBackward = false }: Range): Promise<Entry[]> {
     const direction = isBackward ? 'DESC' : 'ASC'
     const values = [after, before, limit]
-    const query = { name: direction, text: range(direction), values }
-    const { rows } = await this.#readers.query<Row>(query)
+    const rows = await this.#readers.query<Row>({ name: direction, text: range(direction), values })
     return rows.map(({ key, value }) => [key, value])
   }
 
   async write(changes: readonly Change[]): Promise<void> {
     if (changes.length === 0) return
-    const last = [...new Map(changes)]
-    const gone = last.filter(([, value]) => value === undefined).map(([key]) => key)
-    const there = last.filter(([, value]) => value !== undefined)
-    const values = [gone, there.map(([key]) => key), there.map(([, value]) => value)]
-    const writer = await this.#connected()
-    await writer.query({ name: 'write', text: WRITE, values })
+    await this.#writer.query({ name: 'write', text: WRITE, values: columnsOf(changes) })
   }
 
-  async close(): Promise<void> {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    const writer = await this.#writer?.catch(() => undefined)
-    // The server takes a moment to notice that the connection is closed. The next process should not wait for that.
-    await writer?.query('SELECT pg_advisory_unlock_all()').catch(() => {})
-    await Promise.all([this.#readers.end(), writer?.end()])
+  async putIfAbsent(key: string, value: string): Promise<string> {
+    await this.#writer.query({ text: PUT_IF_ABSENT, values: [key, value] })
+    return (await this.get([key]))[0] ?? value
+  }
+
+  async swap({ key, expected, next, changes, wakes }: Swap): Promise<boolean> {
+    const values = [...columnsOf(changes), key, expected, next, wakes]
+    return (await this.#writer.query({ name: 'swap', text: SWAP, values })).length > 0
+  }
+
+  /** It also checks this process's own session, and reconnects it if necessary. */
+  async isPresent(processId: number): Promise<boolean> {
+    const [row] = await this.#session.query<{ isPresent: boolean }>({
+      text: IS_PRESENT,
+      values: [processId],
+    })
+    return processId === this.processId || row!.isPresent
+  }
+
+  onWake(listener: () => void): void {
+    this.#onWake = listener
+  }
+
+  close(): Promise<void> {
+    const pools = [this.#readers, this.#writer, this.#session]
+    return (this.#closing ??= Promise.all(pools.map((pool) => pool.close())).then(() => {}))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #settings(): object {
-    return {
-      connectionString: this.#url,
-      connectionTimeoutMillis: CONNECT_WITHIN_MS,
-      application_name: 'tsq feeds',
-      keepAlive: true,
-    }
+  async #join(client: Postgres.ClientBase): Promise<void> {
+    const { rows } = await client.query<{ isAdmitted: boolean }>(JOIN, [this.processId])
+    if (!rows[0]!.isAdmitted)
+      throw new Error(`an older tsq feeds is using the table ${TABLE}; stop it first`)
+    client.on('notification', () => this.#onWake?.())
+    await client.query(`LISTEN ${TABLE}`)
   }
+}
 
-  /** The connection that has the lock; a new one after the last one broke. */
-  #connected(): Promise<Postgres.Client> {
-    if (this.#writer !== undefined) return this.#writer
-    // One that broke may say so more than once, and there is another by then.
-    const forget = (): void => {
-      if (this.#writer === connecting) this.#writer = undefined
-    }
-    const connecting = this.#connect(forget)
-    connecting.catch(forget)
-    this.#writer = connecting
-    return connecting
-  }
-
-  async #connect(onBroken: () => void): Promise<Postgres.Client> {
-    const client = new this.#Client(this.#settings())
-    client.on('error', onBroken)
-    await client.connect()
-    for (let tries = 0; tries < LOCK_TRIES; tries++) {
-      if (tries > 0) await sleep(LOCK_PAUSE_MS)
-      const { rows } = await client.query<{ isMine: boolean }>(LOCK)
-      if (rows[0]?.isMine === true) return client
-    }
-    await client.end()
-    throw new Error(`another process uses the table ${TABLE}; give each tsq feeds its own database`)
-  }
+/** The keys to delete, and the keys and values to put. */
+function columnsOf(changes: readonly Change[]): unknown[] {
+  const last = [...new Map(changes)]
+  const gone = last.filter(([, value]) => value === undefined).map(([key]) => key)
+  const there = last.filter(([, value]) => value !== undefined)
+  return [gone, there.map(([key]) => key), there.map(([, value]) => value)]
 }

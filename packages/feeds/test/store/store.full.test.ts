@@ -6,7 +6,6 @@ import os from 'node:os'
 import path from 'node:path'
 import { after, test } from 'node:test'
 
-import { until } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
@@ -135,29 +134,6 @@ test('level: what was written is there when it is opened again, and only one may
   await using again = await LevelStore.open(place)
   assert.deepEqual(await again.get(['a']), ['1'])
 })
-
-test(
-  'postgres: of one database there is one user, also after its connection was cut',
-  { skip: isWithout },
-  async () => {
-    const url = await emptyDatabase()
-    const store = await PostgresStore.open(url)
-    await store.write([['a', '1']])
-    await assert.rejects(PostgresStore.open(url), /another process uses the table tsq_feeds/)
-    await postgres!.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-      WHERE datname = current_database() AND pid <> pg_backend_pid()`)
-    await until('it writes again', () =>
-      store.write([['b', '2']]).then(
-        () => true,
-        () => false,
-      ),
-    )
-    await assert.rejects(PostgresStore.open(url), /another process/)
-    await store.close()
-    await using again = await PostgresStore.open(url)
-    assert.deepEqual(await again.get(['a', 'b']), ['1', '2'])
-  },
-)
 
 test('postgres: the service keeps its feeds there', { skip: isWithout }, async () => {
   await using service = await TestService.start({ postgresUrl: await emptyDatabase() })

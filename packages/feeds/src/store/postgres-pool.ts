@@ -1,0 +1,90 @@
+import { Socket } from 'node:net'
+
+import type * as Postgres from 'pg'
+
+import { clientClass } from './postgres-client.ts'
+
+export interface PoolOptions {
+  readonly size: number
+  /** The server cancels a statement after this time. Without a response a second later, the connection is dead. */
+  readonly timeoutMs: number
+  /** Runs on each new connection. */
+  readonly prepare?: (client: Postgres.ClientBase) => Promise<void>
+}
+
+const CONNECT_WITHIN_MS = 5_000
+const KEEPALIVE_MS = 5_000
+/** With these the server drops the session of a vanished host, and its locks, in about 11 s instead of two hours. */
+const SERVER_SETTINGS = {
+  tcp_keepalives_idle: 5,
+  tcp_keepalives_interval: 2,
+  tcp_keepalives_count: 3,
+  tcp_user_timeout: 11_000,
+  idle_in_transaction_session_timeout: 10_000,
+  // A compare-and-swap must wait for a concurrent one and then see its result.
+  default_transaction_isolation: 'read committed',
+}
+/** Skips the settings that an older server lacks. */
+const CONFIGURE = `SELECT set_config(name, value, false)
+  FROM json_each_text($1) AS wanted (name, value) JOIN pg_settings USING (name)`
+
+/** Connections to PostgreSQL on which no wait is unlimited. */
+export class PostgresPool {
+  readonly #pool: Postgres.Pool
+  readonly #sockets = new Set<Socket>()
+
+  constructor(library: typeof Postgres, url: string, { size, timeoutMs, prepare }: PoolOptions) {
+    const settings = JSON.stringify({ ...SERVER_SETTINGS, statement_timeout: timeoutMs })
+    const onConnect = async (client: Postgres.ClientBase): Promise<void> => {
+      // The query that is running fails too, and reports it.
+      client.on('error', () => {})
+      await client.query(CONFIGURE, [settings])
+      await prepare?.(client)
+    }
+    this.#pool = new library.Pool({
+      connectionString: url,
+      Client: clientClass(library),
+      max: size,
+      min: 1,
+      application_name: 'tsq feeds',
+      connectionTimeoutMillis: Math.max(CONNECT_WITHIN_MS, timeoutMs),
+      query_timeout: timeoutMs + 1_000,
+      keepAlive: true,
+      keepAliveInitialDelayMillis: KEEPALIVE_MS,
+      stream: () => this.#newSocket(),
+      // The pool awaits it, although its types do not say so.
+      onConnect: onConnect as () => unknown,
+    })
+    // A connection that breaks while idle is replaced by the next query.
+    this.#pool.on('error', () => {})
+  }
+
+  async query<Row extends object>(query: Postgres.QueryConfig): Promise<Row[]> {
+    try {
+      return (await this.#pool.query<Row>(query)).rows
+    } catch (error) {
+      // When one connection goes silent, the idle ones have usually done so too. Each would cost another timeout.
+      if ((error as Error).message === 'Query read timeout') this.#destroySockets()
+      throw error
+    }
+  }
+
+  /** Queries that are running get a moment to finish. */
+  async close(): Promise<void> {
+    const insist = setTimeout(() => this.#destroySockets(), CONNECT_WITHIN_MS)
+    await this.#pool.end()
+    clearTimeout(insist)
+    for (const socket of this.#sockets) socket.destroySoon()
+  }
+
+  #newSocket(): Socket {
+    const socket = new Socket()
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
+    return socket
+  }
+
+  #destroySockets(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+}

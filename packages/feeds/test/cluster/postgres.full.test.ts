@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+
+import { until } from '@tsq/testing'
+import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
+import { connect } from 'getstream'
+import { Client } from 'pg'
+
+import { Feeds } from '../../src/feeds.ts'
+import { PostgresStore } from '../../src/store/postgres.ts'
+import { ACTIVITY, Api, type Json } from '../support/api.ts'
+import { TestService } from '../support/service.ts'
+
+const skip = postgresMissing()
+const postgres = skip === false ? await TestPostgres.start() : undefined
+after(() => postgres?.[Symbol.asyncDispose]())
+
+async function createDatabase(name: string, options = ''): Promise<string> {
+  await postgres!.query(`CREATE DATABASE ${name} ${options}`)
+  return postgres!.url.replace('/postgres?', `/${name}?`)
+}
+
+async function withClient(url: string, use: (client: Client) => Promise<unknown>): Promise<void> {
+  const client = new Client({ connectionString: url })
+  await client.connect()
+  await use(client).finally(() => client.end())
+}
+
+test(
+  'a database that is not UTF-8, or that an older release is using, is refused',
+  { skip },
+  async () => {
+    const latin = await createDatabase('latin', "ENCODING 'LATIN1' TEMPLATE template0")
+    await assert.rejects(PostgresStore.open(latin), /has the encoding LATIN1/)
+    await withClient(postgres!.url, async (older) => {
+      await older.query("SELECT pg_advisory_lock(hashtext('tsq_feeds'))")
+      await assert.rejects(PostgresStore.open(postgres!.url), /an older tsq feeds/)
+    })
+  },
+)
+
+test(
+  'a swap changes everything or nothing, and presence ends with the connection',
+  { skip },
+  async () => {
+    const url = await createDatabase('swaps')
+    const [first, second] = await Promise.all([PostgresStore.open(url), PostgresStore.open(url)])
+    await using store = first
+    await store.write([
+      ['head', '0'],
+      ['a', 'old'],
+      ['b', 'old'],
+    ])
+    const swap = { key: 'head', expected: '0', wakes: true }
+    const won = await Promise.all([
+      first.swap({
+        ...swap,
+        next: '1',
+        changes: [
+          ['a', undefined],
+          ['c', '1'],
+        ],
+      }),
+      second.swap({
+        ...swap,
+        next: '2',
+        changes: [
+          ['b', undefined],
+          ['d', '2'],
+        ],
+      }),
+    ])
+    assert.notEqual(won[0], won[1])
+    assert.deepEqual(
+      await store.get(['head', 'a', 'b', 'c', 'd']),
+      won[0] ? ['1', undefined, 'old', '1', undefined] : ['2', 'old', undefined, undefined, '2'],
+    )
+    assert.equal(await store.isPresent(second.processId), true)
+    await second.close()
+    await until('it is absent', async () => !(await store.isPresent(second.processId)))
+  },
+)
+
+test(
+  'two processes serve one database, with a role that cannot create tables',
+  { skip },
+  async () => {
+    const url = await createDatabase('shared')
+    await (await PostgresStore.open(url)).close()
+    await withClient(url, (owner) =>
+      owner.query(`CREATE ROLE limited LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+      GRANT SELECT, INSERT, UPDATE, DELETE ON tsq_feeds TO limited`),
+    )
+    const options = {
+      postgresUrl: url.replace('tsq@', 'limited@'),
+      realtimeAddress: '127.0.0.1:0',
+      groups: [{ name: 'timeline', ranking: { liked: { score: 'reaction_counts.like' } } }],
+    }
+    await using service = await TestService.start(options)
+    await using other = await Feeds.start({
+      ...options,
+      httpAddress: '127.0.0.1:0',
+      nsqdTcpAddresses: [service.nsqd.tcpAddress],
+    })
+    const apis = [new Api(service.url), new Api(`http://${other.httpAddress}/api/`)] as const
+    await until('both are ready', async () =>
+      (await Promise.all(apis.map((api) => api.fetch('GET /ready')))).every(({ ok }) => ok),
+    )
+    const client = connect('key', 'secret', 'app', {
+      urlOverride: { api: service.url },
+      fayeUrl: `http://${other.realtimeAddress}/faye`,
+    })
+    const heard: string[] = []
+    await client
+      .feed('timeline', 'bob')
+      .subscribe((message) => void heard.push(...message.new.map(({ id }) => String(id))))
+
+    await apis[0].ok('POST feed/timeline/bob/follows/', { target: 'user:ann' })
+    const { id } = await apis[1].ok('POST feed/user/ann/', ACTIVITY)
+    for (let likes = 1; likes <= 10; likes++) {
+      await apis[likes % 2]!.ok('POST reaction/', { kind: 'like', activity_id: id, user_id: 'bob' })
+      for (const api of apis) {
+        const { results } = await api.ok(
+          'GET enrich/feed/timeline/bob/?ranking=liked&withReactionCounts=true',
+        )
+        assert.deepEqual(
+          results.map((one: Json) => [one.score, one.reaction_counts.like]),
+          [[likes, likes]],
+        )
+      }
+    }
+    await until('the subscriber of the other process has the activity', () => heard.length > 0)
+    assert.deepEqual(heard, [id])
+    await (client.getFayeClient() as unknown as { disconnect(): Promise<void> }).disconnect()
+
+    await service.stopFeeds()
+    await until(
+      'the other process writes',
+      async () => ((await (await apis[1].fetch('GET /ready')).json()) as Json).writer,
+    )
+    await apis[1].ok('POST feed/user/ann/', ACTIVITY)
+    assert.equal((await apis[1].read('timeline/bob/')).length, 2)
+  },
+)
