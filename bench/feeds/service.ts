@@ -33,9 +33,11 @@ export class Service implements AsyncDisposable {
   ])
   #feeds: DaemonProcess | undefined
   #agent = new Agent({ keepAlive: true })
+  #flags: readonly string[] = []
 
-  static async start(): Promise<Service> {
+  static async start(flags: readonly string[] = []): Promise<Service> {
     const service = new Service()
+    service.#flags = flags
     writeFileSync(service.#folder.at('feeds.toml'), CONFIGURATION)
     await service.#nsqd.listening()
     await service.restart()
@@ -56,6 +58,7 @@ export class Service implements AsyncDisposable {
       `--data-path=${this.#folder.path}`,
       `--nsqd-tcp-address=${this.#nsqd.tcpAddress}`,
       '--http-address=127.0.0.1:0',
+      ...this.#flags,
     ]
     this.#feeds = new DaemonProcess([...TSQ, 'feeds', ...flags], ['HTTP'])
     await this.#feeds.listening()

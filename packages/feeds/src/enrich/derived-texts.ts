@@ -4,11 +4,17 @@ import { nameOf, TIMELINES } from '../store/keys.ts'
 import type { Observer } from '../store/observed.ts'
 import type { Change, StoreReads } from '../store/store.ts'
 
+export interface Rendered {
+  readonly text: string
+  /** The activities and reactions in it to which a reader's own reactions would be added. */
+  readonly subjects: readonly string[]
+}
+
 interface Derived {
   readonly key: string
   /** The names of the keys and lists that were read for it. */
   readonly sources: Set<string>
-  text: string
+  rendered: Rendered | undefined
   isStale: boolean
 }
 
@@ -25,25 +31,25 @@ export class DerivedTexts implements Observer {
   constructor(maxBytes: number) {
     this.#texts = new LRUCache({
       maxSize: Math.ceil(maxBytes),
-      sizeCalculation: ({ key, text, sources }) =>
-        ENTRY_BYTES + 2 * (key.length + text.length) + SOURCE_BYTES * sources.size,
+      sizeCalculation: ({ key, rendered, sources }) =>
+        ENTRY_BYTES + 2 * (key.length + rendered!.text.length) + SOURCE_BYTES * sources.size,
       dispose: (derived) => this.#unlink(derived),
     })
   }
 
-  cached(key: string): string | undefined {
-    return this.#texts.get(key)?.text
+  cached(key: string): Rendered | undefined {
+    return this.#texts.get(key)?.rendered
   }
 
   /** `compute` must read only through the store that it is given. */
   async derive(
     key: string,
     store: StoreReads,
-    compute: (store: StoreReads) => Promise<string | undefined>,
-  ): Promise<string | undefined> {
-    const derived: Derived = { key, sources: new Set(), text: '', isStale: false }
+    compute: (store: StoreReads) => Promise<Rendered | undefined>,
+  ): Promise<Rendered | undefined> {
+    const derived: Derived = { key, sources: new Set(), rendered: undefined, isStale: false }
     try {
-      const text = await compute({
+      derived.rendered = await compute({
         get: (keys) => {
           for (const one of keys) this.#link(derived, one)
           return store.get(keys)
@@ -53,9 +59,8 @@ export class DerivedTexts implements Observer {
           return store.range(range)
         },
       })
-      derived.text = text ?? ''
-      if (text !== undefined && !derived.isStale) this.#texts.set(key, derived)
-      return text
+      if (derived.rendered !== undefined && !derived.isStale) this.#texts.set(key, derived)
+      return derived.rendered
     } finally {
       // It may also have been too large to keep.
       if (this.#texts.peek(key) !== derived) this.#unlink(derived)

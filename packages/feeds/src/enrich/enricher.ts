@@ -1,11 +1,11 @@
 import { stringifyJson } from '@tsq/daemon/json'
 
-import type { Reaction } from '../records/reaction.ts'
+import { countsKey, ownedBy, type Reaction } from '../records/reaction.ts'
 import type { LiveRecord } from '../records/record.ts'
 import { BatchedGets } from '../store/batched-gets.ts'
 import type { Observer } from '../store/observed.ts'
 import type { StoreReads } from '../store/store.ts'
-import { DerivedTexts } from './derived-texts.ts'
+import { DerivedTexts, type Rendered } from './derived-texts.ts'
 import type { Enrichment } from './enrichment.ts'
 import { Resolver } from './resolver.ts'
 
@@ -24,17 +24,44 @@ export class Enricher {
     return this.#texts
   }
 
-  /** Without `origin`; undefined for an activity that does not exist. */
+  /**
+   * Without `origin`; undefined for an activity that does not exist. Most readers have reacted to few activities of a
+   * page, so they share the texts of the others (bench/feeds/enriched.ts).
+   */
   async activities(ids: readonly string[], wanted: Enrichment): Promise<(string | undefined)[]> {
+    const { reader } = wanted
+    const shared = await this.#render(ids, { ...wanted, reader: undefined })
+    const texts = shared.map((rendered) => rendered?.text)
+    if (reader === undefined) return texts
+    const lookups = shared.flatMap((rendered, at) =>
+      (rendered?.subjects ?? []).map((subject) => ({
+        at,
+        key: countsKey(ownedBy(subject, reader)),
+      })),
+    )
+    const counts = await this.#store.get(lookups.map(({ key }) => key))
+    const places = [
+      ...new Set(lookups.filter((_, index) => counts[index] !== undefined).map(({ at }) => at)),
+    ]
+    const personal = await this.#render(
+      places.map((at) => ids[at]!),
+      wanted,
+    )
+    for (const [index, at] of places.entries()) texts[at] = personal[index]?.text
+    return texts
+  }
+
+  async #render(ids: readonly string[], wanted: Enrichment): Promise<(Rendered | undefined)[]> {
     const options = JSON.stringify(Object.values(wanted))
-    const texts = ids.map((id) => this.#texts.cached(id + options))
-    if (!texts.includes(undefined)) return texts
-    const render = (id: string): Promise<string | undefined> =>
+    const known = ids.map((id) => this.#texts.cached(id + options))
+    if (!known.includes(undefined)) return known
+    const render = (id: string): Promise<Rendered | undefined> =>
       this.#texts.derive(id + options, this.#store, async (store) => {
-        const activity = await new Resolver(store, wanted).activity(id)
-        return activity && stringifyJson(activity)
+        const resolver = new Resolver(store, wanted)
+        const activity = await resolver.activity(id)
+        return activity && { text: stringifyJson(activity), subjects: resolver.subjects }
       })
-    return Promise.all(ids.map(async (id, at) => texts[at] ?? render(id)))
+    return Promise.all(ids.map(async (id, at) => known[at] ?? render(id)))
   }
 
   async reaction(id: string, record: LiveRecord<Reaction>, wanted: Enrichment): Promise<string> {

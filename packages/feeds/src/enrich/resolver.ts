@@ -32,6 +32,8 @@ const LATEST_CHILDREN = 10
 const MIXED_READ = 50
 
 export class Resolver {
+  /** The activities and reactions that were searched for the reader's own reactions, or would have been. */
+  readonly subjects: string[] = []
   readonly #store: StoreReads
   readonly #wanted: Enrichment
   readonly #users = new Map<string, Promise<View | undefined>>()
@@ -170,8 +172,17 @@ export class Resolver {
 
   async #ownOf(subject: string, kinds: readonly string[]): Promise<Listed[]> {
     const { reader } = this.#wanted
+    if (kinds.length === 0) return []
+    this.subjects.push(subject)
     if (reader === undefined) return []
-    return this.#firstOfEach(ownedBy(subject, reader), kinds, RECENT_REACTIONS, false)
+    const owner = ownedBy(subject, reader)
+    const counts = await readCounts(this.#store, owner)
+    return this.#firstOfEach(
+      owner,
+      kinds.filter((kind) => counts.has(kind)),
+      RECENT_REACTIONS,
+      false,
+    )
   }
 
   /** Up to `limit` reactions of each kind. */

@@ -2,7 +2,7 @@
 
 import { LRUCache } from 'lru-cache'
 
-import { nameOf, POSTED, REACTION_LISTS, TIMELINES } from './keys.ts'
+import { COUNTS, nameOf, POSTED, REACTION_LISTS, TIMELINES } from './keys.ts'
 import type { Observer } from './observed.ts'
 import { type Change, type Entry, type Range, type StoreReads, textOfRange } from './store.ts'
 
@@ -10,6 +10,8 @@ import { type Change, type Entry, type Range, type StoreReads, textOfRange } fro
 const OBJECT_BYTES = 100
 /** Parts of one feed that are kept. Readers who ask for others are few. */
 const MOST_PARTS = 8
+/** Stands for counts that do not exist, which are asked for as often as those that do. */
+const ABSENT = '\0'
 const CACHED_LISTS = [TIMELINES, POSTED, REACTION_LISTS]
 
 /** Parts of a feed, by their bounds. */
@@ -52,13 +54,14 @@ export class KeptReads implements StoreReads, Observer {
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
     const known = keys.map((key) => this.#texts.get(key))
     const missing = keys.filter((_, at) => known[at] === undefined)
-    if (missing.length === 0) return known
+    if (missing.length === 0) return known.map((text) => (text === ABSENT ? undefined : text))
     const read = () => this.#store.get(missing)
     const found = await this.#read(missing, read, (texts, name, at) => {
-      if (texts[at] !== undefined && name === nameOf(name)) this.#texts.set(name, texts[at])
+      const text = texts[at] ?? (name.startsWith(COUNTS) ? ABSENT : undefined)
+      if (text !== undefined && name === nameOf(name)) this.#texts.set(name, text)
     })
     let next = 0
-    return known.map((text) => text ?? found[next++])
+    return known.map((text) => (text === ABSENT ? undefined : (text ?? found[next++])))
   }
 
   async range(range: Range): Promise<Entry[]> {
@@ -96,8 +99,12 @@ export class KeptReads implements StoreReads, Observer {
   }
 }
 
-function bytesOf(text: string): number {
-  return OBJECT_BYTES + text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1)
+function bytesOf(text: string, key: string): number {
+  return (
+    OBJECT_BYTES +
+    (text === ABSENT ? 2 * key.length : 0) +
+    text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1)
+  )
 }
 
 function bytesIn(parts: Parts): number {

@@ -142,7 +142,11 @@ test('counts are exact after parallel reactions, whatever their kind is called',
     ann,
   )
   assert.deepEqual([own, Object.keys(latest), latest.like.length], [{}, ['like'], 5])
+  const bobs = async (): Promise<number | undefined> =>
+    (await enriched(id, 'withOwnReactions=true', bob)).own_reactions.like?.length
+  assert.equal(await bobs(), 5)
   await Promise.all(likes.map((like) => bob.ok(`DELETE reaction/${like.id}/`)))
+  assert.equal(await bobs(), undefined)
   assert.deepEqual(await counts(), [
     ['like', 0],
     ['__proto__', 1],
@@ -152,7 +156,7 @@ test('counts are exact after parallel reactions, whatever their kind is called',
 
 test('reactions are paged by time in both directions, whatever their ids', async () => {
   const id = await post('user/pages')
-  const ids = [...'qazwsxedc']
+  const ids = 'qazwsxedc'.split('')
   for (const one of ids)
     await (one < 'r' ? ann : bob).ok('POST reaction/', {
       id: one,
@@ -166,11 +170,11 @@ test('reactions are paged by time in both directions, whatever their ids', async
   const list = `reaction/activity_id/${id}/comment/?limit=3`
   assert.deepEqual(await follow(list), ids.toReversed())
   assert.deepEqual(await follow(`${list}&id_gte=a&id_lte=d`), ids.slice(1, -1))
-  assert.deepEqual(await follow(`${list}&filter_user_id=bob`), [...'xswz'])
+  assert.deepEqual(await follow(`${list}&filter_user_id=bob`), 'xswz'.split(''))
   const { latest_reactions_extra: extra } = await enriched(id, 'withRecentReactions=true')
-  assert.deepEqual(await follow(extra.comment.next), [...'wzaq'])
+  assert.deepEqual(await follow(extra.comment.next), 'wzaq'.split(''))
   await bob.ok('DELETE reaction/w/')
-  assert.deepEqual(await follow(`${list}&id_lt=w`), [...'zaq'])
+  assert.deepEqual(await follow(`${list}&id_lt=w`), 'zaq'.split(''))
   assert.deepEqual(idsOf((await api.ok('GET reaction/get_many/?ids=q,w,e')).reactions), ['q', 'e'])
 })
 
