@@ -65,12 +65,12 @@ export class Realtime {
     this.#subscriptions = new Subscriptions(context.groups)
     this.#sessions = new Sessions(this.#adapter, this.#subscriptions, context.secrets, maxClients)
     this.#news = new News(context)
+    const hasSecrets = context.secrets.size > 0
     this.#server = createServer(
       { headersTimeout: 10_000, requestTimeout: 30_000 },
       (request, response) => {
-        const isPoll = request.method === 'POST' || request.method === 'OPTIONS'
         const isStream = request.headers.accept?.includes('text/event-stream') === true
-        const status = refusalOf(request, cors) ?? (isPoll && !isStream ? undefined : 405)
+        const status = refusalOf(request, cors, hasSecrets) ?? (isStream ? 405 : undefined)
         if (status === undefined) this.#adapter.handle(request, response)
         else response.writeHead(status, { 'Content-Type': 'text/plain' }).end(REASONS[status])
       },
@@ -83,7 +83,7 @@ export class Realtime {
     })
     this.#server.on('upgrade', (request, socket, head) => {
       socket.on('error', () => socket.destroy())
-      const status = refusalOf(request, cors)
+      const status = refusalOf(request, cors, hasSecrets)
       if (status === undefined) this.#upgrade(request, socket as Socket, head)
       else
         socket.end(
@@ -172,14 +172,24 @@ export class Realtime {
 const REASONS = {
   403: 'cross-origin request refused; see --cors-origin',
   404: 'the realtime endpoint is /faye',
-  405: 'use POST or a WebSocket',
+  405: 'EventSource is not supported; use a WebSocket or long polling',
 } as const
 
-/** Browsers do not apply CORS to WebSockets, so the origin is checked here. */
-function refusalOf({ url = '', headers }: IncomingMessage, cors: Cors): 403 | 404 | undefined {
+/**
+ * Browsers apply CORS neither to WebSockets nor to JSONP, by which Faye's client shakes hands across origins. JSONP has
+ * no `Origin`, and a page can suppress `Referer`; then only a token keeps other sites out.
+ */
+function refusalOf(
+  { method, url = '', headers }: IncomingMessage,
+  cors: Cors,
+  hasSecrets: boolean,
+): 403 | 404 | undefined {
   if (!PATH.test(url)) return 404
-  const origin = headers.origin ?? ''
-  const host = headers['x-forwarded-host'] ?? headers.host
-  const isSameHost = URL.canParse(origin) && new URL(origin).host === host
-  return origin === '' || isSameHost || cors.allows(origin) ? undefined : 403
+  const page = headers.origin ?? headers.referer ?? ''
+  const isJsonp = method === 'GET' && headers.upgrade === undefined
+  if (page === '') return isJsonp && !hasSecrets ? 403 : undefined
+  if (!URL.canParse(page)) return cors.allows(page) ? undefined : 403
+  const { protocol, host } = new URL(page)
+  const isSameHost = host === (headers['x-forwarded-host'] ?? headers.host)
+  return isSameHost || cors.allows(`${protocol}//${host}`) ? undefined : 403
 }

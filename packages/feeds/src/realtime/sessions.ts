@@ -13,7 +13,7 @@ import {
   type Subscriptions,
 } from './subscriptions.ts'
 
-const TRANSPORTS = ['websocket', 'long-polling', 'cross-origin-long-polling']
+const TRANSPORTS = ['websocket', 'long-polling', 'cross-origin-long-polling', 'callback-polling']
 /** Messages queued for a client between two polls. With more it is disconnected, and Faye's client starts again. */
 const MAX_QUEUED = 1_000
 const MAX_MESSAGES_PER_REQUEST = 200

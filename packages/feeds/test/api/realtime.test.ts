@@ -21,7 +21,7 @@ const api = new Api(service.url)
 async function subscribe(user: string, group: string, owner = user): Promise<Json[]> {
   const options = { urlOverride: { api: service.url }, fayeUrl: service.realtimeUrl }
   const client = connect('key', sign({ user_id: user }), 'app', options)
-  clients.push(client.getFayeClient() as never)
+  clients.push(client.getFayeClient())
   const messages: Json[] = []
   await client.feed(group, owner).subscribe((message) => void messages.push(message))
   return messages
@@ -165,6 +165,10 @@ test('other origins and too many clients are refused', async () => {
     headers: { origin: 'https://other.example.com' },
   })
   assert.equal(response.status, 403)
+  const jsonp = await fetch(`${service.realtimeUrl}?message=[]`, {
+    headers: { referer: 'https://other.example.com/' },
+  })
+  assert.equal(jsonp.status, 403)
   const replies = await Promise.all(Array.from({ length: 9 }, handshake))
   assert.match(replies.find(({ successful }) => !successful).error, /Too many clients/)
 })
