@@ -42,14 +42,18 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
   await page.locator(POSTS).nth(13).waitFor()
 
   await t.test('by a field', async () => {
-    await score.fill('likes')
+    await score.fill('reaction_counts.like')
     // Likes come in all the time.
     await until('the posts are in the order of their likes', async () => {
       const likes = await countsOf(page, 'likes')
       const isFalling = likes.every((count, at) => at === 0 || count <= likes[at - 1]!)
       return isFalling && likes[0]! > likes.at(-1)!
     })
-    await page.getByRole('row', { name: /^likes \d+$/ }).waitFor()
+    await page.getByRole('row', { name: /^reaction_counts\.like \d+$/ }).waitFor()
+  })
+
+  await t.test('reactions arrive live', async () => {
+    await page.getByText(/^Live: \S+ (?:liked|commented on) a post by/).waitFor({ timeout: 60_000 })
   })
 
   await t.test('a mistake is shown at its place, and the feed stays', async () => {

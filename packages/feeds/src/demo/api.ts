@@ -12,9 +12,7 @@ export interface ShownPost {
   readonly time: string
   readonly text: string
   readonly topic: Topic
-  readonly likes: number
-  readonly comments: number
-  readonly popularity: number
+  readonly reaction_counts: { readonly like?: number; readonly comment?: number }
   /** The feed it came from. */
   readonly origin?: string
 }
@@ -25,6 +23,12 @@ export interface FeedAnswer {
   readonly topic: Topic
   readonly following: number
   readonly posts: readonly ShownPost[]
+}
+
+/** A server-sent event of `/api/live/:person`. */
+export interface LiveEvent {
+  readonly actor: string
+  readonly verb: 'post' | 'like' | 'comment'
 }
 
 export interface PulseAnswer extends Pulse {

@@ -4,6 +4,7 @@ import {
   HttpError,
   type HttpRequest,
   HttpServer,
+  type HttpStream,
   type Logger,
   type Route,
   silentLogger,
@@ -13,6 +14,7 @@ import {
 import type { FeedAnswer, PulseAnswer, ShownPost } from './api.ts'
 import { FeedsClient } from './feeds-client.ts'
 import { Life, RUSH_POSTS } from './life.ts'
+import { LiveStreams } from './live.ts'
 import { type DemoOptions, demoOptions } from './options.ts'
 import { pageRoutes } from './page.ts'
 import { makePeople, type Person, WATCHED } from './people.ts'
@@ -35,6 +37,7 @@ export class Demo implements AsyncDisposable {
   readonly #pulse: PulseMeter
   readonly #people: readonly Person[]
   readonly #life: Life
+  readonly #live = new LiveStreams()
   readonly #nsqd = new HttpClient({
     connectTimeoutMs: 1_000,
     requestTimeoutMs: 2_000,
@@ -93,15 +96,32 @@ export class Demo implements AsyncDisposable {
         quiet: true,
         handle: (request) => this.#feedAnswer(request),
       },
+      {
+        method: 'GET',
+        path: '/api/live/:person',
+        quiet: true,
+        handle: (request) => this.#liveStream(request),
+      },
       { method: 'POST', path: '/api/rush', quiet: true, handle: rush },
     ]
   }
 
-  async #feedAnswer({ params }: HttpRequest): Promise<FeedAnswer> {
-    const place = this.#people.findIndex(({ name }) => name === params['person'])
-    if (place === -1) throw new HttpError(404, 'NOBODY_OF_THAT_NAME')
-    const { name, topic, follows } = this.#people[place]!
-    const posts = await this.#feeds.read(`timeline/${name}`, SHOWN_POSTS)
+  #personIn({ params }: HttpRequest): Person {
+    const person = this.#people.find(({ name }) => name === params['person'])
+    if (person === undefined) throw new HttpError(404, 'USER_NOT_FOUND')
+    return person
+  }
+
+  async #liveStream(request: HttpRequest): Promise<HttpStream> {
+    const { name } = this.#personIn(request)
+    const url = await this.#feeds.realtimeUrl()
+    if (url === undefined) throw new HttpError(404, 'REALTIME_OFF')
+    return this.#live.open(url, name)
+  }
+
+  async #feedAnswer(request: HttpRequest): Promise<FeedAnswer> {
+    const { name, topic, follows } = this.#personIn(request)
+    const posts = await this.#feeds.read(`timeline/${name}`, SHOWN_POSTS, true)
     return {
       person: name,
       topic,
@@ -147,6 +167,7 @@ export class Demo implements AsyncDisposable {
   async #shutDown(): Promise<void> {
     this.#life.end()
     this.#pulse.close()
+    this.#live.close()
     await this.#http?.close()
     this.#feeds.close()
     this.#nsqd.close()

@@ -3,6 +3,7 @@ import { HttpClient } from '@tsq/daemon'
 import type { Activity } from '../activity/activity.ts'
 
 const MAX_ANSWER_BYTES = 4 * 1_024 * 1_024
+const CONFLICT = 409
 
 /** Asks the feeds as any application does, over HTTP. */
 export class FeedsClient {
@@ -19,8 +20,11 @@ export class FeedsClient {
   }
 
   /** The newest activities of a feed such as `timeline/amber-otter`. */
-  async read(feed: string, limit: number): Promise<Activity[]> {
-    const answer = await this.#ask('GET', `feed/${feed}/?limit=${limit}`)
+  async read(feed: string, limit: number, withCounts = false): Promise<Activity[]> {
+    const answer = await this.#ask(
+      'GET',
+      `feed/${feed}/?limit=${limit}&withReactionCounts=${withCounts}`,
+    )
     return (answer as { readonly results: Activity[] }).results
   }
 
@@ -28,18 +32,36 @@ export class FeedsClient {
     return this.#ask('POST', path, JSON.stringify(body))
   }
 
+  /** A reaction whose id exists already counts as added. */
+  async react(reaction: object): Promise<void> {
+    await this.#ask('POST', 'reaction/', JSON.stringify(reaction), CONFLICT)
+  }
+
+  /** Undefined if realtime is off. */
+  async realtimeUrl(): Promise<string | undefined> {
+    const url = new URL(`http://${this.#address}/ready`)
+    const ready = JSON.parse((await this.#http.ask(url, { method: 'GET' })).text) as {
+      readonly realtime_address: string
+    }
+    const port = /:(\d+)$/.exec(ready.realtime_address)?.[1]
+    if (port === undefined) return undefined
+    const isWildcard = /^(?:0\.0\.0\.0|\[::\]):/.test(ready.realtime_address)
+    return `http://${isWildcard ? `${url.hostname}:${port}` : ready.realtime_address}/faye`
+  }
+
   async metrics(): Promise<string> {
     const url = new URL(`http://${this.#address}/metrics`)
     return (await this.#http.ask(url, { method: 'GET' })).text
   }
 
-  async #ask(method: 'GET' | 'POST', path: string, body?: string): Promise<unknown> {
+  async #ask(method: 'GET' | 'POST', path: string, body?: string, accepted = 0): Promise<unknown> {
     const url = new URL(`http://${this.#address}/api/v1.0/${path}`)
     const { status, text } = await this.#http.ask(url, {
       method,
       ...(body === undefined ? {} : { body }),
     })
-    if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text}`)
+    if (status >= 300 && status !== accepted)
+      throw new Error(`${method} ${path}: ${status} ${text}`)
     return JSON.parse(text)
   }
 

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Logger } from '@tsq/daemon'
 
 import type { FeedsClient } from './feeds-client.ts'
-import { countsOf, makePost, NEAR, type Person, WATCHED } from './people.ts'
+import { makePost, NEAR, pastReactions, type Person, WATCHED } from './people.ts'
 
 const DAY_MS = 86_400_000
 const HISTORY_DAYS = 6
@@ -19,7 +19,8 @@ const LOOK_AGAIN_MS = 100
 /** A feed that says whether all have moved in. */
 const MARK = 'demo/history'
 /** Authors whose newest posts get likes each second: those that one sees. */
-const LIKED_PER_SECOND = 12
+const LIKED_PER_SECOND = 6
+const COMMENTS_PER_LIKE = 0.3
 /** Those that one sees post seldom, so that their feeds keep some days for long. */
 const NEAR_POSTS = 0.03
 const READ_PER_SECOND = 5
@@ -79,13 +80,14 @@ export class Life {
       await this.#follow(watched)
       await this.#postHistory(near)
       this.#live()
+      for (const place of near) await this.#reactToPast(place)
       await this.#follow(all.slice(WATCHED))
       await this.#postHistory(all.filter((place) => !near.includes(place)))
       if (this.#isOver) return
       await feeds.post(`feed/${MARK}/`, { actor: 'demo', verb: 'begin', object: 'history' })
     }
     this.#done = all.length
-    logger.info(`DEMO: all ${all.length} people are there`)
+    logger.info(`DEMO: all ${all.length} users are set up`)
   }
 
   /** Many posts at once. One rush at a time. */
@@ -129,10 +131,27 @@ export class Life {
       // Each posts at other times of the day, and more of it lately.
       const share = (POSTS_EACH - 1 - number + ((place * 0.618) % 1)) / POSTS_EACH
       const timeMs = this.#startedMs - HISTORY_DAYS * DAY_MS * share ** 1.5
-      return makePost(this.#options.people[place]!, number, timeMs, 1)
+      return makePost(this.#options.people[place]!, number, timeMs)
     })
     await this.#post(place, activities)
     this.#done++
+  }
+
+  /** The ids are fixed, so a repeat adds nothing. */
+  async #reactToPast(place: number): Promise<void> {
+    const { feeds, people } = this.#options
+    const posts = this.#isOver ? [] : await feeds.read(`user/${people[place]!.name}`, POSTS_EACH)
+    const reactions = posts.flatMap(({ id, time }) =>
+      Object.entries(pastReactions(people[place]!, Date.parse(`${time}Z`))).flatMap(
+        ([kind, count]) =>
+          Array.from({ length: count }, (_, number) => {
+            const { name } = people[(place + number + 1) % people.length]!
+            return () =>
+              feeds.react({ id: `${id}-${kind}-${number}`, kind, activity_id: id, user_id: name })
+          }),
+      ),
+    )
+    await this.#together(reactions)
   }
 
   async #calm(): Promise<void> {
@@ -171,7 +190,7 @@ export class Life {
   #postNow(): Promise<void> {
     const now = Date.now()
     const place = this.#anybody(Math.random() < NEAR_POSTS)
-    return this.#post(place, [makePost(this.#options.people[place]!, now, now, 0)])
+    return this.#post(place, [makePost(this.#options.people[place]!, now, now)])
   }
 
   async #post(place: number, activities: readonly object[]): Promise<void> {
@@ -181,16 +200,22 @@ export class Life {
 
   async #like(): Promise<void> {
     const { feeds, people } = this.#options
-    const authors = Array.from({ length: LIKED_PER_SECOND }, () => people[this.#anybody(true)]!)
-    const posts = await Promise.all(authors.map(({ name }) => feeds.read(`user/${name}`, 3)))
-    const now = Date.now()
-    const changes = posts.flat().flatMap(({ id, time, likes, comments }) => {
-      const more = newLikes(Number(likes), now - Date.parse(`${time}Z`))
-      if (more === 0) return []
-      const answers = Math.random() < 0.3 ? 1 : 0
-      return [{ id, set: countsOf(Number(likes) + more, Number(comments) + answers) }]
+    const places = Array.from({ length: LIKED_PER_SECOND }, () => this.#anybody(true))
+    // One is a user whose page can be open, so that its notifications keep arriving.
+    places.push(Math.floor(Math.random() ** 2 * Math.min(WATCHED, people.length)))
+    const likes = places.map((place) => async () => {
+      const { name } = people[place]!
+      const posts = await feeds.read(`user/${name}`, 3)
+      const post = posts[Math.floor(Math.random() ** 2 * posts.length)]
+      if (post === undefined) return
+      await feeds.react({
+        kind: Math.random() < COMMENTS_PER_LIKE ? 'comment' : 'like',
+        activity_id: post.id,
+        user_id: people[this.#anybody(false)]!.name,
+        target_feeds: [`notification:${name}`],
+      })
     })
-    if (changes.length > 0) await feeds.post('activity/', { changes })
+    await this.#together(likes)
   }
 
   /** The famous do more. */
@@ -214,10 +239,4 @@ export class Life {
     }
     await Promise.all(Array.from({ length: AT_ONCE }, work))
   }
-}
-
-/** What is liked gets more likes, and what is old gets fewer. */
-function newLikes(likes: number, ageMs: number): number {
-  const appeal = 2 + Math.min(likes / 20, 8)
-  return Math.floor((Math.random() ** 2 * appeal) / (1 + (2 * ageMs) / DAY_MS))
 }

@@ -75,7 +75,7 @@ function followedBy(person: number, fames: readonly number[]): number[] {
   return [...found]
 }
 
-/** What an application sends to the feeds, with counts that rankings read. */
+/** What an application sends to the feeds. */
 export interface Post {
   readonly actor: string
   readonly verb: 'post'
@@ -84,33 +84,21 @@ export interface Post {
   readonly time: string
   readonly text: string
   readonly topic: Topic
-  readonly likes: number
-  readonly comments: number
-  readonly popularity: number
 }
 
-/** Counts as rankings want them: on the activity. */
-export function countsOf(
-  likes: number,
-  comments: number,
-): Pick<Post, 'likes' | 'comments' | 'popularity'> {
-  return { likes, comments, popularity: likes + 2 * comments }
+/** The reactions that a post of the history has received. A few posts take off. */
+export function pastReactions({ fame }: Person, timeMs: number): { like: number; comment: number } {
+  const seed = Math.floor(timeMs / 1_000)
+  const like = Math.floor((1 + 2 * fame) / (0.03 + chance(seed, LIKES)))
+  return { like, comment: Math.floor(like * 0.4 * chance(seed, LIKES, 1)) }
 }
 
 /** @param number the person's own count of posts: the same one is the same post. */
-export function makePost(
-  { name, topic, fame }: Person,
-  number: number,
-  timeMs: number,
-  age: number,
-): Post {
+export function makePost({ name, topic }: Person, number: number, timeMs: number): Post {
   const seed = Math.floor(timeMs / 1_000)
   const words = SAYINGS[topic]
   const saying = words[Math.floor(chance(seed, WORDS, number) * words.length)]!
   const value = 2 + Math.floor(chance(seed, NUMBER, number) * 39)
-  // A few posts take off.
-  const luck = 1 / (0.02 + chance(seed, LIKES, number))
-  const likes = Math.floor(age * luck * (1 + 12 * fame))
   return {
     actor: name,
     verb: 'post',
@@ -119,6 +107,5 @@ export function makePost(
     time: new Date(timeMs).toISOString().slice(0, -1),
     text: saying.replace('#', String(value)),
     topic,
-    ...countsOf(likes, Math.floor(likes * 0.3 * chance(seed, LIKES, number + 1))),
   }
 }

@@ -26,6 +26,7 @@ export interface Adapter {
 
 export interface Client {
   subscribe(channel: string, listener: (data: unknown) => void): PromiseLike<void>
+  on(event: 'transport:down', listener: () => void): void
   disconnect(): unknown
 }
 

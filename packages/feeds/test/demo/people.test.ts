@@ -20,7 +20,7 @@ test('they are the same people after a restart, and what they posted is the same
   const [one, other] = [makePeople(100), makePeople(100)]
   assert.deepEqual(one, other)
   const ids = [one, other].map((people) => {
-    const post = makePost(people[7]!, 3, Date.parse('2026-07-01T12:00:00Z'), 1)
+    const post = makePost(people[7]!, 3, Date.parse('2026-07-01T12:00:00Z'))
     return parseActivity(post, DEFAULT_LIMITS, 0).id
   })
   assert.equal(ids[0], ids[1])

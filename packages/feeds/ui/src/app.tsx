@@ -8,6 +8,7 @@ import shell from '@tsq/ui/shell.module.css'
 import type { FeedAnswer, PulseAnswer, ShownPost } from '../../src/demo/api.ts'
 import styles from './app.module.css'
 import { Feed, type Row } from './feed/feed.tsx'
+import { Live } from './feed/live.tsx'
 import { feedQuery, pulseQuery } from './queries.ts'
 import { Pulse } from './queue/pulse.tsx'
 import { Editor, PRESETS } from './score/editor.tsx'
@@ -48,13 +49,13 @@ export function App() {
           <div className={styles['intro']}>
             <h1>What comes first?</h1>
             <p>
-              A thousand made-up people post, like and follow each other. Here is the feed of one of
-              them, and the score that puts it in order. Change the score, and watch.
+              A thousand simulated users post, like and follow each other. Here is the feed of one
+              of them, and the score that puts it in order. Change the score, and watch.
             </p>
           </div>
           {pulse.error === null ? undefined : (
             <Notice tone="bad">
-              The demo does not answer. Is <code>tsq up --demo feeds</code> still running?
+              The demo is not responding. Is <code>tsq up --demo feeds</code> still running?
             </Notice>
           )}
           {feed.data === undefined ? (
@@ -94,7 +95,7 @@ function Header({ pulse, isLive }: HeaderProps) {
           <span>
             {progress === 1
               ? `${formatCount(people)} people`
-              : `${formatCount(here)} of ${formatCount(people)} people moved in`}
+              : `${formatCount(here)} of ${formatCount(people)} people set up`}
           </span>
           <ThemeChoice />
         </div>
@@ -156,11 +157,12 @@ function Desk({ feed, nowMs, onNext, onPerson }: DeskProps) {
       <div className={styles['feed']}>
         <Panel
           title={`What ${person} sees ${whenIs(hour)}`}
-          aside={<Button onClick={onNext}>Somebody else</Button>}
+          aside={<Button onClick={onNext}>Another user</Button>}
         >
+          <Live key={person} person={person} />
           <Feed rows={rows} timeMs={timeMs} selected={selected?.id} onSelect={setChosen} />
           <p className={styles['note']}>
-            {posts.length === 0 ? 'The others are just moving in. ' : undefined}
+            {posts.length === 0 ? 'The users are still being set up. ' : undefined}
             The best of {posts.length} posts, by {feed.following} people. Arrows say how far the
             score lifts them above their place in time.
           </p>

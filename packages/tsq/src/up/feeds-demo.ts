@@ -13,8 +13,7 @@ max_page_size = 1000
 name = "timeline"
 
 [groups.ranking.popular]
-score = "simple_gauss(time) * popularity"
-defaults = { popularity = 1 }
+score = "simple_gauss(time) * (reaction_counts.like + 1)"
 functions.simple_gauss = { base = "decay_gauss", scale = "5d", offset = "1d", decay = 0.3 }
 `
 
@@ -29,6 +28,8 @@ export function feedsFlags(dataFolder: string, address: string, nsqd: readonly s
     `--config=${file}`,
     `--data-path=${folder}`,
     `--http-address=${address}`,
+    // Only the demo's server subscribes. It finds the port in /ready.
+    '--realtime-address=127.0.0.1:0',
     ...nsqd.map((one) => `--nsqd-tcp-address=${one}`),
   ]
 }

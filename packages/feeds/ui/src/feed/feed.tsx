@@ -52,11 +52,11 @@ export function Feed({ rows, timeMs, selected, onSelect }: FeedProps) {
             </span>
             <span className={styles['counts']}>
               <span>
-                <Heart /> {formatCount(post.likes)}
+                <Heart /> {formatCount(post.reaction_counts.like ?? 0)}
                 <VisuallyHidden> likes</VisuallyHidden>
               </span>
               <span>
-                <Bubble /> {formatCount(post.comments)}
+                <Bubble /> {formatCount(post.reaction_counts.comment ?? 0)}
                 <VisuallyHidden> comments</VisuallyHidden>
               </span>
             </span>

@@ -10,27 +10,27 @@ export const PRESETS = [
   { name: 'Newest', text: 'time', why: 'The newest post comes first, as in every simple feed.' },
   {
     name: 'Popular lately',
-    text: 'simple_gauss(time) * popularity',
+    text: 'simple_gauss(time) * (reaction_counts.like + 1)',
     why: 'What people like comes first, and sinks within days.',
   },
   {
     name: 'Rising',
-    text: '(likes + 1) / ((now - time) / 1h + 2) ^ 1.5',
-    why: 'Likes count for much while a post is young: news pages do this.',
+    text: '(reaction_counts.like + 1) / ((now - time) / 1h + 2) ^ 1.5',
+    why: 'Likes count most while a post is new, as on news sites.',
   },
   {
     name: 'Mostly stars',
-    text: 'decay_exp(time) * log(popularity + 2) * (topic == "stars" ? 5 : 1)',
+    text: 'decay_exp(time) * log(reaction_counts.like + 2) * (topic == "stars" ? 5 : 1)',
     why: 'One topic counts five times.',
   },
   {
     name: 'Talk',
-    text: 'decay_linear(time) * comments / (likes + 5)',
-    why: 'Many answers for so few likes: people have something to say.',
+    text: 'decay_linear(time) * reaction_counts.comment / (reaction_counts.like + 5)',
+    why: 'Many comments per like suggest a lively discussion.',
   },
 ] as const
 
-const FIELDS = ['time', 'likes', 'comments', 'popularity', 'topic', 'now'] as const
+const FIELDS = ['time', 'reaction_counts.like', 'reaction_counts.comment', 'topic', 'now'] as const
 
 interface EditorProps {
   readonly text: string

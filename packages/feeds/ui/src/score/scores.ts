@@ -26,7 +26,6 @@ export interface Decay {
 }
 
 export const DEFAULT_DECAY: Decay = { offsetDays: 1, scaleDays: 5, decay: 0.3 }
-const DEFAULTS = { popularity: 1 }
 
 export type Score = Checked<Scored>
 
@@ -38,7 +37,7 @@ export function checkScore(text: string, { offsetDays, scaleDays, decay }: Decay
     offset: `${offsetDays}d`,
     decay,
   })
-  return check(text, scoreLanguage(new Map([['simple_gauss', gauss]]), DEFAULTS))
+  return check(text, scoreLanguage(new Map([['simple_gauss', gauss]]), {}))
 }
 
 /** The ranking as `tsq feeds` reads it, in TOML. */
@@ -51,7 +50,6 @@ export function configurationOf({ text }: Score, { offsetDays, scaleDays, decay 
     '[groups.ranking.mine]',
     // In JSON a text is written as in TOML.
     `score = ${JSON.stringify(text)}`,
-    `defaults = { popularity = ${DEFAULTS.popularity} }`,
     ...(/\bsimple_gauss\b/i.test(text) ? [`functions.simple_gauss = ${gauss}`] : []),
   ].join('\n')
 }
