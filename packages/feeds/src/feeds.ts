@@ -4,7 +4,6 @@ import {
   ConnectionMemory,
   HttpServer,
   type Logger,
-  readTextFile,
   silentLogger,
   StartupError,
   withDefaults,
@@ -15,7 +14,7 @@ import type { Coordinator, Term } from './cluster/coordinator.ts'
 import { Enricher } from './enrich/enricher.ts'
 import { Figures, metricsOf } from './figures.ts'
 import { Groups } from './groups.ts'
-import { parseSecrets } from './http/access.ts'
+import { loadSecrets, type Secrets } from './http/access.ts'
 import { Cors } from './http/cors.ts'
 import { inStreamShape } from './http/errors.ts'
 import { type Context, MAX_BODY_BYTES } from './http/route.ts'
@@ -79,8 +78,15 @@ export class Feeds implements AsyncDisposable {
     if (own !== undefined) {
       throw new StartupError(`the topic ${own} is reserved and cannot receive updates`)
     }
+    const secrets = loadSecrets(options.apiSecretFile)
     logger.info(VERSION_TEXT)
-    const feeds = new Feeds(options, groups, await openCoordinator(options, logger), logger)
+    const feeds = new Feeds(
+      options,
+      groups,
+      secrets,
+      await openCoordinator(options, logger),
+      logger,
+    )
     const { settled, lost } = feeds.#claim
     const working = settled.then(() => feeds.#campaign())
     try {
@@ -99,10 +105,11 @@ export class Feeds implements AsyncDisposable {
   private constructor(
     options: FeedsOptions,
     groups: Groups,
+    secrets: Secrets,
     coordinator: Coordinator,
     logger: Logger,
   ) {
-    const { nsqdTcpAddresses: named, topicPrefix, apiSecretFile: file } = options
+    const { nsqdTcpAddresses: named, topicPrefix } = options
     const { store, sharedId } = coordinator
     const nsqd = named.length === 0 ? [DEFAULT_NSQD] : named
     this.#options = options
@@ -142,7 +149,7 @@ export class Feeds implements AsyncDisposable {
       ranked,
       enricher,
       limits: options,
-      secrets: parseSecrets(file === '' ? '' : readTextFile(file)),
+      secrets,
       logger,
     }
   }

@@ -7,14 +7,12 @@ import {
   integer,
   logOptions,
   type OptionsOf,
-  readTextFile,
   tables,
   text,
   textList,
 } from '@tsq/daemon'
 
 import { Groups } from './groups.ts'
-import { parseSecrets } from './http/access.ts'
 import { originProblem } from './http/cors.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import { PERMISSION_MODES } from './permissions.ts'
@@ -56,15 +54,6 @@ export const feedsOptions = defineOptions({
     default: '',
     group: ACCESS,
     doc: 'file with one key:secret line per application, which makes tokens mandatory; without it anyone can read and write',
-    check: (file) => {
-      try {
-        return file !== '' && parseSecrets(readTextFile(file)).size === 0
-          ? 'contains no secret'
-          : undefined
-      } catch (error) {
-        return `cannot be used: ${error instanceof Error ? error.message : String(error)}`
-      }
-    },
   }),
   permissions: choice({
     flag: 'permissions',

@@ -2,6 +2,7 @@
 
 import { subtle, type webcrypto } from 'node:crypto'
 
+import { readTextFile, StartupError } from '@tsq/daemon'
 import { JOSEError, JWTExpired } from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
 
@@ -38,8 +39,22 @@ const UNRESTRICTED: Claims = { resource: '*', action: '*', feed_id: '*' }
 /** Secrets by API key; without any, nobody is asked for a token. */
 export type Secrets = ReadonlyMap<string, string>
 
+/** @throws {StartupError} */
+export function loadSecrets(file: string): Secrets {
+  if (file === '') return new Map()
+  try {
+    const secrets = parseSecrets(readTextFile(file))
+    if (secrets.size === 0) throw new Error('it contains no secret')
+    return secrets
+  } catch (error) {
+    throw new StartupError(`cannot use --api-secret-file=${file}: ${(error as Error).message}`, {
+      cause: error,
+    })
+  }
+}
+
 /** Reads `key:secret` lines. */
-export function parseSecrets(text: string): Secrets {
+function parseSecrets(text: string): Secrets {
   const lines = text.split('\n').map((line) => line.trim())
   const pairs = lines
     .filter((line) => line !== '' && !line.startsWith('#'))
