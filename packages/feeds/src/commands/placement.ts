@@ -10,7 +10,15 @@ import { detailsFor } from '../aggregate/details.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
 import type { Draft } from '../store/draft.ts'
-import { activityKey, foreignKey, postedPlace, postedTo, sentPlace, within } from '../store/keys.ts'
+import {
+  activityKey,
+  feedOfPlace,
+  foreignKey,
+  postedPlace,
+  postedTo,
+  sentPlace,
+  within,
+} from '../store/keys.ts'
 import { scan, type StoreReads } from '../store/store.ts'
 import type { CommandOf, Job } from './command.ts'
 
@@ -150,7 +158,7 @@ export async function erase(
   for await (const entries of scan(store, within(prefix, 0))) {
     for (const [key] of entries) keys.push(key)
   }
-  const feeds = [...new Set(keys.map((key) => key.slice(key.lastIndexOf(' ') + 1) as FeedId))]
+  const feeds = [...new Set(keys.map(feedOfPlace))]
   await draft.load(feeds.flatMap((feed) => keysToRemove(id, feed)))
   const jobs = feeds.map((feed) =>
     takeOut(draft, feed, id, at, [sentPlace(id, feed), postedPlace(id, feed)]),

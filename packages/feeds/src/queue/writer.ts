@@ -57,7 +57,7 @@ export class Writer {
   /** When a command from the topic's history was last applied. */
   #lastLateMs = -Infinity
   #cleaning: NodeJS.Timeout | undefined
-  #closing: Promise<void> | undefined
+  #closing: Promise<unknown> | undefined
 
   constructor(term: Term, parts: WriterParts) {
     const { options, groups, figures, isSubscribed } = parts
@@ -75,9 +75,9 @@ export class Writer {
   }
 
   /** Completes or requeues the messages in flight. The others stay in nsqd. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     clearTimeout(this.#cleaning)
-    return (this.#closing ??= Promise.all(this.#consumers.map((one) => one.close())).then(() => {}))
+    await (this.#closing ??= Promise.all(this.#consumers.map((one) => one.close())))
   }
 
   #consumeCommands(): void {

@@ -69,7 +69,9 @@ export class News {
 
 /** Faye writes messages with `JSON.stringify`, so a number that a double would round is sent as a string of its digits. */
 function plain(text: string): object {
-  const keepDigits = (_key: string, value: unknown): unknown =>
-    isLosslessNumber(value) ? value.toString() : value
   return JSON.parse(JSON.stringify(parseJson(text), keepDigits)) as object
+}
+
+function keepDigits(_key: string, value: unknown): unknown {
+  return isLosslessNumber(value) ? value.toString() : value
 }

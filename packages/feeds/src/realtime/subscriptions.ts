@@ -46,7 +46,7 @@ export class Subscriptions {
 
   /** Whether the claims allow reading any of the feeds that share the name. */
   isAllowed({ name, claims }: Pick<Subscription, 'name' | 'claims'>): boolean {
-    return [...name].some((_, at) => {
+    return name.split('').some((_, at) => {
       const feed = parseFeedId(`${name.slice(0, at)}:${name.slice(at)}`)
       return feed !== undefined && this.#mayRead(claims, feed)
     })

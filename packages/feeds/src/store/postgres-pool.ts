@@ -52,8 +52,8 @@ export class PostgresPool {
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEPALIVE_MS,
       stream: () => this.#newSocket(),
-      // The pool awaits it, although its types do not say so.
-      onConnect: onConnect as () => unknown,
+      // oxlint-disable-next-line typescript/no-misused-promises -- the pool awaits it, although its types do not say so
+      onConnect,
     })
     // A connection that breaks while idle is replaced by the next query.
     this.#pool.on('error', () => {})

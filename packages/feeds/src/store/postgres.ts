@@ -51,7 +51,7 @@ export class PostgresStore implements SharedStore {
   /** One connection that holds this process's locks and receives notifications. */
   readonly #session: PostgresPool
   #onWake: (() => void) | undefined
-  #closing: Promise<void> | undefined
+  #closing: Promise<unknown> | undefined
 
   /**
    * Connects, and creates the table if it does not exist.
@@ -129,9 +129,9 @@ export class PostgresStore implements SharedStore {
     this.#onWake = listener
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     const pools = [this.#readers, this.#writer, this.#session]
-    return (this.#closing ??= Promise.all(pools.map((pool) => pool.close())).then(() => {}))
+    await (this.#closing ??= Promise.all(pools.map((pool) => pool.close())))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -6,9 +6,9 @@ import { gone, textOf } from '../activity/content.ts'
 import { addedAt, MAX_POSTED, originOf, removedAt, stampOf, wasThere } from '../activity/place.ts'
 import { detailsFor } from '../aggregate/details.ts'
 import type { JobOf } from '../commands/command.ts'
-import type { FeedId } from '../feed-id.ts'
 import {
   activityKey,
+  feedOfPlace,
   postedPlaces,
   postedTo,
   SENT,
@@ -27,15 +27,14 @@ export async function toTargets(batch: Batch, job: JobOf<'sent'>): Promise<Chang
     store.range(within(postedPlaces(id), MAX_POSTED)),
     store.range(within(sentPlaces(id), feedsPerJob, after)),
   ])
-  const feedOf = (key: string): FeedId => key.slice(key.lastIndexOf(' ') + 1) as FeedId
   const isLast = sent.length < feedsPerJob
-  if (!isLast) rest.push({ ...job, after: feedOf(sent.at(-1)![0]) })
-  const homes = new Map<string, string>(posted.map(([key, place]) => [feedOf(key), place]))
+  if (!isLast) rest.push({ ...job, after: feedOfPlace(sent.at(-1)![0]) })
+  const homes = new Map<string, string>(posted.map(([key, place]) => [feedOfPlace(key), place]))
   const text = textOf(content)
   const changes: Change[] = []
   let isAnywhere = posted.some(([, place]) => addedAt(place) !== undefined)
   for (const [key, place] of sent) {
-    const feed = feedOf(key)
+    const feed = feedOfPlace(key)
     const since = addedAt(place)
     const origin = since === undefined ? '' : originOf(place)
     const home = homes.get(origin)

@@ -232,9 +232,10 @@ test("a user's token follows Stream's rules, which a group can adjust", async ()
   for (const [request, body] of refused) await ann.fails(403, /token/, request, body)
 })
 
+const from = (origin: string, request: string, body?: object): Promise<Response> =>
+  ann.fetch(request, body, { origin, 'sec-fetch-site': 'cross-site' })
+
 test('only the configured origin may call from a browser', async () => {
-  const from = (origin: string, request: string, body?: object): Promise<Response> =>
-    ann.fetch(request, body, { origin, 'sec-fetch-site': 'cross-site' })
   const preflight = await from(ORIGIN, 'OPTIONS feed/user/ann/')
   assert.match(preflight.headers.get('access-control-allow-headers')!, /X-Stream-Client/)
   const responses = [

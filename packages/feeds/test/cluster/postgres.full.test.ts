@@ -23,7 +23,11 @@ async function createDatabase(name: string, options = ''): Promise<string> {
 async function withClient(url: string, use: (client: Client) => Promise<unknown>): Promise<void> {
   const client = new Client({ connectionString: url })
   await client.connect()
-  await use(client).finally(() => client.end())
+  try {
+    await use(client)
+  } finally {
+    await client.end()
+  }
 }
 
 test(
