@@ -103,6 +103,11 @@ export async function buildPythonWithSnappy(): Promise<string> {
   }
 }
 
+/** Creates an environment with Stream's Python client and returns its interpreter's path. */
+export function buildPythonForFeeds(): Promise<string> {
+  return buildPythonWith(join(interopFolder, 'feeds', 'requirements.txt'))
+}
+
 /** Installs a linter for Dockerfiles and gives its path. */
 export async function installHadolint(): Promise<string> {
   const python = await buildPythonWith(join(interopFolder, 'python', 'requirements-hadolint.txt'))
@@ -243,6 +248,7 @@ async function main(names: string[]): Promise<void> {
   console.log(await buildGoMember('0.6.0'))
   console.log(await buildGoMember('0.1.5'))
   console.log(await buildPython())
+  console.log(await buildPythonForFeeds())
   await installNsqjs()
 }
 
