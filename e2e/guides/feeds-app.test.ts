@@ -1,74 +1,82 @@
-// The web app of the guide "Activity feeds in an afternoon", as it stands there, used over HTTP.
+// The app of "Build a feeds app", exactly as printed, in Chromium. Its page has another origin than the feeds.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { DaemonProcess, findFreePort, TempFolder, until } from '@tsq/testing'
+import { findFreePort } from '@tsq/testing'
+import type { Page } from 'playwright-core'
 
-const ROOT = path.resolve(import.meta.dirname, '../../..')
-const TSQ = path.join(ROOT, 'packages/tsq/bin/tsq.js')
+import { blocksOf, GuideFeeds, ROOT } from '../feeds/guide.ts'
+import { browserMissing, launchBrowser, watchErrors } from '../nsqadmin/browser.ts'
 
-/** All that stands in blocks of one language, one below the other. */
-function blocksOf(guide: string, language: string): string {
-  const blocks = guide.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))
-  return [...blocks].map(([, block]) => block).join('\n')
+const FILES = { 'server.mjs': 'mjs', 'index.html': 'html', 'page.js': 'js' }
+
+async function submit(page: Page, label: string, text: string): Promise<void> {
+  await page.getByLabel(label).first().fill(text)
+  await page.keyboard.press('Enter')
 }
 
-test('people follow, post and like in the app of the guide', async (t) => {
-  const guide = readFileSync(path.join(ROOT, 'docs/guides/feeds/feeds-app.md'), 'utf8')
-  const folder = new TempFolder('feeds-app')
-  t.after(() => folder[Symbol.dispose]())
-  symlinkSync(path.join(ROOT, 'node_modules'), folder.at('node_modules'))
-  writeFileSync(folder.at('feeds.toml'), blocksOf(guide, 'toml'))
-  writeFileSync(folder.at('app.mjs'), blocksOf(guide, 'mjs'))
-
-  const start = async (words: readonly string[], awaited: ('TCP' | 'HTTP')[]) => {
-    const flags = ['--http-address=127.0.0.1:0', `--data-path=${folder.path}`]
-    const daemon = new DaemonProcess([process.execPath, TSQ, ...words, ...flags], awaited)
-    t.after(() => daemon.stop())
-    await daemon.listening()
-    return daemon
-  }
-  const nsqd = await start(['nsqd', '--tcp-address=127.0.0.1:0'], ['TCP', 'HTTP'])
-  const feeds = await start(
-    ['feeds', `--config=${folder.at('feeds.toml')}`, `--nsqd-tcp-address=${nsqd.tcpAddress}`],
-    ['HTTP'],
-  )
-  const port = await findFreePort()
-  const app = spawn(process.execPath, [folder.at('app.mjs')], {
-    env: { ...process.env, PORT: String(port), FEEDS: `http://${feeds.httpAddress}` },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  t.after(() => app.kill())
-  await once(app.stdout, 'data')
-
-  const send = async (address: string, fields?: Record<string, string>): Promise<string> => {
-    const post = { method: 'POST', body: new URLSearchParams(fields) }
-    const response = await fetch(`http://127.0.0.1:${port}/${address}`, fields && post)
-    const text = await response.text()
-    assert.equal(response.status, 200, text)
-    return text
-  }
-  /** Posts reach followers a little later. */
-  const seen = async (address: string, expected: RegExp): Promise<string> => {
-    let text = ''
-    await until(`${address} shows ${expected.source}`, async () => {
-      text = await send(address)
-      return expected.test(text)
+test(
+  'a page on another origin posts, likes, comments and sees notifications arrive',
+  { skip: browserMissing() },
+  async (t) => {
+    const port = await findFreePort()
+    const origin = `http://127.0.0.1:${port}`
+    await using service = await GuideFeeds.start()
+    const { folder } = service
+    symlinkSync(path.join(ROOT, 'node_modules'), folder.at('node_modules'))
+    for (const [file, language] of Object.entries(FILES)) {
+      writeFileSync(folder.at(file), blocksOf('feeds-app.md', language).join('\n'))
+    }
+    await using feeds = await service.run(
+      blocksOf('feeds-app.md', 'toml')[0]!.replace('http://127.0.0.1:8080', origin),
+    )
+    const { realtime_address: realtime } = JSON.parse(await feeds.get('/ready')) as {
+      realtime_address: string
+    }
+    const app = spawn(process.execPath, ['server.mjs'], {
+      cwd: folder.path,
+      env: { ...process.env, PORT: String(port), FEEDS: feeds.httpAddress, REALTIME: realtime },
+      stdio: ['ignore', 'pipe', 'inherit'],
     })
-    return text
-  }
+    t.after(() => app.kill())
+    await once(app.stdout, 'data')
+    const browser = await launchBrowser()
+    t.after(() => browser.close())
 
-  await send('follow?user=anna', { name: 'bob' })
-  await send('post?user=bob', { text: 'Soup & bread' })
-  await send('post?user=bob', { text: 'Rain' })
-  const newest = await seen('?user=anna', /Rain.*Soup &#38; bread/s)
-  const soup = /Soup .*?value="(?<id>[^"]+)"/s.exec(newest)!.groups!['id']!
-  await send('like?user=anna', { id: soup })
-  await seen('?user=anna&best', /♥ 1.*Rain/s)
-  await seen('?user=bob', /anna liked your post, anna follows you/)
-})
+    const errors: string[][] = []
+    const open = async (user: string): Promise<Page> => {
+      const page = await browser.newPage()
+      errors.push(watchErrors(page))
+      await page.goto(`${origin}/?user=${user}`)
+      await page.getByText('0 new').waitFor()
+      return page
+    }
+    const [anna, bob] = await Promise.all([open('anna'), open('bob')])
+    await submit(bob, 'Text', 'Soup & <b>bread</b>')
+    await bob.getByText('bob: Soup & <b>bread</b>').waitFor()
+    await submit(anna, 'Name', 'bob')
+    await anna.getByText('bob: Soup').waitFor()
+    await submit(bob, 'Text', 'Rain')
+    await anna.getByRole('listitem').filter({ hasText: 'Rain' }).waitFor()
+
+    await anna
+      .getByRole('listitem')
+      .filter({ hasText: 'Soup' })
+      .getByRole('button', { name: 'Like (0)' })
+      .click()
+    await bob.getByText('1 new: like by anna').waitFor()
+    await anna.getByRole('button', { name: 'Unlike (1)' }).waitFor()
+    assert.match(await anna.getByRole('listitem').first().innerText(), /Soup/)
+    await submit(anna, 'Comment', 'Tasty')
+    await bob.getByText('2 new: comment by anna, like by anna').waitFor()
+    await anna.getByText('anna: Tasty').waitFor()
+    await anna.getByRole('button', { name: 'Unlike (1)' }).click()
+    await bob.getByText('1 new: comment by anna').waitFor()
+    assert.deepEqual(errors.flat(), [])
+  },
+)
