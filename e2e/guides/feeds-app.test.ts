@@ -13,8 +13,6 @@ import type { Page } from 'playwright-core'
 import { blocksOf, GuideFeeds, ROOT } from '../feeds/guide.ts'
 import { browserMissing, launchBrowser, watchErrors } from '../nsqadmin/browser.ts'
 
-const FILES = { 'server.mjs': 'mjs', 'index.html': 'html', 'page.js': 'js' }
-
 async function submit(page: Page, label: string, text: string): Promise<void> {
   await page.getByLabel(label).first().fill(text)
   await page.keyboard.press('Enter')
@@ -29,9 +27,10 @@ test(
     await using service = await GuideFeeds.start()
     const { folder } = service
     symlinkSync(path.join(ROOT, 'node_modules'), folder.at('node_modules'))
-    for (const [file, language] of Object.entries(FILES)) {
-      writeFileSync(folder.at(file), blocksOf('feeds-app.md', language).join('\n'))
-    }
+    const [server = '', ...script] = blocksOf('feeds-app.md', 'mjs')
+    writeFileSync(folder.at('server.mjs'), server)
+    writeFileSync(folder.at('page.js'), script.join('\n'))
+    writeFileSync(folder.at('index.html'), blocksOf('feeds-app.md', 'html')[0]!)
     await using feeds = await service.run(
       blocksOf('feeds-app.md', 'toml')[0]!.replace('http://127.0.0.1:8080', origin),
     )

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 
 import { HttpError, HttpStream } from '@tsq/daemon'
 
-import { loadFaye } from '../realtime/faye.ts'
+import { type Client, loadFaye } from '../realtime/faye.ts'
 import type { LiveEvent } from './api.ts'
 
 const MAX_STREAMS = 50
@@ -19,12 +19,13 @@ interface News {
 export class LiveStreams {
   readonly #responses = new Set<ServerResponse>()
 
-  open(realtimeUrl: string, person: string): HttpStream {
+  async open(realtimeUrl: string, person: string): Promise<HttpStream> {
+    const faye = await loadFaye()
     if (this.#responses.size >= MAX_STREAMS) throw new HttpError(503, 'TOO_MANY_STREAMS')
     return new HttpStream({
       contentType: 'text/event-stream',
       headers: { 'Cache-Control': 'no-store' },
-      begin: (response) => this.#relay(realtimeUrl, person, response),
+      begin: (response) => this.#relay(new faye.Client(realtimeUrl), person, response),
     })
   }
 
@@ -32,8 +33,7 @@ export class LiveStreams {
     for (const response of this.#responses) response.end()
   }
 
-  #relay(realtimeUrl: string, person: string, response: ServerResponse): void {
-    const client = new (loadFaye().Client)(realtimeUrl)
+  #relay(client: Client, person: string, response: ServerResponse): void {
     const forward = (news: unknown): void => {
       for (const { actor, verb } of (news as News).new) {
         const event: LiveEvent = { actor: typeof actor === 'string' ? actor : actor.id, verb }

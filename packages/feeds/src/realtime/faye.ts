@@ -1,7 +1,6 @@
 // The part of the `faye` package that feeds use. It ships no types.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { createRequire } from 'node:module'
 import type { Duplex } from 'node:stream'
 
 export type Message = Record<string, unknown>
@@ -30,7 +29,7 @@ export interface Client {
   disconnect(): unknown
 }
 
-interface Faye {
+export interface Faye {
   readonly NodeAdapter: new (options: {
     mount: string
     timeout: number
@@ -40,7 +39,7 @@ interface Faye {
   readonly Client: new (url: string) => Client
 }
 
-/** Loaded on demand, and from the installed package: it looks for files beside its own. */
-export function loadFaye(): Faye {
-  return createRequire(import.meta.url)('faye') as Faye
+/** Loaded on demand. The release does not bundle it, because it looks for files beside its own. */
+export async function loadFaye(): Promise<Faye> {
+  return ((await import('faye')) as unknown as { readonly default: Faye }).default
 }

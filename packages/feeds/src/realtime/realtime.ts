@@ -7,7 +7,7 @@ import type { FeedId } from '../feed-id.ts'
 import type { Cors } from '../http/cors.ts'
 import type { Context } from '../http/route.ts'
 import type { FeedChange } from '../timelines/updates.ts'
-import { type Adapter, loadFaye } from './faye.ts'
+import { type Adapter, type Faye, loadFaye } from './faye.ts'
 import { News } from './news.ts'
 import { Sessions } from './sessions.ts'
 import { Subscriptions } from './subscriptions.ts'
@@ -48,15 +48,15 @@ export class Realtime {
 
   /** @throws {ListenError} */
   static async start(context: Context, options: RealtimeOptions): Promise<Realtime> {
-    const realtime = new Realtime(context, options)
+    const realtime = new Realtime(await loadFaye(), context, options)
     realtime.#address = formatListenAddress(await listen(realtime.#server, options.address))
     realtime.#sweeping = setInterval(() => realtime.#dropSlowClients(), SWEEP_MS).unref()
     return realtime
   }
 
-  private constructor(context: Context, { maxClients, cors }: RealtimeOptions) {
+  private constructor(faye: Faye, context: Context, { maxClients, cors }: RealtimeOptions) {
     this.#context = context
-    this.#adapter = new (loadFaye().NodeAdapter)({
+    this.#adapter = new faye.NodeAdapter({
       mount: '/faye',
       timeout: POLL_SECONDS,
       ping: POLL_SECONDS,

@@ -21,7 +21,10 @@ const api = new Api(service.url)
 async function subscribe(user: string, group: string, owner = user): Promise<Json[]> {
   const options = { urlOverride: { api: service.url }, fayeUrl: service.realtimeUrl }
   const client = connect('key', sign({ user_id: user }), 'app', options)
-  clients.push(client.getFayeClient())
+  const faye = client.getFayeClient()
+  // Faye retries its last poll even after a disconnect, which would keep the process alive for 5 s.
+  Object.assign((faye as unknown as { _dispatcher: object })._dispatcher, { retry: 0.05 })
+  clients.push(faye)
   const messages: Json[] = []
   await client.feed(group, owner).subscribe((message) => void messages.push(message))
   return messages
