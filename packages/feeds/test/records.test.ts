@@ -118,3 +118,22 @@ test('a deletion wins over a concurrent update, and its tombstone is cleaned aft
   assert.deepEqual(Object.keys((await clean(29))!), ['created', 'at'])
   assert.equal(await clean(31), undefined)
 })
+
+test('redelivered commands do not bring back an erased activity', async () => {
+  const feeds = new TestFeeds()
+  const [feed, target] = TARGETS as [FeedId, FeedId]
+  const activity = { id: ACTIVITY, actor: 'ann', verb: 'post', object: 'secret', time: '' }
+  const earlier = [
+    { op: 'add', feed, activity, to: [target], at: feeds.stamps.next() },
+    { op: 'replace', activity, at: feeds.stamps.next() },
+    { op: 'change', id: ACTIVITY, set: { text: 'secret' }, unset: [], at: feeds.stamps.next() },
+  ] as const
+  await feeds.do(...earlier, { op: 'erase', id: ACTIVITY })
+  await feeds.do(...earlier)
+  assert.deepEqual(await feeds.readAll(TARGETS), [[], []])
+  const stored = await feeds.store.range({ after: '', before: '~', limit: 100 })
+  assert.deepEqual(
+    stored.filter(([key, value]) => key.startsWith('actor ') || value.includes('secret')),
+    [],
+  )
+})

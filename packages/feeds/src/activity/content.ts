@@ -50,6 +50,11 @@ export function replaced(content: string | undefined, activity: Activity, at: st
   return write({ at, base: activity, changes: old.changes.filter((change) => change.at > at) })
 }
 
+/** The activity was updated. Unlike a late addition, a late update does not bring back deleted content. */
+export function updated(content: string | undefined, activity: Activity, at: string): string {
+  return read(content).at >= at ? content! : replaced(content, activity, at)
+}
+
 /** Fields were changed. */
 export function changed(
   content: string | undefined,

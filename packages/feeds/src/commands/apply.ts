@@ -2,7 +2,7 @@
 // counts. Timelines follow from that, by the jobs that come out: see timelines/fan-out.ts.
 
 import type { Command, CommandOf, Job } from './command.ts'
-import { changed, replaced } from '../activity/content.ts'
+import { changed, updated } from '../activity/content.ts'
 import { withMarks } from '../aggregate/marks.ts'
 import { EVERYTHING, followed, knows, NOTHING, unfollowed } from '../follows/edge.ts'
 import { followIndexChanges } from '../follows/follow.ts'
@@ -92,7 +92,7 @@ async function applyOne(
     case 'remove':
       return remove(draft, command)
     case 'replace':
-      return edit(draft, command.activity.id, (old) => replaced(old, command.activity, command.at))
+      return edit(draft, command.activity.id, (old) => updated(old, command.activity, command.at))
     case 'change':
       return edit(draft, command.id, (old) => changed(old, command.set, command.unset, command.at))
     case 'send':
