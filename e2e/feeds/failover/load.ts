@@ -34,6 +34,8 @@ export class Load {
     }))
     await this.write('follow_many/', follows)
     this.#running = Promise.all(this.#posts.map((posts, author) => this.#run(author, posts)))
+    // `stop` reports a failure. An unhandled rejection would leave PostgreSQL running.
+    this.#running.catch(() => {})
   }
 
   async stop(): Promise<void> {

@@ -16,6 +16,9 @@ const { values } = parseArgs({
 const unknown = values.fault.find((name) => !Object.hasOwn(FAULTS, name))
 if (unknown !== undefined)
   throw new Error(`unknown fault ${unknown}; expected ${Object.keys(FAULTS).join(', ')}`)
+if (values.processes === '1' && values.fault.some((name) => name !== 'silent connections')) {
+  throw new Error('a single process can recover by itself only from --fault "silent connections"')
+}
 const faults = Array.from(
   { length: Number(values.rounds) },
   (_, at) => values.fault[at % values.fault.length] as Fault,

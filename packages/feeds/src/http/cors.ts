@@ -3,7 +3,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage, Server } from 'node:http'
 
-import { hostPort, HttpReply, type HttpRequest } from '@tsq/daemon'
+import { HttpReply, type HttpRequest } from '@tsq/daemon'
 
 const REQUEST_START = 'http.server.request.start'
 const PREFLIGHT = new HttpReply({
@@ -60,8 +60,9 @@ export class Cors {
       const { request, server } = message as { request: IncomingMessage; server: Server }
       if (!this.allows(request.headers.origin)) return
       const bound = server.address()
-      const own = typeof bound === 'object' && bound ? hostPort(bound.address, bound.port) : bound
-      if (own === address) request.headers['sec-fetch-site'] = 'none'
+      const isOwn =
+        typeof bound === 'string' ? bound === address : address.endsWith(`:${bound?.port}`)
+      if (isOwn) request.headers['sec-fetch-site'] = 'none'
     }
     subscribe(REQUEST_START, onRequest)
     return () => void unsubscribe(REQUEST_START, onRequest)
