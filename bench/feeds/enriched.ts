@@ -19,6 +19,9 @@ await using service = await Service.start(process.argv.slice(2))
 let readers = 0
 const CASES: Readonly<Record<string, () => string>> = {
   'references and counts': () => ENRICHED,
+  // A filter that differs each time defeats the cache of enriched activities.
+  'references and counts, all 25 rendered again': () =>
+    `${ENRICHED}&reactionKindsFilter=like,comment,other${readers++}`,
   'with own reactions': () => `${ENRICHED}&withOwnReactions=true&user_id=user1`,
   'with own reactions, a new reader without any each time': () =>
     `${ENRICHED}&withOwnReactions=true&user_id=new${readers++}`,

@@ -77,7 +77,7 @@ async function runFault(members: readonly Member[], load: Load, fault: Fault): P
   await until('posts are acknowledged', () => load.count >= goal, WAIT)
   const writer = await findWriter(members)
   const startMs = performance.now()
-  const repair = await FAULTS[fault](writer)
+  const repair: () => unknown = await FAULTS[fault](writer)
   writer.isInService = false
   const probe = { actor: 'probe', verb: 'post', object: 'o' }
   const isCutOff = fault.startsWith('cut off')
