@@ -1,0 +1,121 @@
+import type { Route } from '@tsq/daemon'
+
+import { describe } from '../../activity/activity.ts'
+import { isId } from '../../activity/ids.ts'
+import { FeedError, refuse } from '../../feed-error.ts'
+import { type FeedId, slugOf } from '../../feed-id.ts'
+import { parseVariables } from '../../rank/ranking.ts'
+import { type Page, readEntries } from '../../timelines/timeline.ts'
+import type { Params } from '../params.ts'
+import { type Call, type Context, feedIn, MAX_OFFSET, route } from '../route.ts'
+import { addActivities } from './adding.ts'
+import { readGroupPage } from './group-page.ts'
+import { isMarking, markActivities } from './marking.ts'
+import { readRankedPage, variablesIn } from './ranked-page.ts'
+import { ENRICHMENT_PARAMETERS, enrichmentOf, pageUrl, resultsOf } from './results.ts'
+
+const DEFAULT_PAGE_SIZE = 25
+const PAGE_PARAMETERS = [
+  ...'limit offset id_lt id_lte id_gt id_gte after mark_seen mark_read'.split(' '),
+  // `refresh` asks for current scores, which every first page has.
+  ...'ranking ranking_vars rankingVars withScoreVars refresh'.split(' '),
+  ...ENRICHMENT_PARAMETERS,
+]
+
+/** Adds, reads and removes activities of one feed. */
+export function feedRoutes(context: Context): Route[] {
+  return [
+    route(context, {
+      method: 'POST',
+      path: 'feed/:slug/:user/',
+      resource: 'feed',
+      answer: (call) => addActivities(context, call),
+    }),
+    ...['feed/:slug/:user/', 'enrich/feed/:slug/:user/'].map((path) =>
+      route(context, {
+        method: 'GET',
+        path,
+        resource: 'feed',
+        action: (params) => (isMarking(params) ? 'mark' : 'read'),
+        parameters: PAGE_PARAMETERS,
+        answer: (call) => readPage(context, call),
+      }),
+    ),
+    route(context, {
+      method: 'DELETE',
+      path: 'feed/:slug/:user/:id/',
+      resource: 'feed',
+      parameters: ['foreign_id'],
+      answer: (call) => remove(context, call),
+    }),
+  ]
+}
+
+async function readPage(context: Context, call: Call): Promise<string> {
+  const { groups, limits, visits } = context
+  const { request, params } = call
+  const feed = feedIn(request)
+  visits.note(feed)
+  const page = pageOf(params, limits.pageSize)
+  const ranking = params.text('ranking')
+  const { type } = groups.of(feed)
+  if (type === 'flat' && ranking !== undefined) return readRankedPage(context, call, feed, page)
+  if (ranking !== undefined) {
+    throw new FeedError(
+      'MissingRankingException',
+      `${type} feeds such as ${slugOf(feed)} cannot be ranked`,
+    )
+  }
+  // Clients send these with unranked reads too.
+  parseVariables(variablesIn(params), limits.variables)
+  return (type === 'flat' ? readFlatPage : readGroupPage)(context, call, feed, page)
+}
+
+async function readFlatPage(
+  context: Context,
+  call: Call,
+  feed: FeedId,
+  page: Page,
+): Promise<string> {
+  const { store, pulled } = context
+  const { limit, after, from } = page
+  if (call.params.text('after') !== undefined)
+    refuse('an unranked flat feed is paged by id_lt, not after')
+  const entries = limit === 0 ? [] : await readEntries(store, feed, page, await pulled.of(feed))
+  const results = await resultsOf(context, entries, enrichmentOf(call))
+  await markActivities(context, call.params, feed, entries)
+  const last = entries.length === limit ? entries.at(-1) : undefined
+  const end = after === undefined ? from && `&id_gte=${from}` : `&id_gt=${after}`
+  const next = last && pageUrl(call, feed, `id_lt=${last.id}&limit=${limit}${end ?? ''}`)
+  return `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
+}
+
+function pageOf(params: Params, most: number): Page {
+  const id = (name: string): string | undefined => {
+    const text = params.text(name)
+    return text && requireId(text, name)
+  }
+  const bounds = { after: id('id_gt'), from: id('id_gte'), before: id('id_lt'), upTo: id('id_lte') }
+  if ((bounds.after && bounds.from) ?? (bounds.before && bounds.upTo)) {
+    refuse('give only one of id_lt and id_lte, and only one of id_gt and id_gte')
+  }
+  const given = Object.entries(bounds).filter((entry) => entry[1] !== undefined)
+  return {
+    limit: params.count('limit', Math.min(DEFAULT_PAGE_SIZE, most), most),
+    offset: params.count('offset', 0, MAX_OFFSET),
+    ...(Object.fromEntries(given) as Partial<Page>),
+  }
+}
+
+/** @throws {FeedError} `InputException` */
+export function requireId(given: unknown, name: string): string {
+  const id = typeof given === 'string' ? given.toLowerCase() : ''
+  return isId(id) ? id : refuse(`invalid ${name} ${describe(given)}: expected a UUID`)
+}
+
+async function remove({ queue }: Context, { request, params }: Call): Promise<string> {
+  const { id = '' } = request.params
+  const which = params.flag('foreign_id') ? { foreignId: id } : { id: requireId(id, 'activity id') }
+  await queue.give([{ op: 'remove', feed: feedIn(request), ...which }])
+  return `"removed":${JSON.stringify(id)}`
+}

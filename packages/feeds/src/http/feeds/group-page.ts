@@ -1,0 +1,93 @@
+import { describe } from '../../activity/activity.ts'
+import { isMarked, type Mark, readMarks } from '../../aggregate/marks.ts'
+import { type ActivityGroup, readGroups } from '../../aggregate/read-groups.ts'
+import { refuse } from '../../feed-error.ts'
+import type { FeedId } from '../../feed-id.ts'
+import { isId, timeOfId } from '../../activity/ids.ts'
+import { marksKey } from '../../store/keys.ts'
+import { formatTime } from '../../activity/time.ts'
+import type { Page } from '../../timelines/timeline.ts'
+import { isMarking, markGroups } from './marking.ts'
+import { enrichmentOf, pageUrl, resultsOf } from './results.ts'
+import type { Call, Context } from '../route.ts'
+
+/** A page of a feed in which activities stand together. Notification feeds say what is new in it, as it was before this reading. */
+export async function readGroupPage(
+  context: Context,
+  call: Call,
+  feed: FeedId,
+  page: Page,
+): Promise<string> {
+  const { store, pulled, groups, limits } = context
+  const isNotification = groups.of(feed).type === 'notification'
+  if (!isNotification && isMarking(call.params))
+    refuse('aggregated feeds cannot be marked as seen or read')
+  const enrichment = enrichmentOf(call)
+  const all = await readGroups(store, groups, feed, limits.timelineEntries, await pulled.of(feed))
+  const start = startOf(all, page, call.params.text('after'))
+  const end = endOf(all, page)
+  const shown = all.slice(start, Math.min(end, start + page.limit))
+  const [value] = isNotification ? await store.get([marksKey(feed)]) : []
+  const { seen, read } = readMarks(value)
+  const results = await Promise.all(
+    shown.map(async (group) => {
+      const state = isNotification
+        ? { is_seen: isMarked(seen, group), is_read: isMarked(read, group) }
+        : {}
+      const fields = JSON.stringify({ ...fieldsOf(group), ...state })
+      const activities = await resultsOf(context, group.entries, enrichment)
+      return `${fields.slice(0, -1)},"activities":[${activities.join(',')}]}`
+    }),
+  )
+  const last = start + page.limit < end ? shown.at(-1) : undefined
+  const bounds = call.params.repeat(['id_gt', 'id_gte'])
+  const next =
+    last &&
+    pageUrl(call, feed, `id_lt=${last.id}&limit=${page.limit}&after=${last.updatedAt}${bounds}`)
+  const answer = `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
+  if (!isNotification) return answer
+  await markGroups(context, call.params, feed, { all, shown })
+  const unmarked = (of: Mark): number => all.filter((group) => !isMarked(of, group)).length
+  return `${answer},"unseen":${unmarked(seen)},"unread":${unmarked(read)}`
+}
+
+function fieldsOf(group: ActivityGroup): object {
+  return {
+    id: group.id,
+    group: group.key,
+    verb: group.verb,
+    activity_count: group.count,
+    actor_count: group.actors,
+    created_at: formatTime(timeOfId(group.createdAt)),
+    updated_at: formatTime(timeOfId(group.updatedAt)),
+  }
+}
+
+/**
+ * A page begins behind the group that the last one ended with.
+ *
+ * @param lastStamp says where that group stood, and comes from `next`. It may have moved to the top since, or be gone.
+ */
+function startOf(
+  all: readonly ActivityGroup[],
+  { offset = 0, before, upTo }: Page,
+  lastStamp: string | undefined,
+): number {
+  if (lastStamp !== undefined) {
+    if (!isId(lastStamp)) refuse(`invalid after ${describe(lastStamp)}: use the next of a page`)
+    return all.filter(({ updatedAt }) => updatedAt >= lastStamp).length + offset
+  }
+  const named = before ?? upTo
+  if (named === undefined) return offset
+  return indexOf(all, named) + (before === undefined ? 0 : 1) + offset
+}
+
+function endOf(all: readonly ActivityGroup[], { after, from }: Page): number {
+  if (after !== undefined) return indexOf(all, after)
+  return from === undefined ? all.length : indexOf(all, from) + 1
+}
+
+function indexOf(all: readonly ActivityGroup[], group: string): number {
+  const at = all.findIndex(({ id }) => id === group)
+  return at === -1 ? refuse(`the feed has no group ${group}; it may have been removed`) : at
+}
