@@ -56,7 +56,6 @@ export class Feeds implements AsyncDisposable {
   readonly #writers = new Set<Writer>()
   #warming: NodeJS.Timeout | undefined
   #http: HttpServer | undefined
-  #endExemption: (() => void) | undefined
   #realtime: Realtime | undefined
   #closing: Promise<void> | undefined
 
@@ -199,13 +198,13 @@ export class Feeds implements AsyncDisposable {
     this.#http = await HttpServer.start({
       address: httpAddress,
       routes: [...feedsRoutes(this.#context, () => this.#readiness()), metrics.route()],
+      allowsCrossSite: ({ headers }) => cors.allows(headers.origin),
       gate: (request) => cors.preflight(request),
       finish: (request, reply) =>
         cors.withHeaders(request, inStreamShape(request, reply, MAX_BODY_BYTES)),
       logger,
       memory: new ConnectionMemory(connectionBytes),
     })
-    this.#endExemption = cors.exempt(this.httpAddress)
     if (rankGranularityMs > 0 && groups.rankings.size > 0) {
       this.#warming = setInterval(() => ranked.warm(), rankGranularityMs / 2).unref()
     }
@@ -281,7 +280,6 @@ export class Feeds implements AsyncDisposable {
     // 1. Stop accepting requests. Current ones still need the queue.
     if (this.#http !== undefined) this.#logger.info(`HTTP: closing ${this.httpAddress}`)
     await Promise.all([this.#http?.close(), this.#realtime?.close()])
-    this.#endExemption?.()
     // 2. Stop consuming. In-flight messages still need the store, and publish their jobs.
     await Promise.all([...this.#writers].map((writer) => writer.close()))
     await Promise.all([this.#queue.close(), this.#claim.close()])

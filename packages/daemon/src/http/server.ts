@@ -46,6 +46,8 @@ export interface HttpServerOptions extends HttpTimeouts {
    * HTTP here when TLS is required.
    */
   readonly gate?: (request: HttpRequest) => HttpReply | undefined
+  /** Exempts a request from the refusal of writes that come from other sites' pages. */
+  readonly allowsCrossSite?: (request: HttpRequest) => boolean
   /** Changes every answer except streams, errors included: adds headers, compresses. */
   readonly finish?: (request: HttpRequest, reply: HttpReply) => HttpReply | Promise<HttpReply>
   /**
@@ -69,6 +71,7 @@ export class HttpServer implements AsyncDisposable {
   readonly #server: Server | TlsServer
   readonly #logger: Logger
   readonly #gate: HttpServerOptions['gate']
+  readonly #allowsCrossSite: HttpServerOptions['allowsCrossSite']
   readonly #lastWord: HttpServerOptions['finish']
   readonly #memory: ConnectionMemory | undefined
   readonly #closeTimeoutMs: number
@@ -87,6 +90,7 @@ export class HttpServer implements AsyncDisposable {
   private constructor(options: HttpServerOptions) {
     this.#logger = options.logger
     this.#gate = options.gate
+    this.#allowsCrossSite = options.allowsCrossSite
     this.#lastWord = options.finish
     this.#memory = options.memory
     this.#closeTimeoutMs = options.closeTimeoutMs ?? 5_000
@@ -263,7 +267,7 @@ export class HttpServer implements AsyncDisposable {
     const request = new HttpRequest(exchange.request, params)
     // GET is allowed: another site can't read the answer, and people should be able to follow links.
     const crossSite = request.method === 'GET' ? undefined : crossSiteError(request)
-    if (crossSite !== undefined) {
+    if (crossSite !== undefined && this.#allowsCrossSite?.(request) !== true) {
       this.#finish(
         exchange,
         errorReply(crossSite.status, crossSite.message, { detail: crossSite.detail }),

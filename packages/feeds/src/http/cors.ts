@@ -1,11 +1,7 @@
 // Lets pages on the origins of --cors-origin call the API. No cookies are involved: every request carries its token.
 
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { IncomingMessage, Server } from 'node:http'
-
 import { HttpReply, type HttpRequest } from '@tsq/daemon'
 
-const REQUEST_START = 'http.server.request.start'
 const PREFLIGHT = new HttpReply({
   headers: {
     'Access-Control-Allow-Methods': 'GET, POST, PUT, DELETE',
@@ -48,23 +44,5 @@ export class Cors {
     if (this.#origins.size === 0) return reply
     const allowed = this.allows(origin) && { 'Access-Control-Allow-Origin': origin }
     return reply.with({ Vary: 'Origin', ...allowed })
-  }
-
-  /**
-   * The shared HTTP server refuses cross-site writes before any hook runs, going by `Sec-Fetch-Site`. This clears that
-   * header's verdict for the allowed origins, on the server at this address only. Returns the function that ends it.
-   */
-  exempt(address: string): () => void {
-    if (this.#origins.size === 0) return () => {}
-    const onRequest = (message: unknown): void => {
-      const { request, server } = message as { request: IncomingMessage; server: Server }
-      if (!this.allows(request.headers.origin)) return
-      const bound = server.address()
-      const isOwn =
-        typeof bound === 'string' ? bound === address : address.endsWith(`:${bound?.port}`)
-      if (isOwn) request.headers['sec-fetch-site'] = 'none'
-    }
-    subscribe(REQUEST_START, onRequest)
-    return () => void unsubscribe(REQUEST_START, onRequest)
   }
 }
