@@ -8,6 +8,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'e2e/cluster/up': 25,
   'e2e/crash/sigkill': 35,
   'e2e/dead/sigkill': 35,
+  'e2e/feeds/failover/failover': 17,
   'e2e/nsqadmin/dead-letters': 30,
   'e2e/nsqadmin/operator': 45,
   'e2e/nsqadmin/page': 55,
