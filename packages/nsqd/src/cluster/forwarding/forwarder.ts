@@ -2,6 +2,7 @@
 
 import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
 
+import { GroupCommit } from '../../replication/stream/group-commit.ts'
 import type { Leader, Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
@@ -68,11 +69,13 @@ export class Forwarder {
   #waitingBytes = 0
   #current: Batch | undefined
   #isSending = false
+  readonly #groupCommit: GroupCommit
   #onLeaderChange: (() => void) | undefined
 
   constructor(shard: number, world: ForwarderWorld) {
     this.#shard = shard
     this.#world = world
+    this.#groupCommit = new GroupCommit(world.clock, () => this.#sendSoon())
     this.#batchBytes = Math.min(MAX_BATCH_BYTES, world.requests.fragmentBytes)
   }
 
@@ -107,6 +110,10 @@ export class Forwarder {
     this.#waitingBytes += writer.length
     batch.senders.push(sender)
     batch.numbers.push(number)
+    this.#sendSoon()
+  }
+
+  #sendSoon(): void {
     if (this.#isSending) return
     this.#isSending = true
     this.#world.clock.soon(() => void this.#sendAll())
@@ -118,12 +125,16 @@ export class Forwarder {
   }
 
   async #sendAll(): Promise<void> {
-    for (let batch = this.#waiting.shift(); batch !== undefined; batch = this.#waiting.shift()) {
+    const { clock } = this.#world
+    for (let batch = this.#next(); batch !== undefined; batch = this.#next()) {
+      const startMs = clock.now()
       this.#current = batch
       this.#waitingBytes -= batch.writer.length
       const { senders, numbers } = batch
       try {
         report(batch, await this.#deliver(batch))
+        const bytes = batch.writer.length + this.#waitingBytes
+        this.#groupCommit.acknowledged(bytes, clock.now() - startMs)
       } catch (cause) {
         const failure = new PublishFailure((cause as Error).message, { cause })
         senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
@@ -133,6 +144,15 @@ export class Forwarder {
     }
     this.#current = undefined
     this.#isSending = false
+  }
+
+  #next(): Batch | undefined {
+    const { length } = this.#waiting
+    if (length === 0 || (length === 1 && this.#groupCommit.shouldWait(this.#waitingBytes))) {
+      return undefined
+    }
+    this.#groupCommit.stop()
+    return this.#waiting.shift()
   }
 
   async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {

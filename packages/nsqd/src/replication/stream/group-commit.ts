@@ -5,7 +5,7 @@ import type { Clock } from '@tsq/broker'
 
 /** The wait is at most this part of the last round trip, and at most this long. */
 const ROUND_TRIP_SHARE = 0.5
-const MAX_WAIT_MS = 4
+const MAX_WAIT_MS = 10
 /** Timers are not finer than this. */
 const MIN_WAIT_MS = 1
 /** Message sizes vary, so this much of the expected bytes is enough. */

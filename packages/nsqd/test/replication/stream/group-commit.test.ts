@@ -34,12 +34,12 @@ test('nothing waits after a pause, or if NATS is faster than a timer', () => {
   assert.equal(group.shouldWait(1), false)
 })
 
-test('a wait in vain takes at most 4 ms, and the next 16 records do not wait', () => {
+test('a wait in vain takes at most 10 ms, and the next 16 records do not wait', () => {
   const { clock, timeouts, group } = groupCommit()
   group.acknowledged(200, 1_000)
   assert.equal(group.shouldWait(1), true)
-  clock.advance(4)
-  assert.deepEqual(timeouts, [4])
+  clock.advance(10)
+  assert.deepEqual(timeouts, [10])
   const waits = Array.from({ length: 17 }, () => {
     group.acknowledged(200, 6)
     return group.shouldWait(1)
