@@ -79,3 +79,11 @@ test('on a terminal it asks before it discards messages unprinted', { skip }, as
   assert.equal(nsqd.broker.find('orders')?.channels.size, 0)
   assert.equal((await tsq('tail', 'orders', '-n=3', flag)).out, 'a\nb\nc\n')
 })
+
+test('it finds the cluster through the variable that the other commands share', async (t) => {
+  const { flag } = await startWithBacklog(t)
+  const env = { ...process.env, TSQ_CLI_LOOKUPD_HTTP_ADDRESS: flag.split('=')[1] }
+  const child = spawn(process.execPath, [TSQ, 'tail', 'orders', '--channel=c', '-n=3'], { env })
+  t.after(() => child.kill())
+  assert.equal(String(Buffer.concat(await child.stdout.toArray())), 'a\nb\nc\n')
+})

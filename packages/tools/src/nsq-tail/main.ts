@@ -43,7 +43,7 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
       return problem ?? formatProblem(values)
     },
     prepare: (values, words) =>
-      withAddresses(withWords(values, words), confirm).catch((cause: Error) => {
+      withAddresses(withShared(withWords(values, words)), confirm).catch((cause: Error) => {
         throw new FatalError(cause.message, { cause })
       }),
     // It exits by itself only when its reader is gone, which is a success in every tsq command.
@@ -63,6 +63,21 @@ async function startHere(values: NsqTailOptions, context: ToolContext): Promise<
 
 function withWords(values: NsqTailOptions, words: readonly string[]): NsqTailOptions {
   return { ...values, topics: [...values.topics, ...words] }
+}
+
+/** Applies the variables that the other tsq commands share, so that all of them reach the same cluster. */
+function withShared(values: NsqTailOptions): NsqTailOptions {
+  const nsqdSecretFile = values.nsqdSecretFile || (process.env['TSQ_CLI_NSQD_SECRET_FILE'] ?? '')
+  const hasAddress = values.nsqdTcpAddresses.length + values.lookupdHttpAddresses.length > 0
+  if (hasAddress) return { ...values, nsqdSecretFile }
+  // `tsq pub` needs one nsqd's address, but only nsqlookupd knows all nodes.
+  const lookupdHttpAddresses = listIn('TSQ_CLI_LOOKUPD_HTTP_ADDRESS')
+  const nsqdTcpAddresses = lookupdHttpAddresses.length > 0 ? [] : listIn('TSQ_CLI_NSQD_TCP_ADDRESS')
+  return { ...values, nsqdSecretFile, lookupdHttpAddresses, nsqdTcpAddresses }
+}
+
+function listIn(variable: string): string[] {
+  return (process.env[variable] ?? '').split(/[\s,]+/).filter((address) => address !== '')
 }
 
 async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<NsqTailOptions> {
