@@ -26,11 +26,12 @@ test('go-nsq, pynsq and nsqjs on three machines', { concurrency: true }, async (
       const plan = { ...SHORT, name, faults, isPartitioned }
       log(await runFaults({ ...plan, network, programs, seed: SEED, log }))
     })
-  // Starting a cluster takes most of the CPU time, so the shorter faults share one.
+  // Starting a cluster costs much CPU time, so the two shortest faults share one.
   await Promise.all([
     run('the guarantees hold through a lost machine', ['machine']),
-    run('the guarantees hold through a SIGSTOP and a network partition', ['pause', 'network']),
-    run('the guarantees hold through a rolling restart and scaling', ['restart', 'scale']),
+    run('the guarantees hold through a network partition', ['network']),
+    run('the guarantees hold through a rolling restart', ['restart']),
+    run('the guarantees hold through a SIGSTOP and scaling', ['pause', 'scale']),
     run('the checker fails on an unpartitioned topic', ['pause'], false),
   ])
 })
