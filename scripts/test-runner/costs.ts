@@ -29,8 +29,9 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/migration/move-from-nsq': 35,
   'interop/nsqd/lookup': 40,
   'interop/nsqlookupd/differential': 45,
+  'interop/partitions/faults': 90,
   'interop/replication/clients': 30,
-  'interop/replication/drill': 35,
+  'interop/replication/drill': 45,
   'interop/replication/full': 40,
   'interop/replication/nats': 35,
   'interop/replication/page': 30,
@@ -93,7 +94,7 @@ export const SLOW: Readonly<Record<string, number>> = {
 }
 
 /** These keep several processes busy while real timeouts run, so little else runs beside them. */
-const BUSY = /^interop\/(differential|replication\/rows)/
+const BUSY = /^interop\/(differential|partitions\/faults|replication\/rows)/
 /** These mostly wait for timeouts and elections. */
 const WAITING =
   /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup|replication\/(drill|nats|page|partitions|secrets|secured))/

@@ -28,7 +28,7 @@ export const commands: readonly CommandEntry[] = [
   row('tsq up', 'run a supervised cluster on this machine', local('up')),
   row('tsq status', 'show the health of the cluster of "tsq up"', local('status')),
   row('tsq down', 'stop the cluster of "tsq up"', local('down')),
-  row('tsq drill', 'destroy one replicated node and count lost messages', drill('drill')),
+  row('tsq drill', 'destroy one replicated node and check every message', drill('drill')),
   row('tsq pub', 'publish messages to a topic', pub('pub')),
   row('tsq tail', 'print the messages published to topics', tools('tail')),
   row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
