@@ -1,3 +1,5 @@
+import assert from 'node:assert/strict'
+
 import { Broker, type MemoryFiles } from '@tsq/broker'
 import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
 import { decodeMessage, FRAME_TYPE_ERROR, FRAME_TYPE_MESSAGE, readFrame } from '@tsq/protocol'
@@ -163,6 +165,8 @@ export class Connection implements Transport {
   readonly #node: SimulatedNode
   readonly #client: ConnectionEvents
   #server!: TransportEvents
+  #sentCount = 0
+  #arrivedCount = 0
   isClosed = false
 
   constructor(node: SimulatedNode, client: ConnectionEvents) {
@@ -174,7 +178,11 @@ export class Connection implements Transport {
     const size = Buffer.alloc(body === undefined ? 0 : 4)
     if (body !== undefined) size.writeUInt32BE(body.length)
     const bytes = Buffer.concat([Buffer.from(line), size, Buffer.from(body ?? '')])
-    this.#node.clock.after(1, () => this.isClosed || this.#server.onBytes(bytes))
+    const number = this.#sentCount++
+    this.#node.clock.after(1, () => {
+      assert.equal(number, this.#arrivedCount++, 'the simulation reordered a connection')
+      if (!this.isClosed) this.#server.onBytes(bytes)
+    })
   }
 
   start(events: TransportEvents): void {

@@ -83,6 +83,8 @@ export class ProcessClock implements Clock {
   readonly #timeline: Timeline
   readonly #skewMs: number
   #pausedUntilMs = 0
+  /** What became due during a pause, in order. */
+  readonly #overdue: (() => void)[] = []
 
   constructor(timeline: Timeline, skewMs: number) {
     this.#timeline = timeline
@@ -90,7 +92,6 @@ export class ProcessClock implements Clock {
   }
 
   pauseFor(ms: number): void {
-    // Shortening a pause would reorder the bytes of a connection.
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.now() + ms)
   }
 
@@ -109,14 +110,23 @@ export class ProcessClock implements Clock {
   }
 
   after(ms: number, run: () => void): () => void {
-    const fire = () => {
-      if (this.isDead) return
-      const leftMs = this.#pausedUntilMs - this.now()
-      if (leftMs > 1e-6) cancel = this.#timeline.after(leftMs, fire)
-      else run()
+    let isCancelled = false
+    const guarded = () => isCancelled || this.isDead || run()
+    const cancel = this.#timeline.after(ms, () => {
+      if (this.#overdue.length === 0 && this.#pausedUntilMs <= this.now()) guarded()
+      else if (this.#overdue.push(guarded) === 1) this.#resumeLater()
+    })
+    return () => {
+      isCancelled = true
+      cancel()
     }
-    let cancel = this.#timeline.after(ms, fire)
-    return () => cancel()
+  }
+
+  #resumeLater(): void {
+    this.#timeline.after(this.#pausedUntilMs - this.now(), () => {
+      if (this.#pausedUntilMs - this.now() < 1e-6) this.#overdue.shift()!()
+      if (this.#overdue.length > 0) this.#resumeLater()
+    })
   }
 
   soon(run: () => void): void {
