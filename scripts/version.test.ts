@@ -37,6 +37,7 @@ test('the root, which a git URL installs, has the commands and dependency versio
   const used = {
     ...manifestOf('packages/nsqd').dependencies,
     ...manifestOf('packages/daemon').dependencies,
+    ...manifestOf('packages/feeds').dependencies,
   }
   for (const [name, version] of Object.entries(dependencies)) {
     assert.equal(version, used[name], name)

@@ -9,7 +9,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',
-    text: 'if (crc32c(source.subarray(framesStart, framesEnd), crc32c(head)) !== header.crc)',
+    text: 'if (crc32c(source.subarray(offset + CHECKED_OFFSET, framesEnd)) !== header.crc)',
     replacement: 'if (false)',
   },
   {

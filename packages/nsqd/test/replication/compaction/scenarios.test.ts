@@ -199,6 +199,9 @@ test('what was made right before a kill is in the home after the next start', as
   story.publish(1, 1, 10)
   story.publish(2, 1, 10)
   await story.deliver()
+  // The last record may wait for a group commit.
+  story.setting.clock.advance(10)
+  await story.deliver()
   story.takeOver()
   assert.ok(story.topic(1).owesTo('b', ends[0]))
   assert.ok(story.topic(2).owesTo('a', ends[1]))
