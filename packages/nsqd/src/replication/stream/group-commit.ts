@@ -3,15 +3,16 @@
 
 import type { Clock } from '@tsq/broker'
 
-/** The wait is at most this part of the last round trip, and at most this long. */
+/** The wait ends after this part of the last round trip, within these limits. A timer of 1 ms may fire almost at once. */
 const ROUND_TRIP_SHARE = 0.5
+const MIN_WAIT_MS = 2
 const MAX_WAIT_MS = 10
-/** Timers are not finer than this. */
-const MIN_WAIT_MS = 1
+/** Shorter round trips are not worth a wait. */
+const MIN_ROUND_TRIP_MS = 0.5
 /** Message sizes vary, so this much of the expected bytes is enough. */
 const ENOUGH = 0.8
 /** After a wait in vain, this many records go without one. */
-const BACKOFF_RECORDS = 16
+const BACKOFF_RECORDS = 4
 
 /** Decides whether the next record should wait for more publishes. */
 export class GroupCommit {
@@ -30,9 +31,9 @@ export class GroupCommit {
 
   /** @param bytes of the acknowledged record and of everything that waits. */
   acknowledged(bytes: number, roundTripMs: number): void {
-    const waitMs = Math.min(roundTripMs * ROUND_TRIP_SHARE, MAX_WAIT_MS)
+    const waitMs = Math.min(Math.max(roundTripMs * ROUND_TRIP_SHARE, MIN_WAIT_MS), MAX_WAIT_MS)
     if (this.#backoff > 0) this.#backoff -= 1
-    else if (waitMs >= MIN_WAIT_MS) this.#expectedBytes = bytes * ENOUGH
+    else if (roundTripMs >= MIN_ROUND_TRIP_MS) this.#expectedBytes = bytes * ENOUGH
     this.#untilMs = this.#clock.now() + waitMs
   }
 

@@ -25,24 +25,24 @@ test('a record waits until the acknowledged producers are back', () => {
   assert.deepEqual(timeouts, [])
 })
 
-test('nothing waits after a pause, or if NATS is faster than a timer', () => {
+test('nothing waits after a pause, or after a very short round trip', () => {
   const { clock, group } = groupCommit()
-  group.acknowledged(200, 1)
+  group.acknowledged(200, 0.2)
   assert.equal(group.shouldWait(1), false)
   group.acknowledged(200, 6)
   clock.advance(3)
   assert.equal(group.shouldWait(1), false)
 })
 
-test('a wait in vain takes at most 10 ms, and the next 16 records do not wait', () => {
+test('a wait in vain takes at most 10 ms, and the next 4 records do not wait', () => {
   const { clock, timeouts, group } = groupCommit()
   group.acknowledged(200, 1_000)
   assert.equal(group.shouldWait(1), true)
   clock.advance(10)
   assert.deepEqual(timeouts, [10])
-  const waits = Array.from({ length: 17 }, () => {
+  const waits = Array.from({ length: 5 }, () => {
     group.acknowledged(200, 6)
     return group.shouldWait(1)
   })
-  assert.equal(waits.indexOf(true), 16)
+  assert.equal(waits.indexOf(true), 4)
 })
