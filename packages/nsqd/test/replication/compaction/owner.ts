@@ -129,6 +129,10 @@ export class Owner {
     this.#owned.begin(ledger, topics, place)
   }
 
+  get isWriting(): boolean {
+    return this.#home.waitingBytes > 0
+  }
+
   get #home(): StreamWriter {
     return this.#owned.writer
   }

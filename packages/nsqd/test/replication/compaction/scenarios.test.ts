@@ -54,13 +54,14 @@ class Story {
     this.consume(epoch, 'busy', held)
   }
 
-  /** Requests and answers arrive, and the owner works on, while no time passes. */
+  /** Requests and answers arrive, and the owner works on. Time passes only for a record that waits for a group commit. */
   async deliver(most = Infinity): Promise<void> {
     const { cluster, clock } = this.setting
     let delivered = 0
     for (let idle = 0; idle < PAUSES && delivered <= most; idle++) {
       clock.run()
       await breathe()
+      if (cluster.isStill && this.owner.isWriting) clock.advance(2)
       if (cluster.isStill || delivered === most) continue
       cluster.step()
       delivered += 1
@@ -198,9 +199,6 @@ test('what was made right before a kill is in the home after the next start', as
   const ends = [1, 2].map((epoch) => story.topic(epoch).end) as [number, number]
   story.publish(1, 1, 10)
   story.publish(2, 1, 10)
-  await story.deliver()
-  // The last record may wait for a group commit.
-  story.setting.clock.advance(10)
   await story.deliver()
   story.takeOver()
   assert.ok(story.topic(1).owesTo('b', ends[0]))
