@@ -101,8 +101,9 @@ export class Nsqd implements AsyncDisposable {
 
   async topic(name: string): Promise<TopicStats | undefined> {
     const text = await this.#process!.get(`/stats?format=json&topic=${name}`)
-    const stats = JSON.parse(text) as { readonly topics: readonly TopicStats[] }
-    return stats.topics.find(({ topic_name }) => topic_name === name)
+    // NSQ reports null for a topic that does not exist yet.
+    const stats = JSON.parse(text) as { readonly topics: readonly TopicStats[] | null }
+    return stats.topics?.find(({ topic_name }) => topic_name === name)
   }
 
   async channel(topic: string, name: string): Promise<ChannelStats | undefined> {
