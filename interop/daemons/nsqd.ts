@@ -95,7 +95,7 @@ export class RunningNsqd implements AsyncDisposable {
   async stats(topic: string): Promise<TopicStats | undefined> {
     const response = await fetch(`http://${this.httpAddress}/stats?format=json&topic=${topic}`)
     const stats: NsqdStats = JSON.parse(await response.text())
-    return stats.topics.find(({ topic_name }) => topic_name === topic)
+    return stats.topics?.find(({ topic_name }) => topic_name === topic)
   }
 
   async post(pathAndQuery: string, body = ''): Promise<void> {

@@ -71,7 +71,7 @@ for (let n = 0; n < count; n++) {
 }
 for (;;) {
   const url = `http://${options['nsqd-http-address']}/stats?format=json&topic=${topic}`
-  const channel = (await (await fetch(url)).json()).topics[0]?.channels[0]
+  const channel = (await (await fetch(url)).json()).topics?.[0]?.channels[0]
   if (channel?.message_count === count && channel.depth === 0 && channel.in_flight_count === 0) {
     report.connections = channel.clients
     break
