@@ -44,6 +44,7 @@ const TESTS = {
   'pages of a ranked feed': 'feeds/dist/test/rank/pages.test.js',
   'partition simulation': 'nsqd/dist/test/cluster/simulation/simulation.test.js',
   'partition scenarios': 'nsqd/dist/test/cluster/partitions.test.js',
+  retransmission: 'nsqd/dist/test/cluster/retransmission.test.js',
   'ordered checkpoints': 'broker/dist/test/checkpoint/ordered.test.js',
 } as const
 type TestName = keyof typeof TESTS

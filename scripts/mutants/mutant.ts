@@ -8,5 +8,6 @@ export interface Mutant {
   readonly text: string
   readonly replacement: string
   /** The only test to try, by its name in `main.ts`. */
-  readonly caughtBy?: 'partition simulation' | 'partition scenarios' | 'ordered checkpoints'
+  readonly caughtBy?:
+    'partition simulation' | 'partition scenarios' | 'retransmission' | 'ordered checkpoints'
 }

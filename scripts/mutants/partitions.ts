@@ -89,6 +89,19 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     'if (false)',
   ),
   simulated(
+    'appends a retransmitted batch again',
+    `${CLUSTER}/peers/retransmission.js`,
+    'number <= last.number',
+    'number < last.number',
+  ),
+  {
+    name: 'partitions: executes a late copy of an earlier request',
+    file: `${CLUSTER}/peers/retransmission.js`,
+    text: 'number <= last.number',
+    replacement: 'number === last.number',
+    caughtBy: 'retransmission',
+  },
+  simulated(
     'redelivers what has a dead letter',
     'broker/dist/src/joined/shard-topics.js',
     "settleBuried(this.parts, 'write');",

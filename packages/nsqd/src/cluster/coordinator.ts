@@ -65,7 +65,8 @@ export class Coordinator implements RouterHost {
     this.#startMs = clock.now()
     const catalog = new Catalog(transport.catalog, clock, streams.note)
     const peers = new Peers(transport.bus, clock, () => this.#status())
-    const requests = new Requests(transport.bus, broker, this.#id)
+    const { signal } = this.#stopping
+    const requests = new Requests(transport.bus, { clock, random, signal }, this.#id)
     const topics = new LocalTopics(broker, catalog, {
       routerOf: (entry) => this.#routerOf(entry),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
@@ -80,7 +81,6 @@ export class Coordinator implements RouterHost {
       statement: () => own.statement(NO_LEGACY),
     } as const
     this.shards = new Shards(shardWorld, peers, requests)
-    const { signal } = this.#stopping
     const shared = { catalog, topics, peers, requests, random, signal }
     this.operations = new Operations({ ...streams, ...shared })
     this.catalog = catalog

@@ -174,6 +174,26 @@ test('a duplicate is not acknowledged before its original has a quorum', async (
   assert.deepEqual(await timeline.wait(Promise.all(answers)), [false, false, false])
 })
 
+for (const lost of ['batch', 'response']) {
+  test(`a ${lost} that is lost in a reconnect is retransmitted, and the message is stored once`, async () => {
+    const cluster = await partitioned(1, { dedupe_by: 'off' })
+    const { timeline, listening } = cluster
+    await publish(cluster, 0, 1)
+    const leader = leaderOf(cluster)
+    const forwarder = listening.find((node) => node !== leader)!
+    const before = idOf(leader)
+    const startMs = timeline.now
+    if (lost === 'batch') forwarder.link.cutUntilMs = startMs + 200
+    const answer = send(forwarder, 1)
+    if (lost === 'response') while (idOf(leader) === before) await timeline.pass(1)
+    forwarder.link.cutUntilMs = timeline.now + 200
+    assert.equal(await timeline.wait(answer), true)
+    const tookMs = timeline.now - startMs
+    assert.ok(tookMs >= 500 && tookMs < 1_000, `${tookMs} ms`)
+    assert.deepEqual(await consume(cluster), [0, 1])
+  })
+}
+
 test('the nodes restore a catalog that NATS has lost', async () => {
   const cluster = await partitioned(2)
   await publish(cluster, 0, 5)

@@ -57,8 +57,8 @@ export interface ForwarderWorld {
 }
 
 /**
- * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect is sent
- * again. One with an unknown outcome fails, since sending it again could store it twice.
+ * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect goes
+ * to the next leader. One with an unknown outcome fails, since another leader could store it a second time.
  */
 export class Forwarder {
   readonly #shard: number
@@ -181,12 +181,16 @@ export class Forwarder {
     const { peers, requests, quorumTimeoutMs } = this.#world
     return new Promise((resolve, reject) => {
       const timeoutMs = quorumTimeoutMs + RESPONSE_MARGIN_MS
-      requests.send(node.id, 'publish', this.#shard, body, timeoutMs).then(resolve, reject)
+      let isAwaited = true
+      requests
+        .send(node.id, 'publish', this.#shard, body, timeoutMs, () => isAwaited)
+        .then(resolve, reject)
       this.#onLeaderChange = (): void => {
         const isReplaced = (peers.leaderOf(this.#shard)?.term ?? 0) > term
         // After a handover the former leader's response may still be on its way.
-        if (isReplaced && !peers.all.some(({ id }) => id === node.id))
-          reject(new Error('its leader has changed'))
+        if (!isReplaced || peers.all.some(({ id }) => id === node.id)) return
+        isAwaited = false
+        reject(new Error('its leader has changed'))
       }
     })
   }

@@ -1,21 +1,24 @@
 // Requests from one node to another, about one shard. Each node has a subject of its own, so a request has at most one receiver.
 //
-// request  => version(uint8 = 1) method(uint8) shard(uint8) flags(uint8) id(float64) body
+// request  => version(uint8 = 2) method(uint8) shard(uint8) flags(uint8) sender(float64) slot(uint32) number(float64) body
 // response => status(uint8) body
 //
-// A body that exceeds NATS's payload limit is sent in fragments with the same id. The receiver acts on the last one.
+// A body that exceeds NATS's payload limit is sent in fragments through one slot (see retransmission.ts). The receiver acts on the last one.
 
 import type { Clock } from '@tsq/broker'
 
 import { within } from '../deadline.ts'
 import { type Bus, NotDelivered } from '../transport.ts'
+import { LastResponses, retransmit } from './retransmission.ts'
 
 export const METHOD = { publish: 1, sync: 2, prepare: 3, take: 4 } as const
 export type Method = keyof typeof METHOD
 
-const VERSION = 1
-const HEADER_BYTES = 12
-const ID_OFFSET = 4
+const VERSION = 2
+const SENDER_OFFSET = 4
+const SLOT_OFFSET = 12
+const NUMBER_OFFSET = 16
+const HEADER_BYTES = 24
 const CONTINUES = 1
 const HAS_MORE = 2
 const STATUS = { done: 0, notDelivered: 1, failed: 2 } as const
@@ -27,18 +30,33 @@ const EMPTY = Buffer.alloc(0)
 /** @throws {NotDelivered} if it has done nothing, or any other error if the outcome is unknown. */
 export type Handler = (shard: number, body: Buffer) => Promise<Uint8Array | void>
 
+export interface RequestsWorld {
+  readonly clock: Clock
+  readonly random: () => number
+  /** Ends retransmissions. */
+  readonly signal: AbortSignal
+}
+
 export class Requests {
   readonly #bus: Bus
-  readonly #world: { readonly clock: Clock; readonly random: () => number }
+  readonly #world: RequestsWorld
   readonly #ownId: string
+  readonly #sender: number
+  readonly #busySlots = new Set<number>()
+  #lastNumber = 0
   readonly #handlers = new Map<number, Handler>()
-  readonly #fragments = new Map<number, { parts: Buffer[]; bytes: number; atMs: number }>()
+  readonly #responses = new LastResponses()
+  readonly #fragments = new Map<string, { parts: Buffer[]; bytes: number; atMs: number }>()
 
-  constructor(bus: Bus, world: { clock: Clock; random: () => number }, ownId: string) {
+  constructor(bus: Bus, world: RequestsWorld, ownId: string) {
     this.#bus = bus
     this.#world = world
     this.#ownId = ownId
-    bus.subscribe(subjectOf(ownId), (request, respond) => void this.#respond(request, respond))
+    this.#sender = world.random()
+    bus.subscribe(
+      subjectOf(ownId),
+      (request, respond) => void this.#respond(request)?.then(respond),
+    )
   }
 
   /** The longest body that needs no second fragment. */
@@ -50,79 +68,112 @@ export class Requests {
     this.#handlers.set(METHOD[method], handler)
   }
 
-  /** @throws like a {@link Handler}. */
+  /**
+   * @param isWanted ends retransmissions by returning false.
+   * @throws like a {@link Handler}.
+   */
   async send(
     node: string,
     method: Method,
     shard: number,
     body: Buffer,
     timeoutMs: number,
+    isWanted: () => boolean = () => true,
   ): Promise<Buffer> {
-    const { clock, random } = this.#world
     if (node === this.#ownId) {
       const response = this.#handlers.get(METHOD[method])!(shard, body)
-      return Buffer.from((await within(clock, timeoutMs, response)) ?? EMPTY)
+      return Buffer.from((await within(this.#world.clock, timeoutMs, response)) ?? EMPTY)
     }
-    const header = Buffer.from([VERSION, METHOD[method], shard, 0, ...Buffer.alloc(8)])
-    header.writeDoubleBE(random(), ID_OFFSET)
-    for (let at = 0; ; at += this.fragmentBytes) {
-      const hasMore = at + this.fragmentBytes < body.length
-      header[3] = (at > 0 ? CONTINUES : 0) | (hasMore ? HAS_MORE : 0)
-      const fragment = Buffer.concat([header, body.subarray(at, at + this.fragmentBytes)])
-      const response = this.#request(node, fragment, timeoutMs)
-      if (!hasMore) return response
-      await response.catch((cause: unknown) => {
-        throw new NotDelivered((cause as Error).message, { cause })
-      })
+    let slot = 0
+    while (this.#busySlots.has(slot)) slot += 1
+    this.#busySlots.add(slot)
+    const header = Buffer.alloc(HEADER_BYTES)
+    header.set([VERSION, METHOD[method], shard])
+    header.writeDoubleBE(this.#sender, SENDER_OFFSET)
+    header.writeUInt32BE(slot, SLOT_OFFSET)
+    try {
+      for (let at = 0; ; at += this.fragmentBytes) {
+        const hasMore = at + this.fragmentBytes < body.length
+        header[3] = (at > 0 ? CONTINUES : 0) | (hasMore ? HAS_MORE : 0)
+        header.writeDoubleBE(++this.#lastNumber, NUMBER_OFFSET)
+        const fragment = Buffer.concat([header, body.subarray(at, at + this.fragmentBytes)])
+        const response = this.#request(node, fragment, timeoutMs, isWanted)
+        if (!hasMore) return await response
+        await response.catch((cause: unknown) => {
+          throw new NotDelivered((cause as Error).message, { cause })
+        })
+      }
+    } finally {
+      this.#busySlots.delete(slot)
     }
   }
 
-  async #request(node: string, request: Buffer, timeoutMs: number): Promise<Buffer> {
-    const response = await this.#bus.request(subjectOf(node), request, timeoutMs)
+  async #request(
+    node: string,
+    request: Buffer,
+    timeoutMs: number,
+    isWanted: () => boolean,
+  ): Promise<Buffer> {
+    const { clock, signal } = this.#world
+    const response = await retransmit(
+      clock,
+      timeoutMs,
+      (leftMs) => this.#bus.request(subjectOf(node), request, leftMs),
+      () => !signal.aborted && isWanted(),
+    )
     const body = response.subarray(1)
     if (response[0] === STATUS.done) return body
     if (response[0] === STATUS.notDelivered) throw new NotDelivered(body.toString())
     throw new Error(body.toString())
   }
 
-  async #respond(request: Buffer, respond: (body: Uint8Array) => void): Promise<void> {
-    let status: number = STATUS.done
-    let body: Uint8Array
-    try {
-      body = (await this.#receive(request)) ?? EMPTY
-    } catch (error) {
-      status = error instanceof NotDelivered ? STATUS.notDelivered : STATUS.failed
-      body = Buffer.from((error as Error).message)
-    }
-    respond(Buffer.concat([Buffer.of(status), body]))
-  }
-
-  #receive(request: Buffer): Promise<Uint8Array | void> | undefined {
-    const [version, method = 0, shard = 0, flags = 0] = request
+  #respond(request: Buffer): Promise<Buffer> | undefined {
+    const [version, method = 0] = request
     const handler = this.#handlers.get(method)
     if (version !== VERSION || request.length < HEADER_BYTES || handler === undefined) {
-      throw new NotDelivered('the leader runs a version that does not know this request')
+      const reason = 'the leader runs a version that does not know this request'
+      return responseOf(() => Promise.reject(new NotDelivered(reason)))
     }
+    const slot = request.toString('latin1', SENDER_OFFSET, NUMBER_OFFSET)
+    return this.#responses.once(slot, request.readDoubleBE(NUMBER_OFFSET), () =>
+      responseOf(() => this.#receive(slot, request, handler)),
+    )
+  }
+
+  #receive(
+    slot: string,
+    request: Buffer,
+    handler: Handler,
+  ): Promise<Uint8Array | void> | undefined {
+    const [, , shard = 0, flags = 0] = request
     const body = request.subarray(HEADER_BYTES)
     if (flags === 0) return handler(shard, body)
-    const id = request.readDoubleBE(ID_OFFSET)
-    const begun = (flags & CONTINUES) === 0 ? { parts: [], bytes: 0 } : this.#fragments.get(id)
+    const begun = (flags & CONTINUES) === 0 ? { parts: [], bytes: 0 } : this.#fragments.get(slot)
     if (begun === undefined) throw new NotDelivered('the start of the request has expired')
-    this.#fragments.delete(id)
+    this.#fragments.delete(slot)
     const parts = [...begun.parts, body]
     if ((flags & HAS_MORE) === 0) return handler(shard, Buffer.concat(parts))
     const atMs = this.#world.clock.now()
-    this.#fragments.set(id, { parts, bytes: begun.bytes + body.length, atMs })
+    this.#fragments.set(slot, { parts, bytes: begun.bytes + body.length, atMs })
     this.#dropOldFragments(atMs)
     return undefined
   }
 
   #dropOldFragments(nowMs: number): void {
     let total = 0
-    for (const [id, { bytes, atMs }] of [...this.#fragments].toReversed()) {
+    for (const [slot, { bytes, atMs }] of [...this.#fragments].toReversed()) {
       total += bytes
-      if (total > MAX_FRAGMENT_BYTES || nowMs - atMs > FRAGMENT_MS) this.#fragments.delete(id)
+      if (total > MAX_FRAGMENT_BYTES || nowMs - atMs > FRAGMENT_MS) this.#fragments.delete(slot)
     }
+  }
+}
+
+async function responseOf(execute: () => Promise<Uint8Array | void> | undefined): Promise<Buffer> {
+  try {
+    return Buffer.concat([Buffer.of(STATUS.done), (await execute()) ?? EMPTY])
+  } catch (error) {
+    const status = error instanceof NotDelivered ? STATUS.notDelivered : STATUS.failed
+    return Buffer.concat([Buffer.of(status), Buffer.from((error as Error).message)])
   }
 }
 

@@ -1,0 +1,66 @@
+// NATS drops the messages of a client that is reconnecting. So a request is retransmitted until it has a response, and the receiver
+// executes it only once.
+//
+// As in NFSv4.1 sessions, each request in flight occupies one of its sender's slots and has a rising number. The receiver needs to
+// remember only the last request of each slot.
+
+import type { Clock } from '@tsq/broker'
+
+import { NotDelivered } from '../transport.ts'
+
+const FIRST_INTERVAL_MS = 500
+const MAX_INTERVAL_MS = 2_000
+/** Of all senders together, including processes that have exited. The least recently used is forgotten first. */
+const MAX_SLOTS = 4_096
+
+/**
+ * Resolves to the first response.
+ *
+ * @param transmit sends one copy.
+ * @param isWanted is checked before each retransmission.
+ * @throws {NotDelivered} if no copy can have arrived, or another error if the outcome is unknown.
+ */
+export function retransmit(
+  clock: Clock,
+  timeoutMs: number,
+  transmit: (timeoutMs: number) => Promise<Buffer>,
+  isWanted: () => boolean,
+): Promise<Buffer> {
+  const endMs = clock.now() + timeoutMs
+  let copies = 0
+  let reason = 'timeout'
+  let cancel: (() => void) | undefined
+  const response = new Promise<Buffer>((resolve, reject) => {
+    const send = (intervalMs: number): void => {
+      const leftMs = endMs - clock.now()
+      if (copies > 0 && (leftMs < 1 || !isWanted())) return reject(new Error(reason))
+      copies += 1
+      const nextIntervalMs = Math.min(2 * intervalMs, MAX_INTERVAL_MS)
+      cancel = clock.after(Math.min(intervalMs, leftMs), () => send(nextIntervalMs))
+      transmit(leftMs).then(resolve, (error: Error) => {
+        if (copies === 1 && error instanceof NotDelivered) reject(error)
+        reason = error.message
+      })
+    }
+    send(FIRST_INTERVAL_MS)
+  })
+  return response.finally(() => cancel?.())
+}
+
+/** The receiver's side. */
+export class LastResponses {
+  readonly #bySlot = new Map<string, { number: number; response: Promise<Buffer> }>()
+
+  /** Undefined for a late copy of a request whose sender has moved on. */
+  once(slot: string, number: number, execute: () => Promise<Buffer>): Promise<Buffer> | undefined {
+    const last = this.#bySlot.get(slot)
+    if (last !== undefined && number <= last.number) {
+      return number === last.number ? last.response : undefined
+    }
+    const response = execute()
+    this.#bySlot.delete(slot)
+    this.#bySlot.set(slot, { number, response })
+    if (this.#bySlot.size > MAX_SLOTS) this.#bySlot.delete(this.#bySlot.keys().next().value!)
+    return response
+  }
+}
