@@ -26,7 +26,7 @@ export interface ReplicationView {
   readonly isSynced: boolean | undefined
   /** Of this node's replica stream; undefined while NATS does not say. */
   readonly replicas?: Replicas | undefined
-  /** How much the stream takes in the stream. */
+  /** The size of this node's replica stream. */
   readonly streamBytes: number
   /** Written here and not acknowledged yet. */
   readonly waitingBytes: number

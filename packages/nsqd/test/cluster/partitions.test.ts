@@ -122,7 +122,7 @@ test('the stream keeps finished messages for deduplication and replay, and purge
   assert.deepEqual(await consume(cluster), [40])
   await cluster.change({ kind: 'seek', channel, place: { kind: 'beginning' }, keepsUnread: false })
   assert.deepEqual(await consume(cluster, 90_000), range(0, 41))
-  const { records } = cluster.nats.shards.replicaStreams.get('0')!
+  const { records } = cluster.nats.shards.byName.get('0')!
   assert.ok(![...records.values()].some((record) => record.includes('{"id":')))
   const next = idOf(leaderOf(cluster))
   leaderOf(cluster).kill()
@@ -209,7 +209,7 @@ test('a leader keeps its local copy of a shard whose stream was deleted, and say
   const cluster = await partitioned(1)
   await publish(cluster, 0, 3)
   const leader = leaderOf(cluster)
-  cluster.nats.shards.replicaStreams.delete('0')
+  cluster.nats.shards.byName.delete('0')
   await cluster.timeline.pass(30_000)
   const [, folder] = /Its messages remain in (\S+):/.exec(leader.notes.join('\n'))!
   const rescue = new MemoryBroker({ dataPath: folder! }, leader.files.afterKill())

@@ -73,10 +73,10 @@ test('a home whose node ended before it wrote anything is removed', async () => 
   const { replicaStreams, first, second } = await twoNodes()
   await replicaStreams.create('3_empty', 3, 'key')
   await pass([first, second], 10_000)
-  assert.ok(replicaStreams.replicaStreams.has('3_empty'))
+  assert.ok(replicaStreams.byName.has('3_empty'))
   await pass([first, second], 15_000)
   assert.deepEqual(
-    [...replicaStreams.replicaStreams.keys()],
+    [...replicaStreams.byName.keys()],
     [first.replication.home, second.replication.home],
   )
 })
@@ -91,7 +91,7 @@ test('a node whose new home is removed before it wrote anything makes another', 
     await replicaStreams.delete(home)
   }
   await pass([node], 5_000)
-  assert.deepEqual([...replicaStreams.replicaStreams.keys()], [node.replication.home])
+  assert.deepEqual([...replicaStreams.byName.keys()], [node.replication.home])
 })
 
 test('the log names the home without a quorum, and says only of the own one that publishes wait', async () => {
@@ -211,7 +211,7 @@ test('a home that a newer version has written is left whole to a node that knows
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const home = first.replication.home!
-  const stored = replicaStreams.replicaStreams.get(home)!
+  const stored = replicaStreams.byName.get(home)!
   const { term, entries } = readRecord((await replicaStreams.lastOwner(home))!.record)!
   const statement = JSON.parse(entries[0]!.body.toString()) as { format: number }
   const newer = Buffer.from(JSON.stringify({ ...statement, format: statement.format + 1 }))

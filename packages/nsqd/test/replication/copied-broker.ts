@@ -121,7 +121,7 @@ export class CopiedBroker implements Copies {
   }
 
   #append(entries: readonly MadeEntry[]): number {
-    const home = this.#replicaStreams.replicaStreams.get(this.#home)!
+    const home = this.#replicaStreams.byName.get(this.#home)!
     home.last += 1
     home.records.set(home.last, Buffer.from(recordBytes(entries)))
     return home.last

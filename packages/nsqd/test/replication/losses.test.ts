@@ -133,7 +133,7 @@ test('no epoch is given twice after a home is delivered elsewhere, and then the 
   await pass([node, other], 1_000)
   node.way.isCut = true
   await pass([other], ADOPTED_MS + 5_000)
-  assert.equal(replicaStreams.replicaStreams.size, 1)
+  assert.equal(replicaStreams.byName.size, 1)
   const fresh = new TestNode(1, replicaStreams)
   await pass([fresh, other], 10_000)
   assert.ok(fresh.broker.topic('t').own.epoch > epoch)

@@ -251,7 +251,7 @@ test('a backup whose log is older than its .home gets the rest from the stream',
 
 test('a node keeps its messages if its stream was adopted from an older backup of NATS', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  const stream = replicaStreams.replicaStreams.get(first.replication.home!)!
+  const stream = replicaStreams.byName.get(first.replication.home!)!
   const backup = { last: stream.last, records: new Map(stream.records) }
   first.broker.publish('t', 'later')
   await pass([first], 6_000)
@@ -260,7 +260,7 @@ test('a node keeps its messages if its stream was adopted from an older backup o
   await pass([second], ADOPTED_MS)
   finishAll(second, reader)
   await pass([second], 3_000)
-  assert.equal(replicaStreams.replicaStreams.size, 1)
+  assert.equal(replicaStreams.byName.size, 1)
   assert.deepEqual(await delivered([first.afterKill()]), ['later', ...FIRST])
 })
 
@@ -278,7 +278,7 @@ for (const [what, nodeId, isOlder] of [
     await pass([first, copy], 10_000)
     await assert.rejects(copy.started, /is a copy of the one that b1:4150 is running on/)
     assert.deepEqual(await delivered([first]), FIRST)
-    assert.equal(replicaStreams.replicaStreams.size, 2)
+    assert.equal(replicaStreams.byName.size, 2)
   })
 }
 

@@ -30,10 +30,10 @@ interface Left {
 
 type Reader = ReturnType<TestNode['broker']['subscribe']>
 
-function copyOf({ replicaStreams }: MemoryStreams): MemoryStreams {
+function copyOf({ byName }: MemoryStreams): MemoryStreams {
   const copy = new MemoryStreams()
-  for (const [name, home] of replicaStreams) {
-    copy.replicaStreams.set(name, { ...home, records: new Map(home.records) })
+  for (const [name, home] of byName) {
+    copy.byName.set(name, { ...home, records: new Map(home.records) })
   }
   return copy
 }

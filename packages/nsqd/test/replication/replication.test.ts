@@ -46,7 +46,7 @@ test('messages of a dead node are delivered by another one, and then its home is
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], second.notes.join('\n'))
   finishAll(second, reader)
   await pass([second], 5_000)
-  assert.equal(replicaStreams.replicaStreams.size, 1, second.notes.join('\n'))
+  assert.equal(replicaStreams.byName.size, 1, second.notes.join('\n'))
   assert.equal(second.replication.adopted[0]?.state, 'settled')
 })
 
@@ -118,7 +118,7 @@ test('a node that was paused until all was delivered elsewhere does not deliver 
   await pass([second], ADOPTED_MS)
   finishAll(second, reader)
   await pass([second], 5_000)
-  assert.equal(replicaStreams.replicaStreams.size, 1, second.notes.join('\n'))
+  assert.equal(replicaStreams.byName.size, 1, second.notes.join('\n'))
   await pass([first, second], 15_000)
   const again = first.broker.subscribe('t', 'c')
   first.broker.publish('t', 'new')
@@ -134,7 +134,7 @@ test('a node that is back at once goes on with its own log', async () => {
   assert.equal(back.replication.term, 2)
   assert.deepEqual(bodies(back.broker.subscribe('t', 'c')), [])
   await pass([back, second], 30_000)
-  assert.equal(replicaStreams.replicaStreams.size, 2)
+  assert.equal(replicaStreams.byName.size, 2)
   assert.equal(second.replication.adopted.length, 0)
 })
 
@@ -273,7 +273,7 @@ test('a full disk only delays the new home of a node that lost its own', async (
   }
   await pass([first, second], 12_000)
   assert.ok(epochs > 1, first.notes.join('\n'))
-  const names = [...replicaStreams.replicaStreams.keys()]
+  const names = [...replicaStreams.byName.keys()]
   assert.equal(names.filter((name) => name.startsWith('1_')).length, 1, names.join(' '))
   files.replace = replace
   await pass([first, second], 15_000)
@@ -331,7 +331,7 @@ test('a home that lost its end in a power cut of all servers is begun anew', asy
   const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 20_000)
   const back = first.afterKill()
-  const home = replicaStreams.replicaStreams.get(first.replication.home!)!
+  const home = replicaStreams.byName.get(first.replication.home!)!
   for (; home.last > 1; home.last--) home.records.delete(home.last)
   await pass([back, second], 20_000)
   back.way.isCut = true
@@ -374,7 +374,7 @@ test('a home that loses only its oldest records is begun anew, too', async () =>
   await replicaStreams.purge(harmed, 3)
   await pass([first, second], 15_000)
   assert.notEqual(first.replication.home, harmed)
-  assert.equal(replicaStreams.replicaStreams.has(harmed), false, first.notes.join('\n'))
+  assert.equal(replicaStreams.byName.has(harmed), false, first.notes.join('\n'))
 })
 
 test('nothing is written any more to a home that was deleted', async () => {

@@ -126,7 +126,7 @@ test('a replay passes over what is on the lost disk alone', async () => {
     if (i % 100 === 0) await pass([first, second], 1_000)
   }
   await pass([first, second], 60_000)
-  const home = replicaStreams.replicaStreams.get(first.replication.home!)!
+  const home = replicaStreams.byName.get(first.replication.home!)!
   assert.ok(home.first > 10, 'the head of the home is gone')
   consumer.leave()
   seek(first, 'beginning')
@@ -256,7 +256,7 @@ test('a publish that the copy never got is not taken for stored after a restart'
   replicaStreams.isAway = true
   first.broker.publish('t', 'one')
   first.broker.run()
-  const { last } = replicaStreams.replicaStreams.get(first.replication.home!)!
+  const { last } = replicaStreams.byName.get(first.replication.home!)!
   const back = first.afterKill()
   replicaStreams.isAway = false
   // Only the record with which its term begins gets there.

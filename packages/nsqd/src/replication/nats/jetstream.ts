@@ -37,7 +37,7 @@ interface StreamList {
   readonly missing?: readonly string[] | null
 }
 
-/** Streams as streams of a JetStream cluster. Records have the numbers of their messages. */
+/** Replica streams on JetStream. A record's number is its stream sequence. */
 export class JetStreamReplicas implements ReplicaStreams {
   readonly #nats: NatsRequests
   readonly #now: () => number

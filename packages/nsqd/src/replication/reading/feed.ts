@@ -17,8 +17,7 @@ export interface FedRecord {
 /**
  * Reads the records of a stream in their order.
  *
- * Any server may answer, so the newest records may be missing. Those, and damaged ones, are asked for at the server that leads the
- * stream's stream.
+ * Any server may answer, so the newest records may be missing. Those, and damaged ones, are requested from the stream's leader.
  */
 export class Feed {
   /** Of the records read so far. */

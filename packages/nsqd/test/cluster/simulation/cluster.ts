@@ -63,7 +63,7 @@ export class SimulatedCluster implements ClientWorld {
   }
 
   #claimantOf(shard: number | undefined): string | undefined {
-    const stream = this.nats.shards.replicaStreams.get(String(shard))
+    const stream = this.nats.shards.byName.get(String(shard))
     for (let number = stream?.last ?? 0; number >= (stream?.first ?? 1); number--) {
       const record = stream!.records.get(number)!
       if (record[24] !== ENTRY.owner) continue

@@ -38,7 +38,7 @@ async function homeOf(workload: Workload, bytes: number): Promise<MemoryStreams>
   const { topics, batches, messages, hasCopies } = workload
   const replicaStreams = new MemoryStreams()
   await replicaStreams.create(HOME, 1, 'key')
-  const home = replicaStreams.replicaStreams.get(HOME)!
+  const home = replicaStreams.byName.get(HOME)!
   const bodies = Array.from({ length: messages }, () => Buffer.alloc(workload.bytes, 'x'))
   const ends = new Float64Array(topics + 1).fill(1)
   const add = (entries: readonly MadeEntry[]): number => {
@@ -74,10 +74,7 @@ async function measure(workload: Workload, bytes: number): Promise<void> {
   delay.enable()
   const startMs = performance.now()
   const cpu = process.cpuUsage()
-  await reader.readInto(
-    folder.at('adopted', HOME),
-    replicaStreams.replicaStreams.get(HOME)!.last + 1,
-  )
+  await reader.readInto(folder.at('adopted', HOME), replicaStreams.byName.get(HOME)!.last + 1)
   const seconds = (performance.now() - startMs) / 1_000
   const { user, system } = process.cpuUsage(cpu)
   delay.disable()

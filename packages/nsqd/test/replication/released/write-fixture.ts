@@ -28,7 +28,7 @@ const files = Object.fromEntries(
   names.map((name) => [name, first.files.readWhole(`/data/topics/${name}`)!.toString('base64')]),
 )
 const home = first.replication.home!
-const { key, records } = replicaStreams.replicaStreams.get(home)!
+const { key, records } = replicaStreams.byName.get(home)!
 console.log(
   JSON.stringify({
     home,

@@ -16,7 +16,7 @@ const LARGE = [Buffer.alloc(3 * MIB)]
 function checkpointsIn(replicaStreams: MemoryStreams): number[] {
   const joiner = new EntryJoiner()
   const sizes: number[] = []
-  for (const [number, record] of [...replicaStreams.replicaStreams.values()][0]!.records) {
+  for (const [number, record] of [...replicaStreams.byName.values()][0]!.records) {
     for (const { kind, bytes } of joiner.take(number, readRecord(record)!)) {
       if (kind === ENTRY.channel) sizes.push(Math.round(bytes / MIB))
     }

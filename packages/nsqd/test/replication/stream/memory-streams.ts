@@ -9,7 +9,7 @@ import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 
 const READ_BYTES = 16 * 1024 * 1024
 
-interface StoredHome {
+interface StoredStream {
   readonly nodeId: number
   readonly key: string
   first: number
@@ -19,7 +19,7 @@ interface StoredHome {
 
 /** The streams of a cluster, in memory. It answers at once, unless it is told to be away. */
 export class MemoryStreams implements ReplicaStreams {
-  readonly replicaStreams = new Map<string, StoredHome>()
+  readonly byName = new Map<string, StoredStream>()
   readonly presence = { id: undefined, mayBeConnected: async () => true }
   maxRecordBytes = 1024 * 1024 - 1024
   /** Whether every request fails, as without a quorum. */
@@ -29,14 +29,14 @@ export class MemoryStreams implements ReplicaStreams {
   /** How often somebody asked for another server. */
   reconnects = 0
 
-  #find(home: string): StoredHome | undefined {
+  #find(home: string): StoredStream | undefined {
     if (this.isAway || this.leaderless.has(home)) throw new Error('no responders')
-    return this.replicaStreams.get(home)
+    return this.byName.get(home)
   }
 
   async list(): Promise<StreamView[]> {
     this.#find('')
-    return [...this.replicaStreams].map(([home, { nodeId, key, first, last, records }]) => {
+    return [...this.byName].map(([home, { nodeId, key, first, last, records }]) => {
       let bytes = 0
       for (const record of records.values()) bytes += record.length
       const isWhole = records.size === last - first + 1
@@ -51,13 +51,13 @@ export class MemoryStreams implements ReplicaStreams {
     const known = this.#find(home)
     if (known !== undefined && known.key !== key) throw new Error('name already in use')
     if (known === undefined) {
-      this.replicaStreams.set(home, { nodeId, key, first: 1, records: new Map(), last: 0 })
+      this.byName.set(home, { nodeId, key, first: 1, records: new Map(), last: 0 })
     }
   }
 
   async delete(home: string): Promise<void> {
     this.#find(home)
-    this.replicaStreams.delete(home)
+    this.byName.delete(home)
   }
 
   async purge(home: string, number: number): Promise<void> {

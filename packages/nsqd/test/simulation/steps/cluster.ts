@@ -45,7 +45,7 @@ export const OF_CLUSTERS: Operations = {
     weight: 2,
     isFor: isReplicated,
     run: async (world, random) => {
-      const { replicaStreams, leaderless } = world.replicaStreams!
+      const { byName: replicaStreams, leaderless } = world.replicaStreams!
       const home = random.pick([...replicaStreams.keys()])
       const ms = random.pick([100, 3_000, 8_000])
       leaderless.add(home)
