@@ -21,8 +21,7 @@ export function changeTopic(
 ): Promise<void> | void {
   const coordinator = replication?.coordinator
   const topic = parseTopicName(request.query.get('topic') ?? '')
-  const wantsCluster = flagParam(request, 'cluster')
-  const requestId = requestIdOf(request)
+  const { wantsCluster, requestId } = clusterParams(request)
   if (coordinator === undefined || topic === undefined) return locally()
   const isPartitioned =
     coordinator.catalog.get(topic)?.layout !== undefined ||
@@ -52,13 +51,18 @@ export function changeTopic(
 
 /** Whether another node has carried out this request already, so that what it names may be gone. */
 export function isApplied({ replication }: AdminHost, request: HttpRequest): boolean {
-  const requestId = requestIdOf(request)
+  const { requestId } = clusterParams(request)
   const entry = replication?.coordinator?.catalog.get(request.query.get('topic') ?? '')
   return requestId !== undefined && entry?.requests.includes(requestId) === true
 }
 
-function requestIdOf({ query }: HttpRequest): string | undefined {
-  const id = query.get('request_id')
-  if (id === undefined || REQUEST_ID.test(id)) return id
+/** @throws {HttpError} 400 */
+function clusterParams(request: HttpRequest): {
+  wantsCluster: boolean
+  requestId: string | undefined
+} {
+  const wantsCluster = flagParam(request, 'cluster')
+  const requestId = request.query.get('request_id')
+  if (requestId === undefined || REQUEST_ID.test(requestId)) return { wantsCluster, requestId }
   throw invalidArg('request_id', '1 to 64 letters, digits, "-" or "_"')
 }
