@@ -2,6 +2,7 @@ import { nearest } from '@tsq/daemon'
 
 import { describe } from '../activity/activity.ts'
 import { refuse } from '../feed-error.ts'
+import { unpackQuery } from './go-paging.ts'
 
 /** Stream's clients send these with every request. */
 const COMMON = ['api_key', 'location']
@@ -16,7 +17,7 @@ export class Params {
   constructor(url: string, known: readonly string[]) {
     const start = url.indexOf('?')
     if (start === -1) return
-    for (const [written, value] of new URLSearchParams(url.slice(start + 1))) {
+    for (const [written, value] of unpackQuery(url.slice(start + 1))) {
       const [, name = written, key = ''] = BRACKETS.exec(written) ?? []
       if (!known.includes(name) && !COMMON.includes(name)) refuseName('parameter', name, known)
       // Python sends an empty value for an unset option.

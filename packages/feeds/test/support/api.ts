@@ -41,11 +41,11 @@ export async function startWithSecret(options: Partial<FeedsOptions>): Promise<T
 /** Plain HTTP requests with one token. A request is written as `POST feed/user/ann/`. */
 export class Api {
   readonly #url: string
-  readonly #token: string
+  readonly #headers: Readonly<Record<string, string>>
 
-  constructor(url: string, token = SERVER_TOKEN) {
+  constructor(url: string, token = SERVER_TOKEN, headers: Record<string, string> = {}) {
     this.#url = url
-    this.#token = token
+    this.#headers = { authorization: token, ...headers }
   }
 
   as(user: string): Api {
@@ -60,7 +60,7 @@ export class Api {
     return fetch(url, {
       method,
       body: text ?? null,
-      headers: { authorization: this.#token, ...headers },
+      headers: { ...this.#headers, ...headers },
     })
   }
 

@@ -54,7 +54,7 @@ export async function readRankedPage(
   const kept =
     params.repeat(['ranking', 'withScoreVars']) +
     (variables === undefined ? '' : `&ranking_vars=${encodeURIComponent(variables)}`)
-  // The Go client drops `after` and keeps `offset`. With `after`, `offset` is not used.
+  // `offset` is for clients that page by it alone. With `after`, it is not used.
   const next =
     page.next && pageUrl(call, feed, `limit=${limit}&offset=${page.end}${kept}&after=${page.next}`)
   const rankedAt = formatTime(page.rankedAt * 1_000)

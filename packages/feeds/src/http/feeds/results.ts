@@ -9,6 +9,7 @@ import { refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
 import { NAME } from '../../records/record.ts'
 import { readTexts } from '../../timelines/timeline.ts'
+import { packQuery } from '../go-paging.ts'
 import type { Params } from '../params.ts'
 import { BASE, type Call, type Context } from '../route.ts'
 
@@ -28,6 +29,10 @@ export const ENRICHMENT_PARAMETERS = [
   'user_id',
   'withUserId',
 ]
+
+const DROPPED_BY_GO = 'after id_gt id_gte ranking_vars withScoreVars ownReactions withUserId'.split(
+  ' ',
+)
 
 /** Undefined if the activities are wanted as stored. */
 export function enrichmentOf(call: Call): Enrichment | undefined {
@@ -92,7 +97,7 @@ export function baseUrlOf({ headers }: HttpRequest): string {
 /** The address of another page of the feed, with the same enrichment. */
 export function pageUrl({ request, params }: Call, feed: FeedId, query: string): string {
   const path = `${BASE}${isEnrichPath(request) ? 'enrich/' : ''}feed/${feed.replace(':', '/')}/`
-  return `${path}?${query}${params.repeat(ENRICHMENT_PARAMETERS)}`
+  return `${path}?${packQuery(request, query + params.repeat(ENRICHMENT_PARAMETERS), DROPPED_BY_GO)}`
 }
 
 /** Activities as JSON without `origin`; undefined for one that does not exist. */

@@ -15,6 +15,7 @@ import {
   requireReader,
   resultsOf,
 } from '../feeds/results.ts'
+import { packQuery } from '../go-paging.ts'
 import { type Call, type Context, route } from '../route.ts'
 import { requireKind } from './reaction-routes.ts'
 import { requireName } from './writing.ts'
@@ -96,7 +97,10 @@ async function list(context: Context, call: Call): Promise<string> {
   const [cursor, kept] =
     bounds?.isOldestFirst === true ? ['id_gt', ['id_lt', 'id_lte']] : ['id_lt', []]
   const query = `${cursor}=${encodeURIComponent(last ?? '')}&limit=${limit}${params.repeat([...kept, ...OPTIONS])}`
-  const next = last === undefined ? '' : `${request.url.split('?', 1)[0]}?${query}`
+  const next =
+    last === undefined
+      ? ''
+      : `${request.url.split('?', 1)[0]}?${packQuery(request, query, ['id_lte'])}`
   const wanted = enrichmentOf(call)
   const results = await render(context, ids, wanted)
   const activity = params.flag('with_activity_data') ? await activityOf(context, call, wanted) : ''
