@@ -77,7 +77,10 @@ export class Subscriptions {
     )
   }
 
+  /** The Go client's "read and write" realtime token names one feed, and claims only `write`. */
   #mayRead(claims: Claims, feed: FeedId): boolean {
-    return allows(claims, { resource: 'feed', action: 'read', feed }, this.#groups)
+    const isReadWrite = claims['action'] === 'write' && claims['feed_id'] === feed.replace(':', '')
+    const action = isReadWrite && claims['resource'] === 'feed' ? 'write' : 'read'
+    return allows(claims, { resource: 'feed', action, feed }, this.#groups)
   }
 }

@@ -136,8 +136,8 @@ test('reactions take empty strings and nulls, are paged within bounds, and have 
   assert.equal((await api.ok('PUT reaction/a/restore/')).deleted_at, undefined)
 })
 
-test('follows, updates, users and collections accept the claims and bodies of the client', async () => {
-  await addSeven('user/rest')
+test('follows, removals, updates, users and collections accept the claims and bodies of the client', async () => {
+  const [id] = await addSeven('user/rest')
   await go('follower', 'write', 'timeline/a').ok('POST feed/timeline/a/follows/', {
     target: 'user:rest',
     activity_copy_limit: 300,
@@ -152,6 +152,9 @@ test('follows, updates, users and collections accept the claims and bodies of th
   await go('follower', 'delete', 'timeline/a').ok(
     'DELETE feed/timeline/a/follows/user:rest/?keep_history=1',
   )
+  const remove = `DELETE feed/user/rest/${id}/?user_id=moderator`
+  assert.deepEqual(await go('feed', 'delete', 'user/rest').ok(remove), { removed: id })
+  assert.equal(joined(await pages(go('feed', 'read', 'user/rest'), 'feed/user/rest/')), '654321')
   const changed = await go('activities', 'write').ok('POST activity/', {
     ...named('user/rest', 1),
     set: { n: 9 },

@@ -45,7 +45,8 @@ export function feedRoutes(context: Context): Route[] {
       method: 'DELETE',
       path: 'feed/:slug/:user/:id/',
       resource: 'feed',
-      parameters: ['foreign_id'],
+      // `user_id` names the remover for Stream's audit log.
+      parameters: ['foreign_id', 'user_id'],
       answer: (call) => remove(context, call),
     }),
   ]
