@@ -58,6 +58,21 @@ test('adding again replaces the content and the targets', async () => {
   assert.deepEqual(await api.read('user/again/', 'to'), [undefined])
 })
 
+test('targets are added only through the first feed, and the changes of a batch add up', async () => {
+  const named = { foreign_id: 'targets', time }
+  await api.ok('POST feed/user/first/', { ...ACTIVITY, ...named })
+  const add = (feed: string): object => ({ ...named, added_targets: [feed] })
+  await api.fails(
+    404,
+    /was not added to user:second/,
+    'POST feed_targets/user/second/activity_to_targets/',
+    add('box:x'),
+  )
+  await api.ok('POST feed_targets/user/first/activity_to_targets/', [add('box:a'), add('box:b')])
+  for (const feed of ['user/first/', 'box/a/', 'box/b/'])
+    assert.deepEqual(await api.read(feed, 'to'), [['box:a', 'box:b']])
+})
+
 test('without a foreign id, equal time and content are one activity', async () => {
   await api.ok('POST feed/user/same/', { ...ACTIVITY, time, a: 1, b: { c: 2, d: 3 } })
   await api.ok('POST feed/user/same/', { b: { d: 3, c: 2 }, a: 1, time: `${time}+00`, ...ACTIVITY })

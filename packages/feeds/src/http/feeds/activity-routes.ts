@@ -13,10 +13,12 @@ import {
 } from '../../activity/activity.ts'
 import { withChanges } from '../../activity/content.ts'
 import { activityId } from '../../activity/ids.ts'
+import { addedAt } from '../../activity/place.ts'
 import { shapedFields } from '../../activity/shape.ts'
 import type { Wish } from '../../commands/command.ts'
-import { notFound, refuse } from '../../feed-error.ts'
+import { FeedError, notFound, refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
+import { postedPlace } from '../../store/keys.ts'
 import { readTexts } from '../../timelines/timeline.ts'
 import { checkOwner, checkTargets } from '../access.ts'
 import { bodyOf, fieldsOf, listOf } from '../body.ts'
@@ -164,8 +166,22 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
   const ids = asked.map(idOf)
   const old = await readAll(context, ids)
   await Promise.all(ids.map((id) => checkOwner(store, user, id)))
-  const changes = asked.map((one, at) => newTargets(old[at]!, one, feed, limits.targets))
-  for (const { added } of changes) checkTargets(groups, user, added)
+  const places = await store.get(ids.map((id) => postedPlace(id, feed)))
+  // A batch may change one activity several times.
+  const latest = new Map<string, readonly FeedId[]>()
+  const changes = old.map(({ id, to = [] }, at) => {
+    const targets = newTargets(latest.get(id) ?? to, asked[at]!, feed, limits.targets)
+    checkTargets(groups, user, targets.added)
+    // Targets hold an activity only while the feed that sent it does.
+    if (targets.added.length > 0 && addedAt(places[at]) === undefined) {
+      throw new FeedError(
+        'DoesNotExistException',
+        `activity ${id} was not added to ${feed}; change its targets through the feed that it was added to`,
+      )
+    }
+    latest.set(id, targets.to)
+    return targets
+  })
   const wishes = changes.flatMap(({ added, removed, to }, at): Wish[] => {
     const { id, foreign_id: foreignId = '' } = old[at]!
     const field = to.length === 0 ? { set: {}, unset: ['to'] } : { set: { to }, unset: [] }
@@ -186,7 +202,7 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
 }
 
 function newTargets(
-  { to: old = [] }: Activity,
+  old: readonly FeedId[],
   given: Record<string, unknown>,
   home: FeedId,
   limit: number,
