@@ -40,12 +40,13 @@ export const OWN_FIELDS = new Set(
  */
 export function parseActivity(given: unknown, limits: Limits, nowMs: number): Activity {
   if (!isObject(given)) refuse(`an activity must be an object, not ${describe(given)}`)
-  checkSize(given, limits)
+  const to = parseTargets(given['to'], limits.targets)
+  // The tokens that Python adds to targets are not stored, so they do not count.
+  checkSize(to.length === 0 ? given : { ...given, to }, limits)
   const givenMicros = timeOf(given['time'])
   const micros = givenMicros ?? Math.round(nowMs * 1_000)
   const foreignId = optionalText(given, 'foreign_id')
   const target = optionalText(given, 'target')
-  const to = parseTargets(given['to'], limits.targets)
   const core = {
     actor: requiredText(given, 'actor'),
     verb: requiredText(given, 'verb'),

@@ -158,7 +158,9 @@ function keyOf(secret: string): Promise<webcrypto.CryptoKey> {
 }
 
 function userIn({ resource, user_id: user }: Record<string, unknown>): string | undefined {
-  return resource === undefined && typeof user === 'string' ? user : undefined
+  // Python's `create_user_token(42)` leaves the id a number.
+  const isUser = typeof user === 'string' || Number.isSafeInteger(user)
+  return resource === undefined && isUser ? String(user) : undefined
 }
 
 function userMay(user: string, need: Need, groups: Groups): boolean {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { ACTIVITY, Api, type Json, SERVER_TOKEN, startWithSecret } from '../support/api.ts'
+import { ACTIVITY, Api, type Json, SERVER_TOKEN, sign, startWithSecret } from '../support/api.ts'
 
 const ORIGIN = 'https://app.example.com'
 const time = '2026-07-01T12:00:00'
@@ -37,6 +37,15 @@ test('a target holds an activity as its own, passes it on, and loses it with the
   assert.deepEqual(await origins(), [[null], ['team:x'], ['team:x']])
   await api.ok(`DELETE feed/user/to/${id}/`)
   assert.deepEqual(await origins(), [[], [], []])
+})
+
+test('the tokens of targets do not count towards the size of an activity', async () => {
+  const feeds = Array.from({ length: 100 }, (_, n) => `many:${n}`)
+  const { to } = await api.ok('POST feed/user/many/', {
+    ...ACTIVITY,
+    to: feeds.map((feed) => `${feed} ${SERVER_TOKEN}`),
+  })
+  assert.deepEqual(to, feeds)
 })
 
 test('adding again replaces the content and the targets', async () => {
@@ -249,6 +258,13 @@ test("a user's token follows Stream's rules, which a group can adjust", async ()
 
 const from = (origin: string, request: string, body?: object): Promise<Response> =>
   ann.fetch(request, body, { origin, 'sec-fetch-site': 'cross-site' })
+
+test("a user's token may have a number as its id", async () => {
+  const user = new Api(service.url, sign({ user_id: 42 }))
+  await user.ok('POST feed/timeline/42/', { ...ACTIVITY, actor: 'SU:42' })
+  assert.deepEqual(await user.read('timeline/42/', 'actor'), ['SU:42'])
+  await user.fails(403, /no permission/, 'GET feed/timeline/43/')
+})
 
 test('only the configured origin may call from a browser', async () => {
   const preflight = await from(ORIGIN, 'OPTIONS feed/user/ann/')
