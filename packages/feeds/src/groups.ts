@@ -89,7 +89,9 @@ function withNumbers(value: unknown): unknown {
 function parseGroup(table: ConfigTable): [string, Group] {
   const { name, type = 'flat', aggregation = DEFAULT_AGGREGATION, ranking = {}, updates } = table
   if (typeof name !== 'string' || parseFeedId(`${name}:x`) === undefined) {
-    throw new Error(`invalid group name ${JSON.stringify(name)}: expected letters, digits and "_"`)
+    throw new Error(
+      `invalid group name ${JSON.stringify(name)}: expected ASCII letters, digits and "_"`,
+    )
   }
   const unknown = Object.keys(table).find((key) => !KEYS.includes(key))
   if (unknown !== undefined) {

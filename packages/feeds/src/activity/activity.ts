@@ -161,7 +161,7 @@ export function requireFeed(given: unknown): FeedId {
   return (
     feed ??
     refuse(
-      `invalid feed id ${describe(given)}: expected group:user, each up to ${MAX_NAME_LENGTH} letters, digits and "_"; the user id may also contain "-"`,
+      `invalid feed id ${describe(given)}: expected group:user, each up to ${MAX_NAME_LENGTH} ASCII letters, digits and "_"; the user id may also contain "-"`,
     )
   )
 }

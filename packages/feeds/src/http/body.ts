@@ -4,7 +4,7 @@ import type { HttpRequest } from '@tsq/daemon'
 import { parseJson } from '@tsq/daemon/json'
 
 import { checkDepth, describe, isObject } from '../activity/activity.ts'
-import { refuse } from '../feed-error.ts'
+import { FeedError, refuse } from '../feed-error.ts'
 import { refuseName } from './params.ts'
 
 /** Deeper JSON would overflow the stack of the functions that write it. */
@@ -44,6 +44,27 @@ export function listOf(given: unknown, name: string, limit: number): unknown[] {
   if (!Array.isArray(given)) refuse(`${name} must be a list, not ${describe(given)}`)
   if (given.length > limit) refuse(`too many ${name}: ${given.length}, the limit is ${limit}`)
   return given
+}
+
+/**
+ * Parses each item of a batch. An error names the item, as in `activities[37]`.
+ *
+ * @throws {FeedError}
+ */
+export function batchOf<Item>(
+  given: unknown,
+  name: string,
+  limit: number,
+  parse: (item: unknown) => Item,
+): Item[] {
+  return listOf(given, name, limit).map((item, at) => {
+    try {
+      return parse(item)
+    } catch (error) {
+      if (!(error instanceof FeedError)) throw error
+      throw new FeedError(error.failure, `${name}[${at}]: ${error.message}`, { cause: error })
+    }
+  })
 }
 
 /** @throws {FeedError} `InputException` */

@@ -216,6 +216,31 @@ test('every refusal has the shape of Stream, and says why', async () => {
   )
 })
 
+test('an invalid item of a batch is named, and nothing of the batch is written', async () => {
+  const activities = [
+    { ...ACTIVITY, foreign_id: 'batch', time },
+    { ...ACTIVITY, foreign_id: 'batch', time, verb: '' },
+  ]
+  for (const path of ['feed/user/invalid/', 'activities/']) {
+    await api.fails(400, /^activities\[1\]: verb is required/, `POST ${path}`, { activities })
+  }
+  const follows = ['user:a', 'user:jörg'].map((target) => ({ source: 'user:invalid', target }))
+  await api.fails(
+    400,
+    /^follows\[1\]: invalid feed id .* ASCII letters/,
+    'POST follow_many/',
+    follows,
+  )
+  await api.fails(400, /^users\[1\]: user id is required/, 'POST users/', {
+    users: [{ id: 'valid' }, {}],
+  })
+  assert.deepEqual(
+    [await api.read('user/invalid/'), await api.read('user/invalid/follows/')],
+    [[], []],
+  )
+  await api.fails(404, /does not exist/, 'GET user/valid/')
+})
+
 test("a user's token follows Stream's rules, which a group can adjust", async () => {
   const allowed: [string, object?][] = [
     ['GET feed/user/bob/'],

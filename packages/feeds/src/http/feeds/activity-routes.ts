@@ -21,7 +21,7 @@ import type { FeedId } from '../../feed-id.ts'
 import { postedPlace } from '../../store/keys.ts'
 import { readTexts } from '../../timelines/timeline.ts'
 import { checkOwner, checkTargets } from '../access.ts'
-import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
 import { type Call, type Context, feedIn, route, withoutBraces } from '../route.ts'
 import { parseNow } from './adding.ts'
 import { requireId } from './feed-routes.ts'
@@ -102,16 +102,20 @@ async function readMany(context: Context, call: Call): Promise<string> {
 async function replace(context: Context, { request }: Call): Promise<string> {
   const { store, limits, queue } = context
   const { activities } = fieldsOf(bodyOf(request), ['activities'])
-  const given = listOf(activities, 'activities', limits.activitiesPerAdd).map((one) =>
-    isObject(one) ? one : refuse(`an activity must be an object, not ${describe(one)}`),
+  const given = batchOf(activities, 'activities', limits.activitiesPerAdd, (one) => {
+    if (!isObject(one)) refuse(`an activity must be an object, not ${describe(one)}`)
+    return { fields: one, id: idOf(one), targets: parseNow(context, one).to ?? [] }
+  })
+  const texts = await readTexts(
+    store,
+    given.map(({ id }) => id),
   )
-  const texts = await readTexts(store, given.map(idOf))
-  const wishes = given.map((one, at): Wish => {
+  const wishes = given.map(({ fields, targets }, at): Wish => {
     const { to = [] } = JSON.parse(texts[at] ?? '{}') as Partial<Activity>
-    if (parseTargets(one['to'], limits.targets).some((feed) => !to.includes(feed))) {
-      refuse('an update cannot add feeds to "to"; use activity_to_targets')
+    if (targets.some((feed) => !to.includes(feed))) {
+      refuse(`activities[${at}]: an update cannot add feeds to "to"; use activity_to_targets`)
     }
-    return { op: 'replace', activity: parseNow(context, { ...one, to }) }
+    return { op: 'replace', activity: parseNow(context, { ...fields, to }) }
   })
   await queue.give(wishes)
   return ''

@@ -9,7 +9,7 @@ import type { FeedId } from '../../feed-id.ts'
 import { postedPlace, sentPlace } from '../../store/keys.ts'
 import { readTexts } from '../../timelines/timeline.ts'
 import { checkActor, checkOwner, checkTargets } from '../access.ts'
-import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf } from '../body.ts'
 import { type Call, type Context, feedIn, withoutBraces } from '../route.ts'
 
 /** An activity without a time gets a microsecond of its own, so the last of a batch is the newest. */
@@ -24,10 +24,15 @@ export async function addActivities(context: Context, { request, user }: Call): 
   const body = bodyOf(request)
   // With a verb, `activities` is a custom field.
   const isBatch = isObject(body) && 'activities' in body && !('verb' in body)
-  const given = isBatch
-    ? listOf(fieldsOf(body, ['activities'])['activities'], 'activities', limits.activitiesPerAdd)
-    : [body]
-  const activities = given.map((one) => parseNow(context, one))
+  const parse = (one: unknown): Activity => parseNow(context, one)
+  const activities = isBatch
+    ? batchOf(
+        fieldsOf(body, ['activities'])['activities'],
+        'activities',
+        limits.activitiesPerAdd,
+        parse,
+      )
+    : [parse(body)]
   for (const { actor, to = [] } of activities) {
     checkActor(user, actor)
     checkTargets(groups, user, to)

@@ -7,7 +7,7 @@ import type { Wish } from '../../commands/command.ts'
 import { FeedError, forbid, refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
 import { countFollowers, countFollowing, followers, following } from '../../follows/follow.ts'
-import { bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf, flagOf } from '../body.ts'
 import { type Call, type Context, type Endpoint, feedIn, MAX_OFFSET, route } from '../route.ts'
 
 const DEFAULT_COPIED = 100
@@ -91,7 +91,7 @@ async function followMany(context: Context, { request, params }: Call): Promise<
     Math.min(DEFAULT_COPIED, limits.copied),
     limits.copied,
   )
-  const wishes = listOf(bodyOf(request), 'follows', limits.followsPerCall).map((given) => {
+  const wishes = batchOf(bodyOf(request), 'follows', limits.followsPerCall, (given) => {
     const one = fieldsOf(given, ['source', 'target', 'activity_copy_limit'], 'a follow')
     return follow(context, requireFeed(one['source']), one, copied)
   })
@@ -100,7 +100,7 @@ async function followMany(context: Context, { request, params }: Call): Promise<
 }
 
 async function unfollowMany({ queue, limits }: Context, { request }: Call): Promise<string> {
-  const wishes = listOf(bodyOf(request), 'unfollows', limits.followsPerCall).map((given): Wish => {
+  const wishes = batchOf(bodyOf(request), 'unfollows', limits.followsPerCall, (given): Wish => {
     const one = fieldsOf(given, ['source', 'target', 'keep_history'], 'an unfollow')
     const [source, target] = [requireFeed(one['source']), requireFeed(one['target'])]
     return { op: 'unfollow', source, target, keep: flagOf(one, 'keep_history') }

@@ -7,7 +7,7 @@ import { describe, isObject, optionalText } from '../../activity/activity.ts'
 import { refuse } from '../../feed-error.ts'
 import { type Data, ENTRY_ID, isLive, readRecords, type Values } from '../../records/record.ts'
 import { entryView, splitEntryName } from '../../records/views.ts'
-import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
 import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
 import {
   checkOwnedBy,
@@ -104,7 +104,7 @@ async function upsert(context: Context, { request }: Call): Promise<string> {
   if (!isObject(collections))
     refuse('data must be an object with a list of entries for each collection')
   const entries = Object.entries(collections).flatMap(([collection, list]) =>
-    listOf(list, 'entries', MAX_BATCH).map((entry): [string, Values['entry']] => {
+    batchOf(list, 'entries', MAX_BATCH, (entry): [string, Values['entry']] => {
       if (!isObject(entry)) refuse(`an entry must be an object, not ${describe(entry)}`)
       const { id, ...fields } = entry
       const owner = optionalText(fields, 'user_id')

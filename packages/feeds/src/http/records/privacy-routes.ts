@@ -11,7 +11,7 @@ import { NAME } from '../../records/record.ts'
 import { activitiesBy, within } from '../../store/keys.ts'
 import { scan, type StoreReads } from '../../store/store.ts'
 import { readTexts } from '../../timelines/timeline.ts'
-import { bodyOf, fieldsOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
 import { requireId } from '../feeds/feed-routes.ts'
 import { type Call, type Context, route } from '../route.ts'
 import { MAX_BATCH, remove, requireName } from './writing.ts'
@@ -49,7 +49,7 @@ export function privacyRoutes(context: Context): Route[] {
 /** The store knows every feed that has an activity, so `remove_from_feeds` adds nothing. */
 async function deleteActivities({ queue, limits }: Context, { request }: Call): Promise<string> {
   const { activities } = fieldsOf(bodyOf(request), ['activities'])
-  const wishes = listOf(activities, 'activities', limits.activitiesPerAdd).map((given): Wish => {
+  const wishes = batchOf(activities, 'activities', limits.activitiesPerAdd, (given): Wish => {
     const one = fieldsOf(given, ['id', 'remove_from_feeds'], 'an activity')
     parseTargets(one['remove_from_feeds'], limits.feedsPerAdd, 'remove_from_feeds')
     return { op: 'erase', id: requireId(one['id'], 'activity id') }

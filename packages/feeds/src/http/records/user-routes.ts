@@ -6,7 +6,7 @@ import { parseFeedId } from '../../feed-id.ts'
 import { countFollowers, countFollowing } from '../../follows/follow.ts'
 import { isLive, readRecords, type Values } from '../../records/record.ts'
 import { userView } from '../../records/views.ts'
-import { bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
+import { batchOf, bodyOf, fieldsOf, flagOf, listOf } from '../body.ts'
 import { type Call, type Context, type Endpoint, route, withoutBraces } from '../route.ts'
 import {
   checkOwnedBy,
@@ -105,7 +105,7 @@ async function drop(context: Context, call: Call): Promise<string> {
 async function addMany(context: Context, { request }: Call): Promise<string> {
   const body = fieldsOf(bodyOf(request), ['users', 'override'])
   const users = new Map(
-    listOf(body['users'], 'users', MAX_BATCH).map((one) => parseUser(context, one)),
+    batchOf(body['users'], 'users', MAX_BATCH, (one) => parseUser(context, one)),
   )
   const written = await create(context, 'user', users, flagOf(body, 'override'))
   const views = [...users.keys()].flatMap((id, at) => {

@@ -28,7 +28,7 @@ export function requireName(given: unknown, what: string, pattern = NAME): strin
   if (pattern.test(name)) return name
   const colon = pattern.test(':') ? ' :' : ''
   return refuse(
-    `invalid ${what} ${describe(name)}: expected up to 255 letters, digits and _ - . @ + | = ~${colon}`,
+    `invalid ${what} ${describe(name)}: expected up to 255 ASCII letters, digits and _ - . @ + | = ~${colon}`,
   )
 }
 
