@@ -130,19 +130,20 @@ test('a polling client subscribes and unsubscribes, and can neither publish nor 
   assert.equal((await send({ channel: '/meta/unsubscribe' })).subscription, subscription)
 })
 
+const subscribes = async (feed: string): Promise<boolean> => {
+  const { clientId } = await handshake()
+  const signature = sign({ resource: 'feed', action: 'write', feed_id: feed })
+  const [reply] = await bayeux({
+    channel: '/meta/subscribe',
+    clientId,
+    subscription: '/site-app-feed-timelinego',
+    ext: { api_key: 'key', signature },
+  })
+  await bayeux({ channel: '/meta/disconnect', clientId })
+  return reply.successful
+}
+
 test('a write token subscribes only if it names the feed', async () => {
-  const subscribes = async (feed: string): Promise<boolean> => {
-    const { clientId } = await handshake()
-    const signature = sign({ resource: 'feed', action: 'write', feed_id: feed })
-    const [reply] = await bayeux({
-      channel: '/meta/subscribe',
-      clientId,
-      subscription: '/site-app-feed-timelinego',
-      ext: { api_key: 'key', signature },
-    })
-    await bayeux({ channel: '/meta/disconnect', clientId })
-    return reply.successful
-  }
   assert.deepEqual(
     [await subscribes('timelinego'), await subscribes('timelineother'), await subscribes('*')],
     [true, false, false],
