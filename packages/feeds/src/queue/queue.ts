@@ -24,7 +24,7 @@ export interface QueueOptions {
   readonly logger: Logger
 }
 
-/** How long a request waits for its commands to be applied. Stream's Python client waits for 6 s. */
+/** How long a request waits for its commands to be applied. Stream's Go client waits for 6 s. */
 const APPLIED_WITHIN_MS = 5_000
 /** How long a request waits for a connection to nsqd. */
 const NSQD_WITHIN_MS = 5_000
