@@ -19,7 +19,7 @@ import { Cors } from './http/cors.ts'
 import { inStreamShape } from './http/errors.ts'
 import { type Context, MAX_BODY_BYTES } from './http/route.ts'
 import { feedsRoutes, type Readiness } from './http/routes.ts'
-import { type FeedsOptions, feedsOptions, feedsRules } from './options.ts'
+import { type FeedsOptions, feedsOptions, feedsRules, feedsWarnings } from './options.ts'
 import { Claim } from './queue/claim.ts'
 import { Outage } from './queue/outage.ts'
 import { isOwnTopic, Queue } from './queue/queue.ts'
@@ -77,8 +77,9 @@ export class Feeds implements AsyncDisposable {
     if (own !== undefined) {
       throw new StartupError(`the topic ${own} is reserved and cannot receive updates`)
     }
-    const secrets = loadSecrets(options.apiSecretFile)
     logger.info(VERSION_TEXT)
+    const secrets = loadSecrets(options.apiSecretFile, logger)
+    for (const warning of feedsWarnings(options)) logger.warn(`CONFIG: ${warning}`)
     const feeds = new Feeds(
       options,
       groups,

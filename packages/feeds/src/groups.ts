@@ -46,7 +46,10 @@ export class Groups {
   constructor(tables: readonly ConfigTable[] = [], mode: PermissionMode = 'open') {
     this.mode = mode
     this.#groups = new Map(tables.map((table) => parseGroup(withNumbers(table) as ConfigTable)))
-    if (this.#groups.size < tables.length) throw new Error('groups must have different names')
+    const names = tables.map(({ name }) => String(name))
+    const repeated = names.find((name, at) => names.indexOf(name) < at)
+    if (repeated !== undefined)
+      throw new Error(`must have different names: ${repeated} is repeated`)
   }
 
   of(feed: FeedId): Group {
@@ -88,6 +91,7 @@ function withNumbers(value: unknown): unknown {
 
 function parseGroup(table: ConfigTable): [string, Group] {
   const { name, type = 'flat', aggregation = DEFAULT_AGGREGATION, ranking = {}, updates } = table
+  if (name === undefined) throw new Error('must each have a name')
   if (typeof name !== 'string' || parseFeedId(`${name}:x`) === undefined) {
     throw new Error(
       `invalid group name ${JSON.stringify(name)}: expected ASCII letters, digits and "_"`,

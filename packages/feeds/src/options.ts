@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+
 import {
   addressList,
   choice,
@@ -228,4 +230,19 @@ export function feedsRules({ corsOrigins, apiSecretFile }: FeedsOptions): string
   return corsOrigins.includes('*') && apiSecretFile === ''
     ? ['--cors-origin=* needs --api-secret-file, or any website could read and write all feeds']
     : []
+}
+
+/** Likely mistakes that do not prevent a start. */
+export function feedsWarnings({ groups, dataPath, postgresUrl }: FeedsOptions): string[] {
+  const warnings = groups
+    .filter(({ type = 'flat', aggregation }) => type === 'flat' && aggregation !== undefined)
+    .map(
+      ({ name }) =>
+        `group ${String(name)} is flat, so its aggregation has no effect; set type to aggregated or notification`,
+    )
+  if (dataPath === '') return warnings
+  if (postgresUrl !== '') warnings.push('--data-path has no effect with --postgres-url')
+  else if (!existsSync(dataPath))
+    warnings.push(`--data-path=${dataPath} does not exist; creating it with an empty store`)
+  return warnings
 }

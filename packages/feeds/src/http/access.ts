@@ -2,7 +2,7 @@
 
 import { subtle, type webcrypto } from 'node:crypto'
 
-import { readTextFile, StartupError } from '@tsq/daemon'
+import { type Logger, readTextFile, StartupError } from '@tsq/daemon'
 import { JOSEError, JWTExpired } from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
 
@@ -40,10 +40,10 @@ const UNRESTRICTED: Claims = { resource: '*', action: '*', feed_id: '*' }
 export type Secrets = ReadonlyMap<string, string>
 
 /** @throws {StartupError} */
-export function loadSecrets(file: string): Secrets {
+export function loadSecrets(file: string, logger: Logger): Secrets {
   if (file === '') return new Map()
   try {
-    const secrets = parseSecrets(readTextFile(file))
+    const secrets = parseSecrets(readTextFile(file), logger)
     if (secrets.size === 0) throw new Error('it contains no secret')
     return secrets
   } catch (error) {
@@ -54,18 +54,22 @@ export function loadSecrets(file: string): Secrets {
 }
 
 /** Reads `key:secret` lines. */
-function parseSecrets(text: string): Secrets {
-  const lines = text.split('\n').map((line) => line.trim())
-  const pairs = lines
-    .filter((line) => line !== '' && !line.startsWith('#'))
-    .map((line, at) => {
-      const [, key, secret] = /^([^:\s]+):(\S+)$/.exec(line) ?? []
-      if (key === undefined || secret === undefined) {
-        throw new Error(`entry ${at + 1} is not of the form key:secret`)
-      }
-      return [key, secret] as const
-    })
-  return new Map(pairs)
+function parseSecrets(text: string, logger: Logger): Secrets {
+  const secrets = new Map<string, string>()
+  for (const [at, line] of text.split('\n').entries()) {
+    if (/^\s*(?:#|$)/.test(line)) continue
+    const [, key, secret] = /^([^:\s]+):(\S+)$/.exec(line.trim()) ?? []
+    if (key === undefined || secret === undefined) {
+      throw new Error(`line ${at + 1} is not of the form key:secret`)
+    }
+    if (secrets.has(key)) {
+      logger.warn(
+        `ACCESS: line ${at + 1} of --api-secret-file replaces the earlier secret of the key ${key}`,
+      )
+    }
+    secrets.set(key, secret)
+  }
+  return secrets
 }
 
 /** @throws {FeedError} `ApiKeyException`, `AuthenticationFailed` */

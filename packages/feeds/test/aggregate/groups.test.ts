@@ -110,7 +110,7 @@ test('marks hold until something newer comes, in whatever order they are made', 
 
 test('a wrong group is refused with a sentence', () => {
   const cases: [object, RegExp][] = [
-    [{}, /invalid group name undefined/],
+    [{}, /must each have a name/],
     [{ name: 'a b' }, /invalid group name "a b"/],
     [
       { name: 'news', type: 'round' },
@@ -123,7 +123,7 @@ test('a wrong group is refused with a sentence', () => {
   for (const [table, message] of cases) {
     assert.throws(() => new Groups([table as Record<string, unknown>]), { message })
   }
-  assert.throws(() => new Groups([{ name: 'a' }, { name: 'a' }]), /different names/)
+  assert.throws(() => new Groups([{ name: 'a' }, { name: 'a' }]), /different names: a is repeated/)
 })
 
 test('to mark all leaves out what is still on its way', () => {
