@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { ACTIVITY, Api, type Json, SERVER_TOKEN, startWithSecret } from '../support/api.ts'
+import { ACTIVITY, Api, type Json, SERVER_TOKEN, sign, startWithSecret } from '../support/api.ts'
 
 const ORIGIN = 'https://app.example.com'
 const time = '2026-07-01T12:00:00'
@@ -39,6 +39,15 @@ test('a target holds an activity as its own, passes it on, and loses it with the
   assert.deepEqual(await origins(), [[], [], []])
 })
 
+test('the tokens of targets do not count towards the size of an activity', async () => {
+  const feeds = Array.from({ length: 100 }, (_, n) => `many:${n}`)
+  const { to } = await api.ok('POST feed/user/many/', {
+    ...ACTIVITY,
+    to: feeds.map((feed) => `${feed} ${SERVER_TOKEN}`),
+  })
+  assert.deepEqual(to, feeds)
+})
+
 test('adding again replaces the content and the targets', async () => {
   const named = { ...ACTIVITY, foreign_id: 'again', time }
   await api.ok('POST feed/user/again/', { ...named, to: ['inbox:a', 'inbox:b'] })
@@ -56,6 +65,21 @@ test('adding again replaces the content and the targets', async () => {
     new_targets: [],
   })
   assert.deepEqual(await api.read('user/again/', 'to'), [undefined])
+})
+
+test('targets are added only through the first feed, and the changes of a batch add up', async () => {
+  const named = { foreign_id: 'targets', time }
+  await api.ok('POST feed/user/first/', { ...ACTIVITY, ...named })
+  const add = (feed: string): object => ({ ...named, added_targets: [feed] })
+  await api.fails(
+    404,
+    /was not added to user:second/,
+    'POST feed_targets/user/second/activity_to_targets/',
+    add('box:x'),
+  )
+  await api.ok('POST feed_targets/user/first/activity_to_targets/', [add('box:a'), add('box:b')])
+  for (const feed of ['user/first/', 'box/a/', 'box/b/'])
+    assert.deepEqual(await api.read(feed, 'to'), [['box:a', 'box:b']])
 })
 
 test('without a foreign id, equal time and content are one activity', async () => {
@@ -192,6 +216,31 @@ test('every refusal has the shape of Stream, and says why', async () => {
   )
 })
 
+test('an invalid item of a batch is named, and nothing of the batch is written', async () => {
+  const activities = [
+    { ...ACTIVITY, foreign_id: 'batch', time },
+    { ...ACTIVITY, foreign_id: 'batch', time, verb: '' },
+  ]
+  for (const path of ['feed/user/invalid/', 'activities/']) {
+    await api.fails(400, /^activities\[1\]: verb is required/, `POST ${path}`, { activities })
+  }
+  const follows = ['user:a', 'user:jörg'].map((target) => ({ source: 'user:invalid', target }))
+  await api.fails(
+    400,
+    /^follows\[1\]: invalid feed id .* ASCII letters/,
+    'POST follow_many/',
+    follows,
+  )
+  await api.fails(400, /^users\[1\]: user id is required/, 'POST users/', {
+    users: [{ id: 'valid' }, {}],
+  })
+  assert.deepEqual(
+    [await api.read('user/invalid/'), await api.read('user/invalid/follows/')],
+    [[], []],
+  )
+  await api.fails(404, /does not exist/, 'GET user/valid/')
+})
+
 test("a user's token follows Stream's rules, which a group can adjust", async () => {
   const allowed: [string, object?][] = [
     ['GET feed/user/bob/'],
@@ -234,6 +283,13 @@ test("a user's token follows Stream's rules, which a group can adjust", async ()
 
 const from = (origin: string, request: string, body?: object): Promise<Response> =>
   ann.fetch(request, body, { origin, 'sec-fetch-site': 'cross-site' })
+
+test("a user's token may have a number as its id", async () => {
+  const user = new Api(service.url, sign({ user_id: 42 }))
+  await user.ok('POST feed/timeline/42/', { ...ACTIVITY, actor: 'SU:42' })
+  assert.deepEqual(await user.read('timeline/42/', 'actor'), ['SU:42'])
+  await user.fails(403, /no permission/, 'GET feed/timeline/43/')
+})
 
 test('only the configured origin may call from a browser', async () => {
   const preflight = await from(ORIGIN, 'OPTIONS feed/user/ann/')
