@@ -4,10 +4,12 @@
 //            | stamp SP {"base", "changes"} LF activity   with fields that were changed since
 //            | stamp LF                                  gone from all feeds at that time
 //
-// The activity is JSON, ready to be sent; it is empty where changes came before it.
+// The activity is JSON, ready to be sent; it is empty where changes came before it. The path `to.<feed>` adds or removes
+// one target, so that concurrent changes of different targets all count.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
+import type { FeedId } from '../feed-id.ts'
 import { isObject } from './activity.ts'
 import type { Activity } from './activity.ts'
 
@@ -28,6 +30,7 @@ interface Content {
 
 /** Changes kept apart. With more the oldest become part of the base. */
 const MAX_CHANGES = 100
+const TARGET_PATH = 'to.'
 const NONE: Content = { at: '', base: undefined, changes: [] }
 
 /** The activity as JSON; undefined where there is none. */
@@ -113,8 +116,28 @@ export function withChanges(
   changes: readonly { readonly path: string; readonly value?: unknown }[],
 ): Activity {
   const activity = parseJson(stringifyJson(base)) as Activity
-  for (const { path, value } of changes) setField(activity, path.split('.'), value)
+  for (const { path, value } of changes) {
+    if (path.startsWith(TARGET_PATH)) setTarget(activity, path.slice(TARGET_PATH.length), value)
+    else setField(activity, path.split('.'), value)
+  }
   return activity
+}
+
+/** The fields of a `change` command for these changes to `to`. */
+export function targetChanges(
+  added: readonly FeedId[],
+  removed: readonly FeedId[],
+): { set: Record<string, true>; unset: string[] } {
+  return {
+    set: Object.fromEntries(added.map((feed) => [TARGET_PATH + feed, true])),
+    unset: removed.map((feed) => TARGET_PATH + feed),
+  }
+}
+
+function setTarget(activity: Activity, feed: string, value: unknown): void {
+  const others = (activity.to ?? []).filter((one) => one !== feed)
+  const to = value === undefined ? others : [...others, feed]
+  setField(activity, ['to'], to.length === 0 ? undefined : to)
 }
 
 function setField(target: Record<string, unknown>, path: readonly string[], value: unknown): void {

@@ -82,6 +82,23 @@ test('targets are added only through the first feed, and the changes of a batch 
     assert.deepEqual(await api.read(feed, 'to'), [['box:a', 'box:b']])
 })
 
+test('concurrent changes of targets all count, and each target can be removed again', async () => {
+  const named = { foreign_id: 'concurrent', time }
+  const change = (fields: object) =>
+    api.ok('POST feed_targets/user/racing/activity_to_targets/', { ...named, ...fields })
+  const added = ['tag:a', 'tag:b', 'tag:c']
+  await api.ok('POST feed/user/racing/', { ...ACTIVITY, ...named, to: ['tag:old'] })
+  await Promise.all([
+    change({ removed_targets: ['tag:old'] }),
+    ...added.map((feed) => change({ added_targets: [feed] })),
+  ])
+  const [to] = (await api.read('user/racing/', 'to')) as string[][]
+  assert.deepEqual(to!.toSorted(), added)
+  await Promise.all(added.map((feed) => change({ removed_targets: [feed] })))
+  assert.deepEqual(await api.read('user/racing/', 'to'), [undefined])
+  for (const tag of ['old', 'a', 'b', 'c']) assert.deepEqual(await api.read(`tag/${tag}/`), [])
+})
+
 test('without a foreign id, equal time and content are one activity', async () => {
   await api.ok('POST feed/user/same/', { ...ACTIVITY, time, a: 1, b: { c: 2, d: 3 } })
   await api.ok('POST feed/user/same/', { b: { d: 3, c: 2 }, a: 1, time: `${time}+00`, ...ACTIVITY })

@@ -11,7 +11,7 @@ import {
   parseTargets,
   requireTime,
 } from '../../activity/activity.ts'
-import { withChanges } from '../../activity/content.ts'
+import { targetChanges, withChanges } from '../../activity/content.ts'
 import { activityId } from '../../activity/ids.ts'
 import { addedAt } from '../../activity/place.ts'
 import { shapedFields } from '../../activity/shape.ts'
@@ -186,12 +186,11 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
     latest.set(id, targets.to)
     return targets
   })
-  const wishes = changes.flatMap(({ added, removed, to }, at): Wish[] => {
+  const wishes = changes.flatMap(({ added, removed }, at): Wish[] => {
     const { id, foreign_id: foreignId = '' } = old[at]!
-    const field = to.length === 0 ? { set: {}, unset: ['to'] } : { set: { to }, unset: [] }
     return [
       { op: 'send', feed, id, foreignId, to: added, notTo: removed },
-      { op: 'change', id, ...field },
+      { op: 'change', id, ...targetChanges(added, removed) },
     ]
   })
   await queue.give(wishes)
