@@ -76,6 +76,9 @@ export function isHostPort(text: string): boolean {
  */
 export async function listen(server: Server, text: string): Promise<ListenAddress> {
   const address = parseListenAddress(text)
+  // Node cannot listen on a path that is a number.
+  if (Number(text) >= 0)
+    throw new ListenError(text, `expected host:port, such as 127.0.0.1:${text} or :${text}`)
   if (address.kind === 'unix') await removeStaleSocket(address.path)
   return new Promise((resolve, reject) => {
     const onError = (error: NodeJS.ErrnoException): void => {

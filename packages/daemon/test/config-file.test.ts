@@ -92,9 +92,12 @@ test('errors are worded as nsqd words them', () => {
   assert.match(problem('nsqlookupd_tcp_addresses = [5]'), / for field LookupdTcpAddress - /)
   assert.match(problem('percentiles = ["x"]'), / for field Percentile - /)
   assert.match(problem('percentiles = "x"'), / - Could not parse: x$/)
-  assert.equal(problem('log_level = "x"'), 'failed parsing log_level x')
-  assert.equal(problem('log_level = 3'), 'failed parsing log_level 3')
-  assert.equal(problem('tls_required = "x"'), 'failed parsing tls_required x')
+  assert.equal(
+    problem('log_level = "x"'),
+    "failed parsing log_level x\ninvalid log level 'x' (debug, info, warn, error, fatal)",
+  )
+  assert.match(problem('log_level = 3'), /^failed parsing log_level 3\ninvalid log level/)
+  assert.match(problem('tls_required = "x"'), /^failed parsing tls_required x\n./)
 })
 
 test('a file that is missing or no TOML is named with the reason', () => {

@@ -32,6 +32,13 @@ test('an empty address and a bad port are refused', () => {
   }
 })
 
+test('a port alone is refused with the form to use', async () => {
+  await assert.rejects(listen(createServer(), '8080'), {
+    name: 'ListenError',
+    message: 'listen (8080) failed - expected host:port, such as 127.0.0.1:8080 or :8080',
+  })
+})
+
 test('addresses are written as they are read', () => {
   for (const text of ['127.0.0.1:80', '[::1]:80', '/a/b', ':80']) {
     assert.equal(formatListenAddress(parseListenAddress(text)), text)

@@ -162,3 +162,12 @@ test('address lists split between addresses only', () => {
   assert.deepEqual(splitAddresses('a,b,'), ['a', 'b'])
   assert.deepEqual(splitAddresses(''), [''])
 })
+
+test('a port alone is not an address', () => {
+  const peers = addressList({ flag: 'peer', doc: '' })
+  assert.equal(peers.problem(['a:4151', 'node1', 'http://a/']), undefined)
+  assert.equal(
+    peers.problem(['a:4151', '4151']),
+    'must be host:port, such as 127.0.0.1:4151, not "4151"',
+  )
+})

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 
 import {
   addressList,
+  isHostPort,
   choice,
   connectionBytesOption,
   defineOptions,
@@ -77,6 +78,11 @@ export const feedsOptions = defineOptions({
     key: 'nsqd_tcp_addresses',
     group: QUEUE,
     doc: 'nsqd that queues commands and fan-out jobs, host:port; 127.0.0.1:4150 if none is given',
+    check: (addresses) => {
+      const invalid = addresses.find((one) => !isHostPort(one) && !/^(?:unix:)?\//.test(one))
+      if (invalid === undefined) return undefined
+      return `must be host:port or the absolute path of a Unix socket, not "${invalid}"`
+    },
   }),
   topicPrefix: text({
     flag: 'topic-prefix',

@@ -43,3 +43,12 @@ test('settings without effect, and a missing data path, get a warning', () => {
     /no effect with --postgres-url$/,
   )
 })
+
+test('an nsqd address is checked with the other options', () => {
+  const { nsqdTcpAddresses } = feedsOptions
+  const valid = ['nsqd:4150', '[::1]:4150', '/run/nsqd.sock', 'unix:/run/nsqd.sock']
+  assert.equal(nsqdTcpAddresses.problem(valid), undefined)
+  for (const invalid of ['nsqd', '4150', 'tcp://nsqd:4150', '']) {
+    assert.match(nsqdTcpAddresses.problem([invalid])!, /^must be host:port/, invalid)
+  }
+})

@@ -7,6 +7,7 @@ import { createSecureContext, type ConnectionOptions, type SecureContextOptions 
 
 import { readNsqdSecret } from '@tsq/clusterinfo'
 import {
+  type ListenAddress,
   type Logger,
   maskSecrets,
   parseListenAddress,
@@ -143,15 +144,15 @@ async function resolve(flag: string, address: string, logger: Logger): Promise<v
       cause,
     })
   }
-  let host = ''
+  let parsed: ListenAddress
   try {
-    const parsed = parseListenAddress(address)
-    if (parsed.kind !== 'tcp' || parsed.port === 0) return fail('must be host:port')
-    host = parsed.host
+    parsed = parseListenAddress(address)
   } catch (error) {
     return fail(reasonOf(error), error)
   }
-  if (host === '') return fail('must be host:port')
+  if (parsed.kind !== 'tcp' || parsed.host === '' || parsed.port === 0)
+    return fail('must be host:port')
+  const { host } = parsed
   if (isIP(host) !== 0) return
   await lookup(host).catch((error: unknown) => {
     logger.warn(`failed to resolve --${flag} (${address}), will retry - ${reasonOf(error)}`)

@@ -85,9 +85,9 @@ function convert(option: Option<unknown>, value: unknown): unknown {
     return option.fromConfig(value)
   } catch (error) {
     if (option.isWord) {
-      throw new ConfigError(`failed parsing ${option.key} ${showValue(value)}`, {
-        cause: error,
-      })
+      // The first line is NSQ's.
+      const message = `failed parsing ${option.key} ${showValue(value)}\n${reasonOf(error)}`
+      throw new ConfigError(message, { cause: error })
     }
     const was = showValue(
       Array.isArray(option.default) ? option.default : option.format(option.default),

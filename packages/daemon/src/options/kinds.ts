@@ -216,7 +216,14 @@ export function addressList(spec: Parameters<typeof textList>[0]): Option<readon
       (typeof value === 'string' && value !== '' ? [value] : base.fromConfig(value)).flatMap(
         splitAddresses,
       ),
+    problem: (value) => base.problem(value) ?? barePortProblem(value as readonly string[]),
   }
+}
+
+/** A URL parser would take the number for an IPv4 address. */
+function barePortProblem(addresses: readonly string[]): string | undefined {
+  const port = addresses.find((address) => /^\d+$/.test(address))
+  return port && `must be host:port, such as 127.0.0.1:${port}, not "${port}"`
 }
 
 /** Several numbers: the flag is repeated or has commas, the file holds an array or such a string. */
