@@ -1,4 +1,4 @@
-import type { TopicName } from '@tsq/protocol'
+import { EPOCH_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
 import type { Copies } from '../copies.ts'
@@ -18,6 +18,9 @@ const UNSYNCED = {
   syncEvery: Number.MAX_SAFE_INTEGER,
   syncTimeoutMs: 60_000,
 } as const
+
+/** Dead letters are selected by their own id or their message's, so the two must differ. Partitions count epochs down from the top. */
+const DEAD_LETTER_BIT = EPOCH_LIMIT / 2
 
 export interface ShardPlace {
   /** For the log. */
@@ -122,7 +125,7 @@ export class ShardTopics extends GuestHost implements PartHost {
     let part = this.find(name)
     if (part?.channels.has(KEPT) === true) return part
     try {
-      part ??= this.create(name, idPrefix)
+      part ??= this.create(name, idPrefix ^ DEAD_LETTER_BIT)
     } catch (error) {
       throw new PublishFailure((error as Error).message, { cause: error })
     }
