@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import { Admin } from '@tsq/clusterinfo/admin'
 import { Nsqd } from '@tsq/nsqd'
 import { Client, type Frame, NatsCluster, TempFolder, until } from '@tsq/testing'
@@ -75,7 +76,11 @@ test('the catalog and partitioned topics', async (t) => {
   const attempts = () => Promise.all([1, 2].map((id) => settingOf(id, 'orders', 'max_attempts')))
 
   /** Connects to every node, and finishes what `isGood`. */
-  async function consume(channel: string, isGood: (frame: Frame) => boolean = () => true) {
+  async function consume(
+    channel: string,
+    isGood: (frame: Frame) => boolean = () => true,
+    topic = 'invoices',
+  ) {
     const got: Frame[] = []
     const own: Client[] = []
     for (const { tcpAddress } of nodes.values()) {
@@ -85,7 +90,7 @@ test('the catalog and partitioned topics', async (t) => {
         got.push(message)
         client.command(isGood(message) ? `FIN ${message.id}` : `REQ ${message.id} 0`)
       }
-      await client.subscribe('invoices', channel, 100)
+      await client.subscribe(topic, channel, 100)
     }
     clients.push(...own)
     return { got, close: () => own.forEach((client) => client.close()) }
@@ -155,7 +160,7 @@ test('the catalog and partitioned topics', async (t) => {
     const { warnings } = await withAdmin((admin) =>
       admin.setTopicSettings('invoices', { ...INVOICES, retain_for: '1h' }),
     )
-    assert.match(warnings.join(), /1 earlier messages remain/)
+    assert.ok(warnings.join().includes(`1 earlier messages remain on ${nodes.get(2)!.httpAddress}`))
     const ids = []
     for (let i = 0; i < 21; i++) ids.push(await publish(1 + (i % 3), invoice(i), '&answer=id'))
     assert.equal(new Set(ids).size, 21)
@@ -213,6 +218,50 @@ test('the catalog and partitioned topics', async (t) => {
     )
     assert.deepEqual([created.messages, await backlog('late')], [22, 22])
     await withAdmin((admin) => admin.deleteChannel('invoices', 'late'))
+  })
+
+  await t.test('a seek to a message id counts what it skips in every partition', async () => {
+    await setTimeout(2) // The other partitions move to its millisecond.
+    const id = await publish(1, invoice(50), '&answer=id')
+    for (const dryRun of [true, false]) {
+      const { ok, absent, messages, skipped } = await withAdmin((admin) =>
+        admin.seek('invoices', 'audit', id, { dryRun }),
+      )
+      assert.deepEqual([ok, absent, messages, skipped], [true, [], 1, 22])
+    }
+    assert.equal(await backlog('audit'), 1)
+    const unknown = withAdmin((admin) => admin.seek('invoices', 'audit', '00000000000000ff'))
+    await assert.rejects(unknown, /MESSAGE_NOT_FOUND/)
+    await withAdmin((admin) => admin.emptyChannel('invoices', 'billing'))
+  })
+
+  await t.test('a count that lacks partitions says so', async () => {
+    const [first] = (await withAdmin((admin) => admin.stats({ topic: 'invoices' }))).topics
+    const other = [...nodes.values()].find(
+      (one) => one.httpAddress !== first!.partitions![0]!.leader,
+    )!
+    using admin = new Admin({ nsqd: [other.httpAddress], wholeCluster: true })
+    const results = [
+      await admin.emptyChannel('invoices', 'audit', { dryRun: true }),
+      await admin.seek('invoices', 'audit', 'end', { dryRun: true }),
+    ]
+    for (const { warnings } of results) assert.match(warnings.join(), /only [0-2] of 3 partitions/)
+  })
+
+  await t.test('dropping a dead letter by its id drops no other', async () => {
+    const settings = { partitions: 1, max_attempts: 1 }
+    await withAdmin(async (admin) => {
+      await admin.setTopicSettings('refunds', settings)
+      await admin.createChannel('refunds', 'c')
+    })
+    await http(1, 'POST', '/mpub?topic=refunds', 'good\nbad 1\nbad 2')
+    const { close } = await consume('c', ({ text }) => text === 'good', 'refunds')
+    const letters = () => withAdmin((admin) => admin.listDeadLetters('refunds', 'c'))
+    await until('two have died', async () => (await letters()).count === 2, PATIENT)
+    close()
+    const [, second] = (await letters()).nodes.flatMap((node) => node.letters)
+    await withAdmin((admin) => admin.dropDeadLetters('refunds', 'c', { ids: [second!.id] }))
+    assert.equal((await letters()).count, 1)
   })
 
   await t.test('a message of the largest size is forwarded whole', async () => {

@@ -41,6 +41,16 @@ export function mergePartitions(reports: readonly PartitionSummary[]): Partition
   return [...best.values()].toSorted((a, b) => a.partition - b.partition)
 }
 
+/** A change reaches all partitions through any node, but only their leaders can count what it affects. */
+export function countWarnings(reports: readonly PartitionSummary[]): string[] {
+  const all = mergePartitions(reports)
+  const counted = all.filter(({ depth }) => depth !== null).length
+  if (counted === all.length) return []
+  return [
+    `the counts cover only ${counted} of ${all.length} partitions, whose leaders were asked; a change applies to all of them`,
+  ]
+}
+
 /** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
 export function partitionWarnings(topic: string, all: readonly PartitionSummary[]): string[] {
   const consumed = new Set(
@@ -48,6 +58,9 @@ export function partitionWarnings(topic: string, all: readonly PartitionSummary[
       channels.filter((one) => one.consumers > 0).map((one) => one.name),
     ),
   )
+  if (all.length > 1 && all.every(({ leader }) => leader === null)) {
+    return [`no partition of ${topic} has a leader: it takes no publishes and delivers nothing`]
+  }
   return all.flatMap(({ partition, leader, channels }) => {
     const name = `partition ${partition} of ${topic}`
     if (leader === null)

@@ -134,6 +134,13 @@ export class Operation {
     return this.each(nodes, (node) => this.transport.request(node, request).then(() => ({})), kind)
   }
 
+  /** Forgets the failures with this code, and returns their nodes. */
+  takeFailed(code: string): string[] {
+    const all = this.failed.splice(0)
+    this.failed.push(...all.filter((one) => one.code !== code))
+    return all.filter((one) => one.code === code).map(({ node }) => node)
+  }
+
   /** Throws if nothing was found although every node responded. */
   expectSome(found: readonly unknown[], code: AdminErrorCode, message: string): void {
     if (found.length > 0 || this.failed.length > 0) return

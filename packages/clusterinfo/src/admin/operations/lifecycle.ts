@@ -1,9 +1,16 @@
 // Pausing, emptying and deleting. These use only NSQ's routes, so they work on every nsqd.
 
+import { countWarnings } from '../../partitions.ts'
 import { namesIn } from '../../shapes.ts'
 import { type Operation, refusal, sum } from '../operation.ts'
 import { statsParams, targetParams } from '../transport.ts'
-import type { AdminResult, Discarded, DryRunOptions, TotalResult } from '../types.ts'
+import type {
+  AdminResult,
+  Discarded,
+  DryRunOptions,
+  PartitionSummary,
+  TotalResult,
+} from '../types.ts'
 import { topicsIn, unfinished } from './stats.ts'
 
 export async function setPaused(
@@ -31,12 +38,14 @@ export async function discard(
 ): Promise<TotalResult<Discarded>> {
   const { transport } = operation
   const addresses = await operation.discover(topic)
+  const partitions: PartitionSummary[] = []
   let nodes = await operation.each(addresses, async (node) => {
     const params = statsParams(topic, channel)
     const topics = topicsIn(
       await transport.request(node, { method: 'GET', path: '/stats', params }),
     )
     const channels = topics.flatMap((one) => one.channels)
+    partitions.push(...topics.flatMap((one) => one.partitions ?? []))
     if (channel === undefined) {
       return { messages: sum(topics, 'depth') + (verb === 'delete' ? unfinished(channels) : 0) }
     }
@@ -50,6 +59,7 @@ export async function discard(
     operation.expectTarget(addresses, topic)
     operation.expectTarget(nodes, topic, channel)
   }
+  operation.warnings.push(...countWarnings(partitions))
   if (!dryRun) {
     const path = pathOf(verb, channel)
     const params = targetParams(topic, channel)

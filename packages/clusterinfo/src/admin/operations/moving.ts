@@ -1,9 +1,11 @@
 // Sends a change of a channel's position to the nodes, so that each message is replayed and counted once.
 
 import type { Params } from '../../api.ts'
+import { countWarnings, partitionsIn } from '../../partitions.ts'
 import { flagIn, type Json, listIn, objectIn, textLike } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
+import type { ChannelStart, PartitionSummary } from '../types.ts'
 
 const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
 /** Keeps the request line short. The messages of further ranges may be replayed twice. */
@@ -12,7 +14,8 @@ const MAX_RANGES = 100
 export interface NodeState {
   /** `/stats` for the topic. */
   readonly stats: Json
-  readonly isPartitioned: boolean
+  /** Empty unless the topic is partitioned. */
+  readonly partitions: readonly PartitionSummary[]
   readonly isReplicated: boolean
   readonly isAdopter: boolean
 }
@@ -28,40 +31,33 @@ export function readStates(
     const found = objectIn(listIn(stats, 'topics')[0] ?? {}, 'a topic')
     return {
       stats,
-      isPartitioned: listIn(found, 'partitions').length > 0,
+      partitions: partitionsIn(found),
       isReplicated: flagIn(found, 'replicated'),
       isAdopter: listIn(objectIn(stats['replication'] ?? {}, 'replication'), 'adopted').length > 0,
     }
   })
 }
 
-/**
- * @param post sends the request for one node, with these further parameters.
- * @param parse turns its response into the node's result.
- */
-export async function moveOnNodes<T>(
+/** Sends the request for one node, with these further parameters. A `time` replaces the position. */
+type Post = (node: string, params: Params, time?: string) => Promise<Json>
+/** Turns a response into the node's result. */
+type Parse = (json: Json, node: string) => ChannelStart
+
+export async function moveOnNodes(
   operation: Operation,
   states: readonly OnNode<NodeState>[],
   dryRun: boolean,
-  post: (node: string, params: Params) => Promise<Json>,
-  parse: (json: Json, node: string) => T,
-): Promise<OnNode<T>[]> {
-  if (states.some(({ isPartitioned }) => isPartitioned)) {
-    // Only its leader knows a message. The other partitions move to the time of that message.
-    operation.absentCodes.add('MESSAGE_NOT_FOUND')
-    // The first request moves the channel in every partition, so each leader must count before.
-    const counted = await operation.each(addressesOf(states), async (node) =>
-      parse(await post(node, { dry_run: 'true' }), node),
-    )
-    if (dryRun) return counted
-    const done = addressesOf(
-      await operation.each(addressesOf(counted), (node) => post(node, operation.scope('move'))),
-    )
-    return counted.filter(({ node }) => done.includes(node))
+  post: Post,
+  parse: Parse,
+): Promise<OnNode<ChannelStart>[]> {
+  const partitions = states.flatMap((state) => state.partitions)
+  if (partitions.length > 0) {
+    operation.warnings.push(...countWarnings(partitions))
+    return movePartitions(operation, addressesOf(states), dryRun, post, parse)
   }
   // Adopters go last: they skip what the nodes that have returned have just begun to replay.
   const replayed: string[] = []
-  const results: OnNode<T>[] = []
+  const results: OnNode<ChannelStart>[] = []
   for (const isAdopter of [false, true]) {
     const params = {
       ...(dryRun ? { dry_run: 'true' } : {}),
@@ -77,7 +73,33 @@ export async function moveOnNodes<T>(
     })
     results.push(...moved)
   }
-  return results.toSorted((a, b) => (a.node < b.node ? -1 : 1))
+  return results.toSorted(byNode)
+}
+
+/** The first request moves the channel in every partition, so each leader must count before. */
+async function movePartitions(
+  operation: Operation,
+  addresses: readonly string[],
+  dryRun: boolean,
+  post: Post,
+  parse: Parse,
+): Promise<OnNode<ChannelStart>[]> {
+  const count = (nodes: readonly string[], time?: string): Promise<OnNode<ChannelStart>[]> =>
+    operation.each(nodes, async (node) => parse(await post(node, { dry_run: 'true' }, time), node))
+  const counted = await count(addresses)
+  // Only its leader knows a message id. The other partitions move to the time of that message.
+  const time = counted[0]?.time
+  const others = time ? await count(operation.takeFailed('MESSAGE_NOT_FOUND'), time) : []
+  if (dryRun) return [...counted, ...others].toSorted(byNode)
+  const done = addressesOf(
+    await operation.each(addressesOf(counted), (node) => post(node, operation.scope('move'))),
+  )
+  if (done.length === 0) return []
+  return [...counted.filter(({ node }) => done.includes(node)), ...others].toSorted(byNode)
+}
+
+function byNode(a: { node: string }, b: { node: string }): number {
+  return a.node < b.node ? -1 : 1
 }
 
 function addressesOf(some: readonly { node: string }[]): string[] {

@@ -34,12 +34,12 @@ export async function createChannel(
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
   const states = await readStates(operation, addresses, topic)
-  const post = async (node: string, params: Params): Promise<Json> => {
+  const post = async (node: string, params: Params, time = position): Promise<Json> => {
     if (backlogsOf(states, channel).has(node)) {
       throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
     }
     if (able.includes(node)) {
-      return operation.post(node, '/channel/create', { topic, channel, from: position, ...params })
+      return operation.post(node, '/channel/create', { topic, channel, from: time, ...params })
     }
     // Without the channel, this node's new messages would be missed too.
     if (!dryRun) await operation.post(node, '/channel/create', { topic, channel })
@@ -94,12 +94,13 @@ export async function seek(
     ? await operation.supporting(having, 'keep_unread', 'keeping unread messages in a seek')
     : await operation.supporting(having, 'replay', 'replay')
   const to = formatPosition(position)
-  const target = { topic, channel, to, ...flag('keep_unread', keepUnread) }
+  const target = { topic, channel, ...flag('keep_unread', keepUnread) }
   const nodes = await moveOnNodes(
     operation,
     await readStates(operation, able, topic),
     dryRun,
-    (node, params) => operation.post(node, '/channel/seek', { ...target, ...params }),
+    (node, params, time = to) =>
+      operation.post(node, '/channel/seek', { ...target, to: time, ...params }),
     startIn,
   )
   const source = sourceOf(to)
@@ -162,7 +163,7 @@ async function recordChannel(
   channel: string,
 ): Promise<void> {
   const replicated = states
-    .filter(({ isReplicated, isPartitioned }) => isReplicated && !isPartitioned)
+    .filter(({ isReplicated, partitions }) => isReplicated && partitions.length === 0)
     .map(({ node }) => node)
     .filter((node) => created.some((one) => one.node === node))
   if (operation.failed.length > 0) return
