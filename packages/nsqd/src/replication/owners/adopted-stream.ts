@@ -203,7 +203,7 @@ export class AdoptedStream implements AdoptedView {
     } catch {
       return
     }
-    note('info', `home ${home} is settled and deleted`)
+    note('info', `replica stream ${home} is settled and deleted`)
     this.#isSettled = true
     await this.#leave('settled')
   }

@@ -235,7 +235,9 @@ export class Adoptions {
     const seconds = Math.round(this.#options.adoptAfterMs / 1_000)
     const size = `${(bytes / 1024 ** 2).toFixed(1)} MiB`
     const whose = `${statement.node}'s replica stream ${home} (${size})`
-    if (why === 'due') {
+    if (why === 'due' && statement.waitMs !== undefined) {
+      note('info', `${statement.node} has stopped: adopting its replica stream ${home} (${size})`)
+    } else if (why === 'due') {
       note(
         'warn',
         `${statement.node} has been silent for ${seconds} s: adopting its replica stream ${home} (${size})`,

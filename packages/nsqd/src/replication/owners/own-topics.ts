@@ -404,7 +404,7 @@ export class OwnTopics implements Copies {
     owned.onLost = () => void this.#lost('was taken over by another node')
     this.#damagedPolls = 0
     const { term } = owned.writer
-    this.#world.note('info', `home ${owned.name} open, term ${term}`)
+    this.#world.note('info', `replica stream ${owned.name} open, term ${term}`)
     if (owned.withoutCopyBytes > 0) {
       this.#world.note('info', `${owned.withoutCopyBytes} bytes have no copy yet`)
     }
