@@ -48,6 +48,8 @@ export interface CatalogHooks {
   topicOpened(topic: Topic): void
   /** The same for an adopted log, which its host must delete if told so. */
   catchUp(part: TopicPart): 'deleted' | undefined
+  /** Why a topic that has the setting `partitions` but no router must not store publishes itself. */
+  refusalOf(topic: Topic): string | undefined
 }
 
 /** Told of topics and channels that are created and deleted after the start. */
@@ -375,6 +377,10 @@ export class Broker implements TopicHost {
   }
 
   // ---- What topics report ---------------------------------------------------------------------------------------
+
+  refusalOf(topic: Topic): string | undefined {
+    return this.catalog?.refusalOf(topic)
+  }
 
   channelCreated(topic: Topic, channel: Channel): void {
     this.watcher?.channelCreated(topic, channel)

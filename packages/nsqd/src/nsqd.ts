@@ -28,7 +28,7 @@ import { AuthServers } from './auth/auth-servers.ts'
 import { HttpAuth } from './auth/http-auth.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { type DescriptorShares, shareDescriptors } from './system/descriptors.ts'
-import { warnOfUnroutedTopics } from './cluster/unrouted.ts'
+import { warnOfMissingPartitions } from './cluster/missing-partitions.ts'
 import { Drain } from './drain.ts'
 import { gossipIdentity } from './gossip/identity.ts'
 import { asDirectory, openRoutes } from './gossip/routes.ts'
@@ -122,7 +122,7 @@ export class Nsqd implements AsyncDisposable {
     }
     try {
       await nsqd.replication?.start(nsqd.broker)
-      warnOfUnroutedTopics(nsqd.broker)
+      warnOfMissingPartitions(nsqd.broker)
       await nsqd.#listen()
       nsqd.replication?.announce()
     } catch (error) {

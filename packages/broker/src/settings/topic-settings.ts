@@ -110,9 +110,13 @@ export class TopicSettings {
     return this.isDamaged ? { ...values, isDamaged: true } : values
   }
 
+  get isPartitioned(): boolean {
+    return Boolean(this.#topic['partitions'])
+  }
+
   #layersOf(channel: string | undefined): readonly Layer[] {
     // Configuration files may differ between the nodes that serve a partitioned topic.
-    const rules = this.#topic['partitions'] ? [] : this.#layers
+    const rules = this.isPartitioned ? [] : this.#layers
     const layers = [...rules, { from: 'the topic', said: this.#topic }]
     if (channel !== undefined) layers.push({ from: 'the channel', said: this.#ownOf(channel) })
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)

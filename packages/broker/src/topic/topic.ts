@@ -5,7 +5,7 @@ import type { Start } from '../history/places.ts'
 import { joinChannel, separateChannel } from '../joined/join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
-import { addTopicStats, type TopicStats } from '../publishing/outcomes.ts'
+import { addTopicStats, PublishFailure, type TopicStats } from '../publishing/outcomes.ts'
 import type { Publisher, Receipt, TopicRouter } from '../publishing/publisher.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { TopicFolder } from '../topic-folder.ts'
@@ -16,6 +16,8 @@ import type { PartSet } from './part-state.ts'
 export interface TopicHost extends PartHost {
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
+  /** See `CatalogHooks`. */
+  refusalOf(topic: Topic): string | undefined
 }
 
 /**
@@ -80,9 +82,12 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   // ---- Publishing ------------------------------------------------------------------------------------------------
 
-  /** Where the publishes of one connection go. */
+  /** Where the publishes of one connection go. @throws {PublishFailure} */
   openPublisher(): Publisher {
-    return this.router?.openPublisher() ?? this
+    if (this.router !== undefined) return this.router.openPublisher()
+    const refusal = this.settings.isPartitioned ? this.#host.refusalOf(this) : undefined
+    if (refusal !== undefined) throw new PublishFailure(refusal)
+    return this
   }
 
   get isStale(): boolean {

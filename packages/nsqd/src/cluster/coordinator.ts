@@ -12,6 +12,7 @@ import { Catalog } from './catalog/catalog.ts'
 import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
 import { channelIn, type TopicEntry } from './catalog/entry.ts'
 import { LocalTopics } from './catalog/local-topics.ts'
+import { LostChanges } from './catalog/lost-changes.ts'
 import { within } from './deadline.ts'
 import { Forwarder } from './forwarding/forwarder.ts'
 import { Router, type RouterHost } from './forwarding/router.ts'
@@ -46,6 +47,7 @@ export class Coordinator implements RouterHost {
   readonly #startMs: number
   readonly #requests: Requests
   readonly #topics: LocalTopics
+  readonly #lostChanges: LostChanges
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
   /** Channels that a SUB is creating. */
@@ -87,6 +89,7 @@ export class Coordinator implements RouterHost {
     this.peers = peers
     this.#requests = requests
     this.#topics = topics
+    this.#lostChanges = new LostChanges(catalog, streams.note)
   }
 
   /** Must finish before the replicated topics are opened. @throws the reason to stop. */
@@ -140,6 +143,7 @@ export class Coordinator implements RouterHost {
       try {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         if (this.#hasShards) this.#maintain()
+        this.#lostChanges.check([...this.shards.led.values()].flatMap((led) => led.aheadOfCatalog))
         if (this.#hasShards || tick % IDLE_TICKS === 0) this.peers.announce()
       } catch (error) {
         this.onDefect(error)

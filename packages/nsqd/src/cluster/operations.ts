@@ -75,7 +75,7 @@ export class Operations {
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    const { catalog, replicaStreams, topics } = this.#world
+    const { catalog, random, replicaStreams, topics } = this.#world
     if (hasLetters(name)) {
       throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
     }
@@ -86,8 +86,11 @@ export class Operations {
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
     const usedIds = new Set(statements.flatMap(({ epochs }) => Object.keys(epochs).map(Number)))
-    let spareNodeId = NODE_ID_LIMIT - 1
-    while (spareNodeId > 0 && usedIds.has(spareNodeId)) spareNodeId -= 1
+    const spare = Array.from({ length: NODE_ID_LIMIT }, (_, id) => id).filter(
+      (id) => !usedIds.has(id),
+    )
+    // Random, because the shards may still hold logs of this topic that a restored catalog does not know.
+    const spareNodeId = spare[Math.floor(random() * spare.length)] ?? 0
     const usedShards = catalog.entries.flatMap(
       ({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [],
     )

@@ -92,7 +92,7 @@ function publishForOne(
   const { topicName, channelName } = topicChannelParams(request)
   const known = topicOf(nsqd, topicName)
   channelOf(known, channelName)
-  const topic = known.openPublisher()
+  const topic = orRefuse(nsqd, topicName, () => known.openPublisher())
   const message = headed ?? request.body
   const sequence = orRefuse(nsqd, topicName, () =>
     topic.intake.publishFor(channelName, message, headed !== undefined),
@@ -131,7 +131,7 @@ function refusal(
   const isWell = broker.refusal === undefined && broker.failure() === undefined
   const isCopyMissing = isWell && replication?.isReplicated(topic) === true
   if (!isCopyMissing) return new HttpError(503, 'EXITING')
-  const isPartitioned = broker.find(topic)?.router !== undefined
+  const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
   if (isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
   return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }

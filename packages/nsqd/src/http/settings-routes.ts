@@ -11,6 +11,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
 import { channelIn, settingsOf } from '../cluster/catalog/entry.ts'
+import { missingPartitions } from '../cluster/missing-partitions.ts'
 import { settingProblems } from '../options/topics.ts'
 import { changeTopic } from './cluster-changes.ts'
 import { type AdminHost, flagParam, topicOf, topicParam } from './params.ts'
@@ -31,7 +32,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       path,
       handle: (request) => {
         const topic = topicOf(nsqd, topicParam(request))
-        return answer(topic, channelParam(request, topic))
+        const view = answer(topic, channelParam(request, topic))
+        const missing = missingPartitions(broker, topic)
+        return missing === undefined ? view : { ...view, warnings: [...view.warnings, missing] }
       },
     },
     {
@@ -52,7 +55,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const warnings = warningsOf(given)
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.note('warn', scope + text)
-        if (values['partitions']) warnings.push(...backlogWarning(topic))
+        if (values['partitions'])
+          warnings.push(...backlogWarning(topic, nsqd.replication!.coordinator!.peers.self.address))
         const isLocal = request.query.has('cluster') && !flagParam(request, 'cluster')
         if (isLocal && topic.isCopied && topic.router === undefined) warnings.push(NOT_IN_CATALOG)
         return { ...answer(topic, channel), warnings }
@@ -101,13 +105,13 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
 }
 
 /** Messages from before the topic was partitioned stay in this node's logs. */
-function backlogWarning({ parts }: Topic): string[] {
+function backlogWarning({ parts }: Topic, address: string): string[] {
   let count = 0
   for (const part of parts.filter(({ leadership }) => leadership === undefined)) {
     const owed = Array.from(part.channels.values(), ({ owedCount }) => owedCount)
     count += part.stats().depth + Math.max(0, ...owed)
   }
-  const text = `${count} earlier messages remain on one node; they are delivered, but not in order with new ones`
+  const text = `${count} earlier messages remain on ${address}; they are delivered, but not in order with new ones`
   return count === 0 ? [] : [text]
 }
 
@@ -126,7 +130,7 @@ function change(
   }
 }
 
-function answer({ settings }: Topic, channel: ChannelName | undefined): object {
+function answer({ settings }: Topic, channel: ChannelName | undefined): { warnings: string[] } {
   const { damageReport } = settings
   const state =
     damageReport === undefined ? { warnings: [] } : { damaged: true, warnings: [damageReport] }

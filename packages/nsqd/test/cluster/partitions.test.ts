@@ -205,6 +205,61 @@ test('the nodes restore a catalog that NATS has lost', async () => {
   assert.deepEqual(await consume(cluster), range(0, 5))
 })
 
+/** Kills all nodes, and starts them with this catalog. Without `keepsData`, only the shards remain. */
+async function restartAll(cluster: SimulatedCluster, catalog: MemoryCatalog, keepsData: boolean) {
+  const { listening, nats, timeline } = cluster
+  for (const node of listening) node.kill()
+  await timeline.pass(10_000)
+  nats.catalog = catalog
+  if (!keepsData) nats.nodes.byName.clear()
+  for (const node of listening)
+    cluster.add(node.nodeId, keepsData ? node.files.afterKill() : undefined)
+  await timeline.pass(30_000)
+  assert.equal(cluster.listening.length, listening.length)
+}
+
+test('partitions are served with a catalog from an older backup, and a warning', async () => {
+  const cluster = await partitioned(3)
+  const backup = new MemoryCatalog()
+  for (const [key, { value }] of cluster.nats.catalog.values) backup.put(key, value, 0)
+  await cluster.change({ kind: 'create', channel: 'late' as ChannelName })
+  await publish(cluster, 0, 10)
+  await restartAll(cluster, backup, false)
+  await publish(cluster, 5, 15)
+  assert.deepEqual(await consume(cluster), range(0, 15))
+  const { coordinator } = cluster.listening[0]!
+  assert.ok(coordinator.catalog.get(TOPIC)!.channels.some(({ name }) => name === 'late'))
+  assert.match(cluster.listening.flatMap(({ notes }) => notes).join(), /catalog has lost changes/)
+})
+
+test('publishes are refused while the catalog lacks the partitions, until they are set again', async () => {
+  const cluster = await partitioned(3)
+  await publish(cluster, 0, 5)
+  await restartAll(cluster, new MemoryCatalog(), true)
+  await cluster.change({ kind: 'set', values: { max_attempts: 5 } })
+  const answers = cluster.listening.map((node) => send(node, 5))
+  assert.deepEqual(await cluster.timeline.wait(Promise.all(answers)), [false, false, false])
+  await cluster.change({ kind: 'set', values: { partitions: 3 } })
+  await publish(cluster, 3, 8)
+  assert.deepEqual(await consume(cluster), range(0, 8))
+})
+
+test('logs that the catalog lacks are delivered, with distinct ids, once the topic is partitioned again', async () => {
+  const cluster = await partitioned(3)
+  await publish(cluster, 0, 20)
+  await restartAll(cluster, new MemoryCatalog(), false)
+  // The topic gets other shards than before, except for one.
+  await cluster.change({ kind: 'set', values: { partitions: 2 } }, 'other')
+  await cluster.change({ kind: 'set', values: { partitions: 3, ...SETTINGS } })
+  await cluster.timeline.pass(15_000)
+  await publish(cluster, 20, 40)
+  const prefixes = cluster.listening.flatMap(({ broker }) =>
+    broker.find(TOPIC)!.parts.map(({ idPrefixes }) => idPrefixes[0]),
+  )
+  assert.equal(new Set(prefixes).size, 3 + 5)
+  assert.deepEqual(await consume(cluster), range(0, 40))
+})
+
 test('a leader keeps its local copy of a shard whose stream was deleted, and says where', async () => {
   const cluster = await partitioned(1)
   await publish(cluster, 0, 3)

@@ -30,7 +30,7 @@ export interface ChannelEntry extends Scope {
 
 export interface Partition {
   readonly shard: number
-  /** Of its message ids. */
+  /** Of its message ids, unless the shard has a log of the topic already. */
   readonly idPrefix: number
 }
 

@@ -8,6 +8,7 @@ import {
 } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
+import { lostPartitions } from '../missing-partitions.ts'
 import {
   ALWAYS,
   applyEntry,
@@ -55,6 +56,12 @@ export class LocalTopics implements CatalogHooks {
     if (isDeleted(part, entry, UNLESS_USED_SINCE)) return 'deleted'
     applyEntry(part, entry, UNLESS_USED_SINCE)
     return undefined
+  }
+
+  refusalOf(topic: Topic): string | undefined {
+    // Otherwise the topic was deleted in the cluster, and this node has kept it for its newer messages.
+    const isLost = (this.#catalog.get(topic.name)?.partitionCount ?? 0) === 0
+    return isLost ? lostPartitions(topic) : undefined
   }
 
   /** Applies an entry that has just been read. */

@@ -36,8 +36,8 @@ export async function appendBatch(
       continue
     }
     let result = refused.get(reader.sender) ?? DUPLICATE
+    const { target, part } = targets[index]!
     try {
-      const { target, part } = targets[index]!
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
         if (part === undefined) throw new PublishFailure('the topic was deleted')
         const next = part.endSequence
@@ -51,6 +51,7 @@ export async function appendBatch(
       refused.set(reader.sender, result)
     }
     at = results.writeDoubleBE(result, at)
+    at = results.writeUInt32BE(part?.idPrefixes[0] ?? 0, at)
   }
   await Promise.all(
     Array.from(awaited, ([{ intake, endSequence }, from]) => stored(intake, from, endSequence)),

@@ -3,7 +3,7 @@
 // batch    => (target message*)*
 // target   => kind(uint8 = 1) size(uint32) JSON { topic, generation, channel? }
 // message  => kind(uint8) size(uint32) sender(uint32) delay(uint32, ms) bytes
-// response => result(float64)* JSON [ refusal ]
+// response => (result(float64) idPrefix(uint32))* JSON [ refusal ]
 //
 // There is one result for each message: its sequence number, 0 for a duplicate, or -n for the nth refusal.
 
@@ -12,7 +12,8 @@ import { readUint32, writeUint32, type ChannelName, type TopicName } from '@tsq/
 export const KIND = { target: 1, plain: 2, headed: 3, withdrawn: 4 } as const
 export type MessageKind = typeof KIND.plain | typeof KIND.headed
 export const DUPLICATE = 0
-export const RESULT_BYTES = 8
+export const PREFIX_OFFSET = 8
+export const RESULT_BYTES = 12
 
 const ENTRY_BYTES = 5
 export const MESSAGE_HEADER_BYTES = ENTRY_BYTES + 8

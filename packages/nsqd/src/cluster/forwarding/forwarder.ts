@@ -10,6 +10,7 @@ import {
   BatchWriter,
   MESSAGE_HEADER_BYTES,
   type MessageKind,
+  PREFIX_OFFSET,
   type Refusal,
   RESULT_BYTES,
 } from './batch.ts'
@@ -29,7 +30,7 @@ export interface Sender {
   /** The first message that failed; Infinity if none has. */
   readonly failedNumber: number
   /** @param sequence in the partition's log; 0 for a duplicate. */
-  stored(number: number, sequence: number): void
+  stored(number: number, sequence: number, idPrefix: number): void
   failed(number: number, failure: PublishFailure): void
   /** Called after the messages of a batch have been reported. */
   wake(): void
@@ -215,8 +216,9 @@ function report({ senders, numbers }: Batch, response: Buffer): void {
     ({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)),
   )
   for (let i = 0; i < senders.length; i++) {
-    const result = response.readDoubleBE(i * RESULT_BYTES)
+    const at = i * RESULT_BYTES
+    const result = response.readDoubleBE(at)
     if (result < 0) senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
-    else senders[i]!.stored(numbers[i]!, result)
+    else senders[i]!.stored(numbers[i]!, result, response.readUInt32BE(at + PREFIX_OFFSET))
   }
 }

@@ -24,11 +24,6 @@ const PENDING = -1
 /** Results that were reported are dropped once there are this many. */
 const KEPT_RESULTS = 1_024
 
-export interface Route {
-  readonly forwarder: Forwarder
-  readonly idPrefix: number
-}
-
 /** What a publisher needs of its topic's router. */
 export interface Routes {
   readonly name: TopicName
@@ -36,7 +31,7 @@ export interface Routes {
   readonly refusal: string | undefined
   readonly target: Buffer
   targetFor(channel: ChannelName): Buffer
-  routeOf(source: Buffer, headers: number, body: number, end: number): Route
+  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder
   onDefect(error: unknown): void
 }
 
@@ -107,11 +102,11 @@ export class RoutedPublisher implements Publisher, Sender {
     if (refusal !== undefined) throw new PublishFailure(refusal)
     const headers = kind === KIND.headed ? start + HEADERS_LENGTH_BYTES : start
     const body = kind === KIND.headed ? headers + source.readUInt16BE(start) : start
-    const { forwarder, idPrefix } = this.#routes.routeOf(source, headers, body, end)
+    const forwarder = this.#routes.forwarderFor(source, headers, body, end)
     const number = this.endSequence
     forwarder.add(this, number, target, kind, delayMs, source, start, end)
     this.#results.push(PENDING)
-    this.#idPrefixes.push(idPrefix)
+    this.#idPrefixes.push(PENDING)
     return number
   }
 
@@ -141,8 +136,9 @@ export class RoutedPublisher implements Publisher, Sender {
 
   // ---- What the forwarders report -------------------------------------------------------------------------------
 
-  stored(number: number, sequence: number): void {
+  stored(number: number, sequence: number, idPrefix: number): void {
     const results = this.#results
+    this.#idPrefixes[number - this.#firstNumber] = idPrefix
     results[number - this.#firstNumber] = sequence
     while ((results[this.#storedNumber - this.#firstNumber] ?? PENDING) !== PENDING) {
       this.#storedNumber += 1

@@ -3,10 +3,10 @@
 import { Partitioner, type Place, type Publisher, type TopicRouter } from '@tsq/broker'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
-import { type Layout, type Partition, settingsOf, type TopicEntry } from '../catalog/entry.ts'
+import { type Layout, settingsOf, type TopicEntry } from '../catalog/entry.ts'
 import { encodeTarget } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
-import { type Route, RoutedPublisher, type Routes } from './routed-publisher.ts'
+import { RoutedPublisher, type Routes } from './routed-publisher.ts'
 
 export interface RouterHost {
   /** Why this node refuses all publishes; undefined while it does not. */
@@ -25,7 +25,7 @@ export class Router implements TopicRouter, Routes {
   /** Set once the topic is deleted. */
   isClosed = false
   readonly #host: RouterHost
-  readonly #routes: readonly (Route & Partition)[]
+  readonly #routes: readonly { readonly shard: number; readonly forwarder: Forwarder }[]
   readonly #partitioner: Partitioner
   #lastUnkeyed = 0
 
@@ -35,7 +35,7 @@ export class Router implements TopicRouter, Routes {
     this.generation = generation
     this.target = this.targetFor(undefined)
     this.#host = host
-    this.#routes = partitions.map((one) => ({ ...one, forwarder: host.forwarderOf(one.shard) }))
+    this.#routes = partitions.map(({ shard }) => ({ shard, forwarder: host.forwarderOf(shard) }))
     this.#partitioner = new Partitioner(partitions.length, String(orderBy), String(dedupeBy))
   }
 
@@ -47,16 +47,16 @@ export class Router implements TopicRouter, Routes {
     return encodeTarget({ topic: this.name, generation: this.generation, channel })
   }
 
-  routeOf(source: Buffer, headers: number, body: number, end: number): Route {
+  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder {
     const routes = this.#routes
     const partition = this.#partitioner.partitionOf(source, headers, body, end)
-    if (partition !== -1) return routes[partition]!
+    if (partition !== -1) return routes[partition]!.forwarder
     // Takes turns among the partitions that this node leads, or among all if it leads none.
     for (let tried = 0; tried <= routes.length; tried++) {
       this.#lastUnkeyed = (this.#lastUnkeyed + 1) % routes.length
       if (this.#host.leads(routes[this.#lastUnkeyed]!.shard)) break
     }
-    return routes[this.#lastUnkeyed]!
+    return routes[this.#lastUnkeyed]!.forwarder
   }
 
   openPublisher(): Publisher {

@@ -171,9 +171,19 @@ export class LedShard implements Leadership {
     }
     if (part === undefined || topics.isJoined(part)) return
     // The previous leader knew more of the catalog. Joining now would apply older settings and channels.
-    if ((part.catalogVersion ?? 0) > (entry?.version ?? 0)) return
+    if (this.#isAhead(part)) return
     if (entry !== undefined) applyEntry(part, entry, may)
     topics.join(part)
+  }
+
+  /** The logs that are not served because the catalog lags behind them. */
+  get aheadOfCatalog(): TopicPart[] {
+    if (!this.takesPublishes) return []
+    return this.#topics!.parts.filter((part) => this.#isAhead(part))
+  }
+
+  #isAhead({ name, catalogVersion = 0 }: TopicPart): boolean {
+    return catalogVersion > (this.#world.catalog.get(name)?.version ?? 0)
   }
 
   /** Resolves once the stream has this version of a topic's entry. @throws {NotDelivered} */

@@ -1,0 +1,59 @@
+import type { Note, TopicPart } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import type { Catalog } from './catalog.ts'
+
+/** Long enough for a node that still has the lost changes in memory to restore them first. */
+const CHECKS = 10
+
+/**
+ * A partition is not served while it has applied a newer version of its topic's entry than the catalog has. That lasts if the catalog
+ * was restored from an older backup than the shard. The entry then takes the partition's version, without the lost changes.
+ */
+export class LostChanges {
+  readonly #catalog: Catalog
+  readonly #note: Note
+  /** In how many consecutive checks each topic was ahead of the catalog. */
+  #checks = new Map<TopicName, number>()
+
+  constructor(catalog: Catalog, note: Note) {
+    this.#catalog = catalog
+    this.#note = note
+  }
+
+  /** Call once a second. @param ahead this node's partitions that wait for the catalog. */
+  check(ahead: readonly TopicPart[]): void {
+    const before = this.#checks
+    this.#checks = new Map(ahead.map(({ name }) => [name, (before.get(name) ?? 0) + 1]))
+    for (const [name, checks] of this.#checks) {
+      if (checks % CHECKS !== 0) continue
+      const versions = ahead
+        .filter((part) => part.name === name)
+        .map((part) => part.catalogVersion!)
+      if (this.#catalog.get(name) !== undefined) {
+        // Without NATS, a later check tries again.
+        this.#skipTo(name, Math.max(...versions)).catch(() => undefined)
+      } else if (checks === CHECKS) {
+        this.#note(
+          'warn',
+          `a shard holds topic ${name}, which the catalog lacks; partition the topic again to deliver its messages`,
+        )
+      }
+    }
+  }
+
+  async #skipTo(name: TopicName, version: number): Promise<void> {
+    let isBehind = false
+    await this.#catalog.update(name, (entry) => {
+      isBehind = entry.version < version
+      entry.version = version
+      return isBehind
+    })
+    if (!isBehind) return
+    const time = new Date(version).toISOString()
+    this.#note(
+      'warn',
+      `the catalog has lost changes to topic ${name} up to ${time}; continuing without them, so check its settings and channels`,
+    )
+  }
+}
