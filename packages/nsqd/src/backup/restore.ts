@@ -9,6 +9,7 @@ import { checkDataPath } from '../check/data-path.ts'
 import type { Finding } from '../check/report.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { BackupError, BackupReader, type Manifest } from './format.ts'
+import { writeIndexes } from './indexes.ts'
 import { type BackupReport, type OnProgress, progressOf, reportOf } from './report.ts'
 
 /** Holds the files until they are verified. */
@@ -73,6 +74,7 @@ export async function restoreBackup(
   try {
     await unpack(reader, manifest, staging, onProgress)
     const { findings } = await checkDataPath(staging, onProgress)
+    writeIndexes(staging, files)
     // `topics` last, since it makes the folder a data path.
     for (const name of hasAdopted ? ['adopted', 'topics'] : ['topics']) {
       finish(path.join(staging, name), fs.statSync(lock.path), files)

@@ -42,6 +42,20 @@ void test('a backup restores messages, deferrals, pauses and settings under any 
   assert.deepEqual(settings.own, { max_attempts: 7 })
 })
 
+void test('a restored node knows the deduplication ids of all segments', async (t) => {
+  const nsqd = await runNsqd(t, { maxBytesPerFile: 4_096 })
+  await call(nsqd.httpAddress, 'PUT', '/topic/settings?topic=orders', '{"dedupe_by":"json:/id"}')
+  const publishAll = async (to: Nsqd) => {
+    for (let id = 0; id < 20; id++) {
+      await post(to, '/pub?topic=orders', JSON.stringify({ id, padding: 'x'.repeat(1_000) }))
+    }
+  }
+  await publishAll(nsqd)
+  const copy = await restored(t, (await backupOf(nsqd.options.dataPath)).bytes)
+  await publishAll(copy)
+  assert.equal(copy.broker.find('orders')!.stats().depth, 20)
+})
+
 void test('messages that nsqd deletes while the backup is written are still in it', async (t) => {
   const nsqd = await runNsqd(t, { maxBytesPerFile: 4_096 })
   const { dataPath } = nsqd.options
