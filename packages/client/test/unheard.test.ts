@@ -109,3 +109,15 @@ for (const [maxAttempts, handled] of [
     assert.deepEqual(seen, handled)
   })
 }
+
+void test('an unknown publish option is reported once, and a string is not a batch', async () => {
+  await using fake = await FakeNsqd.start()
+  await using producer = new ProducerPool({ nsqd: fake.address })
+  await producer.publish('t', 'x', { signal: AbortSignal.timeout(60_000) })
+  assert.deepEqual(warnings, [])
+  const misspelt: object = { delay: 5_000 }
+  await producer.publish('t', 'x', misspelt)
+  await producer.publishMany('t', ['x'], misspelt)
+  assert.match(warnings.join('\n'), /^unknown publish option "delay" is ignored; .*delayMs.*$/)
+  await assert.rejects(producer.publishMany('t', 'abc' as never), { code: 'ERR_BODY_TYPE' })
+})

@@ -27,6 +27,7 @@ import {
 import { HeadedPublish, headersOf, type MessageHeaders } from './headed-publish.ts'
 import { PublishQueue } from './publish-queue.ts'
 import { Heads, Publish } from './publish.ts'
+import { warnOfUnknownOptions } from './unknown-options.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
 import type { AuthInfo, ServerInfo } from '../connection/server-info.ts'
 import { Unheard } from '../unheard.ts'
@@ -334,6 +335,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   /** @throws {ArgumentError} */
   #batch(topic: string, bodies: readonly Body[], options: PublishManyOptions | undefined): Publish {
     const head = this.#heads.get('MPUB', topic)
+    if (typeof bodies === 'string')
+      throw new ArgumentError('ERR_BODY_TYPE', 'a batch must be an array of bodies')
     if (bodies.length === 0) throw new ArgumentError('ERR_BATCH_EMPTY', 'batch is empty')
     const all = bodies.map((body) => bodyBytes(body, this.#options.maxMessageBytes))
     const bytes = all.reduce((sum, body) => sum + body.length, 0)
@@ -357,6 +360,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   ): Publish {
     const { inject, optionalHeaders, maxMessageBytes } = this.#options
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
+    if (options !== undefined) warnOfUnknownOptions(options)
     const headed = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
     if (headed === undefined) return plain
     const head = this.#heads.get(verb, topic)
