@@ -15,6 +15,7 @@ import type { FoundFrame } from '../peek/log-reader.ts'
 import { isPointer } from '../settings/kinds.ts'
 
 const POINTER = 'json:'
+const DEAD_ID = new HeaderFinder('##dead_id')
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
 
@@ -52,7 +53,6 @@ export class LetterFilter {
   readonly #choice: LetterChoice
   readonly #pointer: JsonPointer | undefined
   readonly #values: ReadonlySet<string>
-  readonly #deadId = new HeaderFinder('##dead_id')
   readonly #why = new HeaderFinder('##dead_why')
 
   constructor(choice: LetterChoice) {
@@ -87,9 +87,14 @@ export class LetterFilter {
   #hasId(ids: ReadonlySet<string>, frames: Buffer, start: number, hasHeaders: boolean): boolean {
     const body = start + MESSAGE_BODY_OFFSET
     if (ids.has(frames.toString('latin1', body - MESSAGE_ID_BYTES, body))) return true
-    const deadId = headerOf(this.#deadId, frames, start, hasHeaders)
-    return deadId !== undefined && ids.has(deadId.slice(0, MESSAGE_ID_BYTES))
+    const deadId = deadIdOf(frames, start, hasHeaders)
+    return deadId !== undefined && ids.has(deadId)
   }
+}
+
+/** The id of a dead letter's message. */
+export function deadIdOf(frames: Buffer, start: number, hasHeaders: boolean): string | undefined {
+  return headerOf(DEAD_ID, frames, start, hasHeaders)?.slice(0, MESSAGE_ID_BYTES)
 }
 
 function canonical(json: Buffer): string {

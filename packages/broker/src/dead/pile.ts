@@ -4,14 +4,16 @@ import { SETTLED } from '../channel/window/cells.ts'
 import type { Channel } from '../channel/channel.ts'
 import { isWaiting } from '../channel/dropping.ts'
 import { sortInSteps } from '../checkpoint/sort-in-steps.ts'
+import { sequenceOf } from '../history/places.ts'
 import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
+import type { Publisher } from '../publishing/publisher.ts'
 import type { Steps } from '../steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { KEPT, readMessage } from './letter.ts'
-import { type LetterChoice, LetterFilter } from './letter-filter.ts'
+import { deadIdOf, type LetterChoice, LetterFilter } from './letter-filter.ts'
 
 /** How many letters are looked at between two pauses. */
 const STEP = 512
@@ -36,7 +38,7 @@ interface Claimed {
 
 /** The message of a dead letter, published again. */
 interface Returned {
-  readonly intake: TopicPart['intake']
+  readonly intake: Publisher['intake']
   readonly sequence: number
 }
 
@@ -112,13 +114,12 @@ export class Pile {
   ): Promise<Taken> {
     const letters: Claimed[] = []
     const returned: Returned[] = []
+    const publisher = topic.openPublisher()
     let failure: PublishFailure | undefined
     const publish: Take = (letter, { bytes, start, hasHeaders }) => {
       if (letters.length >= limit) return false
       const message = readMessage(bytes, start, hasHeaders)
-      // A dead letter in a shard returns to the partition that it came from.
-      const { intake } =
-        topic.parts.find(({ leadership }) => leadership === letter.dead.leadership) ?? topic.own
+      const { intake } = partitionOf(topic, letter, deadIdOf(bytes, start, hasHeaders)) ?? publisher
       try {
         const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
         returned.push({ intake, sequence })
@@ -171,6 +172,12 @@ export class Pile {
     }
     return Math.max(0, meant - taken)
   }
+}
+
+/** The partition that a letter came from. Undefined for one from before the topic was partitioned or recreated, which is routed by its key. */
+function partitionOf({ parts }: Topic, { dead }: Claimed, id = ''): TopicPart | undefined {
+  const part = dead.leadership && parts.find(({ leadership }) => leadership === dead.leadership)
+  return part !== undefined && sequenceOf(part, id) !== undefined ? part : undefined
 }
 
 /** Looks at each letter that waits, those that were delivered before first, until `look` returns false. */
