@@ -246,6 +246,9 @@ test('the catalog and partitioned topics', async (t) => {
       await admin.seek('invoices', 'audit', 'end', { dryRun: true }),
     ]
     for (const { warnings } of results) assert.match(warnings.join(), /only [0-2] of 3 partitions/)
+    const unseen = /[1-3] of 3 partitions were not searched/
+    assert.match((await admin.listDeadLetters('invoices', 'audit')).warnings.join(), unseen)
+    await assert.rejects(admin.cancel('invoices', '00000000000000ff'), unseen)
   })
 
   await t.test('dropping a dead letter by its id drops no other', async () => {
@@ -262,6 +265,18 @@ test('the catalog and partitioned topics', async (t) => {
     const [, second] = (await letters()).nodes.flatMap((node) => node.letters)
     await withAdmin((admin) => admin.dropDeadLetters('refunds', 'c', { ids: [second!.id] }))
     assert.equal((await letters()).count, 1)
+  })
+
+  await t.test('a dead letter that outlives its topic returns into a new partition', async () => {
+    await withAdmin(async (admin) => {
+      await admin.deleteTopic('refunds')
+      await admin.setTopicSettings('spacer', { partitions: 1 }) // Takes the freed shard.
+      await admin.setTopicSettings('refunds', { partitions: 1 })
+      await admin.createChannel('refunds', 'c')
+      assert.equal((await admin.returnDeadLetters('refunds', 'c')).count, 1)
+      const { topics } = await admin.stats({ topic: 'refunds' })
+      assert.equal(topics[0]!.partitions![0]!.depth, 1)
+    })
   })
 
   await t.test('a message of the largest size is forwarded whole', async () => {

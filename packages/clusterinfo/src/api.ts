@@ -206,6 +206,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: 'no such host',
   ECONNRESET: 'connection reset by peer',
   EHOSTUNREACH: 'no route to host',
+  HPE_INVALID_CONSTANT: 'the response is not HTTP; is this a TCP port?',
   ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate does not match the host name',
 }
 

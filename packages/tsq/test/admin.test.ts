@@ -148,10 +148,18 @@ test('an id that two nodes have issued is refused', async (t) => {
   await publish(targets)
   const { from } = await admin.seek('orders', 'billing', 'beginning', { dryRun: true })
   await assert.rejects(admin.cancel('orders', from!), { code: 'AMBIGUOUS_ID' })
+  await assert.rejects(admin.seek('orders', 'billing', from!), { code: 'AMBIGUOUS_ID' })
+  await assert.rejects(admin.createChannel('orders', 'new', { from: from! }), {
+    code: 'AMBIGUOUS_ID',
+  })
   await deadLetter(admin, targets, 6)
   await assert.rejects(admin.dropDeadLetters('orders', 'billing', { ids: [from!] }), {
     code: 'AMBIGUOUS_ID',
   })
+  const { count, warnings } = await admin.dropDeadLetters('orders', 'billing', {
+    ids: ['f'.repeat(16)],
+  })
+  assert.deepEqual([count, warnings], [0, ['no dead letter matches id ffffffffffffffff']])
 })
 
 test('a missed node rejects the call and is named', async (t) => {

@@ -1,6 +1,7 @@
 // Dead letters and cancellation.
 
 import type { Params } from '../../api.ts'
+import { mergePartitions } from '../../partitions.ts'
 import {
   type Json,
   listIn,
@@ -13,6 +14,7 @@ import {
 import { SourceError } from '../../upstream-error.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
+import { statsParams } from '../transport.ts'
 import type {
   Cancellation,
   DeadLetter,
@@ -24,9 +26,11 @@ import type {
   SettleDeadLettersOptions,
   TotalResult,
 } from '../types.ts'
+import { topicsIn } from './stats.ts'
 
 /** Dead letters per request: few enough for a response within the timeout. */
 const BATCH = 5_000
+const MAX_LISTED = 100
 
 export async function cancel(
   operation: Operation,
@@ -52,7 +56,9 @@ export async function cancel(
   const nodes = dryRun
     ? found
     : await run([...found.map(({ node }) => node), ...older].toSorted(), {})
-  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}`)
+  const unseen = nodes.length === 0 ? await unseenPartitions(operation, able, topic) : undefined
+  const elsewhere = unseen === undefined ? '' : `, but ${unseen}`
+  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}${elsewhere}`)
   return {
     ...operation.result(nodes),
     cancelled: nodes.flatMap(({ cancelled }) => cancelled),
@@ -94,21 +100,7 @@ export async function settleDeadLetters(
 ): Promise<TotalResult<SettledDeadLetters>> {
   const addresses = await nodesOf(operation, topic, filter)
   const params = paramsOf(topic, channel, filter)
-  if (filter.ids !== undefined && addresses.length > 1) {
-    const listed = await listDeadLetters(operation, topic, channel, {
-      ...filter,
-      limit: 100,
-      maxBytes: 1,
-    })
-    for (const id of filter.ids) {
-      const hasId = (one: DeadLetter): boolean =>
-        one.id === id || String(one.headers['##dead_id']).startsWith(id)
-      refuseAmbiguous(
-        id,
-        listed.nodes.filter(({ letters }) => letters.some(hasId)),
-      )
-    }
-  }
+  if (filter.ids !== undefined) await checkIds(operation, addresses, params, filter.ids)
   const deadline = performance.now() + timeLimitMs
   const settle = (node: string, most: number): Promise<SettledDeadLetters> =>
     settleOnNode(operation, node, verb, params, most, deadline)
@@ -126,8 +118,31 @@ export async function settleDeadLetters(
   return { ...operation.result(nodes), count: sum(nodes, 'count'), left: sum(nodes, 'left') }
 }
 
+/** Refuses an id that several nodes have, and warns of one that none has. */
+async function checkIds(
+  operation: Operation,
+  addresses: readonly string[],
+  params: Params,
+  ids: readonly string[],
+): Promise<void> {
+  const query = { ...params, limit: String(MAX_LISTED), max_bytes: '1' }
+  const listed = await operation.read(addresses, '/dead/list', query, (json) => ({
+    letters: listIn(json, 'messages').map((one) => objectIn(one, 'a message')),
+    left: numberIn(json, 'left'),
+  }))
+  const isComplete = listed.length > 0 && operation.failed.length === 0 && sum(listed, 'left') === 0
+  for (const id of ids) {
+    const hasId = (one: Json): boolean =>
+      one['id'] === id ||
+      String(objectIn(one['headers'] ?? {}, 'headers')['##dead_id']).startsWith(id)
+    const found = listed.filter(({ letters }) => letters.some(hasId))
+    refuseAmbiguous(id, found)
+    if (isComplete && found.length === 0) operation.warnings.push(`no dead letter matches id ${id}`)
+  }
+}
+
 /** Nodes with the same `--node-id`, the default on one host, give the same ids to different messages. */
-function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
+export function refuseAmbiguous(id: string, found: readonly { readonly node: string }[]): void {
   if (found.length < 2) return
   const nodes = found.map(({ node }) => node).join(', ')
   const advice = 'address one nsqd directly, and give each its own --node-id'
@@ -191,7 +206,27 @@ async function nodesOf(
   const having = await operation.topicNodes(topic)
   const chosen = having.filter((address) => node === undefined || address === node)
   operation.expectSome(chosen, 'NODE_NOT_FOUND', `${node} is not an nsqd with topic ${topic}`)
-  return operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
+  const able = await operation.supporting(chosen, 'dead', 'dead letters', operation.absent)
+  const unseen = node === undefined ? await unseenPartitions(operation, able, topic) : undefined
+  if (unseen !== undefined) operation.warnings.push(unseen)
+  return able
+}
+
+/** Says which partitions none of these nodes leads, as during a failover. Failures are left to the operation's own requests. */
+async function unseenPartitions(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+): Promise<string | undefined> {
+  const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
+  const reports = await Promise.allSettled(
+    nodes.map(async (node) => topicsIn(await operation.transport.request(node, request))),
+  )
+  const topics = reports.flatMap((report) => (report.status === 'fulfilled' ? report.value : []))
+  const all = mergePartitions(topics.flatMap(({ partitions = [] }) => partitions))
+  const count = all.filter(({ depth }) => depth === null).length
+  if (count === 0) return undefined
+  return `${count} of ${all.length} partitions were not searched, because their leader is changing or was not asked`
 }
 
 function paramsOf(topic: string, channel: string, { ids, where, why }: DeadLetterFilter): Params {

@@ -14,11 +14,13 @@ import type {
   SeekOptions,
   TotalResult,
 } from '../types.ts'
+import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
 type Started = TotalResult<ChannelStart>
 
+const MESSAGE_ID = /^[0-9a-f]{16}$/
 const EMPTY: ChannelStart = { messages: 0, skipped: 0, from: null, time: null }
 
 export async function createChannel(
@@ -34,6 +36,8 @@ export async function createChannel(
   const able = addresses.filter((node) => features.get(node)?.includes('replay'))
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd with this topic supports replay')
   const states = await readStates(operation, addresses, topic)
+  const asked = states.filter(({ node }) => able.includes(node))
+  await checkId(operation, asked, position, '/channel/create', { topic, channel, from: position })
   const post = async (node: string, params: Params, time = position): Promise<Json> => {
     if (backlogsOf(states, channel).has(node)) {
       throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
@@ -95,9 +99,11 @@ export async function seek(
     : await operation.supporting(having, 'replay', 'replay')
   const to = formatPosition(position)
   const target = { topic, channel, ...flag('keep_unread', keepUnread) }
+  const states = await readStates(operation, able, topic)
+  await checkId(operation, states, to, '/channel/seek', { ...target, to })
   const nodes = await moveOnNodes(
     operation,
-    await readStates(operation, able, topic),
+    states,
     dryRun,
     (node, params, time = to) =>
       operation.post(node, '/channel/seek', { ...target, to: time, ...params }),
@@ -142,6 +148,27 @@ export async function copyChannel(
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   operation.expectTarget(nodes, topic, source)
   return total(operation, nodes)
+}
+
+/** Refuses a position that is the id of different messages on different nodes. The move itself reports other failures. */
+async function checkId(
+  operation: Operation,
+  states: readonly OnNode<NodeState>[],
+  position: string,
+  path: string,
+  params: Params,
+): Promise<void> {
+  // An adopter rightly has the ids of another node.
+  const nodes = states.filter(({ isAdopter }) => !isAdopter)
+  if (!MESSAGE_ID.test(position) || nodes.length < 2) return
+  const dryRuns = await Promise.allSettled(
+    nodes.map(({ node }) => operation.post(node, path, { ...params, dry_run: 'true' })),
+  )
+  const hasId = (_: unknown, at: number): boolean => {
+    const dryRun = dryRuns[at]!
+    return dryRun.status === 'fulfilled' && dryRun.value['messages'] !== undefined
+  }
+  refuseAmbiguous(position, nodes.filter(hasId))
 }
 
 /** The unfinished messages of a channel, for each node that has it. */
@@ -193,7 +220,7 @@ function startIn(json: Json): ChannelStart {
   return {
     messages: numberIn(json, 'messages'),
     skipped: json['skipped'] === undefined ? null : numberIn(json, 'skipped'),
-    from: textLike(json, 'from', /^[0-9a-f]{16}$/) || null,
+    from: textLike(json, 'from', MESSAGE_ID) || null,
     time: textLike(json, 'time', /^[\dT:.Z-]{1,30}$/) || null,
   }
 }
