@@ -1,6 +1,6 @@
 // `tsq backup` and `tsq restore`.
 
-import { createReadStream, existsSync } from 'node:fs'
+import { createReadStream, existsSync, statSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
 import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -35,6 +35,7 @@ export const backup = defineVerb({
   async run({ args: { 'data-path': dataPath, file }, warn }) {
     const isPiped = file === STANDARD_STREAM
     if (isPiped && process.stdout.isTTY) throw new UsageError('redirect the output, or name a file')
+    refuseDirectory(file)
     if (!isPiped && existsSync(file)) throw new Error(`${file} already exists`)
     const write = (chunks: AsyncIterable<Buffer>): Promise<void> =>
       isPiped ? pipeline(chunks, process.stdout, { end: false }) : writeAtomically(file, chunks)
@@ -65,6 +66,7 @@ export const restore = defineVerb({
     if (file === STANDARD_STREAM && process.stdin.isTTY) {
       throw new UsageError('redirect the input, or name a file')
     }
+    refuseDirectory(file)
     if (options.dryRun) {
       if (dataPath !== undefined) checkEmpty(dataPath)
       const report = await showingProgress(warn, (show) => verifyBackup(sourceOf(file), show))
@@ -82,6 +84,11 @@ export const restore = defineVerb({
     return report.problems.length === 0
   },
 })
+
+function refuseDirectory(file: string): void {
+  if (file === STANDARD_STREAM || !statSync(file, { throwIfNoEntry: false })?.isDirectory()) return
+  throw new UsageError(`<file> is a directory: ${file}`)
+}
 
 function sourceOf(file: string): AsyncIterable<Buffer> {
   if (file === STANDARD_STREAM) return process.stdin

@@ -139,6 +139,8 @@ function partitionLines(partitions: readonly PartitionSummary[] = []): string[] 
 
 function parseAssignment(word: string): Setting {
   const [name = '', ...value] = word.split('=')
+  if (name === '')
+    throw new UsageError('write each setting as name=value, without spaces around "="')
   return [name, value.join('=')]
 }
 

@@ -109,6 +109,9 @@ export class Story {
     const { victim, partitions } = this.#cast
     await admin.setTopicSettings(this.#topic, { partitions, ...KEYED_SETTINGS })
     const deadlineMs = performance.now() + BALANCING_MS
+    this.#report.tell(
+      `waiting up to ${BALANCING_MS / 1_000} s until ${victim.name} leads a partition`,
+    )
     while (performance.now() < deadlineMs) {
       this.#stop.signal.throwIfAborted()
       const leaders = await victim.leadersOf(this.#topic)
@@ -117,7 +120,6 @@ export class Story {
         this.#report.tell(`${victim.name} leads ${count} of ${partitions} partitions`)
         return
       }
-      this.#report.show(`waiting until ${victim.name} leads a partition`)
       await sleep(LOOKUP_MS)
     }
     throw new Error(`${victim.name} leads none of the partitions; try a higher --partitions`)
