@@ -105,7 +105,7 @@ const ttl: Setting<number | 'unset' | 'off'> = {
   default: 'unset',
   isDuration: true,
   allowed: `off, or a duration from 10ms to ${formatSpan(LONGEST_MS)}`,
-  doc: 'messages older than this expire undelivered; off also disables per-message TTLs',
+  doc: 'messages expire undelivered this long after they were published or became due; off also disables per-message TTLs',
   read: (written) => {
     if (isOff(written)) return 'off'
     const ms = millisecondsOf(written)
