@@ -18,6 +18,12 @@ async function restored(t: TestContext, bytes: Buffer): Promise<Nsqd> {
   return runNsqd(t, { dataPath })
 }
 
+async function publishAll(nsqd: Nsqd): Promise<void> {
+  for (let id = 0; id < 20; id++) {
+    await post(nsqd, '/pub?topic=orders', JSON.stringify({ id, padding: 'x'.repeat(1_000) }))
+  }
+}
+
 function write(dataPath: string, file: string, content = ''): void {
   fs.mkdirSync(path.dirname(path.join(dataPath, file)), { recursive: true })
   fs.writeFileSync(path.join(dataPath, file), content)
@@ -45,11 +51,6 @@ void test('a backup restores messages, deferrals, pauses and settings under any 
 void test('a restored node knows the deduplication ids of all segments', async (t) => {
   const nsqd = await runNsqd(t, { maxBytesPerFile: 4_096 })
   await call(nsqd.httpAddress, 'PUT', '/topic/settings?topic=orders', '{"dedupe_by":"json:/id"}')
-  const publishAll = async (to: Nsqd) => {
-    for (let id = 0; id < 20; id++) {
-      await post(to, '/pub?topic=orders', JSON.stringify({ id, padding: 'x'.repeat(1_000) }))
-    }
-  }
   await publishAll(nsqd)
   const copy = await restored(t, (await backupOf(nsqd.options.dataPath)).bytes)
   await publishAll(copy)
