@@ -45,9 +45,15 @@ export function inStreamShape(
       return refusal('NotAllowedException', 'cross-origin request refused; see --cors-origin')
     case 404: {
       const feature = UNSUPPORTED.find(([pattern]) => pattern.test(path))?.[1]
+      // The Python and Go clients do not escape a foreign id.
+      const hint = /[?&]foreign_id=/.test(request.url)
+        ? '; write "/" in a foreign id as %2F, or remove the activity by its id'
+        : ''
       return refusal(
         'DoesNotExistException',
-        feature === undefined ? `unknown path ${path}` : `tsq feeds does not support ${feature}`,
+        feature === undefined
+          ? `unknown path ${path}${hint}`
+          : `tsq feeds does not support ${feature}`,
       )
     }
     case 405:

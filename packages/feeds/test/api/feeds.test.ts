@@ -99,6 +99,13 @@ test('concurrent changes of targets all count, and each target can be removed ag
   for (const tag of ['old', 'a', 'b', 'c']) assert.deepEqual(await api.read(`tag/${tag}/`), [])
 })
 
+test('a foreign id with a slash must be escaped, and the error says so', async () => {
+  await api.ok('POST feed/user/slash/', { ...ACTIVITY, foreign_id: 'posts/1', time })
+  await api.fails(404, /as %2F/, 'DELETE feed/user/slash/posts/1/?foreign_id=1')
+  await api.ok('DELETE feed/user/slash/posts%2F1/?foreign_id=1')
+  assert.deepEqual(await api.read('user/slash/'), [])
+})
+
 test('without a foreign id, equal time and content are one activity', async () => {
   await api.ok('POST feed/user/same/', { ...ACTIVITY, time, a: 1, b: { c: 2, d: 3 } })
   await api.ok('POST feed/user/same/', { b: { d: 3, c: 2 }, a: 1, time: `${time}+00`, ...ACTIVITY })
