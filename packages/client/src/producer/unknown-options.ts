@@ -1,4 +1,13 @@
-const KNOWN = new Set(['signal', 'key', 'id', 'ttlMs', 'delayMs', 'headers'])
+import type { PublishOptions } from './producer.ts'
+
+const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
+  signal: true,
+  key: true,
+  id: true,
+  ttlMs: true,
+  delayMs: true,
+  headers: true,
+}
 
 let hasWarned = false
 
@@ -6,9 +15,9 @@ let hasWarned = false
 export function warnOfUnknownOptions(options: object): void {
   if (hasWarned) return
   for (const name in options) {
-    if (KNOWN.has(name)) continue
+    if (Object.hasOwn(KNOWN, name)) continue
     hasWarned = true
-    const text = `unknown publish option ${JSON.stringify(name)} is ignored; the options are ${[...KNOWN].join(', ')} (printed once)`
+    const text = `unknown publish option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(KNOWN).join(', ')} (printed once)`
     process.emitWarning(text, { type: 'TsqWarning' })
     return
   }
