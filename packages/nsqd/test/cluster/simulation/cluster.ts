@@ -8,7 +8,7 @@ import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 import { type ClientWorld, TOPIC } from './clients.ts'
 import { History } from './history.ts'
 import { SimulatedNats } from './nats.ts'
-import { SimulatedNode } from './node.ts'
+import { type Flags, SimulatedNode } from './node.ts'
 import { Timeline } from './timeline.ts'
 
 /** Nodes, NATS and clients on one simulated clock, driven by one seed. */
@@ -36,16 +36,16 @@ export class SimulatedCluster implements ClientWorld {
     return this.nodes.filter(({ isListening }) => isListening)
   }
 
-  add(nodeId = ++this.#lastNodeId, files?: MemoryFiles): SimulatedNode {
+  add(nodeId = ++this.#lastNodeId, files?: MemoryFiles, flags?: Flags): SimulatedNode {
     const onDefect = (text: string) => this.history.violations.push(text)
-    const node = new SimulatedNode(this.nats, nodeId, onDefect, files)
+    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, flags)
     this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
     return node
   }
 
-  /** The node must have ended. */
-  restart({ nodeId, files }: SimulatedNode): SimulatedNode {
-    return this.add(nodeId, files.afterKill())
+  /** The node must have ended. Its earlier flags are not kept. */
+  restart({ nodeId, files }: SimulatedNode, flags?: Flags): SimulatedNode {
+    return this.add(nodeId, files.afterKill(), flags)
   }
 
   change(change: Change, topic = TOPIC, node = this.listening[0]!): Promise<void> {

@@ -1,12 +1,19 @@
-// Runs many scenarios of the partition simulation: main.js <first seed> [<count>]. TSQ_TRACE=1 prints the nodes' logs.
+// Runs many scenarios of the partition simulation: main.js <first seed> [<count> [<action>...]].
+// TSQ_TRACE=1 prints the nodes' logs.
 
+import { ACTIONS } from './actions/index.ts'
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2).map(Number)
+const [first = 1, count = 1] = process.argv.slice(2, 4).map(Number)
+const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
+if (actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
+  console.error(`the actions are: ${Object.keys(ACTIONS).join(' ')}`)
+  process.exit(2)
+}
 let failed = 0
 let acked = 0
 for (let seed = first; seed < first + count; seed++) {
-  const outcome = await runScenario(seed).catch((error: Error) => ({
+  const outcome = await runScenario(seed, actions).catch((error: Error) => ({
     violations: [error.stack!],
     acked: 0,
   }))

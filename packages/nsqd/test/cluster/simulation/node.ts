@@ -5,7 +5,7 @@ import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
 import { decodeMessage, FRAME_TYPE_ERROR, FRAME_TYPE_MESSAGE, readFrame } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 
-import { nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
+import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { Replication } from '../../../src/replication/replication.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
@@ -30,6 +30,8 @@ const LIMITS = {
   gapBytes: 64,
 }
 
+export type Flags = Partial<NsqdOptions>
+
 /** An nsqd without ports, from its start to its death. */
 export class SimulatedNode {
   readonly nodeId: number
@@ -52,6 +54,7 @@ export class SimulatedNode {
     nodeId: number,
     onDefect: (text: string) => void,
     files = emptyDisk(),
+    flags: Flags = {},
   ) {
     const { timeline, random } = nats
     const clock = new ProcessClock(timeline, random.between(0, 400) - 200)
@@ -69,7 +72,7 @@ export class SimulatedNode {
       warn: note,
       error: note,
     }
-    const options = { ...OPTIONS, nodeId }
+    const options = { ...OPTIONS, ...flags, nodeId }
     const identity = { node: name, tcp: name, http: name, version: 'test' }
     const ownRandom = new Random(random.below(2 ** 30))
     this.nodeId = nodeId

@@ -1,40 +1,21 @@
-// One random scenario: clients use a partitioned topic while nodes die, stall, lose NATS, stop and join.
+// One random scenario: clients use a partitioned topic during a few faults and operator actions.
 
 import type { ChannelName } from '@tsq/protocol'
 
+import { ACTIONS } from './actions/index.ts'
 import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'
-import type { SimulatedNode } from './node.ts'
 
-const FAULTS = 3
+const ACTION_COUNT = 3
 const RECOVERY_MS = 180_000
-
-type Fault = (cluster: SimulatedCluster, node: SimulatedNode, ms: number) => void
-
-const FAULT_KINDS: Readonly<Record<string, Fault>> = {
-  kill(cluster, node, ms) {
-    node.kill()
-    cluster.timeline.after(ms, () => cluster.restart(node))
-  },
-  replace(cluster, node, ms) {
-    node.kill()
-    cluster.timeline.after(ms, () => cluster.add())
-  },
-  stop(cluster, node, ms) {
-    void node.stop().then(() => cluster.timeline.after(ms / 4, () => cluster.restart(node)))
-  },
-  stall: (_, node, ms) => node.clock.pauseFor(ms),
-  cut: ({ timeline }, node, ms) => (node.link.cutUntilMs = timeline.now + ms),
-  delayResponses: ({ timeline }, node, ms) => (node.link.deafUntilMs = timeline.now + ms),
-  loseQuorum: ({ timeline, nats }, _, ms) => (nats.noQuorumUntilMs = timeline.now + ms),
-}
 
 export interface Outcome {
   readonly violations: readonly string[]
   readonly acked: number
 }
 
-export async function runScenario(seed: number): Promise<Outcome> {
+/** @param actions the names of those to choose from. */
+export async function runScenario(seed: number, actions = Object.keys(ACTIONS)): Promise<Outcome> {
   const cluster = await SimulatedCluster.start(seed)
   const { random, timeline, history, nats } = cluster
   // Without deduplication the streams keep no history, so they are purged.
@@ -53,17 +34,17 @@ export async function runScenario(seed: number): Promise<Outcome> {
   const producers = [new Producer(cluster, 'a', dedupes), new Producer(cluster, 'b', false)]
   nats.trouble = random.pick([0, 0.002, 0.02])
 
-  const late = random.below(FAULTS)
-  for (let i = 0; i < FAULTS; i++) {
+  const late = random.below(ACTION_COUNT)
+  for (let i = 0; i < ACTION_COUNT; i++) {
     await timeline.pass(random.pick([500, 3_000, 9_000]))
     const running = cluster.listening.filter(({ isStopping }) => !isStopping)
     const leaders = running.filter(({ replication }) => replication.coordinator?.shards.led.size)
     if (running.length === 0) continue
-    const [name, fault] = random.pick(Object.entries(FAULT_KINDS))
+    const name = random.pick(actions)
     const node = random.pick(leaders.length > 0 && random.chance(0.7) ? leaders : running)
     const ms = random.pick([1_000, 3_000, 5_500, 9_000, 18_000])
     if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, node.name, ms)
-    fault(cluster, node, ms)
+    ACTIONS[name]!(cluster, node, ms)
     if (i !== late) continue
     consume(cluster, 'audit', () => producers.push(new Producer(cluster, 'c', dedupes)))
   }
