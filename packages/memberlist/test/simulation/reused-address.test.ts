@@ -75,3 +75,41 @@ void test("joining with a dead member's name succeeds exactly if the others rele
     assert.equal(result?.contacted, Number(isReleased))
   }
 })
+
+void test('another cluster stays apart if it takes the address between the two connections of a rejoin', () => {
+  const cluster = new Cluster({ seed: 7, size: 2, settings: { rejoinIntervalMs: 30 * SECOND } })
+  cluster.gather()
+  const [seed, member] = cluster.members as [SimulatedMember, SimulatedMember]
+  const { addr } = seed.core.self
+  seed.kill()
+  cluster.time.pass(5 * MINUTE)
+  const restarted = cluster.start({ addr })
+  let staging: SimulatedMember | undefined
+  const connect = cluster.network.connect.bind(cluster.network)
+  cluster.network.connect = (from, to, listener) => {
+    if (staging === undefined && restarted.core.counters.streamBytesOut > 0 && hasRead()) {
+      restarted.kill()
+      staging = cluster.start({ name: 'staging-1', addr })
+    }
+    return connect(from, to, listener)
+  }
+  const bytesBefore = member.core.counters.streamBytesIn
+  const hasRead = (): boolean => member.core.counters.streamBytesIn > bytesBefore
+  assert.ok(cluster.time.passUntil(MINUTE, () => staging !== undefined, 10))
+  cluster.time.pass(SECOND)
+  assert.ok(staging!.core.counters.streamBytesIn > 0)
+  assert.deepEqual([clustersSeenBy(member), clustersSeenBy(staging!)], [['node'], ['staging']])
+})
+
+void test('a comparison does not merge with a node that only has the name of a member', () => {
+  const timing = { probeIntervalMs: 0, pushPullIntervalMs: SECOND }
+  const cluster = new Cluster({ seed: 7, size: 3, timing })
+  cluster.gather()
+  cluster.time.pass(MINUTE)
+  const victim = cluster.members[2]!
+  victim.kill()
+  const stranger = cluster.start({ name: 'node-2', addr: victim.core.self.addr })
+  cluster.time.pass(MINUTE)
+  assert.ok(stranger.core.counters.streamBytesIn > 0)
+  assert.deepEqual(stranger.sees(), ['node-2'])
+})

@@ -114,9 +114,8 @@ export class Acceptor {
       call.timer.cancel()
       call.timer = this.#deadline(call.stream)
       this.#answer(call, tables.encode(message.pushPull.join))
-      const { join, records } = message.pushPull
       // The sender only reads the table, or means the member that had this address before.
-      if (!join && !records.some(({ name }) => name === settings.name)) return
+      if (!message.pushPull.join && !tables.listsSelf(message.pushPull)) return
       const problem = tables.merge(message.pushPull)
       if (problem === undefined) return
       application.onWarning('REFUSED', `member list from ${call.from.address}: ${problem}`)

@@ -1,6 +1,7 @@
 // Compares tables with other members: to join, now and then to catch what gossip missed, and to find again who was lost.
 
 import { MemberlistError } from '../../errors.ts'
+import type { PushPullRecord } from '../../wire/messages/bodies.ts'
 import { encodePushPull, type PushPull } from '../../wire/messages/stream-messages.ts'
 import { formatAddress, formatEndpoint, parseAddress } from '../address.ts'
 import type { Application } from '../application.ts'
@@ -10,7 +11,7 @@ import { type Member, membersIn } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 import type { Settings } from '../settings.ts'
 import type { Dialer, StreamResult } from './dialer.ts'
-import { isOwnCluster } from './recognition.ts'
+import { isOwnCluster, overlaps } from './recognition.ts'
 import type { Tables } from './tables.ts'
 import { parseTarget } from './target.ts'
 
@@ -44,6 +45,8 @@ interface Failure {
 
 /** The members that another node knows. */
 type Found = readonly Member[] | MemberlistError
+
+type Expected = readonly PushPullRecord[] | undefined
 
 export class Joiner {
   readonly #parts: JoinerParts
@@ -130,9 +133,10 @@ export class Joiner {
       if (result instanceof MemberlistError) return onDone(result)
       if (this.#nameConflict(to, result) === undefined) return onDone()
       // That list was sent before the merge, which may have released the name of a dead member.
-      this.#readMembers(to, (after) =>
-        onDone(after instanceof MemberlistError ? after : this.#nameConflict(to, after)),
-      )
+      this.#readTable(to, (after) => {
+        if (after instanceof MemberlistError) return onDone(after)
+        onDone(this.#nameConflict(to, membersIn(after.records)))
+      })
     })
   }
 
@@ -148,14 +152,15 @@ export class Joiner {
   /**
    * Exchanges tables with one node.
    *
-   * @param expected the name of the member at that address; undefined to join whoever responds.
+   * @param expected the members that the node may be; undefined to join whoever responds. Each side checks the table
+   * that it receives on this connection, so nothing is merged if another node has the address by now.
    */
-  #pushPull(to: Endpoint, expected: string | undefined, onDone: (result: Found) => void): void {
+  #pushPull(to: Endpoint, expected: Expected, onDone: (result: Found) => void): void {
     const { clock, dialer, tables, settings, counters } = this.#parts
     const startedAtMs = clock.now()
     dialer.call(
       to,
-      tables.encode(expected === undefined),
+      tables.encode(expected === undefined, expected),
       true,
       settings.tcpTimeoutMs,
       (answer) => {
@@ -171,25 +176,23 @@ export class Joiner {
     )
   }
 
-  #merge(to: Endpoint, expected: string | undefined, answer: StreamResult): Found {
+  #merge(to: Endpoint, expected: Expected, answer: StreamResult): Found {
     const table = tableIn(to, answer)
     if (table instanceof MemberlistError) return table
     const join = expected === undefined
+    const found = membersIn(table.records)
     const problem =
-      join || table.records.some(({ name }) => name === expected)
+      join || overlaps(membersIn(expected), found)
         ? this.#parts.tables.merge({ ...table, join })
-        : `the address no longer belongs to ${expected}`
-    return problem === undefined ? membersIn(table.records) : cannotJoin(to, problem)
+        : `the address no longer belongs to ${expected.map(({ name }) => name).join(' or ')}`
+    return problem === undefined ? found : cannotJoin(to, problem)
   }
 
   /** Reads another node's member list by offering an empty one, so that neither side merges anything. */
-  #readMembers(to: Endpoint, onDone: (result: Found) => void): void {
+  #readTable(to: Endpoint, onDone: (result: PushPull | MemberlistError) => void): void {
     const { dialer, settings } = this.#parts
     const empty = encodePushPull({ join: false, records: [], userState: Buffer.alloc(0) })
-    dialer.call(to, empty, true, settings.tcpTimeoutMs, (answer) => {
-      const table = tableIn(to, answer)
-      onDone(table instanceof MemberlistError ? table : membersIn(table.records))
-    })
+    dialer.call(to, empty, true, settings.tcpTimeoutMs, (answer) => onDone(tableIn(to, answer)))
   }
 
   /** The time between two comparisons. It grows with the cluster, since a table does too. */
@@ -204,7 +207,7 @@ export class Joiner {
     const { members, application } = this.#parts
     const [member] = members.pick(1, ({ state }) => state === 'alive')
     if (member === undefined) return
-    this.#pushPull(member, member.name, (result) => {
+    this.#pushPull(member, [member.toPushPull()], (result) => {
       if (result instanceof MemberlistError) application.onWarning('PUSH_PULL', result.message)
     })
   }
@@ -228,12 +231,15 @@ export class Joiner {
   #tryAgain(endpoint: Endpoint, isSeed: boolean): void {
     const { members, application } = this.#parts
     if (members.at(endpoint)?.isGone === false) return
-    const join = (): void => this.#pushPull(endpoint, undefined, () => {})
     // The first contact with a seed is what the program asked for.
-    if (!members.hasKnown(endpoint)) return join()
-    this.#readMembers(endpoint, (found) => {
-      if (found instanceof MemberlistError) return
-      if (isOwnCluster(this.#parts, found, endpoint, isSeed)) return join()
+    if (!members.hasKnown(endpoint)) return this.#pushPull(endpoint, undefined, () => {})
+    this.#readTable(endpoint, (table) => {
+      if (table instanceof MemberlistError) return
+      const found = membersIn(table.records)
+      if (isOwnCluster(this.#parts, found, endpoint, isSeed)) {
+        if (application.acceptsMerge(found)) this.#pushPull(endpoint, table.records, () => {})
+        return
+      }
       if (!isSeed) return
       const seed = formatEndpoint(endpoint.address, endpoint.port)
       const advice = 'If it belongs to this cluster, let it join a member'

@@ -5,6 +5,8 @@ import type { Endpoint } from '../environment.ts'
 import type { Member } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 
+type Identity = Pick<Member, 'name' | 'address' | 'port'>
+
 /**
  * Whether a member list that was read from `endpoint` belongs to the cluster of this node.
  *
@@ -17,9 +19,7 @@ export function isOwnCluster(
   isSeed: boolean,
 ): boolean {
   const known = [...members.all(), ...members.former]
-  // Two clusters may use the same names, but not at the same addresses.
-  const keys = new Set(known.map(keyOf))
-  if (found.some((member) => keys.has(keyOf(member)))) return true
+  if (overlaps(known, found)) return true
   const { isRestartOf } = application
   if (isRestartOf === undefined) return isSeed && found.length === 1
   return found
@@ -27,6 +27,13 @@ export function isOwnCluster(
     .some((member) => known.some((record) => isRestartOf(record.toMember(), member)))
 }
 
-function keyOf({ name, address, port }: Pick<Member, 'name' | 'address' | 'port'>): string {
+/** Whether two member lists have a member in common, under the same name and at the same address. */
+export function overlaps(ours: readonly Identity[], theirs: readonly Identity[]): boolean {
+  // Two clusters may use the same names, but not at the same addresses.
+  const keys = new Set(ours.map(keyOf))
+  return theirs.some((member) => keys.has(keyOf(member)))
+}
+
+function keyOf({ name, address, port }: Identity): string {
   return `${address} ${port} ${name}`
 }

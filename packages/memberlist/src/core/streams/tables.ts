@@ -1,3 +1,4 @@
+import type { PushPullRecord } from '../../wire/messages/bodies.ts'
 import type { PushPull } from '../../wire/messages/stream-messages.ts'
 import { encodePushPull } from '../../wire/messages/stream-messages.ts'
 import type { Application } from '../application.ts'
@@ -5,6 +6,7 @@ import { membersIn } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 import type { Membership } from '../members/membership.ts'
 import { whyIncompatible } from './compatibility.ts'
+import { overlaps } from './recognition.ts'
 
 /** The tables that two members compare. */
 export class Tables {
@@ -18,9 +20,19 @@ export class Tables {
     this.#application = application
   }
 
-  encode(join: boolean): Buffer {
+  /** @param addressees the receiver is one of these. They are added if need be, so that it finds itself in the table. */
+  encode(join: boolean, addressees: readonly PushPullRecord[] = []): Buffer {
     const records = Array.from(this.#members.all(), (record) => record.toPushPull())
+    for (const addressee of addressees) {
+      const known = this.#members.get(addressee.name)
+      if (known === undefined || !overlaps([known], membersIn([addressee]))) records.push(addressee)
+    }
     return encodePushPull({ join, records, userState: this.#application.localState(join) })
+  }
+
+  /** Whether another node's table has this node. */
+  listsSelf({ records }: PushPull): boolean {
+    return overlaps([this.#membership.self], membersIn(records))
   }
 
   /** Merges another member's table into ours, or says why not; then nothing was merged. */
