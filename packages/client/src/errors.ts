@@ -24,7 +24,12 @@ export abstract class NsqError extends Error {
 
 /** Returns what was thrown as an `Error`. */
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown), { cause: thrown })
+  if (thrown instanceof Error) return thrown
+  try {
+    return new Error(String(thrown), { cause: thrown })
+  } catch {
+    return new Error('a value that cannot be converted to text was thrown', { cause: thrown })
+  }
 }
 
 export interface ErrorDetails {
