@@ -85,7 +85,14 @@ export function encodeRdy(count: number): Buffer {
   return line(`RDY ${count}`)
 }
 
-/** Behind the delay of a REQ: the delivery has not failed. */
+/**
+ * May follow the delay of a REQ.
+ *
+ * - `uncounted`: the delivery is not one of the message's attempts.
+ * - `unread`: no handler saw the message, so it is not counted and is redelivered first.
+ * - `default`: the delay is only the client's default, so the channel's `retry` setting overrides it.
+ */
+export type RequeueFlag = typeof UNCOUNTED | 'unread' | 'default'
 export const UNCOUNTED = 'uncounted'
 
 /** FIN id LF */
@@ -94,12 +101,19 @@ export function encodeFin(id: string): Buffer {
 }
 
 /**
- * REQ id delay(ms) [uncounted] LF
+ * REQ id delay(ms) [uncounted] [unread | default] LF
  *
  * @param counts whether this delivery is one of the message's attempts. NSQ's nsqd always counts it.
+ * @param flag only for an nsqd that granted `requeue_flags` in IDENTIFY.
  */
-export function encodeReq(id: string, delayMs: number, counts = true): Buffer {
-  return line(counts ? `REQ ${id} ${delayMs}` : `REQ ${id} ${delayMs} ${UNCOUNTED}`)
+export function encodeReq(
+  id: string,
+  delayMs: number,
+  counts = true,
+  flag?: 'unread' | 'default',
+): Buffer {
+  const command = counts ? `REQ ${id} ${delayMs}` : `REQ ${id} ${delayMs} ${UNCOUNTED}`
+  return line(flag === undefined ? command : `${command} ${flag}`)
 }
 
 /** TOUCH id LF */

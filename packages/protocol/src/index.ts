@@ -71,6 +71,7 @@ export {
   encodeReq,
   encodeSub,
   encodeTouch,
+  type RequeueFlag,
   UNCOUNTED,
 } from './commands.ts'
 export {

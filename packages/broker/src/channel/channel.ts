@@ -3,7 +3,7 @@
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import type { Alarms } from '../alarms.ts'
-import { type AnswerOutcome, ChannelFull } from './window/answers.ts'
+import { type AnswerOutcome, ChannelFull, type RequeueKind } from './window/answers.ts'
 import { Backlog } from './backlog.ts'
 import { KeyOrder } from './order/key-order.ts'
 import { ChannelTimes, type TimeEvents } from './channel-times.ts'
@@ -264,20 +264,17 @@ export class Channel implements TimeEvents {
     return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
-  /**
-   * @param delayMs 0…maxReqTimeoutMs; 0 means at once, or as `retry` says.
-   * @param counts whether this is a failed delivery, not just a "not now".
-   */
+  /** @param delayMs 0…maxReqTimeoutMs; 0 means at once, or as `retry` says. */
   requeue(
     subscriber: Subscriber,
     source: Buffer,
     offset: number,
     delayMs: number,
-    counts = true,
+    kind: RequeueKind = 'failed',
   ): AnswerOutcome {
-    const other = this.joined?.requeue(subscriber, source, offset, delayMs, counts)
+    const other = this.joined?.requeue(subscriber, source, offset, delayMs, kind)
     if (other === 'done') return other
-    const outcome = this.#responses.requeue(subscriber, source, offset, delayMs, counts)
+    const outcome = this.#responses.requeue(subscriber, source, offset, delayMs, kind)
     return outcome === 'done' ? outcome : (other ?? outcome)
   }
 

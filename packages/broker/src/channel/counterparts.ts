@@ -1,6 +1,6 @@
 import type { Subscriber } from '../subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
-import type { AnswerOutcome } from './window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from './window/answers.ts'
 
 /** The channels of the same name in a topic's other logs, which serve the same subscribers. `JoinedChannel` implements it. */
 export interface Counterparts<C> {
@@ -18,7 +18,7 @@ export interface Counterparts<C> {
     source: Buffer,
     offset: number,
     delayMs: number,
-    counts: boolean,
+    kind: RequeueKind,
   ): AnswerOutcome | undefined
   touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined
 }

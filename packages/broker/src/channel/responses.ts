@@ -10,7 +10,7 @@ import type { ChannelLimits } from './host.ts'
 import type { ChannelParts } from './parts.ts'
 import type { LatencyWindow } from './stats/latency-window.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import type { AnswerOutcome } from './window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from './window/answers.ts'
 import { IN_FLIGHT } from './window/cells.ts'
 import type { Window } from './window/window.ts'
 
@@ -30,6 +30,7 @@ interface Failures {
     delayMs?: number,
     counts?: boolean,
   ): void
+  deliverSoon(sequence: number): void
 }
 
 /** Handles FIN, REQ, TOUCH and timeouts for the messages of one log. Ids are the 16 bytes at `offset` of `source`. */
@@ -75,14 +76,19 @@ export class Responses {
     source: Buffer,
     offset: number,
     delayMs: number,
-    counts: boolean,
+    kind: RequeueKind,
   ): AnswerOutcome {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
     this.#counts.requeued += 1
-    const isAttempt = counts && this.#channel.settings.countRequeues
-    this.#retries.failed(sequence, 'requeued', subscriber, delayMs, isAttempt)
+    if (kind === 'unread') {
+      this.#window.uncount(sequence)
+      this.#retries.deliverSoon(sequence)
+    } else {
+      const isAttempt = kind === 'failed' && this.#channel.settings.countRequeues
+      this.#retries.failed(sequence, 'requeued', subscriber, delayMs, isAttempt)
+    }
     this.#answered(subscriber)
     return 'done'
   }

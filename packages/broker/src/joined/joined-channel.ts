@@ -1,4 +1,4 @@
-import type { AnswerOutcome } from '../channel/window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from '../channel/window/answers.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
@@ -123,10 +123,10 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     source: Buffer,
     offset: number,
     delayMs: number,
-    counts: boolean,
+    kind: RequeueKind,
   ): AnswerOutcome | undefined {
     return this.#answer(subscriber, (channel, standIn) =>
-      channel.requeue(standIn, source, offset, delayMs, counts),
+      channel.requeue(standIn, source, offset, delayMs, kind),
     )
   }
 

@@ -61,7 +61,7 @@ test('a requeue that does not count leaves the attempts as they were, and never 
   for (let i = 0; i < 5; i++) {
     const [delivery] = consumer.take()
     assert.equal(delivery!.attempts, 1)
-    broker.c.requeue(consumer, Buffer.from(delivery!.id), 0, 0, false)
+    broker.c.requeue(consumer, Buffer.from(delivery!.id), 0, 0, 'postponed')
     broker.run()
   }
   broker.t.changeSettings({ count_requeues: 'no' })

@@ -130,7 +130,7 @@ export class Consumer implements Subscriber {
   }
 
   requeue({ id }: { id: string }, delayMs: number, counts = true): AnswerOutcome {
-    return this.channel.requeue(this, Buffer.from(id), 0, delayMs, counts)
+    return this.channel.requeue(this, Buffer.from(id), 0, delayMs, counts ? 'failed' : 'postponed')
   }
 
   touch({ id }: { id: string }): AnswerOutcome {

@@ -99,7 +99,7 @@ export function connectionRules(options: ConnectionOptions): string[] {
  *
  * @param wantsHeaders whether to ask for messages with headers, to send or to get.
  */
-export function identifyBody(options: ConnectionOptions, wantsHeaders: boolean): object {
+export function identifyBody(options: ConnectionOptions & Extensions): object {
   const fullName = options.hostname || hostname()
   const clientId = options.clientId || (fullName.split('.')[0] ?? fullName)
   return {
@@ -120,6 +120,13 @@ export function identifyBody(options: ConnectionOptions, wantsHeaders: boolean):
     msg_timeout: options.msgTimeoutMs,
     topology_region: options.topologyRegion,
     topology_zone: options.topologyZone,
-    ...(wantsHeaders ? { extend_support: true } : {}),
+    ...(options.headers ? { extend_support: true } : {}),
+    ...(options.requeueFlags ? { requeue_flags: true } : {}),
   }
+}
+
+/** The protocol extensions that a connection asks for. */
+export interface Extensions {
+  readonly headers?: boolean
+  readonly requeueFlags?: boolean
 }

@@ -19,7 +19,7 @@ import {
   RESPONSE_HEARTBEAT,
 } from '@tsq/protocol'
 import type { Address } from './address.ts'
-import { identifyBody, type ConnectionOptions } from './connection-options.ts'
+import { identifyBody, type ConnectionOptions, type Extensions } from './connection-options.ts'
 import { connectChannel } from '../diagnostics.ts'
 import {
   ConnectionError,
@@ -53,11 +53,6 @@ export interface ConnectionHandler {
   onClose(error: NsqError | undefined): void
 }
 
-/** What a producer or a consumer asks of its connections. */
-interface AskedFor {
-  readonly headers?: boolean
-}
-
 interface FrameWaiter {
   resolve(frame: string): void
   reject(error: Error): void
@@ -76,7 +71,7 @@ export class Connection implements TransportSink {
   roundTripMs = Infinity
   /** Local `ip:port`; empty on a unix socket. */
   localKey = ''
-  readonly #options: ConnectionOptions & AskedFor
+  readonly #options: ConnectionOptions & Extensions
   readonly #reader: FrameReader
   #socket: Duplex
   #transport: Transport
@@ -92,7 +87,7 @@ export class Connection implements TransportSink {
   #writesSeen = 0
   #stuckMs = 0
 
-  private constructor(address: Address, options: ConnectionOptions & AskedFor, socket: Duplex) {
+  private constructor(address: Address, options: ConnectionOptions & Extensions, socket: Duplex) {
     this.address = address
     this.#options = options
     this.#socket = socket
@@ -110,7 +105,7 @@ export class Connection implements TransportSink {
    */
   static async open(
     address: Address,
-    options: ConnectionOptions & AskedFor,
+    options: ConnectionOptions & Extensions,
     signal?: AbortSignal,
   ): Promise<Connection> {
     const dialledAt = performance.now()
@@ -222,7 +217,7 @@ export class Connection implements TransportSink {
   async #handshake(): Promise<void> {
     const options = this.#options
     this.outbox.bytes(Buffer.from(MAGIC_V2))
-    this.outbox.bytes(encodeIdentify(identifyBody(options, options.headers === true)))
+    this.outbox.bytes(encodeIdentify(identifyBody(options)))
     this.outbox.flush()
     const startedAt = performance.now()
     const reply = await this.#response('ERR_IDENTIFY', 'failed to IDENTIFY - ')

@@ -21,6 +21,12 @@ export interface ServerInfo {
   readonly authRequired: boolean
   /** Whether messages on this connection may have headers. */
   readonly headers: boolean
+  /**
+   * Whether it understands all flags of REQ. Only consumers ask.
+   *
+   * @internal
+   */
+  readonly requeueFlags?: true
 }
 
 /** For an old server, which negotiates nothing. */
@@ -55,6 +61,7 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     snappy: reply['snappy'] === true,
     authRequired: reply['auth_required'] === true,
     headers: reply['extend_support'] === true,
+    ...(reply['requeue_flags'] === true ? { requeueFlags: true } : {}),
   }
 }
 

@@ -6,6 +6,7 @@ import {
   type Channel,
   type Lender,
   type Locality,
+  type RequeueKind,
   type Subscriber,
 } from '@tsq/broker'
 
@@ -105,8 +106,8 @@ export class SessionSubscriber implements Subscriber {
     return outcome
   }
 
-  requeue(source: Buffer, offset: number, delayMs: number, counts: boolean): AnswerOutcome {
-    const outcome = this.#channel!.requeue(this, source, offset, delayMs, counts)
+  requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): AnswerOutcome {
+    const outcome = this.#channel!.requeue(this, source, offset, delayMs, kind)
     if (outcome === 'done') this.requeueCount += 1
     return outcome
   }

@@ -1,22 +1,33 @@
-import { UNCOUNTED } from '@tsq/protocol'
+import type { RequeueKind } from '@tsq/broker'
+import { type RequeueFlag, UNCOUNTED } from '@tsq/protocol'
 
 import { EchoError } from '../echo-error.ts'
 import type { Input } from '../input.ts'
 import type { Session } from '../session.ts'
 import { checkAnswer, reportAnswer } from './answers.ts'
 
-/**
- * REQ id delay(ms) [uncounted] LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit.
- * With `uncounted`, which NSQ's nsqd ignores, this is no failed delivery.
- */
+/** REQ id delay(ms) [flag]... LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit. */
 export function req(session: Session, input: Input): number {
   checkAnswer(session, input, 'REQ', 2)
   const delayMs = input.number(2)
   if (delayMs === undefined) {
     throw new EchoError('E_INVALID', 'REQ could not parse timeout ', input.token(2))
   }
-  const clamped = Math.min(delayMs, session.options.maxReqTimeoutMs)
-  const counts = input.params < 3 || input.token(3).toString('latin1') !== UNCOUNTED
-  const outcome = session.subscriber.requeue(input.bytes, input.from(1), clamped, counts)
+  const { subscriber, options } = session
+  const usesRetry = hasFlag(input, 'default') && subscriber.channel?.settings.retry !== 'off'
+  const waitMs = usesRetry ? 0 : Math.min(delayMs, options.maxReqTimeoutMs)
+  const outcome = subscriber.requeue(input.bytes, input.from(1), waitMs, kindOf(input))
   return reportAnswer(session, input, 'REQ', outcome)
+}
+
+function kindOf(input: Input): RequeueKind {
+  if (hasFlag(input, 'unread')) return 'unread'
+  return hasFlag(input, UNCOUNTED) ? 'postponed' : 'failed'
+}
+
+function hasFlag(input: Input, flag: RequeueFlag): boolean {
+  for (let param = 3; param <= Math.min(input.params, 4); param++) {
+    if (input.text(param) === flag) return true
+  }
+  return false
 }

@@ -23,8 +23,9 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['deflate_level', isInt64],
   ['topology_region', isText],
   ['topology_zone', isText],
-  // NSQ's nsqd does not know it, so no value of it is wrong.
+  // NSQ's nsqd does not know these, so no value is invalid.
   ['extend_support', () => true],
+  ['requeue_flags', () => true],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

@@ -102,7 +102,11 @@ export function negotiate(
     return { identity, response: undefined, upgrades: NO_UPGRADES }
   }
   const upgrades = grantUpgrades(wanted, options, offersTls)
-  return { identity, response: answer(identity, upgrades, options), upgrades }
+  const response = {
+    ...answer(identity, upgrades, options),
+    ...(fields.boolean('requeue_flags') ? { requeue_flags: true } : {}),
+  }
+  return { identity, response, upgrades }
 }
 
 /** Keys in NSQ's order. The last one is youzan's, and only there for who asked. */
