@@ -10,7 +10,7 @@ export const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 
 /** The options of every connection to an nsqd. */
 export const connectionOptions = {
-  /** Longest wait for the TCP connection. */
+  /** Longest wait for the TCP connection to one IP address. Resolving a name may take another 20 s. */
   connectTimeoutMs: integer({ default: 1_000, min: 1, max: 600_000 }),
   /** Longest wait for IDENTIFY, TLS, compression and AUTH together. */
   handshakeTimeoutMs: integer({ default: 5_000, min: 1, max: 600_000 }),
@@ -96,8 +96,6 @@ export function connectionRules(options: ConnectionOptions): string[] {
 
 /**
  * The body of IDENTIFY. Zeros and empty names stand for nsqd's defaults.
- *
- * @param wantsHeaders whether to ask for messages with headers, to send or to get.
  */
 export function identifyBody(options: ConnectionOptions & Extensions): object {
   const fullName = options.hostname || hostname()

@@ -18,6 +18,7 @@ import {
   RESPONSE_CLOSE_WAIT,
   RESPONSE_HEARTBEAT,
 } from '@tsq/protocol'
+import { onAbort } from '../abort.ts'
 import type { Address } from './address.ts'
 import { identifyBody, type ConnectionOptions, type Extensions } from './connection-options.ts'
 import { connectChannel } from '../diagnostics.ts'
@@ -30,12 +31,15 @@ import {
   type HandshakeErrorCode,
 } from '../errors.ts'
 import { readAuthInfo, readServerInfo, type AuthInfo, type ServerInfo } from './server-info.ts'
+import { retryAfterPause, startTimeout } from '../timers.ts'
+import { dial } from '../transport/dial.ts'
 import { deflateLayer, snappyLayer, type Layer } from '../transport/compression.ts'
 import { FrameReader } from '../transport/frame-reader.ts'
 import { Outbox } from '../transport/outbox.ts'
 import { loadCodec } from '../transport/snappy-codec.ts'
-import { dial, SocketTransport, upgradeToTls } from '../transport/socket.ts'
+import { SocketTransport, upgradeToTls } from '../transport/socket.ts'
 import type { Transport, TransportSink } from '../transport/transport.ts'
+import { Watchdog } from './watchdog.ts'
 
 /** Receives what a connection reads once it is ready. Called from socket events, so it must not throw. */
 export interface ConnectionHandler {
@@ -49,6 +53,14 @@ export interface ConnectionHandler {
   onHeartbeat(): void
   /** Called once per watch interval while the connection is open. */
   onWatch(elapsedMs: number): void
+  /**
+   * This process was paused, so the connection may have been closed without its knowing yet.
+   *
+   * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
+   */
+  onPause?(isStale: boolean): void
+  /** Asked before buffered commands are written. With false they stay in the outbox until it is flushed again. */
+  mayFlush?(): boolean
   /** @param error why it closed; undefined when this side closed it. */
   onClose(error: NsqError | undefined): void
 }
@@ -80,12 +92,7 @@ export class Connection implements TransportSink {
   #waiter: FrameWaiter | undefined
   #failure: NsqError | undefined
   #isClosed = false
-  #watch: NodeJS.Timeout | undefined
-  /** Whether anything was read since the last watch tick, and for how long nothing was. */
-  #hasRead = false
-  #silentMs = 0
-  #writesSeen = 0
-  #stuckMs = 0
+  #watchdog: Watchdog | undefined
 
   private constructor(address: Address, options: ConnectionOptions & Extensions, socket: Duplex) {
     this.address = address
@@ -103,7 +110,15 @@ export class Connection implements TransportSink {
    *
    * @throws {ConnectionError | HandshakeError | PeerError} what went wrong, or the signal's reason.
    */
-  static async open(
+  static open(
+    address: Address,
+    options: ConnectionOptions & Extensions,
+    signal?: AbortSignal,
+  ): Promise<Connection> {
+    return retryAfterPause(() => Connection.#attempt(address, options, signal))
+  }
+
+  static async #attempt(
     address: Address,
     options: ConnectionOptions & Extensions,
     signal?: AbortSignal,
@@ -112,16 +127,16 @@ export class Connection implements TransportSink {
     const socket = await dial(address, { ...options, signal })
     const connection = new Connection(address, options, socket)
     connection.tookRoundTrip(dialledAt)
-    const onAbort = (): void => connection.destroy()
-    signal?.addEventListener('abort', onAbort, { once: true })
-    const timer = setTimeout(() => {
+    const stopListening = onAbort(signal, () => connection.destroy())
+    const timeout = startTimeout(options.handshakeTimeoutMs, () => {
       const text = `no handshake with ${address.key} within ${options.handshakeTimeoutMs} ms`
       connection.destroy(
         new ConnectionError('ERR_HANDSHAKE_TIMEOUT', text, { address: address.key }),
       )
-    }, options.handshakeTimeoutMs)
+    })
     try {
       connection.#listen(socket)
+      signal?.throwIfAborted()
       await connection.#handshake()
       if (connection.#isClosed) throw connection.#failure ?? connection.#lost()
     } catch (error) {
@@ -130,8 +145,8 @@ export class Connection implements TransportSink {
       signal?.throwIfAborted()
       throw failure ?? error
     } finally {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', onAbort)
+      timeout.stop()
+      stopListening()
     }
     if (connectChannel.hasSubscribers) {
       connectChannel.publish({ address: address.key, server: connection.server })
@@ -143,21 +158,44 @@ export class Connection implements TransportSink {
     return this.#isClosed
   }
 
+  /** Whether a pause of this process has just ended. A connection that closes now says nothing about its nsqd. */
+  get followsPause(): boolean {
+    this.#watchdog?.checkForPause()
+    return this.#watchdog?.followsPause === true
+  }
+
   /** Records that the answer to a request sent at `askedAt` has just arrived. */
   tookRoundTrip(askedAt: number): void {
     this.roundTripMs = Math.min(this.roundTripMs, performance.now() - askedAt)
   }
 
-  /** From now on frames go to `handler`. Call it in the turn of the event loop in which `open` resolved. */
-  attach(handler: ConnectionHandler): void {
+  /**
+   * From now on frames go to `handler`. Call it in the turn of the event loop in which `open` resolved.
+   *
+   * @param timeoutMs the shortest timeout that the handler counts in `onWatch`.
+   */
+  attach(handler: ConnectionHandler, timeoutMs = Infinity): void {
     this.#handler = handler
-    const { readTimeoutMs, writeTimeoutMs } = this.#options
-    const everyMs = Math.max(25, Math.min(1_000, readTimeoutMs / 4, writeTimeoutMs / 4))
-    this.#watch = setInterval(() => this.#onWatch(everyMs), everyMs).unref()
     if (this.#isClosed) {
-      clearInterval(this.#watch)
       queueMicrotask(() => handler.onClose(this.#failure))
       return
+    }
+    const watchdog = new Watchdog(this.address.key, this.#options, this.#transport, timeoutMs, {
+      onTick: (elapsedMs) => handler.onWatch(elapsedMs),
+      onTimeout: (error) => this.destroy(error),
+      onPause: (isStale) => {
+        if (this.#isClosed) return
+        handler.onPause?.(isStale)
+        // A peer that has forgotten the connection responds with a reset. Not at once, since a command may be half written.
+        if (isStale) queueMicrotask(() => this.outbox.bytes(NOP))
+      },
+    })
+    this.#watchdog = watchdog
+    this.outbox.mayFlush = () => {
+      watchdog.checkForPause()
+      if (!this.#socket.writable || handler.mayFlush?.() === false) return false
+      watchdog.onWrite()
+      return true
     }
     this.#resume()
   }
@@ -169,7 +207,7 @@ export class Connection implements TransportSink {
       this.destroy()
       return
     }
-    // The watch closes a socket that never drains.
+    // The watchdog closes a socket that never drains.
     this.outbox.close()
     if (this.#layer === undefined) {
       this.#socket.end(() => this.destroy())
@@ -187,7 +225,7 @@ export class Connection implements TransportSink {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#failure = error
-    clearInterval(this.#watch)
+    this.#watchdog?.stop()
     this.outbox.close()
     this.#layer?.close()
     this.#socket.destroy()
@@ -198,7 +236,6 @@ export class Connection implements TransportSink {
 
   onBytes(chunk: Buffer): void {
     if (this.#isClosed) return
-    this.#hasRead = true
     try {
       this.#reader.push(chunk)
     } catch (error) {
@@ -352,11 +389,9 @@ export class Connection implements TransportSink {
     const { localAddress, localPort } = socket instanceof Socket ? socket : {}
     this.localKey = localAddress === undefined ? '' : `${localAddress}:${localPort}`
     socket.on('data', (chunk: Buffer) => {
+      if (this.#watchdog !== undefined) this.#watchdog.hasRead = true
       if (this.#layer === undefined) this.onBytes(chunk)
-      else {
-        this.#hasRead = true
-        this.#layer.receive(chunk)
-      }
+      else this.#layer.receive(chunk)
     })
     socket.on('error', (error) => {
       cause = error
@@ -411,27 +446,5 @@ export class Connection implements TransportSink {
     } else {
       this.destroy(this.#unexpected('a command', text))
     }
-  }
-
-  /** Counts ticks instead of reading the clock, so that a blocked event loop does not look like a silent peer. */
-  #onWatch(elapsedMs: number): void {
-    this.#silentMs = this.#hasRead ? 0 : this.#silentMs + elapsedMs
-    this.#hasRead = false
-    const { readTimeoutMs, writeTimeoutMs, heartbeatIntervalMs } = this.#options
-    if (this.#silentMs >= readTimeoutMs && heartbeatIntervalMs !== -1) {
-      const text = `${this.address.key} sent no data for ${readTimeoutMs} ms`
-      this.destroy(new ConnectionError('ERR_READ_TIMEOUT', text, { address: this.address.key }))
-      return
-    }
-    const done = this.#transport.writesDone()
-    const isStuck = this.#transport.pendingBytes() > 0 && done === this.#writesSeen
-    this.#writesSeen = done
-    this.#stuckMs = isStuck ? this.#stuckMs + elapsedMs : 0
-    if (this.#stuckMs >= writeTimeoutMs) {
-      const text = `${this.address.key} accepted no data for ${writeTimeoutMs} ms`
-      this.destroy(new ConnectionError('ERR_WRITE_TIMEOUT', text, { address: this.address.key }))
-      return
-    }
-    this.#handler?.onWatch(elapsedMs)
   }
 }

@@ -3,6 +3,8 @@
 import { ADDRCONFIG } from 'node:dns'
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv4 } from 'node:net'
+import { onAbort } from '../abort.ts'
+import { startTimeout } from '../timers.ts'
 import type { LookupTarget } from './lookup.ts'
 
 const LIMIT_MS = 5_000
@@ -28,18 +30,32 @@ export class LookupNames {
   }
 
   /** Every nsqlookupd that the URL stands for. Never rejects. */
-  async targetsOf(url: URL): Promise<LookupTarget[]> {
+  async targetsOf(url: URL, signal: AbortSignal): Promise<LookupTarget[]> {
     const host = url.hostname
     // `localhost` is this machine, so only one nsqlookupd, even with IPv4 and IPv6.
     if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || host === 'localhost') return [{ url }]
+    await new Promise<void>((resolve) => {
+      const stopWaiting = (): void => {
+        timeout.stop()
+        stopListening()
+        resolve()
+      }
+      const timeout = startTimeout(LIMIT_MS, stopWaiting)
+      const stopListening = onAbort(signal, stopWaiting)
+      void this.#refresh(host).then(stopWaiting)
+    })
+    const known = this.#records.get(host) ?? []
+    return known.length === 0 ? [{ url }] : known.map((ip) => ({ url, ip }))
+  }
+
+  /** A response that arrives too late for this poll serves the next. */
+  async #refresh(host: string): Promise<void> {
     try {
-      const records = oneFamily(await withinLimit(this.#resolve(host)))
+      const records = oneFamily(await this.#resolve(host))
       if (records.length > 0) this.#records.set(host, records.slice(0, MAX_RECORDS))
     } catch {
       // Keep the known addresses. If there are none, the request itself will fail with the reason.
     }
-    const known = this.#records.get(host) ?? []
-    return known.length === 0 ? [{ url }] : known.map((ip) => ({ url, ip }))
   }
 }
 
@@ -47,12 +63,4 @@ export class LookupNames {
 function oneFamily(ips: readonly string[]): readonly string[] {
   const ipv4 = ips.filter((ip) => isIPv4(ip))
   return ipv4.length > 0 ? ipv4 : ips
-}
-
-function withinLimit<T>(work: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no response within ${LIMIT_MS} ms`)), LIMIT_MS)
-    timer.unref()
-    work.then(resolve, reject).finally(() => clearTimeout(timer))
-  })
 }

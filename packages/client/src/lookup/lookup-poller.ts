@@ -75,6 +75,7 @@ export class LookupPoller {
   }
 
   async #round(): Promise<void> {
+    if (this.#aborter.signal.aborted) return
     await Promise.all([...this.#lookupds.values()].map((lookupd) => this.#askAllOf(lookupd)))
     if (this.#aborter.signal.aborted) return
     const answers = [...this.#answers.values()].flatMap((byAddress) => [...byAddress.values()])
@@ -91,7 +92,7 @@ export class LookupPoller {
    * has answered, so that a failed lookup forgets nothing.
    */
   async #askAllOf(lookupd: URL): Promise<void> {
-    const targets = await this.#names.targetsOf(lookupd)
+    const targets = await this.#names.targetsOf(lookupd, this.#aborter.signal)
     if (this.#aborter.signal.aborted || !this.#lookupds.has(lookupd.href)) return
     const before = this.#answers.get(lookupd.href)
     const answers = new Map<string, string[]>()

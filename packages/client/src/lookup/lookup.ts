@@ -6,16 +6,22 @@ import { isIP } from 'node:net'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import { withTrust } from '@tsq/protocol/tls'
+import { onAbort } from '../abort.ts'
 import { addressKey } from '../connection/address.ts'
 import { ArgumentError, asError, LookupError } from '../errors.ts'
 import { isObject, parseObject } from '../json.ts'
+import { retryAfterPause, startTimeout } from '../timers.ts'
+import { guardedCheck } from '../transport/socket.ts'
 
 /** A longer answer is not from an nsqlookupd. */
 const MAX_ANSWER_BYTES = 16_777_216
 
-const keepAlive = { keepAlive: true, maxSockets: 4, timeout: 120_000 }
-const httpAgent = new HttpAgent(keepAlive)
-const httpsAgent = new HttpsAgent(keepAlive)
+/** Node abandons each address of a name but the last after this time; its default of 250 ms is too short for a distant server. */
+const ADDRESS_TIMEOUT_MS = 2_000
+
+// No idle connections: one would outlive its client, and may be dead by the next poll.
+const httpAgent = new HttpAgent({ maxSockets: 4 })
+const httpsAgent = new HttpsAgent({ maxSockets: 4 })
 
 /**
  * Reads the address of an nsqlookupd: `host:port`, or a URL.
@@ -80,7 +86,7 @@ async function askForNodes(
   const url = new URL(lookupd.url)
   if (url.pathname === '' || url.pathname === '/') url.pathname = path
   if (topic !== undefined) url.searchParams.set('topic', topic)
-  const { status, text } = await get(url, lookupd.ip, request)
+  const { status, text } = await retryAfterPause(() => get(url, lookupd.ip, request))
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
   if (status !== 200) {
     const shown = text.slice(0, 200)
@@ -116,37 +122,43 @@ interface HttpAnswer {
   readonly text: string
 }
 
-function get(url: URL, ip: string | undefined, options: LookupRequest): Promise<HttpAnswer> {
-  return new Promise((resolve, reject) => {
-    const isSecure = url.protocol === 'https:'
-    const headers: Record<string, string> = { Accept: 'application/vnd.nsq; version=1.0' }
-    if (options.authSecret !== '') headers['Authorization'] = `Bearer ${options.authSecret}`
-    const late = AbortSignal.timeout(options.timeoutMs)
-    const signal = options.signal === undefined ? late : AbortSignal.any([late, options.signal])
-    const fail = (cause: unknown): void => {
-      const { message } = asError(late.aborted ? late.reason : cause)
-      const at = ip === undefined ? '' : ` at ${ip}`
-      const text = `request to ${shownUrl(url)}${at} failed: ${message}`
-      reject(new LookupError(text, { address: url.host, cause }))
-    }
-    const settings = {
-      ...(ip === undefined ? {} : dialInstead(url, ip)),
-      ...(isSecure ? withTrust(options.tls) : {}),
-      headers: { ...headers, Host: url.host },
-      signal,
-      agent: isSecure ? httpsAgent : httpAgent,
-    }
-    const onAnswer = (answer: IncomingMessage): void => {
-      readAll(answer).then(
-        (text) => resolve({ status: answer.statusCode ?? 0, text }),
-        (cause: unknown) => fail(cause),
-      )
-    }
-    const asking = isSecure
-      ? requestHttps(url, settings, onAnswer)
-      : requestHttp(url, settings, onAnswer)
-    asking.on('error', fail).end()
+async function get(url: URL, ip: string | undefined, options: LookupRequest): Promise<HttpAnswer> {
+  const { timeoutMs, authSecret, tls } = options
+  options.signal?.throwIfAborted()
+  const isSecure = url.protocol === 'https:'
+  const headers: Record<string, string> = { Accept: 'application/vnd.nsq; version=1.0' }
+  if (authSecret !== '') headers['Authorization'] = `Bearer ${authSecret}`
+  const aborter = new AbortController()
+  const { signal } = aborter
+  const settings = {
+    ...(ip === undefined ? {} : dialInstead(url, ip)),
+    ...(isSecure ? { ...withTrust(tls), ...guardedCheck(tls) } : {}),
+    headers: { ...headers, Host: url.host },
+    signal,
+    agent: isSecure ? httpsAgent : httpAgent,
+    autoSelectFamilyAttemptTimeout: Math.min(ADDRESS_TIMEOUT_MS, Math.ceil(timeoutMs / 2)),
+  }
+  const timeout = startTimeout(timeoutMs, () => {
+    aborter.abort(new Error(`timeout after ${timeoutMs} ms`))
   })
+  const stopListening = onAbort(options.signal, () => aborter.abort(options.signal?.reason))
+  try {
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      // A request that waits for one of the agent's sockets would report the abort only when it gets one.
+      onAbort(signal, () => reject(asError(signal.reason)))
+      const request = isSecure ? requestHttps : requestHttp
+      request(url, settings, resolve).on('error', reject).end()
+    })
+    return { status: answer.statusCode ?? 0, text: await readAll(answer) }
+  } catch (thrown) {
+    const cause = asError(signal.aborted ? signal.reason : thrown)
+    const at = ip === undefined ? '' : ` at ${ip}`
+    const text = `request to ${shownUrl(url)}${at} failed: ${cause.message}`
+    throw new LookupError(text, { address: url.host, cause })
+  } finally {
+    timeout.stop()
+    stopListening()
+  }
 }
 
 /** Connects to one address of a name. The request and the check of the certificate use the name. */

@@ -13,6 +13,8 @@ const LF = 0x0a
 export class Outbox {
   /** Whether the peer takes messages with headers. */
   takesHeaders = false
+  /** Asked before each write. If it returns false, the bytes stay here until the next {@link flush}. */
+  mayFlush: (() => boolean) | undefined
   #transport: Transport
   #chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
   /** Where the unsent bytes of the current chunk begin. */
@@ -99,12 +101,11 @@ export class Outbox {
 
   flush(): void {
     if (this.#isClosed) return
-    if (this.#end > this.#start) this.#parts.push(this.#chunk.subarray(this.#start, this.#end))
-    if (this.#parts.length === 0) return
+    this.#seal()
+    if (this.#parts.length === 0 || this.mayFlush?.() === false) return
     const parts = this.#parts
     this.#parts = []
     this.#partBytes = 0
-    this.#start = this.#end
     if (this.#transport.write(parts)) this.#start = this.#end = 0
   }
 

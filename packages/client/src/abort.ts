@@ -1,0 +1,34 @@
+interface Listening {
+  readonly callbacks: Set<() => void>
+  readonly listener: () => void
+}
+
+const bySignal = new WeakMap<AbortSignal, Listening>()
+
+/**
+ * Calls `callback` when the signal aborts. All callbacks of a signal share one listener, since Node warns from 11 on.
+ *
+ * @param signal not aborted yet.
+ * @returns a function that removes the callback.
+ */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal === undefined) return () => {}
+  const { callbacks, listener } = bySignal.get(signal) ?? listen(signal)
+  callbacks.add(callback)
+  return () => {
+    if (!callbacks.delete(callback) || callbacks.size > 0) return
+    bySignal.delete(signal)
+    signal.removeEventListener('abort', listener)
+  }
+}
+
+function listen(signal: AbortSignal): Listening {
+  const callbacks = new Set<() => void>()
+  const listener = (): void => {
+    for (const callback of callbacks) callback()
+  }
+  signal.addEventListener('abort', listener, { once: true })
+  const listening = { callbacks, listener }
+  bySignal.set(signal, listening)
+  return listening
+}
