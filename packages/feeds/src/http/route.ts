@@ -65,7 +65,17 @@ export interface Endpoint {
 
 /** A route that responds as Stream does, errors included. */
 export function route(context: Context, endpoint: Endpoint): Route {
-  const { method, path } = endpoint
+  const { method, path, parameters = [] } = endpoint
+  const logged = new Set<string>()
+  /** Reports each parameter in the response, and once in the log. */
+  const warningHeaders = (unused: readonly string[]): Record<string, string> => {
+    if (unused.length === 0) return {}
+    for (const name of unused.filter((one) => !logged.has(one))) {
+      logged.add(name)
+      context.logger.warn(`HTTP: parameter ${name} had no effect on a request to ${method} ${path}`)
+    }
+    return { Warning: `299 - "no effect on this request: ${unused.join(' ')}"` }
+  }
   return {
     method,
     path: BASE + path,
@@ -75,10 +85,12 @@ export function route(context: Context, endpoint: Endpoint): Route {
       const duration = (): string => `${(performance.now() - startedMs).toFixed(2)}ms`
       let reply: HttpReply
       try {
-        const fields = await serve(context, endpoint, request)
+        const params = new Params(request.url, parameters)
+        const fields = await serve(context, endpoint, request, params)
         const body = `{${fields}${fields === '' ? '' : ','}"duration":"${duration()}"}`
         const status = method === 'POST' ? 201 : 200
-        reply = new HttpReply({ status, contentType: JSON_TYPE, body })
+        const headers = warningHeaders([...params.unused].toSorted())
+        reply = new HttpReply({ status, contentType: JSON_TYPE, body, headers })
       } catch (error) {
         reply = errorReply(feedErrorOf(error, request, context.logger), duration())
       }
@@ -88,9 +100,13 @@ export function route(context: Context, endpoint: Endpoint): Route {
   }
 }
 
-async function serve(context: Context, endpoint: Endpoint, request: HttpRequest): Promise<string> {
-  const { method, resource, isServerOnly = false, parameters = [] } = endpoint
-  const params = new Params(request.url, parameters)
+async function serve(
+  context: Context,
+  endpoint: Endpoint,
+  request: HttpRequest,
+  params: Params,
+): Promise<string> {
+  const { method, resource, isServerOnly = false } = endpoint
   const usual = method === 'GET' ? 'read' : method === 'DELETE' ? 'delete' : 'write'
   const action = endpoint.action?.(params) ?? usual
   const feed = request.params['slug'] === undefined ? undefined : feedIn(request)

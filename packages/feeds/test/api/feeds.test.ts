@@ -218,7 +218,6 @@ test('every refusal has the shape of Stream, and says why', async () => {
   await api.fails(400, /single value/, 'GET feed/user/a/?limit=1&limit=2')
   await api.fails(400, /true or false/, 'GET feed/user/a/?withReactionCounts=yes')
   await api.fails(400, /cannot be ranked/, 'GET feed/digest/a/?ranking=best')
-  await api.fails(400, /cannot be marked/, 'GET feed/digest/a/?mark_seen=true')
   await api.fails(400, /unsupported field "limit"/, 'POST feed/user/a/follows/', {
     target: 'user:b',
     limit: 1,
@@ -337,4 +336,21 @@ test('only the configured origin may call from a browser', async () => {
       [403, null],
     ],
   )
+})
+
+test('a cache buster is accepted, and a parameter without effect is reported', async () => {
+  for (const [query, unused] of [
+    ['user/a/?_=123&limit=1&nocache=1&refresh=true', undefined],
+    ['user/a/followers/?_=123', undefined],
+    ['user/a/?withOwnReactions=true&ownReactions=true&user_id=a&withUserId=a', undefined],
+    ['notification/a/?mark_seen=true', undefined],
+    ['digest/a/?mark_seen=true&mark_read=current', 'mark_read mark_seen'],
+    ['user/a/?withScoreVars=true&rankingVars={}', 'rankingVars withScoreVars'],
+    ['user/a/?recentReactionsLimit=3', 'recentReactionsLimit'],
+    ['user/a/?withOwnReactions=true&user_id=a&withUserId=b', 'withUserId'],
+  ]) {
+    const { status, headers } = await api.fetch(`GET feed/${query}`)
+    const warning = unused && `299 - "no effect on this request: ${unused}"`
+    assert.deepEqual([status, headers.get('warning') ?? undefined], [200, warning], query)
+  }
 })

@@ -17,7 +17,6 @@ import { ENRICHMENT_PARAMETERS, enrichmentOf, pageUrl, resultsOf } from './resul
 const DEFAULT_PAGE_SIZE = 25
 const PAGE_PARAMETERS = [
   ...'limit offset id_lt id_lte id_gt id_gte after mark_seen mark_read'.split(' '),
-  // `refresh` asks for current scores, which every first page has.
   ...'ranking ranking_vars rankingVars withScoreVars refresh'.split(' '),
   ...ENRICHMENT_PARAMETERS,
 ]
@@ -60,6 +59,8 @@ async function readPage(context: Context, call: Call): Promise<string> {
   const page = pageOf(params, limits.pageSize)
   const ranking = params.text('ranking')
   const { type } = groups.of(feed)
+  // `refresh` asks for current scores, which every first page has.
+  params.unused.delete('refresh')
   if (type === 'flat' && ranking !== undefined) return readRankedPage(context, call, feed, page)
   if (ranking !== undefined) {
     throw new FeedError(
@@ -69,6 +70,7 @@ async function readPage(context: Context, call: Call): Promise<string> {
   }
   // Clients send these with unranked reads too.
   parseVariables(variablesIn(params), limits.variables)
+  params.ignore('ranking_vars', 'rankingVars')
   return (type === 'flat' ? readFlatPage : readGroupPage)(context, call, feed, page)
 }
 

@@ -20,8 +20,7 @@ export async function readGroupPage(
 ): Promise<string> {
   const { store, pulled, groups, limits } = context
   const isNotification = groups.of(feed).type === 'notification'
-  if (!isNotification && isMarking(call.params))
-    refuse('aggregated feeds cannot be marked as seen or read')
+  if (!isNotification && isMarking(call.params)) call.params.ignore('mark_seen', 'mark_read')
   const enrichment = enrichmentOf(call)
   const all = await readGroups(store, groups, feed, limits.timelineEntries, await pulled.of(feed))
   const start = startOf(all, page, call.params.text('after'))

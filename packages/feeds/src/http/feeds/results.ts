@@ -44,7 +44,7 @@ export function enrichmentOf(call: Call): Enrichment | undefined {
   const wanted = {
     references: isEnrichPath(request),
     counts: params.flag('withReactionCounts'),
-    own: params.flag('withOwnReactions') || params.flag('ownReactions'),
+    own: params.anyFlag('withOwnReactions', 'ownReactions'),
     recent: params.flag('withRecentReactions') || isOldestFirst,
     ownChildren: params.flag('withOwnChildren'),
   }
@@ -76,6 +76,7 @@ export function kindsIn(params: Params, name: string): string[] {
 /** Whose reactions count as the reader's own: the user in one of these parameters, or in the token. */
 export function readerOf({ params, user }: Call, names: readonly string[]): string | undefined {
   const reader = names.map((name) => params.text(name)).find(Boolean) ?? user
+  params.ignore(...names.filter((name) => params.text(name) !== reader))
   return reader === undefined || NAME.test(reader)
     ? reader
     : refuse(`invalid user id ${describe(reader)}`)

@@ -148,8 +148,7 @@ async function boundsOf(
 function enrichmentOf(call: Call): Enrichment {
   const { params } = call
   const ownChildren =
-    params.flag('with_own_children') ||
-    params.flag('withOwnChildren') ||
+    params.anyFlag('with_own_children', 'withOwnChildren') ||
     params.text('children_user_id') !== undefined
   const reader = readerOf(call, ['children_user_id', 'user_id'])
   return {
