@@ -22,6 +22,8 @@ export interface SnifferOptions {
   readonly checksSums?: boolean
   /** Connections with this client id are left out of the account. */
   readonly ownClientId?: string | undefined
+  /** Treats the two sides of a NAT as separate connections. */
+  readonly keepsNatCopies?: boolean | undefined
   readonly before?: (connection: Connection) => Before | undefined
 }
 
@@ -64,7 +66,7 @@ export class Sniffer {
       }
       return session
     }
-    this.#reassembly = new Reassembly(options.ports, onConnection, account)
+    this.#reassembly = new Reassembly(options.ports, onConnection, account, options.keepsNatCopies)
     if (options.checksSums === true) this.#checked = new CheckedSegments(this.#reassembly)
     const segments = this.#checked ?? this.#reassembly
     const tunnelled = options.looksIntoTunnels ? segments : this.#reassembly.tunnelled

@@ -20,6 +20,8 @@ export interface MergeOptions {
   readonly onPart: (index: number) => void
   /** The rest of a part cannot be read. */
   readonly onDamage: (part: Part, reason: string) => void
+  /** A part ends inside a packet, as when its writer was killed. */
+  readonly onCutOff: (part: Part) => void
   /** Called after each piece. Returns a promise when the consumer needs time. */
   readonly afterPiece: () => Promise<void> | undefined
   readonly signal: AbortSignal
@@ -86,11 +88,11 @@ export async function readMerged(parts: readonly Part[], options: MergeOptions):
 async function readPiece(
   part: Part,
   reader: CaptureReader,
-  { onDamage, signal }: MergeOptions,
+  { onDamage, onCutOff, signal }: MergeOptions,
 ): Promise<boolean> {
   try {
     if (await part.input.readInto(reader)) return true
-    if (!signal.aborted && reader.end() > 0) onDamage(part, 'ends in the middle of a packet')
+    if (!signal.aborted && reader.end() > 0) onCutOff(part)
   } catch (error) {
     if (!isInputError(error)) throw error
     if (!signal.aborted) onDamage(part, error.message)

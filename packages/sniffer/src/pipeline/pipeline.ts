@@ -49,6 +49,8 @@ export interface PipelineOptions {
   /** Whether to ask the local nsqd for the names in live traffic, unless an nsqd is given. */
   readonly needsNames?: boolean
   readonly ownClientId?: string | undefined
+  /** Treats the two sides of a NAT as separate connections. */
+  readonly keepsNatCopies?: boolean | undefined
 }
 
 export interface LiveRequest extends LiveValues {
@@ -58,8 +60,6 @@ export interface LiveRequest extends LiveValues {
 }
 
 export class Pipeline {
-  /** Whether the capture program exited by itself. */
-  hasFailed = false
   readonly #options: PipelineOptions
   readonly #sniffer: Sniffer
   readonly #known = new KnownClients()
@@ -67,18 +67,21 @@ export class Pipeline {
   #source: Circumstances['source'] = 'files'
   #live: LiveCapture | undefined
   #isStream = false
+  /** Whether part of the input could not be read, or the capture program exited by itself. */
+  #hasFailed = false
   #lastPieceMs = 0
   /** Set while the consumer is slower than the input. */
   #waiting: Promise<void> | undefined
 
   constructor(options: PipelineOptions) {
-    const { values, keptBytes, ownClientId, listener } = options
+    const { values, keptBytes, ownClientId, keepsNatCopies, listener } = options
     this.#options = options
     this.#sniffer = new Sniffer(
       {
         ports: portsOf(values),
         keptBytes,
         ownClientId,
+        keepsNatCopies,
         looksIntoTunnels: values.decapsulate,
         checksSums: values.checksSums,
         before: (connection) => this.#known.find(connection),
@@ -125,6 +128,7 @@ export class Pipeline {
       await close()
     }
     const { unknownLinks, packets } = this.#sniffer.packets
+    if (unknownLinks.size > 0) this.#hasFailed = true
     if (packets > 0 && [...unknownLinks.values()].reduce((sum, n) => sum + n, 0) === packets) {
       throw new Error(this.account.problems.join('; '))
     }
@@ -151,7 +155,7 @@ export class Pipeline {
     // Their bytes were retransmitted, or count as missing.
     if (wrongSums > 0) warn(`${counted(wrongSums, 'packet')} with a wrong checksum skipped`)
     for (const line of accountLines(this.account, this.totals.packets)) warn(line)
-    return !this.hasFailed && (this.account.isComplete || !values.isStrict)
+    return !this.#hasFailed && (this.account.isComplete || !values.isStrict)
   }
 
   async #run(isOpenEnded: boolean, read: () => Promise<void>): Promise<void> {
@@ -199,7 +203,7 @@ export class Pipeline {
       }
     }
     if (parts.length === 0 && failures.length > 0) throw new Error(failures.join('; '))
-    for (const failure of failures) this.account.addProblem(`${failure}; skipped`)
+    for (const failure of failures) this.#fail(`${failure}; skipped`)
     return parts
   }
 
@@ -208,7 +212,11 @@ export class Pipeline {
       sink: this.#sniffer.packets,
       onPart: (index) => this.#sniffer.goOnWith(index),
       onDamage: ({ input }, reason) =>
-        this.account.addProblem(`${input.path}: ${reason}; read up to that point`),
+        this.#fail(`${input.path}: ${reason}; read up to that point`),
+      onCutOff: ({ input }) =>
+        this.account.addProblem(
+          `${input.path}: ends in the middle of a packet; read up to that point`,
+        ),
       afterPiece: () => {
         this.#lastPieceMs = performance.now()
         return this.#progress(this.#sniffer.packets.lastAt)
@@ -243,8 +251,13 @@ export class Pipeline {
     } finally {
       live.stop()
     }
-    this.hasFailed = !signal.aborted
-    if (this.hasFailed) this.account.addProblem(`${live.program} exited early: ${live.lastWords}`)
+    if (!signal.aborted) this.#fail(`${live.program} exited early: ${live.lastWords}`)
+  }
+
+  /** Adds a problem that fails the command even without `--strict`. */
+  #fail(problem: string): void {
+    this.#hasFailed = true
+    this.account.addProblem(problem)
   }
 
   async #proxy({ proxy: listen, proxyTo: to }: LiveRequest): Promise<void> {

@@ -3,6 +3,7 @@
 import { parseJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
+import { ignoredFields } from './ignored-fields.ts'
 import { PUBLISHING } from './format/format.ts'
 import { bodyOf, type RecordedMessage } from './messages.ts'
 import { type Recorded, type RecordedServer, type Records, recordsOf } from './format/recorded.ts'
@@ -10,6 +11,8 @@ import { type Recorded, type RecordedServer, type Records, recordsOf } from './f
 const LF = 0x0a
 /** Enough for the largest publish in base64. */
 const MAX_LINE_BYTES = 128 << 20
+/** Each distinct warning is printed once. */
+const MAX_WARNINGS = 20
 const BASE64 = /^[\w+/-]*={0,2}$/
 /** It drops a byte order mark, which editors on Windows write. */
 const decoder = new TextDecoder('utf-8', { fatal: true })
@@ -24,19 +27,33 @@ export function isLines(start: Buffer): boolean {
 /**
  * Yields the complete lines of each piece at once, so that a quiet pipe delays none.
  *
+ * @param warn is told of fields that have no effect
  * @throws {Error} which names the invalid line
  */
-export async function* readLines(pieces: AsyncIterable<Buffer>): AsyncGenerator<Records> {
+export async function* readLines(
+  pieces: AsyncIterable<Buffer>,
+  warn: (text: string) => void,
+): AsyncGenerator<Records> {
   let number = 0
   let begun: Buffer[] = []
   let begunBytes = 0
+  const warned = new Set<string>()
+  const report = (text: string): void => {
+    if (warned.has(text) || warned.size > MAX_WARNINGS) return
+    warned.add(text)
+    warn(`line ${number}: ${warned.size > MAX_WARNINGS ? 'more fields are ignored' : text}`)
+  }
   const parse = (end: Buffer): Recorded[] => {
     number += 1
     try {
       const line = decoder.decode(begun.length === 0 ? end : Buffer.concat([...begun, end]))
       begun = []
       begunBytes = 0
-      return line.trim() === '' ? [] : recordsIn((parseJson(line) ?? {}) as Fields, number)
+      if (line.trim() === '') return []
+      const fields = (parseJson(line) ?? {}) as Fields
+      const records = recordsIn(fields, number)
+      ignoredFields(fields).forEach(report)
+      return records
     } catch (error) {
       throw new Error(`line ${number}: ${(error as Error).message}`, { cause: error })
     }

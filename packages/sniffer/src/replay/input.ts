@@ -40,8 +40,16 @@ export class ReplayInput implements AsyncDisposable {
     const forMs = isLive && lengthMs > 0 ? skipMs + lengthMs : 0
     const ownClientId = isLive ? OWN_CLIENT_ID : undefined
     this.#source = new Source({ command: 'tsq replay', values, warn, forMs, ownClientId })
-    if (middleware !== '') this.#middleware = new Middleware(middleware, giveUpAfterMs)
+    if (middleware !== '') this.#middleware = new Middleware(middleware, giveUpAfterMs, warn)
     if (sampleKey !== '') this.sampler = new KeySampler(sampleKey, sample)
+  }
+
+  /** See {@link Source.usesOldNumbering}. Call it before `open`. */
+  useOldNumbering(): void {
+    this.#source.usesOldNumbering = true
+    this.#warn(
+      '--state is from an earlier version; if a connection began before the capture, a few of its publishes may be repeated',
+    )
   }
 
   /** Starts from the beginning. */

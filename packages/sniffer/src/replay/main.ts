@@ -114,10 +114,8 @@ async function play({ values, files, client, input, warn }: Replay): Promise<boo
   await Promise.all(targets.map(({ address }) => reach(address, client)))
   const guard = values.isSameCluster ? undefined : new Guard(targets.map(({ address }) => address))
   const transform = values.transform === '' ? undefined : await loadTransform(values.transform)
-  using state =
-    values.state === ''
-      ? undefined
-      : new StateFile(values.state, await identityOf(values, files, targets))
+  using state = values.state === '' ? undefined : await openState(values, files, targets)
+  if (state?.isOld === true) input.useOldNumbering()
   const waiting = values.isPrecise ? new ThreadWaiting() : new TimerWaiting()
   let fatal: string | undefined
   const replayer = new Replayer({
@@ -196,24 +194,27 @@ function timesOf({ speed, maxGapMs, rate }: ReplayValues): TimePlanOptions {
   }
 }
 
-/** Everything that decides what a replay publishes, and where. */
-async function identityOf(
+/** The file is tied to everything that decides what a replay publishes, and where. */
+async function openState(
   values: ReplayValues,
   files: readonly string[],
   targets: readonly Target[],
-): Promise<string> {
+): Promise<StateFile> {
   const { dealt, topics, excluded, renamed, renamedBy, sample, filter } = values
   const { included, transform, skipMs, lengthMs, sampleKey } = values
   const { ports, decapsulate, tlsKeyLog, checksSums, clocksAhead } = values
   const names = [topics, excluded, renamed, renamedBy]
-  return JSON.stringify({
+  const identity = {
     files: files.map((file) => path.resolve(file)),
     targets,
     choice: [dealt, ...names, sample, filter, included, transform, skipMs, lengthMs],
     sampleKey: sampleKey || undefined,
-    // The publishes in a capture are numbered as they are decoded.
-    decoding: (await Source.hasCapture(files))
-      ? [ports, decapsulate, tlsKeyLog, checksSums, clocksAhead]
-      : undefined,
-  })
+  }
+  const plain = JSON.stringify(identity)
+  if (!(await Source.hasCapture(files))) return new StateFile(values.state, plain)
+  // The publishes in a capture are numbered as they are decoded. Earlier versions had no decoding flag but --port.
+  const decoding = [ports, decapsulate, tlsKeyLog, checksSums, clocksAhead]
+  const hasNewFlags = decapsulate || tlsKeyLog !== '' || checksSums || clocksAhead.length > 0
+  const current = JSON.stringify({ ...identity, decoding })
+  return new StateFile(values.state, current, hasNewFlags ? undefined : plain)
 }

@@ -16,6 +16,7 @@ export class Middleware implements Disposable {
   received = 0
   readonly #command: string
   readonly #timeoutMs: number
+  readonly #warn: (text: string) => void
   #child: Child | undefined
   #isAborted = false
   /** The program is given up on while both hold: it has input to work on, and its output is awaited. */
@@ -25,7 +26,8 @@ export class Middleware implements Disposable {
   #failure: Error | undefined
 
   /** @param command for the shell @param timeoutMs how long the program may neither read nor write */
-  constructor(command: string, timeoutMs: number) {
+  constructor(command: string, timeoutMs: number, warn: (text: string) => void) {
+    this.#warn = (text) => warn(`--middleware: ${text}`)
     this.#command = command
     this.#timeoutMs = timeoutMs
   }
@@ -45,7 +47,7 @@ export class Middleware implements Disposable {
     child.stdin.on('error', () => {})
     this.#feed(publishes, child.stdin).catch((error: unknown) => this.#fail(error as Error))
     try {
-      for await (const run of inOrder(readLines(this.#output(child)), { ahead: 0 })) {
+      for await (const run of inOrder(readLines(this.#output(child), this.#warn), { ahead: 0 })) {
         this.received += run.length
         yield run
       }

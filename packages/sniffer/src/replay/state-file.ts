@@ -12,6 +12,8 @@ interface Content {
 
 /** Remembers which publishes a target has, so that a replay that was interrupted can go on. */
 export class StateFile implements Disposable {
+  /** Whether the file has the old identity. It keeps that identity, since its numbers stay the old ones. */
+  readonly isOld: boolean
   readonly #path: string
   readonly #replay: string
   readonly #done = new Map<string, Settled>()
@@ -19,13 +21,15 @@ export class StateFile implements Disposable {
 
   /**
    * @param replay tells this replay from others. Numbers of publishes mean nothing in another.
+   * @param oldReplay the identity that earlier versions gave this replay, if it differs
    * @throws {Error} when the file can't be used
    */
-  constructor(path: string, replay: string) {
-    this.#path = path
-    this.#replay = replay
+  constructor(path: string, replay: string, oldReplay?: string) {
     const content = read(path)
-    if (content !== undefined && content.replay !== replay) {
+    this.#path = path
+    this.#replay = content?.replay ?? replay
+    this.isOld = this.#replay === oldReplay
+    if (this.#replay !== replay && !this.isOld) {
       throw new Error(
         `${path} belongs to another replay; use the same files, targets and selection flags as before, or another --state`,
       )

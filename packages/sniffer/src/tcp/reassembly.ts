@@ -27,6 +27,7 @@ export class Reassembly implements SegmentSink {
   readonly otherPorts = new OtherPorts()
   readonly #ports: Ports
   readonly #account: CaptureAccount
+  readonly #keepsNatCopies: boolean
   readonly #introductions: Introductions
   readonly #table = new ConnectionTable()
   readonly #waiting = new Set<TrackedConnection>()
@@ -36,7 +37,13 @@ export class Reassembly implements SegmentSink {
   #hasSeveralParts = false
   #now = 0
 
-  constructor(ports: Ports, onConnection: OnConnection, account = new CaptureAccount()) {
+  constructor(
+    ports: Ports,
+    onConnection: OnConnection,
+    account = new CaptureAccount(),
+    keepsNatCopies = false,
+  ) {
+    this.#keepsNatCopies = keepsNatCopies
     this.#account = account
     this.#ports = ports
     this.#introductions = new Introductions(ports, onConnection)
@@ -154,7 +161,9 @@ export class Reassembly implements SegmentSink {
     const sequence = buffer.readUInt32BE(header + 4) + Number(isSyn)
     const acknowledged = flags & ACK ? buffer.readUInt32BE(header + 8) : undefined
     const segment = { key, sequence, acknowledged, isSyn, marks, part: this.#part }
-    const original = findOriginal(this.#table.newest, segment, this.#hasSeveralParts)
+    const original = this.#keepsNatCopies
+      ? undefined
+      : findOriginal(this.#table.newest, segment, this.#hasSeveralParts)
     if (original !== undefined) {
       const { connection, side } = original
       this.#introductions.addAlias(connection, side === 0 ? key : reversed(key))

@@ -17,7 +17,7 @@ async function through(
   input = each(THREE),
   timeoutMs = 60_000,
 ): Promise<string[]> {
-  using middleware = new Middleware(command, timeoutMs)
+  using middleware = new Middleware(command, timeoutMs, assert.fail)
   const bodies: string[] = []
   for await (const run of middleware.apply(input)) {
     bodies.push(...run.map(({ publish: { body } }) => body.toString()))
@@ -68,6 +68,7 @@ test('any body survives a line of JSON, however the stream is split', async () =
       const read: Buffer[] = []
       for await (const records of readLines(
         Readable.from([lines.subarray(0, at), lines.subarray(at)]),
+        assert.fail,
       )) {
         read.push(...[...records.publishes()].flat().map(({ body }) => body))
       }

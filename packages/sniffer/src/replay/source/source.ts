@@ -28,9 +28,16 @@ export class Source implements AsyncDisposable {
   readonly damages: Damage[] = []
   /** Whether a recording is damaged, truncated or empty. */
   isDamaged = false
+  /** Decodes each capture by itself and keeps NAT copies, which is how an old `--state` file numbers publishes. */
+  usesOldNumbering = false
   readonly #options: CapturedOptions
   #inputs: readonly Input[] = []
+  /** The captures of the first round, whose accounts are reported. */
+  readonly #reported: Captured[] = []
+  /** Those, and the captures of the current round. */
   #captures: Captured[] = []
+  /** Whether a file could not be read to its end, which fails the command even without `--strict`. */
+  #hasFailed = false
   #rounds = 0
   #isAborted = false
 
@@ -41,6 +48,7 @@ export class Source implements AsyncDisposable {
   /** Reads files from their start, merged by time. All captures among them are decoded together. */
   async *read(paths: readonly string[]): Publishes {
     const isFirst = ++this.#rounds === 1
+    this.#captures = [...this.#reported]
     this.#inputs = await Input.openAll(paths)
     const sources: Publishes[] = []
     const captures: Input[] = []
@@ -58,13 +66,10 @@ export class Source implements AsyncDisposable {
     if (this.#isAborted) return
     if (captures.length === 0 && sources.length > 0) {
       if (isFirst) for (const { path } of empty) this.#damaged(`${path}: is empty; skipped`)
-    } else {
-      const inputs = [...captures, ...empty]
-      const captured = this.#capture()
-      const records = captured.records((pipeline) => pipeline.readFiles(inputs))
-      const quietMs = inputs.some(({ isStream }) => isStream) ? QUIET_MS : undefined
-      sources.push(inOrder(records, { source: this.#inputs.indexOf(inputs[0]!), quietMs }))
-    }
+      if (empty.length > 0) this.#hasFailed = true
+    } else if (this.usesOldNumbering) {
+      sources.push(...[...captures, ...empty].map((input) => this.#decode([input])))
+    } else sources.push(this.#decode([...captures, ...empty]))
     yield* together(sources)
   }
 
@@ -102,9 +107,12 @@ export class Source implements AsyncDisposable {
 
   /** Everything that is known to be missing, after the last publish was read. */
   get losses(): string[] {
-    const account = this.#captures[0]?.pipeline.account
     const damage = this.isDamaged ? ['part of the source recording was damaged'] : []
-    return [...this.notes, ...damage, ...(account === undefined ? [] : lossesIn(account))]
+    return [
+      ...this.notes,
+      ...damage,
+      ...this.#reported.flatMap(({ pipeline }) => lossesIn(pipeline.account)),
+    ]
   }
 
   /** Why it has no publishes. */
@@ -125,7 +133,8 @@ export class Source implements AsyncDisposable {
       if (more > 0) warn(`  and ${whole(more)} more notes`)
     }
     const isComplete = this.noteCount === 0 && !this.isDamaged
-    return (this.#captures[0]?.pipeline.report() ?? true) && (isComplete || !values.isStrict)
+    const results = this.#reported.map(({ pipeline }) => pipeline.report())
+    return !results.includes(false) && !this.#hasFailed && (isComplete || !values.isStrict)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -134,10 +143,19 @@ export class Source implements AsyncDisposable {
     await Promise.all(this.#captures.map(({ ended }) => ended))
   }
 
-  /** Keeps the first round's capture for its account, and the current one to stop it. */
+  #decode(inputs: readonly Input[]): Publishes {
+    const records = this.#capture().records((pipeline) => pipeline.readFiles(inputs))
+    const quietMs = inputs.some(({ isStream }) => isStream) ? QUIET_MS : undefined
+    return inOrder(records, { source: this.#inputs.indexOf(inputs[0]!), quietMs })
+  }
+
   #capture(hosts?: readonly string[]): Captured {
-    const captured = new Captured(this.#options, hosts)
-    this.#captures = [...this.#captures.slice(0, 1), captured]
+    const captured = new Captured(
+      { ...this.#options, keepsNatCopies: this.usesOldNumbering },
+      hosts,
+    )
+    this.#captures.push(captured)
+    if (this.#rounds <= 1) this.#reported.push(captured)
     return captured
   }
 
@@ -154,19 +172,25 @@ export class Source implements AsyncDisposable {
   }
 
   async *#recordsOf(input: Input, start: Buffer, isFirst: boolean): AsyncGenerator<Records> {
-    const onDamage = (reason: string): void => {
-      if (isFirst) this.#damaged(`${input.path}: ${reason}; read up to that point`)
+    const onDamage = ({ message, cause }: CaptureError): void => {
+      // A recorder that is killed leaves a gzip file without its end.
+      if ((cause as NodeJS.ErrnoException | undefined)?.code !== 'Z_BUF_ERROR')
+        this.#hasFailed = true
+      if (isFirst) this.#damaged(`${input.path}: ${message}; read up to that point`)
+    }
+    const warn = (text: string): void => {
+      if (isFirst) this.#options.warn(`${input.path}: ${text}`)
     }
     async function* pieces(): AsyncGenerator<Buffer> {
       try {
         yield* input.pieces()
       } catch (error) {
         if (!(error instanceof CaptureError)) throw error
-        onDamage(error.message)
+        onDamage(error)
       }
     }
     try {
-      yield* isRecording(start) ? readRecording(pieces()) : readLines(pieces())
+      yield* isRecording(start) ? readRecording(pieces()) : readLines(pieces(), warn)
     } catch (error) {
       if (this.#isAborted) return
       throw new Error(`${input.path}: ${(error as Error).message}`, { cause: error })

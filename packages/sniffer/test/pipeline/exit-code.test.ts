@@ -1,0 +1,56 @@
+// Which inputs fail a command that has no --strict.
+
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { constants, gzipSync } from 'node:zlib'
+
+import { TempFolder } from '@tsq/testing'
+
+import { publish } from '../replay/support/recorded.ts'
+import { Command } from '../support/command.ts'
+import { decode, orders, producer } from '../support/decoded.ts'
+import { pcap, pcapng } from '../support/files.ts'
+import { onEthernet } from '../support/packets.ts'
+import { writeRecording } from '../support/write-recording.ts'
+
+const PACKETS = onEthernet(producer(orders(5)).segments)
+const CAPTURE = pcap(PACKETS)
+const DAMAGED = Buffer.concat([CAPTURE, Buffer.alloc(40, 0xff)])
+
+function withoutEnd(bytes: Buffer): Buffer {
+  return gzipSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH })
+}
+
+async function succeeds(...files: readonly Buffer[]): Promise<boolean> {
+  return (await decode(files, { isStrict: false })).isComplete
+}
+
+test('a damaged capture fails every command, which keeps what it read', async () => {
+  using folder = new TempFolder('damaged')
+  const [capture, output] = [folder.at('a.pcap'), folder.at('a.tsqrec')]
+  writeFileSync(capture, DAMAGED)
+  using record = new Command('record', `--output=${output}`, capture)
+  using sniff = new Command('sniff', capture)
+  using replay = new Command('replay', '--dry-run', capture)
+  assert.deepEqual([await record.end(), await sniff.end(), await replay.end()], [1, 1, 1])
+  assert.deepEqual((await decode([readFileSync(output)])).bodies, orders(5))
+  assert.match(sniff.printed, /order 4/)
+  assert.match(replay.printed, /orders +5 /)
+})
+
+test('a file that cannot be read to its end fails, also among others', async () => {
+  const unknownLink = pcapng(PACKETS.slice(0, 2), { linkType: 147 })
+  const log = Buffer.from('tcpdump: listening on any, link-type LINUX_SLL2')
+  for (const file of [DAMAGED, withoutEnd(CAPTURE), Buffer.alloc(0), log, unknownLink])
+    assert.equal(await succeeds(file, CAPTURE), false)
+})
+
+test('what a killed writer or a lost packet leaves does not fail', async () => {
+  using folder = new TempFolder('killed')
+  const recording = readFileSync(writeRecording(folder.at('a'), [publish(1, 0)]))
+  assert.ok(await succeeds(CAPTURE.subarray(0, -1)))
+  assert.ok(await succeeds(pcap(PACKETS.toSpliced(6, 1))))
+  assert.ok(await succeeds(withoutEnd(recording)))
+  assert.ok(!(await succeeds(gzipSync(recording), Buffer.alloc(0))))
+})
