@@ -1,5 +1,7 @@
 // `tsq pub`: enough to try a broker without installing anything else.
 
+import { createReadStream } from 'node:fs'
+
 import { Producer, type PublishOptions, QueueTimeoutError } from '@tsq/client'
 import { defineOptions, duration, type OptionsOf, text, textList } from '@tsq/daemon'
 import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/daemon/command'
@@ -7,6 +9,8 @@ import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/dae
 const LIMIT_MS = 3_000
 /** The shortest time to live that nsqd accepts. */
 const MIN_TTL_MS = 10
+/** The most that a producer queues by default. */
+const MAX_FILE_MIB = 256
 
 const MESSAGE = 'Message'
 
@@ -16,6 +20,12 @@ const pubOptions = defineOptions({
     default: '127.0.0.1:4150',
     group: CONNECTION,
     doc: 'host:port of the nsqd to publish to',
+  }),
+  files: textList({
+    flag: 'file',
+    group: MESSAGE,
+    doc: 'file to publish as one message, byte for byte; - for standard input',
+    check: (files) => (files.includes('') ? 'must be a path, or - for standard input' : undefined),
   }),
   key: text({
     flag: 'key',
@@ -46,17 +56,32 @@ const pubOptions = defineOptions({
   }),
 })
 
+type PubOptions = OptionsOf<typeof pubOptions>
+
 export const pub = defineVerb({
   options: pubOptions,
   args: {
     topic: argument('the name of the topic'),
-    message: repeated(argument('one body per argument; put -- before bodies that look like flags')),
+    message: repeated(
+      argument('one body per argument; put -- before bodies that look like flags'),
+      0,
+    ),
   },
-  examples: ['greetings "hello world"', `orders '{"total":42}' --key=c7 --ttl=1d`],
-  run({ options, args: { topic, message: bodies }, warn }) {
-    if (options.id !== '' && bodies.length > 1) throw new UsageError('--id is for a single message')
+  examples: [
+    'greetings "hello world"',
+    `orders '{"total":42}' --key=c7 --ttl=1d`,
+    'orders --file=order.json',
+  ],
+  notes: ['To publish each line of a file as a message, use `to_nsq`.'],
+  async run({ options, args: { topic, message: words }, warn }) {
+    const problem = problemOf(options, words)
+    if (problem !== undefined) throw new UsageError(problem)
+    if (words.includes('-'))
+      warn('publishing "-" as a message; to read standard input, use --file=-')
+    const bodies: Buffer[] = words.map((word) => Buffer.from(word))
+    for (const file of options.files) bodies.push(await readBody(file))
     // Each body is a publish of its own, so a later refusal would leave the earlier ones published.
-    const empty = bodies.indexOf('')
+    const empty = bodies.findIndex(({ length }) => length === 0)
     if (empty !== -1) throw new Error(`message ${empty + 1} is empty; nothing was published`)
     const names = options.headers.map((header) => parseHeader(header)[0])
     for (const name of new Set(names.filter((one, i) => names.indexOf(one) !== i)))
@@ -65,7 +90,33 @@ export const pub = defineVerb({
   },
 })
 
-function messageOptions({ key, id, ttlMs, headers }: OptionsOf<typeof pubOptions>): PublishOptions {
+function problemOf({ files, id }: PubOptions, words: readonly string[]): string | undefined {
+  const count = files.length + words.length
+  if (count === 0) return 'missing <message>: give a body, or --file (- for standard input)'
+  if (files.length > 0 && words.length > 0) return 'give <message> or --file, not both'
+  if (files.indexOf('-') !== files.lastIndexOf('-')) return '--file=- can be given only once'
+  return id !== '' && count > 1 ? '--id is for a single message' : undefined
+}
+
+async function readBody(file: string): Promise<Buffer> {
+  const input: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file)
+  const pieces: Buffer[] = []
+  let bytes = 0
+  try {
+    for await (const piece of input) {
+      bytes += piece.length
+      if (bytes > MAX_FILE_MIB * 2 ** 20) throw new Error(`larger than ${MAX_FILE_MIB} MiB`)
+      pieces.push(piece)
+    }
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    const reason = code === 'ENOENT' ? 'no such file' : message
+    throw new Error(`--file=${file}: ${reason}; nothing was published`, { cause })
+  }
+  return Buffer.concat(pieces)
+}
+
+function messageOptions({ key, id, ttlMs, headers }: PubOptions): PublishOptions {
   return {
     key: key || undefined,
     id: id || undefined,
@@ -82,7 +133,7 @@ function parseHeader(header: string): [name: string, value: string] {
 async function publish(
   nsqd: string,
   topic: string,
-  bodies: readonly string[],
+  bodies: readonly Buffer[],
   options: PublishOptions,
 ): Promise<void> {
   await using producer = new Producer({ nsqd, queueTimeoutMs: LIMIT_MS })

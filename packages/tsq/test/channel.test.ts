@@ -46,7 +46,7 @@ test('tsq channel create begins in the past, but leaves a channel that is there'
   assert.equal((await channel(nsqd, 'create', 'orders', 'reports', 'soon'))[0], 2)
 })
 
-test('tsq channel copy replaces a channel only with --force, and creates none if it fails', async (t) => {
+test('tsq channel copy replaces a backlog only with --force, and creates none if it fails', async (t) => {
   const nsqd = await start(t)
   const [code, why] = await channel(nsqd, 'copy', 'orders', 'slwo', 'test')
   assert.equal(code, 1)
@@ -60,8 +60,9 @@ test('tsq channel copy replaces a channel only with --force, and creates none if
   const [refused, advice] = await channel(nsqd, 'copy', 'orders', 'test', 'slow')
   assert.deepEqual([refused, depthOf(nsqd, 'slow')], [1, 3])
   assert.match(advice, /already exists.*--force/)
-  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force'))[0], 0)
+  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test'))[0], 0)
   assert.equal(depthOf(nsqd, 'test'), 3)
+  assert.equal((await channel(nsqd, 'copy', 'orders', 'slow', 'test', '--force'))[0], 0)
 })
 
 test("tsq channel create reports the backlog that a topic's first channel skips", async (t) => {

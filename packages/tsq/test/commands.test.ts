@@ -88,7 +88,11 @@ test('flags are not taken for messages, nor messages for flags', async () => {
   const { options, args } = await line('pub a hello -key=c7 -5 "- item" --ttl 1d -- --id=x -h')
   assert.deepEqual(args, { topic: 'a', message: ['hello', '-5', '- item', '--id=x', '-h'] })
   assert.deepEqual([options['key'], options['ttlMs']], ['c7', 86_400_000])
-  assert.equal((await line('pub a hello -kye=c7')).code, 2)
+  for (const typo of ['-kye=c7', '-keys=c7', '-nsqd=host:1', '-nsqd_tcp_address=host:1'])
+    assert.equal((await line(`pub a hello ${typo}`)).code, 2, typo)
+  const body = await line('pub a -x=1 -price=-5')
+  assert.deepEqual(body.args, { topic: 'a', message: ['-x=1', '-price=-5'] })
+  assert.match(body.err, /"-x=1" is not a flag/)
   assert.match((await line('pub a hello --key')).err, /needs an argument/)
   assert.match((await line('pub a -hello')).err, /"-hello" is not a flag/)
   assert.equal((await line('sniff --redact trace x.pcap')).name, 'tsq sniff')
@@ -112,6 +116,7 @@ test('ignored input is a warning, or an error if the verb is destructive', async
     `dead drop ${twice}`,
     'topic empty a b',
     'topic delete a -dryrun',
+    'dead drop a b -x=1',
     'topic delete a --nsqd-http-address --dry-run',
   ]) {
     const { code, name } = await line(text)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
@@ -7,7 +8,7 @@ import { promisify } from 'node:util'
 import { Nsqd } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-import { tsq } from './support/tsq.ts'
+import { startNsqd, tsq } from './support/tsq.ts'
 
 const TSQ = path.resolve(import.meta.dirname, '../../bin/tsq.js')
 
@@ -55,4 +56,32 @@ test('tsq pub drops no input silently, and says how far it got', async () => {
   assert.equal(nsqd.broker.find('none'), undefined)
   assert.equal(header.err, 'tsq pub: header a is repeated; using its last value\n')
   assert.match(large.err, /; the first 2 of 3 messages were published\n$/)
+})
+
+test('tsq pub reads files and standard input with --file, and warns about a body of "-"', async (t) => {
+  using folder = new TempFolder('pub')
+  const nsqd = await startNsqd(t)
+  const address = `--nsqd-tcp-address=${nsqd.tcpAddress}`
+  const piped = async (...words: string[]): Promise<string> => {
+    const running = promisify(execFile)(process.execPath, [TSQ, 'pub', address, 't', ...words])
+    running.child.stdin!.end('a\nb\n')
+    return (await running).stderr
+  }
+  const file = folder.at('body')
+  writeFileSync(file, '\0\xff', 'latin1')
+  assert.equal(await piped('--file', '-', `--file=${file}`), '')
+  assert.match(await piped('-'), /publishing "-" as a message; .* --file=-\n$/)
+  const [both, neither, missing] = await Promise.all([
+    tsq('pub', address, 't', 'x', `--file=${file}`),
+    tsq('pub', address, 't'),
+    tsq('pub', address, 't', `--file=${file}`, `--file=${folder.at('none')}`),
+  ])
+  assert.deepEqual([both.code, neither.code, missing.code], [2, 2, 1])
+  assert.match(missing.err, /none: no such file; nothing was published/)
+  const response = await fetch(`http://${nsqd.httpAddress}/peek?topic=t`)
+  const { messages } = (await response.json()) as { messages: readonly { body_base64: string }[] }
+  assert.deepEqual(
+    messages.map((message) => atob(message.body_base64)),
+    ['a\nb\n', '\0\xff', '-'],
+  )
 })

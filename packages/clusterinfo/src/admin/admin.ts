@@ -186,7 +186,7 @@ export class Admin implements Disposable {
     )
   }
 
-  /** Creates a channel with the same backlog as `source`. @throws {AdminError} `CHANNEL_EXISTS` unless `force` is set. */
+  /** Creates a channel with the same backlog as `source`. @throws {AdminError} `CHANNEL_EXISTS` if the destination has a backlog and `force` is not set. */
   copyChannel(
     topic: string,
     source: string,

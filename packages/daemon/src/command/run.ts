@@ -114,6 +114,8 @@ function runVerb(
       throw new UsageError(`--${flag} needs a value`)
     }
   }
+  const unknown = verb.isDestructive ? doubtful.find((word) => word.includes('=')) : undefined
+  if (unknown !== undefined) throw new UsageError(`unknown flag -${flagName(unknown)}`)
   const args = parseArguments(verb.args ?? {}, words)
   for (const word of doubtful) warn(`"${word}" is not a flag and is used as an argument`)
   return verb.run({ options: resolved.values, args, warn, ignore })

@@ -1,3 +1,4 @@
+import { nearest } from '../options/nearest.ts'
 import type { OptionTable } from '../options/table.ts'
 
 export interface SplitLine {
@@ -18,7 +19,8 @@ export function isHelpFlag(word: string): boolean {
 
 /**
  * Separates flags from arguments. Flags may stand anywhere before `--`. After the first argument, a word with one dash is a flag
- * only if it names one or has the form `-name=value`: `-5` is a valid message and `-old` a valid channel name.
+ * only if it names one, or is `-name=value` with a name that resembles one: `-5` and `-x=1` are valid messages, and `-old` is a
+ * valid channel name.
  */
 export function splitLine(table: OptionTable, argv: readonly string[]): SplitLine {
   const options = new Map(Object.values(table).map((option) => [option.flag, option]))
@@ -28,16 +30,29 @@ export function splitLine(table: OptionTable, argv: readonly string[]): SplitLin
   const rest = argv.values()
   for (const word of rest) {
     const option = word.startsWith('-') ? options.get(flagName(word)) : undefined
-    const flagSyntax = words.length === 0 ? /^-./ : /^-(-|[a-z][\w-]*=)/
+    const isFlagLike =
+      (words.length === 0 ? /^-./ : /^--/).test(word) ||
+      (/^-[a-z][\w-]*=/.test(word) && resembles(flagName(word), [...options.keys()]))
     if (word === '--') words.push(...rest)
-    else if (option !== undefined || isHelpFlag(word) || flagSyntax.test(word)) {
+    else if (option !== undefined || isHelpFlag(word) || isFlagLike) {
       const takesNext = option?.isBooleanFlag === false && !word.includes('=')
       const value = takesNext ? rest.next().value : undefined
       flags.push(value === undefined ? word : `${word}=${value}`)
     } else {
       words.push(word)
-      if (/^-[a-z][\w-]*$/.test(word)) doubtful.push(word)
+      if (/^-[a-z][\w-]*(=|$)/.test(word)) doubtful.push(word)
     }
   }
   return { flags, words, doubtful }
+}
+
+/** Whether the name is one of the flags with a typo, abbreviated, or with its letters swapped. */
+function resembles(name: string, flags: readonly string[]): boolean {
+  const isVariant = (flag: string): boolean =>
+    (name.length >= 3 && flag.startsWith(name)) || sortLetters(flag) === sortLetters(name)
+  return nearest(name, flags) !== undefined || flags.some(isVariant)
+}
+
+function sortLetters(name: string): string {
+  return name.split('').toSorted().join('')
 }

@@ -73,7 +73,7 @@ export const copy = defineVerb({
     force: boolean({
       flag: 'force',
       default: false,
-      doc: 'if the destination exists, replace its backlog',
+      doc: 'if the destination has a backlog, replace it',
     }),
     ...destructiveOptions,
   },

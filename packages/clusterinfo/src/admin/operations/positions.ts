@@ -125,10 +125,9 @@ export async function copyChannel(
   const able = await operation.supporting(await operation.topicNodes(topic), 'replay', 'replay')
   const states = await readStates(operation, able, topic)
   const backlogs = backlogsOf(states, channel)
-  const existing = [...backlogs.keys()]
-  if (existing.length > 0 && !force) {
-    const backlog = [...backlogs.values()].reduce((a, b) => a + b)
-    const exists = `channel ${topic}/${channel} already exists on ${existing.join(', ')}`
+  const backlog = [...backlogs.values()].reduce((a, b) => a + b, 0)
+  if (backlog > 0 && !force) {
+    const exists = `channel ${topic}/${channel} already exists on ${[...backlogs.keys()].join(', ')}`
     throw new AdminError(
       'CHANNEL_EXISTS',
       `${exists}; a copy would replace its backlog of ${backlog}`,
