@@ -61,8 +61,20 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   simulated(
     'delivers without a lease',
     `${CLUSTER}/shards/led-shard.js`,
-    "this.state === 'serving' && this.#hasLease",
-    "this.state === 'serving'",
+    'this.takesPublishes && this.#hasLease',
+    'this.takesPublishes',
+  ),
+  simulated(
+    'hands over without waiting for handlers',
+    `${CLUSTER}/shards/moves.js`,
+    'running === 0 ||',
+    'this.#stop === undefined || running === 0 ||',
+  ),
+  simulated(
+    'gives handlers no grace period',
+    'nsqd/dist/src/running-handlers.js',
+    'clock.now() + graceMs',
+    'clock.now()',
   ),
   simulated(
     'times the lease from the response',

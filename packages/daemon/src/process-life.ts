@@ -6,6 +6,8 @@ import { nameProcess } from './process-name.ts'
 
 /** The program that runs in the process. */
 export interface Running {
+  /** How long closing would now wait for clients on purpose. It is added to the time that closing may take. */
+  readonly closeGraceMs?: number
   close(): Promise<void>
 }
 
@@ -126,7 +128,7 @@ class ProcessLife<R extends Running> {
   stop(): void {
     if (this.#isStopping) return
     this.#isStopping = true
-    const timeoutMs = this.#closeTimeoutMs
+    const timeoutMs = this.#closeTimeoutMs + (this.#running?.closeGraceMs ?? 0)
     setTimeout(() => {
       this.#lastWords.gaveUp(
         `${this.#program} did not stop within ${timeoutMs / 1_000} s, giving up`,

@@ -42,6 +42,7 @@ import { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './replication/for-nsqd.ts'
 import type { Replication } from './replication/replication.ts'
+import { allParts, runningHandlers, SHUTDOWN_GRACE_MS, waitOutGrace } from './running-handlers.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { Lags } from './stats/lag.ts'
 import { observeCollections } from './stats/memory.ts'
@@ -435,6 +436,15 @@ export class Nsqd implements AsyncDisposable {
     }
   }
 
+  get isStopping(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** How long {@link close} would now wait for consumers at most. */
+  get closeGraceMs(): number {
+    return runningHandlers(allParts(this.broker)) > 0 ? SHUTDOWN_GRACE_MS : 0
+  }
+
   /** Stops accepting, answers what is in hand, persists every topic and channel, releases the data path. */
   close(): Promise<void> {
     this.#closing ??= stayAlive(this.#shutDown())
@@ -446,8 +456,9 @@ export class Nsqd implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
-    // 0. Other nodes take over the shards, while clients are still served.
+    // 0. Running handlers finish and other nodes take over the shards, while clients are still served.
     const coordinator = this.replication?.coordinator
+    await waitOutGrace(this.broker, SHUTDOWN_GRACE_MS, coordinator?.shards)
     if (coordinator !== undefined) await coordinator.handOver()
     // 1. Consumers are no longer sent here. That they must leave is no failure of what they hold.
     this.broker.isStopping = true

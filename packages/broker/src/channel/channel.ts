@@ -235,7 +235,7 @@ export class Channel implements TimeEvents {
 
   #pump(): void {
     this.#window.waitingBytes?.measure()
-    if (!this.isPaused && this.#host.leadership?.mayDeliver !== false) {
+    if (!this.isPaused && this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       this.#handOut.run(released, this.#order, this.rate, this.isolation)
     }

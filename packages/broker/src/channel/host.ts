@@ -16,6 +16,8 @@ export interface ChannelHost<C> {
   readonly isStopping: boolean
   /** Undefined unless the log is in a shard. */
   readonly leadership: Leadership | undefined
+  /** False without a lease, and during a handover. */
+  mayDeliver(channel: C): boolean
   /** The channel has messages to deliver, or a subscriber that can take some. */
   channelChanged(channel: C): void
   /** The channel has changed since its last checkpoint. */

@@ -151,14 +151,6 @@ export class ShardTopics extends GuestHost implements PartHost {
     this.own.note(level, `${this.#label} ${text}`)
   }
 
-  get inFlightCount(): number {
-    let count = 0
-    for (const { channels } of this.parts) {
-      for (const channel of channels.values()) count += channel.inFlightCount
-    }
-    return count
-  }
-
   /** Must be called when `Leadership.mayDeliver` becomes true again. */
   resumeDelivery(): void {
     for (const part of this.parts) {

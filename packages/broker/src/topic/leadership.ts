@@ -1,6 +1,6 @@
 /** A node's term as the leader of a shard, as the logs in that shard see it. */
 export interface Leadership {
-  /** False once the lease has expired, since another node may lead the shard by now, and during a handover. */
+  /** False once the lease has expired, since another node may lead the shard by now. */
   readonly mayDeliver: boolean
   /** A message could not be stored. The term must end: its id is forgotten here, but may still reach the stream. */
   onStorageFailure(): void

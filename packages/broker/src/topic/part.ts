@@ -77,6 +77,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
   #isDisconnecting = false
+  #isHandingOver = false
 
   /**
    * @param folder where the topic is kept; undefined for an ephemeral one.
@@ -278,6 +279,35 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   get isStopping(): boolean {
     return this.#isDisconnecting || this.#host.isStopping
+  }
+
+  // ---- Handing over ---------------------------------------------------------------------------------------------
+
+  mayDeliver(channel: Channel): boolean {
+    if (this.leadership?.mayDeliver === false) return false
+    return !this.#isHandingOver || !this.#isAwaited(channel)
+  }
+
+  /** While set, the channels that a handover waits for deliver nothing. */
+  setHandingOver(isHandingOver: boolean): void {
+    if (isHandingOver === this.#isHandingOver) return
+    this.#isHandingOver = isHandingOver
+    if (!isHandingOver) for (const channel of this.channels.values()) this.channelChanged(channel)
+  }
+
+  /** The messages in flight that a handover waits for. */
+  get awaitedCount(): number {
+    let count = 0
+    for (const channel of this.channels.values()) {
+      if (this.#isAwaited(channel)) count += channel.inFlightCount
+    }
+    return count
+  }
+
+  /** Nothing ephemeral is redelivered, and a plain channel stops at once, as in NSQ. */
+  #isAwaited(channel: Channel): boolean {
+    if (this.isEphemeral || channel.isEphemeral) return false
+    return this.isCopied || channel.order !== undefined
   }
 
   // ---- Operating ------------------------------------------------------------------------------------------------

@@ -62,8 +62,8 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
 }
 
 /** Why publishers should use another node. The details are in `/stats`, which may need a secret. */
-function whyNotReady({ broker, replication }: Nsqd): string | undefined {
-  if (broker.isStopping) return 'stopping'
+function whyNotReady({ broker, replication, isStopping }: Nsqd): string | undefined {
+  if (isStopping) return 'stopping'
   if (broker.isDraining) return 'draining'
   if (broker.failure() !== undefined) return 'disk not writable'
   if (replication === undefined) return undefined

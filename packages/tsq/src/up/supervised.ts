@@ -10,7 +10,7 @@ const WELL_AFTER_MS = 10_000
 /** A process that doesn't listen counts as up after this time. */
 const UP_AFTER_MS = 500
 /** How long a process may take to stop before it is killed. */
-const STOP_LIMIT_MS = 35_000
+const STOP_LIMIT_MS = 55_000
 /** As our daemons and nats-server say it. */
 const LISTENING = /(TCP: listening|HTTP: listening|client connections|http monitor) on \S+:(\d+)$/
 

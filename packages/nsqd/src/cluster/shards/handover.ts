@@ -2,14 +2,18 @@
 //
 //   leader                              successor
 //   prepare(end) ─────────────────────► reads ahead      repeated until it has caught up
-//   stops delivering, answers batches
-//   checkpoints and releases
+//   stops delivering
+//   prepare(end) ─────────────────────► reads ahead      repeated while handlers run
+//   answers batches, checkpoints and releases
 //   take(last, term) ─────────────────► claims, reads the rest, announces itself
+
+import path from 'node:path'
 
 import type { Clock } from '@tsq/broker'
 
 import { within } from '../deadline.ts'
 import { encodeJson, type Requests } from '../peers/requests.ts'
+import { NotDelivered } from '../transport.ts'
 import type { LedShard } from './led-shard.ts'
 import { LocalCopy } from './local-copy.ts'
 import type { ShardWorld } from './world.ts'
@@ -25,6 +29,8 @@ const ABANDONED_MS = 30_000
 export interface Prepare {
   readonly key: string
   readonly end: number
+  /** The free disk space that the successor needs to begin. Older versions neither send nor check it. */
+  readonly neededBytes?: number
 }
 
 export interface Take {
@@ -33,36 +39,46 @@ export interface Take {
   readonly term: number
 }
 
+export interface Successor {
+  readonly id: string
+  readonly requests: Requests
+  readonly neededBytes: number
+}
+
+/** Returns false if the successor refuses or does not respond. */
+export function askToReadAhead(
+  led: LedShard,
+  { id, requests, neededBytes }: Successor,
+): Promise<boolean> {
+  const prepare: Prepare = { key: led.copy.key, end: led.lastRecord + 1, neededBytes }
+  return requests.send(id, 'prepare', led.shard, encodeJson(prepare), REQUEST_MS).then(
+    () => true,
+    () => false,
+  )
+}
+
 /** Lets the successor read ahead. Returns whether it caught up before `isOver`. */
 export async function prepareSuccessor(
-  { clock, requests }: { readonly clock: Clock; readonly requests: Requests },
+  clock: Clock,
   led: LedShard,
-  successor: string,
+  successor: Successor,
   isOver: () => boolean,
 ): Promise<boolean> {
-  while (led.state === 'serving' && !isOver()) {
+  while (led.takesPublishes && !isOver()) {
     const startMs = clock.now()
-    const body = encodeJson({ key: led.copy.key, end: led.lastRecord + 1 } satisfies Prepare)
-    try {
-      await requests.send(successor, 'prepare', led.shard, body, REQUEST_MS)
-    } catch {
-      return false
-    }
+    if (!(await askToReadAhead(led, successor))) return false
     if (clock.now() - startMs < CAUGHT_UP_MS) return true
   }
   return false
 }
 
 /** Releases the shard and tells the successor. If that is lost, the nodes' polls find the released shard. */
-export async function handOver(
-  requests: Requests,
-  led: LedShard,
-  successor: string | undefined,
-): Promise<void> {
+export async function handOver(led: LedShard, successor: Successor | undefined): Promise<void> {
   await led.release()
   if (successor === undefined || !led.isReleased) return
+  const { id, requests } = successor
   const take: Take = { key: led.copy.key, last: led.lastRecord, term: led.term }
-  await requests.send(successor, 'take', led.shard, encodeJson(take), REQUEST_MS).catch(() => {})
+  await requests.send(id, 'take', led.shard, encodeJson(take), REQUEST_MS).catch(() => {})
 }
 
 interface Prepared {
@@ -80,9 +96,13 @@ export class ReadAhead {
   }
 
   /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
-  async prepare(shard: number, { key, end }: Prepare): Promise<void> {
-    const { clock } = this.#world
-    const prepared = this.#find(shard, key) ?? {
+  async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
+    const { clock, files, folder } = this.#world
+    const known = this.#find(shard, key)
+    const freeBytes = files.space?.(path.dirname(folder))?.freeBytes ?? Infinity
+    if (known === undefined && freeBytes < neededBytes)
+      throw new NotDelivered('too little disk space')
+    const prepared = known ?? {
       copy: new LocalCopy(shard, key, this.#world),
       atMs: 0,
     }

@@ -4,6 +4,7 @@ import type { TopicName } from '@tsq/protocol'
 import { OwnedStream } from '../../replication/stream/owned-stream.ts'
 import { KeptTopics } from '../../replication/compaction/kept-topics.ts'
 import type { Claim } from '../../replication/owners/claim.ts'
+import { finishHandlers } from '../../running-handlers.ts'
 import { ALWAYS, applyEntry, isDeleted, NEVER, UNLESS_USED_SINCE } from '../catalog/apply.ts'
 import { appendBatch } from '../forwarding/append.ts'
 import type { Target } from '../forwarding/batch.ts'
@@ -13,14 +14,12 @@ import type { ShardWorld } from './world.ts'
 
 /** How long a leader may deliver after it sent a record that was then acknowledged. No other node claims the shard sooner. */
 export const LEASE_MS = 4_000
-/** How long a handover waits for the messages in flight to be finished. The others are redelivered. */
-const CONSUMER_WAIT_MS = 1_000
 const CHECK_MS = 5
 
 /**
- * restoring ─► serving ─► finishing (no deliveries) ─► closing (no publishes either) ─► ended
+ * restoring ─► serving ─► finishing (handlers finish) ─► closing (no publishes either) ─► ended
  *
- * A lost stream or a storage failure ends the term from any state.
+ * An abandoned handover returns from finishing to serving. A lost stream or a storage failure ends the term from any state.
  */
 export type ShardState = 'restoring' | 'serving' | 'finishing' | 'closing' | 'ended'
 
@@ -65,6 +64,10 @@ export class LedShard implements Leadership {
     return this.#stream.writer.last
   }
 
+  get streamBytes(): number {
+    return this.#stream.bytes
+  }
+
   get takesPublishes(): boolean {
     return this.state === 'serving' || this.state === 'finishing'
   }
@@ -75,7 +78,7 @@ export class LedShard implements Leadership {
   }
 
   get mayDeliver(): boolean {
-    if (this.state === 'serving' && this.#hasLease) return true
+    if (this.takesPublishes && this.#hasLease) return true
     this.#isDeliveryHeld = true
     return false
   }
@@ -234,12 +237,29 @@ export class LedShard implements Leadership {
 
   // ---- End ------------------------------------------------------------------------------------------------------
 
-  /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. */
+  /** Durable channels deliver nothing more. Publishes and responses are still taken. */
+  holdDeliveries(): void {
+    if (this.state === 'serving') this.#setState('finishing')
+    for (const part of this.#servedParts) part.setHandingOver(true)
+  }
+
+  resumeDeliveries(): void {
+    if (this.state === 'finishing') this.#setState('serving')
+    for (const part of this.#servedParts) part.setHandingOver(false)
+  }
+
+  /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
+  finishHandlers(endMs: number): Promise<number> {
+    this.holdDeliveries()
+    return finishHandlers(this.#world.clock, () => this.#servedParts, endMs)
+  }
+
+  get #servedParts(): readonly TopicPart[] {
+    return this.takesPublishes ? this.#topics!.parts : []
+  }
+
+  /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. Messages in flight are redelivered. */
   async release(): Promise<void> {
-    if (this.state === 'serving') {
-      this.#setState('finishing')
-      await this.#waitFor(() => this.#topics!.inFlightCount === 0, CONSUMER_WAIT_MS)
-    }
     if (this.state === 'closing' || this.state === 'ended') return
     this.#setState('closing')
     await this.#waitFor(() => this.#openBatches === 0, this.#world.quorumTimeoutMs)

@@ -7,10 +7,11 @@ import { lastOwnerOf } from '../../replication/owners/owners.ts'
 import type { Peers, ShardStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
-import { handOver, type Prepare, prepareSuccessor, ReadAhead, type Take } from './handover.ts'
+import { type Prepare, ReadAhead, type Take } from './handover.ts'
 import { LEASE_MS, LedShard } from './led-shard.ts'
 import { FormerCopies } from './local-copy.ts'
-import { assign, nextMove } from './placement.ts'
+import { Moves } from './moves.ts'
+import { assign } from './placement.ts'
 import { Silence, type Silent } from './silence.ts'
 import type { ShardWorld } from './world.ts'
 
@@ -27,10 +28,7 @@ const POLLS = {
   /** More again for a new shard: the assigned node may still be creating other streams. */
   newNotAssigned: 3,
 }
-/** How long successors may read ahead when this node stops, and otherwise. */
-const STOP_PREPARE_MS = 10_000
-const MOVE_PREPARE_MS = 600_000
-/** After a shard could not be restored or moved, the node does not try again for this long. */
+/** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
 
 export interface SyncRequest {
@@ -41,24 +39,24 @@ export interface SyncRequest {
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards {
   readonly led = new Map<number, LedShard>()
+  /** Whether to hand all shards over and take on none, as in a drain. */
+  standsDown: () => boolean = () => false
   readonly #world: ShardWorld
   readonly #peers: Peers
-  readonly #requests: Requests
   readonly #silence = new Silence()
   readonly #readAhead: ReadAhead
   readonly #formerCopies: FormerCopies
   readonly #claims = new Map<number, Promise<void>>()
-  readonly #moves = new Map<LedShard, Promise<void>>()
+  readonly #moves: Moves
   readonly #stopping = new AbortController()
-  #stopMs = Infinity
+  #stopped: Promise<void> | undefined
   #claimsAfterMs = 0
-  #movesAfterMs = 0
   #isPolling = false
 
   constructor(world: ShardWorld, peers: Peers, requests: Requests) {
     this.#world = world
     this.#peers = peers
-    this.#requests = requests
+    this.#moves = new Moves(world, peers, requests, this)
     this.#readAhead = new ReadAhead(world)
     this.#formerCopies = new FormerCopies(world)
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
@@ -87,14 +85,17 @@ export class Shards {
     if (!this.isAvailable) throw new NotDelivered('the node takes on no shards')
   }
 
+  get isLeaving(): boolean {
+    return this.#stopping.signal.aborted || this.#world.broker.isDraining || this.standsDown()
+  }
+
   get isAvailable(): boolean {
     const { broker, clock } = this.#world
-    const isLeaving = this.#stopping.signal.aborted || broker.isDraining
-    return !isLeaving && broker.failure() === undefined && clock.now() >= this.#claimsAfterMs
+    return !this.isLeaving && broker.failure() === undefined && clock.now() >= this.#claimsAfterMs
   }
 
   get isMoving(): boolean {
-    return this.#moves.size > 0
+    return this.#moves.isMoving
   }
 
   get status(): ShardStatus[] {
@@ -110,7 +111,7 @@ export class Shards {
   async poll(used: readonly number[]): Promise<void> {
     for (const led of this.led.values()) led.updateAll()
     this.#readAhead.dropAbandoned()
-    this.#balance()
+    this.#moves.balance()
     if (this.#isPolling) return
     this.#isPolling = true
     try {
@@ -231,54 +232,18 @@ export class Shards {
 
   // ---- Handing over ---------------------------------------------------------------------------------------------
 
-  #balance(): void {
-    const { broker, clock } = this.#world
-    if (this.isMoving || clock.now() < this.#movesAfterMs || this.#stopping.signal.aborted) return
-    const serving = [...this.led.values()].filter(({ state }) => state === 'serving')
-    const { self, others } = this.#peers
-    if (broker.isDraining) {
-      const successors = assign(
-        serving.map(({ shard }) => shard),
-        others,
-      )
-      for (const [shard, id] of successors) void this.#move(this.led.get(shard)!, id)
-      return
-    }
-    const target = nextMove(self, others)
-    if (target !== undefined && serving.length > 0) void this.#move(serving.at(-1)!, target.id)
-  }
-
-  #move(led: LedShard, successor: string | undefined): Promise<void> {
-    const moving = this.#moves.get(led) ?? this.#runMove(led, successor)
-    this.#moves.set(led, moving)
-    return moving.finally(() => this.#moves.delete(led))
-  }
-
-  async #runMove(led: LedShard, successor: string | undefined): Promise<void> {
-    const { clock, note } = this.#world
-    const requests = this.#requests
-    const endMs = clock.now() + MOVE_PREPARE_MS
-    const isOver = (): boolean => clock.now() > Math.min(endMs, this.#stopMs + STOP_PREPARE_MS)
-    const isReady =
-      successor !== undefined &&
-      (await prepareSuccessor({ clock, requests }, led, successor, isOver))
-    // The announcements must show the move before the next one is chosen.
-    this.#movesAfterMs = clock.now() + (isReady ? 3 * POLL_MS : BACKOFF_MS)
-    if (!isReady && !this.#stopping.signal.aborted) return
-    const address = this.#peers.others.find(({ id }) => id === successor)?.address
-    note('info', `handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
-    await handOver(requests, led, successor)
-  }
-
-  /** Hands all shards over, and takes on no more. */
-  async stop(): Promise<void> {
+  /** Begins to hand all shards over, and takes on no more. @param graceEndMs until when handlers may run. */
+  beginStop(graceEndMs: number): void {
+    if (this.#stopped !== undefined) return
     this.#stopping.abort(new Error('nsqd stops'))
-    this.#stopMs = this.#world.clock.now()
     this.#peers.announce()
     this.#readAhead.dropAbandoned(0)
-    const successors = assign([...this.led.keys()], this.#peers.others)
-    await Promise.all(
-      Array.from(this.led.values(), (led) => this.#move(led, successors.get(led.shard))),
-    )
+    this.#stopped = this.#moves.stop(graceEndMs)
+  }
+
+  /** Resolves once all shards are handed over. Without {@link beginStop}, handlers get no time. */
+  async stop(): Promise<void> {
+    this.beginStop(this.#world.clock.now())
+    await this.#stopped
   }
 }

@@ -1,13 +1,21 @@
 import type { Random } from '@tsq/testing'
 
 import type { History, Message } from './history.ts'
-import type { Connection, ConnectionEvents, SimulatedNode } from './node.ts'
+import {
+  type Connection,
+  type ConnectionEvents,
+  MSG_TIMEOUT_MS,
+  type SimulatedNode,
+} from './node.ts'
 import type { Timeline } from './timeline.ts'
 
 export const TOPIC = 'invoices'
 /** It has `max_attempts`. */
 export const FIRST_CHANNEL = 'billing'
 const RECONNECT_MS = 500
+/** How long handlers take. All are within the message timeout. */
+const QUICK_MS = [1, 20, 300]
+const SLOW_MS = [300, 1_500, MSG_TIMEOUT_MS - 500]
 
 export interface ClientWorld {
   readonly timeline: Timeline
@@ -111,7 +119,11 @@ export function consume(world: ClientWorld, channel: string, onCreated?: () => v
       const isPoison = message.isPoison && channel === FIRST_CHANNEL
       // On that channel any failed delivery may be the last.
       if (channel === FIRST_CHANNEL && isPoison) history.settled(channel, message)
-      timeline.after(random.pick([1, 20, 300]), () => {
+      const { handlers } = history
+      const ms = random.pick(timeline.now < handlers.slowUntilMs ? SLOW_MS : QUICK_MS)
+      const end = handlers.begin(`${message.key} on ${channel}`, node)
+      timeline.after(ms, () => {
+        end()
         if (isPoison || (channel !== FIRST_CHANNEL && random.chance(0.05))) {
           send(`REQ ${id} ${random.pick([0, 200])}\n`)
           return

@@ -1,5 +1,7 @@
 // What the clients saw, checked against the guarantees of a partitioned topic.
 
+import { Handlers } from './handlers.ts'
+
 export interface Message {
   readonly number: number
   readonly key: string
@@ -26,6 +28,7 @@ interface ChannelHistory {
 export class History {
   readonly violations: string[] = []
   readonly messages: Message[] = []
+  readonly handlers = new Handlers((text) => this.violations.push(text))
   readonly #byKey = new Map<string, Message[]>()
   readonly #byId = new Map<string, Message>()
   readonly #channels = new Map<string, ChannelHistory>()

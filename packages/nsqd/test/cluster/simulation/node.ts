@@ -7,17 +7,19 @@ import { Random } from '@tsq/testing'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { Replication } from '../../../src/replication/replication.ts'
+import { SHUTDOWN_GRACE_MS, waitOutGrace } from '../../../src/running-handlers.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
 import { emptyDisk } from '../../replication/disks.ts'
 import { Link, type SimulatedNats } from './nats.ts'
 import { ProcessClock } from './timeline.ts'
 
+export const MSG_TIMEOUT_MS = 5_000
 const OPTIONS = {
   ...withDefaults(nsqdOptions, {}, nsqdRules),
   dataPath: '/data',
   maxBytesPerFile: 8_192,
-  msgTimeoutMs: 5_000,
+  msgTimeoutMs: MSG_TIMEOUT_MS,
   adoptStoppedAfterMs: 30_000,
 }
 /** Small, so that streams are purged and messages copied forward within a scenario. */
@@ -46,6 +48,8 @@ export class SimulatedNode {
   readonly notes: string[] = []
   isListening = false
   isStopping = false
+  /** Whether it was killed, or has lost a shard without handing it over. */
+  hasFailed = false
   readonly #sessions: Sessions
 
   /** @param onDefect told of what must never be logged. */
@@ -61,6 +65,7 @@ export class SimulatedNode {
     const name = `node${nodeId}@${Math.round(timeline.now)}`
     const note = (text: string) => {
       this.notes.push(text)
+      if (text.includes('no longer leading')) this.hasFailed = true
       if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, text)
       if (/internal error|are lost|is gone|Error/.test(text)) onDefect(`${name}: ${text}`)
     }
@@ -129,6 +134,11 @@ export class SimulatedNode {
   }
 
   kill(): void {
+    this.hasFailed = true
+    this.#exit()
+  }
+
+  #exit(): void {
     this.isListening = false
     this.isStopping = this.clock.isDead = true
     this.link.close()
@@ -137,14 +147,17 @@ export class SimulatedNode {
 
   /** As `Nsqd.close` does it. */
   async stop(): Promise<void> {
-    this.isStopping = this.broker.isStopping = true
-    await this.replication.coordinator?.handOver()
+    const { coordinator } = this.replication
+    this.isStopping = true
+    await waitOutGrace(this.broker, SHUTDOWN_GRACE_MS, coordinator?.shards)
+    await coordinator?.handOver()
+    this.broker.isStopping = true
     this.isListening = false
     this.replication.beginStop()
     await this.#sessions.close()
     await this.broker.close()
     await this.replication.stop(false)
-    this.kill()
+    this.#exit()
   }
 }
 

@@ -1,9 +1,10 @@
 import type { Action } from './action.ts'
 import { FAULTS } from './faults.ts'
-import { stop } from './handovers.ts'
+import { drain, stop } from './handovers.ts'
 
 /** What a scenario chooses from. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
   ...FAULTS,
   stop,
+  drain,
 }

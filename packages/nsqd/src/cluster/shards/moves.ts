@@ -1,0 +1,137 @@
+import type { Peers } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { askToReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
+import type { LedShard } from './led-shard.ts'
+import { assign, nextMove } from './placement.ts'
+import type { ShardWorld } from './world.ts'
+
+/** How long successors may read ahead when this node stops, and otherwise. */
+const STOP_PREPARE_MS = 10_000
+const MOVE_PREPARE_MS = 600_000
+/** While handlers run, the successor is asked this often to read what was published meanwhile. */
+const READ_AGAIN_MS = 1_000
+/** The announcements must show a move before the next one is chosen. */
+const ANNOUNCED_MS = 3_000
+/** After a successor has failed, no move is tried for this long. */
+const BACKOFF_MS = 15_000
+/** A move that can wait holds back deliveries for at most this long, and is then put off for ten times as long. */
+const OPTIONAL_WAIT_MS = 60_000
+const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
+/** For such a move the successor needs this many times the stream's size, or its disk would be the next to fill. */
+const ROOM_FACTOR = 2
+
+export interface MovesHost {
+  readonly led: ReadonlyMap<number, LedShard>
+  /** Whether the operator has asked this node to give up its shards. */
+  readonly isLeaving: boolean
+}
+
+/** Decides when this node hands a shard over, and to whom. */
+export class Moves {
+  readonly #world: ShardWorld
+  readonly #peers: Peers
+  readonly #requests: Requests
+  readonly #host: MovesHost
+  readonly #running = new Map<LedShard, Promise<void>>()
+  #stop: { readonly prepareEndMs: number; readonly graceEndMs: number } | undefined
+  #nextMs = 0
+  #nextOptionalMs = 0
+
+  constructor(world: ShardWorld, peers: Peers, requests: Requests, host: MovesHost) {
+    this.#world = world
+    this.#peers = peers
+    this.#requests = requests
+    this.#host = host
+  }
+
+  get isMoving(): boolean {
+    return this.#running.size > 0
+  }
+
+  /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
+  balance(): void {
+    const { broker, clock } = this.#world
+    const { led, isLeaving } = this.#host
+    if (this.#stop !== undefined || clock.now() < this.#nextMs) return
+    if (!isLeaving && (this.isMoving || clock.now() < this.#nextOptionalMs)) return
+    const serving = [...led.values()].filter(
+      (one) => one.state === 'serving' && !this.#running.has(one),
+    )
+    const { self, others } = this.#peers
+    if (isLeaving || broker.failure() !== undefined) {
+      const shards = serving.map(({ shard }) => shard)
+      for (const [shard, id] of assign(shards, others)) void this.#move(led.get(shard)!, id)
+      return
+    }
+    const target = nextMove(self, others)
+    if (target !== undefined && serving.length > 0) void this.#move(serving.at(-1)!, target.id)
+  }
+
+  /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */
+  async stop(graceEndMs: number): Promise<void> {
+    const { led } = this.#host
+    this.#stop = { prepareEndMs: this.#world.clock.now() + STOP_PREPARE_MS, graceEndMs }
+    // At once, so that every handler has the whole grace period.
+    for (const one of led.values()) one.holdDeliveries()
+    const successors = assign([...led.keys()], this.#peers.others)
+    await Promise.all(Array.from(led.values(), (one) => this.#move(one, successors.get(one.shard))))
+  }
+
+  #move(led: LedShard, id: string | undefined): Promise<void> {
+    const moving =
+      this.#running.get(led) ?? this.#run(led, id).finally(() => this.#running.delete(led))
+    this.#running.set(led, moving)
+    return moving
+  }
+
+  get #isOptional(): boolean {
+    return this.#stop === undefined && !this.#host.isLeaving
+  }
+
+  async #run(led: LedShard, id: string | undefined): Promise<void> {
+    const { clock, note } = this.#world
+    const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
+    const successor = id === undefined ? undefined : { id, requests: this.#requests, neededBytes }
+    const endMs = clock.now() + MOVE_PREPARE_MS
+    const isOver = (): boolean => clock.now() > Math.min(endMs, this.#stop?.prepareEndMs ?? endMs)
+    const isReady = successor && (await prepareSuccessor(clock, led, successor, isOver))
+    const mayGo = await this.#finishHandlers(led, isReady === true ? successor : undefined)
+    if (!mayGo || led.state === 'ended') return
+    this.#nextMs = clock.now() + ANNOUNCED_MS
+    const address = this.#peers.others.find((node) => node.id === id)?.address
+    note('info', `handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
+    await handOver(led, successor)
+  }
+
+  /**
+   * Waits for the shard's messages in flight, while the successor keeps reading. Returns false if the shard stays.
+   *
+   * @param ready undefined if no successor has caught up.
+   */
+  async #finishHandlers(led: LedShard, ready: Successor | undefined): Promise<boolean> {
+    const { clock } = this.#world
+    const startMs = clock.now()
+    let successor = ready
+    for (;;) {
+      if (successor === undefined && this.#stop === undefined) {
+        return this.#keep(led, 'its successor is not ready')
+      }
+      const endMs = Math.min(clock.now() + READ_AGAIN_MS, this.#stop?.graceEndMs ?? Infinity)
+      const running = await led.finishHandlers(endMs)
+      if (running === 0 || clock.now() >= (this.#stop?.graceEndMs ?? Infinity)) return true
+      if (this.#isOptional && clock.now() - startMs >= OPTIONAL_WAIT_MS) {
+        this.#nextOptionalMs = clock.now() + POSTPONED_MS
+        return this.#keep(led, `${running} messages are still in flight`)
+      }
+      if (successor && !(await askToReadAhead(led, successor))) successor = undefined
+    }
+  }
+
+  #keep(led: LedShard, reason: string): false {
+    const { clock, note } = this.#world
+    if (led.state === 'finishing') note('warn', `keeping shard ${led.shard} for now: ${reason}`)
+    led.resumeDeliveries()
+    this.#nextMs = clock.now() + BACKOFF_MS
+    return false
+  }
+}

@@ -1,0 +1,74 @@
+// Clients for tests of single situations on the simulated cluster.
+
+import { SEED } from '@tsq/testing'
+import type { ChannelName } from '@tsq/protocol'
+
+import { TOPIC } from './simulation/clients.ts'
+import { SimulatedCluster } from './simulation/cluster.ts'
+import type { Flags, SimulatedNode } from './simulation/node.ts'
+
+export const CHANNEL = 'c' as ChannelName
+
+/** Three nodes with an ordered, deduplicated topic and one channel. */
+export async function clusterWith(values: object, flags: Flags = {}): Promise<SimulatedCluster> {
+  const cluster = new SimulatedCluster(SEED)
+  for (let i = 0; i < 3; i++) cluster.add(undefined, undefined, flags)
+  await cluster.timeline.until(() => cluster.listening.length === 3, 10_000)
+  const settings = { order_by: 'json:/key', dedupe_by: 'json:/id', dedupe_count: 1_000 }
+  await cluster.change({ kind: 'set', values: { ...settings, ...values } })
+  await cluster.change({ kind: 'create', channel: CHANNEL })
+  await cluster.timeline.pass(1_000)
+  return cluster
+}
+
+/** Resolves to whether it was acknowledged. */
+export function publishTo(
+  { timeline }: SimulatedCluster,
+  node: SimulatedNode,
+  body: { id: number; key: number; padding?: string },
+): Promise<boolean> {
+  const answer = new Promise<boolean>((resolve) => {
+    const connection = node.connect({
+      onOk: () => {
+        resolve(true)
+        connection.destroy()
+      },
+      onClosed: () => resolve(false),
+    })
+    connection.send(`PUB ${TOPIC}\n`, JSON.stringify(body))
+  })
+  return timeline.wait(answer)
+}
+
+export interface Delivery {
+  readonly id: number
+  readonly node: SimulatedNode
+  readonly respond: (command: 'FIN' | 'REQ' | 'TOUCH') => void
+}
+
+/** Subscribes on every listening node. Returns the list to which deliveries are added. */
+export function subscribe(
+  { listening }: SimulatedCluster,
+  handle: (delivery: Delivery) => void = () => undefined,
+  channel: string = CHANNEL,
+): Delivery[] {
+  const deliveries: Delivery[] = []
+  for (const node of listening) {
+    const connection = node.connect({
+      onMessage: (messageId, body) => {
+        const respond = (command: string): void =>
+          connection.send(`${command} ${messageId}${command === 'REQ' ? ' 0' : ''}\n`)
+        deliveries.push({ id: JSON.parse(body).id, node, respond })
+        handle(deliveries.at(-1)!)
+      },
+      onClosed: () => undefined,
+    })
+    connection.send(`SUB ${TOPIC} ${channel}\nRDY 100\n`)
+  }
+  return deliveries
+}
+
+export const idsOf = (deliveries: readonly Delivery[]): number[] => deliveries.map(({ id }) => id)
+
+export const leaderOf = ({ listening }: SimulatedCluster, shard = 0): SimulatedNode | undefined =>
+  listening.find(({ coordinator }) => coordinator.leads(shard))
