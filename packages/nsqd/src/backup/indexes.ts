@@ -6,8 +6,8 @@ import { parseSegmentName, Segment } from '@tsq/broker'
 import type { NodeFiles } from '../system/node-files.ts'
 
 /**
- * Writes the index of every intact, sealed segment under a directory. The segments must be synced. Without an index, nsqd
- * assumes that a segment's sync has failed, and ignores it for deduplication.
+ * Writes the index of every intact, sealed segment under a directory. Without an index, nsqd scans the segment
+ * at every start and cannot detect that it was truncated.
  */
 export function writeIndexes(folder: string, files: NodeFiles): void {
   const entries = fs.readdirSync(folder, { withFileTypes: true })

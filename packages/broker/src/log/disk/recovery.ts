@@ -107,7 +107,6 @@ function openSegment(
     if (!isLast && hasIndex(files, segment, fileBytes)) return
     scanSegment(files, clock, segment, descriptor, isLast, notes)
     const found = indexedBytesOf(files, segment)
-    if (found === undefined) segment.isDoubtful = !isLast
     const indexedBytes = isLast ? 0 : (found ?? 0)
     if (indexedBytes > fileBytes) {
       const file = path.basename(segment.file)

@@ -58,10 +58,7 @@ export class Segment {
   newestMs = 0
   /** Whether each batch is as new as the one before. False after the clock was set back, or for imported messages. */
   isInOrder = true
-  /**
-   * Whether a sync of it has failed. Then a power cut may take what can still be read. A sealed segment without an index
-   * counts as doubtful too, since the disk may have refused to take the index that says so.
-   */
+  /** Whether a sync of it has failed, so that a power cut may take what can still be read. Its index records this. */
   isDoubtful = false
   /** Whether it was deleted, or replaced by compaction. Its file name may belong to another segment then. */
   isRemoved = false
@@ -231,8 +228,9 @@ export class Segment {
     const crc = crc32c(content.subarray(INDEX_CHECKED_OFFSET))
     if (crc !== content.readUInt32BE(INDEX_MAGIC.length)) return undefined
     const pairs = readUint64(content, 40) + gapsIn(content)
+    if (content.length !== INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES) return undefined
     this.isDoubtful = content.readUInt32BE(INDEX_GAPS_OFFSET) >= DOUBTFUL
-    return content.length === INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES ? content : undefined
+    return content
   }
 
   /** Fills the segment from its index file. Returns false if that is missing, damaged, or for another length. */

@@ -34,6 +34,8 @@ export class Segments {
   #unsynced: Segment[] = []
   /** Those of the last sync. */
   #syncing: Segment[] = []
+  /** Segments whose sync has failed, and whose index does not say so yet. */
+  readonly #unrecorded = new Set<Segment>()
 
   /**
    * @param list what recovery found. The last segment is continued.
@@ -182,21 +184,28 @@ export class Segments {
   abandonUnsynced(): void {
     if (this.#active !== undefined) this.#active.isDoubtful = true
     this.seal()
-    for (const segment of new Set([...this.#syncing, ...this.#unsynced])) {
-      if (!segment.isDoubtful && this.list.includes(segment)) this.#markDoubtful(segment)
+    for (const segment of [...this.#syncing, ...this.#unsynced]) {
+      segment.isDoubtful = true
+      this.#unrecorded.add(segment)
     }
     this.#unsynced = []
+    try {
+      this.#recordDoubtful()
+    } catch {
+      // The next write tries again, and reports what is wrong with the disk.
+    }
   }
 
-  #markDoubtful(segment: Segment): void {
-    segment.isDoubtful = true
-    const { files } = this.#open
-    try {
-      // None is as good as one that says so.
-      files.remove(segment.indexFile)
-      segment.writeIndex(files, false)
-    } catch {
-      // The next write will say what is wrong with the disk.
+  /**
+   * Recovery trusts a segment unless its index says that a sync has failed, because indexes are not synced and a power
+   * cut takes them. So no further segment is begun until such an index is written.
+   *
+   * @throws what the file system reports.
+   */
+  #recordDoubtful(): void {
+    for (const segment of this.#unrecorded) {
+      if (!segment.isRemoved) segment.writeIndex(this.#open.files, false)
+      this.#unrecorded.delete(segment)
     }
   }
 
@@ -223,6 +232,7 @@ export class Segments {
     }
     const segment = new Segment(this.#folder, firstSequence)
     this.#open.files.makeFolder(this.#folder)
+    this.#recordDoubtful()
     // A deleted topic of the same name may still have to remove files with these names.
     this.#leftovers.drop(segment.file)
     this.#leftovers.drop(segment.indexFile)
