@@ -132,6 +132,13 @@ describe('the overview says of replicated topics', () => {
     ])
   })
 
+  it('a stream with lost records, once', () => {
+    const silent = [{ home: '17_b1', from: 'b1:4151', bytes: MIB, why: 'damaged' }]
+    const [warning, ...others] = told(node('b2:4151', { silent }), node('b3:4151', { silent }))
+    assert.match(warning!, /^error: No NATS server can read some records of replica stream 17_b1/)
+    assert.deepEqual(others, [])
+  })
+
   it('why nobody takes over a dead node, and that a stopped one is waited for', () => {
     const home = { home: '17_b1', from: 'b1:4151', bytes: 40 * MIB }
     const full = node('b2:4151', { silent: [{ ...home, why: 'no room' }] })

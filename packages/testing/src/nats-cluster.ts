@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
 
 import { findFreePort } from './free-port.ts'
 import { TempFolder } from './temp-folder.ts'
@@ -207,6 +208,26 @@ export class NatsServer {
   async lose(): Promise<void> {
     await this.kill()
     rmSync(this.#folder, { recursive: true })
+  }
+
+  /**
+   * Flips a bit in each stored record that contains one of the texts, and returns their number. The server must be stopped.
+   *
+   * @param dropsIndex makes the server verify the files at startup, as after a crash.
+   */
+  damage(stream: string, texts: readonly string[], dropsIndex: boolean): number {
+    const folder = path.join(this.#folder, 'jetstream', '$G', 'streams', stream, 'msgs')
+    let count = 0
+    for (const name of readdirSync(folder).filter((file) => file.endsWith('.blk'))) {
+      const block = readFileSync(path.join(folder, name))
+      for (const at of texts.map((text) => block.indexOf(text)).filter((index) => index >= 0)) {
+        block[at]! ^= 1
+        count += 1
+      }
+      writeFileSync(path.join(folder, name), block)
+    }
+    if (dropsIndex) rmSync(path.join(folder, 'index.db'), { force: true })
+    return count
   }
 
   /** Asks it to end, and waits until it has. */

@@ -37,11 +37,15 @@ export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[
   const whatHappened = (address: string): string =>
     isThere(address) ? `${nameOf(address)} was silent for a while.` : `${nameOf(address)} is gone.`
   const degraded = told.filter(({ available_replicas: available }) => available === QUORUM)
+  const damaged = damagedWarnings(told, nameOf)
   const isWhole =
-    told.every(({ state }) => state === 'open' || state === 'stating') && degraded.length === 0
+    told.every(({ state }) => state === 'open' || state === 'stating') &&
+    degraded.length === 0 &&
+    damaged.length === 0
   return [
     ...quorumWarnings(told, nameOf),
     ...replicaWarnings(degraded, nameOf),
+    ...damaged,
     ...silentWarnings(told, nameOf, whatHappened),
     ...copyWarnings(told, nameOf),
     ...told.flatMap(({ address, adopted }) =>
@@ -156,6 +160,16 @@ function copyWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
     })
 }
 
+function damagedWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+  const damaged = nodes.flatMap(({ silent }) => silent.filter(({ why }) => why === 'damaged'))
+  return [...new Map(damaged.map(({ home, from }) => [home, from]))].map(([home, from]) => ({
+    level: 'error',
+    text:
+      `No NATS server can read some records of replica stream ${home} from ${nameOf(from)}. ` +
+      `Keep the disk of ${nameOf(from)}, and check the disks of NATS. The stream stays until you delete it.`,
+  }))
+}
+
 /** Silent nodes whose messages nobody delivers yet. Every other node tells of each, and why it has not taken them over. */
 function silentWarnings(
   nodes: readonly Told[],
@@ -164,7 +178,9 @@ function silentWarnings(
 ): Warning[] {
   const taken = new Set(nodes.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const waiting = nodes.flatMap(({ address, silent }) =>
-    silent.filter(({ home }) => !taken.has(home)).map((home) => ({ ...home, teller: address })),
+    silent
+      .filter(({ home, why }) => !taken.has(home) && why !== 'damaged')
+      .map((home) => ({ ...home, teller: address })),
   )
   return [...groupBy(waiting, ({ from }) => from)].map(([from, homes]): Warning => {
     const name = nameOf(from)

@@ -63,9 +63,9 @@ export interface SilentStream {
   readonly bytes: number
   /**
    * Why this node has not taken it: its owner may only be slow; it is about to; its owner stopped in order and may come back; no
-   * room on the disk; too new.
+   * room on the disk; too new; all that is readable has been delivered, and it is kept because some records are not.
    */
-  readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq'
+  readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq' | 'damaged'
   /** When it will, if the owner stays away: so long after the last poll. Undefined if it cannot. */
   readonly dueMs: number | undefined
 }

@@ -180,15 +180,11 @@ test('records are not given up because a server that led the stream before does 
   const { first, second } = await twoNodes()
   first.way.isCut = true
   const { way } = second
-  const stream = way.stream.bind(way)
+  const { recover } = way
   let vain = 0
   way.read = async () => []
-  way.stream = (home) => {
-    const real = stream(home)
-    const firstFrom = async (number: number): ReturnType<typeof real.firstFrom> =>
-      ++vain <= 3 ? undefined : real.firstFrom(number)
-    return { ...real, firstFrom }
-  }
+  way.recover = async (...args) =>
+    ++vain <= 5 ? { cause: 'lost', end: Infinity } : recover(...args)
   await pass([second], ADOPTED_MS + 5_000)
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], 1_000)
@@ -199,9 +195,9 @@ test('records are not given up because a server that led the stream before does 
 test('a home that is deleted while it is read is let go', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
-  second.way.read = async (home) => {
+  second.way.read = async (home, from) => {
     await replicaStreams.delete(home)
-    return []
+    return replicaStreams.read(home, from)
   }
   await pass([second], ADOPTED_MS + 10_000)
   assert.deepEqual(second.replication.adopted, [], second.notes.join('\n'))

@@ -40,6 +40,8 @@ export class Way implements ReplicaStreams {
     this.#open.lastOwner(home)
   read = async (home: string, from: number): ReturnType<ReplicaStreams['read']> =>
     this.#open.read(home, from)
+  recover = async (home: string, number: number): ReturnType<ReplicaStreams['recover']> =>
+    this.#open.recover(home, number)
 
   stream(home: string): RecordStream {
     const stream = this.#replicaStreams.stream(home)

@@ -3,3 +3,5 @@
 export { batchesIn } from './batches-in.ts'
 export type { HomeBatch } from './batches-in.ts'
 export { seizeHome } from './seize-home.ts'
+export { checkStreamContract } from './stream-contract.ts'
+export type { StreamDamage } from './stream-contract.ts'

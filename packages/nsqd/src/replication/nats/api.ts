@@ -9,18 +9,27 @@ import { StorageFull } from './reserve.ts'
 export interface NatsRequests {
   readonly presence: Presence
   readonly streams: Pick<StreamAPI, 'add' | 'info' | 'delete' | 'purge' | 'getMessage'>
+  /** Behind a leaf node, a larger response breaks its link to the hub. Otherwise Infinity. */
+  readonly maxResponseBytes: number
   request(
     subject: string,
     body: Uint8Array | string,
     headers?: Readonly<Record<string, string>>,
+    timeoutMs?: number,
   ): Promise<Buffer>
-  /**
-   * For requests with many answers. The last of them is empty; it is missing when the answers broke off after some had
-   * come.
-   */
-  requestMany(subject: string, body: string): Promise<NatsAnswer[]>
+  /** The last answer to a batch is empty; it is missing when the answers broke off after some had come. */
+  readDirect(subject: string, query: DirectQuery): Promise<NatsAnswer[]>
   /** Tries another server. */
   reconnect(): void
+}
+
+/** The body of a `DIRECT.GET` request. */
+export interface DirectQuery {
+  readonly seq?: number
+  readonly next_by_subj?: string
+  readonly last_by_subj?: string
+  /** The most records to return; without it, one. */
+  readonly batch?: number
 }
 
 export interface NatsAnswer {

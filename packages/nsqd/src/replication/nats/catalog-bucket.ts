@@ -4,6 +4,8 @@ import type { Names } from './names.ts'
 
 /** Room for some 50,000 topics. Accounts may require a limit. */
 const MAX_BYTES = 64 * 1024 * 1024
+/** What a response to `STREAM.MSG.GET` has besides the value. */
+const ENVELOPE_BYTES = 1024
 
 /**
  * The catalog as a JetStream stream with one message for each key, like a key-value bucket. Its subjects are under `tsq.`, so an
@@ -36,6 +38,13 @@ export class CatalogBucket implements CatalogStore {
   }
 
   async put(key: string, value: Buffer, revision: number): Promise<number | undefined> {
+    // It is read back in base64.
+    const maxBytes = ((this.#nats.maxResponseBytes - ENVELOPE_BYTES) * 3) / 4
+    if (value.length > maxBytes) {
+      throw new Error(
+        `the catalog entry of topic ${key} has ${value.length} bytes, and this NATS leaf node can return ${Math.floor(maxBytes)}: raise max_payload`,
+      )
+    }
     if (!this.#exists) await this.#create()
     // Topic names may have empty parts between dots, which subjects may not.
     const subject = this.#names.catalogSubject(key.replaceAll('.', '='))

@@ -1,10 +1,10 @@
-import type { ClusterInfo, MsgRequest, StreamInfo } from '@nats-io/jetstream'
+import type { ClusterInfo, StreamInfo } from '@nats-io/jetstream'
 import type { Note } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
 import type { RecordStream } from '../stream/chain.ts'
 import {
-  StreamGone,
+  type Gap,
   type ReplicaStreams,
   type StreamView,
   type Presence,
@@ -18,24 +18,11 @@ import { Names } from './names.ts'
 import { ReplicaHealth } from './replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
 import { StreamLimit } from './stream-limit.ts'
+import { listStreams, rangeOf } from './stream-list.ts'
+import { StreamRecords } from './stream-records.ts'
 
-const ANY_SUBJECT = '>'
 /** A server that took a record this lately is not cut off. Each node writes one every 3 s. */
 const WELL_MS = 4_000
-
-const READ_BYTES = 16 * 1024 * 1024
-/** Heartbeats are so short that their number must be limited too. */
-const READ_RECORDS = 20_000
-const NOT_FOUND = 404
-const END_OF_BATCH = 204
-
-interface StreamList {
-  readonly total: number
-  readonly limit: number
-  readonly streams: readonly StreamInfo[] | null
-  /** Streams that nobody leads. */
-  readonly missing?: readonly string[] | null
-}
 
 /** Replica streams on JetStream. A record's number is its stream sequence. */
 export class JetStreamReplicas implements ReplicaStreams {
@@ -105,10 +92,20 @@ export class JetStreamReplicas implements ReplicaStreams {
   async list(): Promise<StreamView[]> {
     const clusters = new Map<string, ClusterInfo | undefined>()
     try {
-      return await this.#list((home, stream) => {
+      const { led, leaderless } = await listStreams(this.#nats, this.#names.recordSubject('*'))
+      const views: StreamView[] = []
+      for (const stream of led) {
+        const home = this.#names.homeOf(stream.config.name)
+        if (home === undefined) continue
+        views.push(viewOf(home, stream))
         clusters.set(home, stream.cluster)
         this.#measure(home, stream)
-      })
+      }
+      for (const name of leaderless) {
+        const home = this.#names.homeOf(name)
+        if (home !== undefined) views.push(leaderlessView(home))
+      }
+      return views
     } finally {
       this.#replicas.update(clusters)
     }
@@ -140,37 +137,6 @@ export class JetStreamReplicas implements ReplicaStreams {
         `cannot raise max_bytes of ${config.name}; restart nsqd to retry - ${reasonOf(error)}`,
       )
     }
-  }
-
-  /** @param onLed gets each stream that has a leader. */
-  async #list(onLed: (home: string, stream: StreamInfo) => void): Promise<StreamView[]> {
-    const views: StreamView[] = []
-    let total: number | undefined
-    for (let offset = 0; offset < (total ?? 1);) {
-      // The library's list omits streams without a leader, which would then count as deleted.
-      const query = JSON.stringify({ subject: this.#names.recordSubject('*'), offset })
-      const page = parseResponse(
-        await this.#nats.request('$JS.API.STREAM.LIST', query),
-      ) as StreamList
-      // A stream that comes or goes moves the others to other pages.
-      if (total !== undefined && page.total !== total)
-        throw new Error('replica streams changed meanwhile')
-      total = page.total
-      offset += page.limit
-      const leaderless = new Set(page.missing ?? [])
-      for (const stream of page.streams ?? []) {
-        const { config, state } = stream
-        const home = this.#names.homeOf(config.name)
-        if (home === undefined || leaderless.has(config.name)) continue
-        views.push(viewOf(home, config, state))
-        onLed(home, stream)
-      }
-      for (const name of leaderless) {
-        const home = this.#names.homeOf(name)
-        if (home !== undefined) views.push(leaderlessView(home))
-      }
-    }
-    return views
   }
 
   async create(home: string, nodeId: number, key: string): Promise<void> {
@@ -222,7 +188,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   stream(home: string): RecordStream {
     return {
       append: (record, last) => this.#append(home, record, last),
-      firstFrom: (number) => this.#find(home, { seq: number, next_by_subj: ANY_SUBJECT }),
+      firstFrom: (number) => this.#records(home).firstFrom(number),
       reconnect: () => {
         // One stream that nobody leads must not cost the others their connection.
         if (this.#now() - this.#taken.ms >= WELL_MS) this.#nats.reconnect()
@@ -231,21 +197,19 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   lastOwner(home: string): Promise<StoredRecord | undefined> {
-    return this.#find(home, { last_by_subj: this.#names.ownerSubject(home) })
+    return this.#records(home).lastOn(this.#names.ownerSubject(home))
   }
 
-  async read(home: string, from: number): Promise<StoredRecord[]> {
-    const wanted = { seq: Math.max(from, 1), batch: READ_RECORDS, max_bytes: READ_BYTES }
-    const subject = `$JS.API.DIRECT.GET.${this.#names.stream(home)}`
-    const answers = await this.#nats.requestMany(subject, JSON.stringify(wanted))
-    const records: StoredRecord[] = []
-    for (const { status, description, number, bytes } of answers) {
-      if (status === 0) records.push({ number, record: bytes })
-      else if (status !== END_OF_BATCH && status !== NOT_FOUND) {
-        throw new Error(`NATS refuses to read ${home}: ${description}`)
-      }
-    }
-    return records
+  read(home: string, from: number): Promise<StoredRecord[]> {
+    return this.#records(home).read(from)
+  }
+
+  recover(home: string, number: number): Promise<StoredRecord | Gap> {
+    return this.#records(home).recover(number)
+  }
+
+  #records(home: string): StreamRecords {
+    return new StreamRecords(this.#nats, this.#names.stream(home))
   }
 
   async #append(home: string, record: Uint8Array, last: number): Promise<number | undefined> {
@@ -273,21 +237,6 @@ export class JetStreamReplicas implements ReplicaStreams {
     this.error = ''
     return number
   }
-
-  /** Asks who leads the stream. */
-  async #find(
-    home: string,
-    which: MsgRequest | { seq: number; next_by_subj: string },
-  ): Promise<StoredRecord | undefined> {
-    try {
-      const found = await this.#nats.streams.getMessage(this.#names.stream(home), which)
-      return found === null ? undefined : { number: found.seq, record: Buffer.from(found.data) }
-    } catch (error) {
-      if (codeOf(error) === ERROR.noStream)
-        throw new StreamGone((error as Error).message, { cause: error })
-      throw error
-    }
-  }
 }
 
 /** Whether a term begins or ends with this record. Those have a subject of their own, under which the last one is found. */
@@ -296,21 +245,14 @@ function isOfOwner(record: Uint8Array): boolean {
   return kind === ENTRY.owner || kind === ENTRY.stopped
 }
 
-function viewOf(
-  home: string,
-  { metadata = {} }: StreamInfo['config'],
-  state: StreamInfo['state'],
-): StreamView {
-  const { messages, bytes, first_seq: first, last_seq: last } = state
+function viewOf(home: string, { config: { metadata = {} }, state }: StreamInfo): StreamView {
+  const nodeId = Number(metadata['node_id'])
   return {
     home,
-    nodeId: Number(metadata['node_id']),
+    nodeId,
     key: metadata['key'] ?? '',
-    // A stream that never had a message says that its first is 0.
-    first: messages === 0 ? last + 1 : first,
-    last,
-    bytes,
-    isWhole: messages === 0 || messages === last - first + 1,
+    ...rangeOf(state),
+    bytes: state.bytes,
     isLed: true,
   }
 }

@@ -59,6 +59,8 @@ export interface Greeting {
   readonly version: string
   readonly max_payload: number
   readonly jetstream?: boolean
+  /** The server's own JetStream domain. */
+  readonly domain?: string
   readonly tls_required?: boolean
   /** Whether it requires a client certificate. */
   readonly tls_verify?: boolean

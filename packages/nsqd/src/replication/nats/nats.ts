@@ -8,7 +8,6 @@ import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream'
 import {
   connect,
   headers as createHeaders,
-  type Msg,
   type NatsConnection,
   type NodeConnectionOptions,
   RequestError,
@@ -16,10 +15,10 @@ import {
 import { withTrust } from '@tsq/protocol/tls'
 
 import type { ClusterTransport } from '../../cluster/transport.ts'
-import { type NatsAnswer, type NatsRequests, reasonOf } from './api.ts'
-import { requestBatch } from './batch-request.ts'
+import { type DirectQuery, type NatsAnswer, type NatsRequests, reasonOf } from './api.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
+import { DirectReads } from './direct-reads.ts'
 import { JetStreamReplicas } from './jetstream.ts'
 import { authenticatorsFor, type LoginOptions } from './login.ts'
 import { Names } from './names.ts'
@@ -93,6 +92,7 @@ export async function connectNats(options: NatsOptions): Promise<NatsLink> {
 /** The streams on a NATS cluster, and the connection to one of its servers. */
 export class NatsLink implements NatsRequests, AsyncDisposable {
   readonly presence = new NatsPresence()
+  maxResponseBytes = Infinity
   readonly replicaStreams: JetStreamReplicas
   readonly transport: ClusterTransport & { shards: JetStreamReplicas; bus: NatsBus }
   readonly #options: NatsOptions
@@ -102,6 +102,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
   #next: number
   #connection: NatsConnection | undefined
   #streams: StreamAPI | undefined
+  #reads: DirectReads | undefined
   #server = ''
   #maxPayload = 0
   #isSynced: boolean | undefined
@@ -191,10 +192,11 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     subject: string,
     body: Uint8Array | string,
     headers: Readonly<Record<string, string>> = {},
+    timeoutMs = REQUEST_MS,
   ): Promise<Buffer> {
     const sent = createHeaders()
     for (const [name, value] of Object.entries(headers)) sent.set(name, value)
-    const options = { timeout: REQUEST_MS, headers: sent }
+    const options = { timeout: timeoutMs, headers: sent }
     const routed = this.#routed(subject)
     try {
       return bufferOf((await this.#connected().request(routed, body, options)).data)
@@ -212,8 +214,9 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return `$JS.${domain}.API.${subject.slice(API_PREFIX.length)}`
   }
 
-  async requestMany(subject: string, body: string): Promise<NatsAnswer[]> {
-    return (await requestBatch(this.#connected(), this.#routed(subject), body)).map(answerOf)
+  async readDirect(subject: string, query: DirectQuery): Promise<NatsAnswer[]> {
+    this.#connected()
+    return this.#reads!.read(this.#routed(subject), query)
   }
 
   /** Leaves this server for the next one that answers. */
@@ -360,12 +363,15 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       this.#streams = (await jetstreamManager(connection, api)).streams
       signal.throwIfAborted()
       this.#maxPayload ||= Math.min(maxPayload, MAX_RECORD_BYTES)
+      const isBehindLeaf = domain !== '' && greeting.domain !== domain
+      this.maxResponseBytes = isBehindLeaf ? maxPayload : Infinity
     } catch (error) {
       await connection.close()
       throw error
     }
     this.presence.attach(connection)
     this.transport.bus.attach(connection)
+    this.#reads = new DirectReads(connection)
     this.#connection = connection
     this.#server = address.url
     return connection
@@ -402,15 +408,6 @@ async function accountPayload(connection: NatsConnection): Promise<number> {
 /** Node verifies a certificate for `host` where there is no server name, and an IP address cannot be one. */
 function tlsFor(host: string, tls: SecureContextOptions): ConnectionOptions {
   return { ...withTrust(tls), host, servername: isIP(host) === 0 ? host : '' }
-}
-
-function answerOf({ headers, data }: Msg): NatsAnswer {
-  return {
-    status: headers?.code ?? 0,
-    description: headers?.description ?? '',
-    number: Number(headers?.get('Nats-Sequence')),
-    bytes: bufferOf(data),
-  }
 }
 
 function bufferOf(data: Uint8Array): Buffer {

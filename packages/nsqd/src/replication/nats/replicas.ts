@@ -27,7 +27,7 @@ export class ReplicaHealth {
   }
 }
 
-function replicasIn(cluster: ClusterInfo | undefined): Replicas {
+export function replicasIn(cluster: ClusterInfo | undefined): Replicas {
   const peers = cluster?.replicas ?? []
   const unavailable = peers.filter((peer) => !isAvailable(peer)).map(({ name }) => name)
   return { available: 1 + peers.length - unavailable.length, unavailable }

@@ -149,13 +149,10 @@ export class AdoptedStream implements AdoptedView {
     const reader = new StreamReader(this.home, this.#world, watcher, this.#signal)
     this.#reader = reader
     await reader.readInto(this.#folder, claim.number)
-    for (const [from, to] of reader.lost) {
-      this.#world.metrics.lostRecords += to - from
-      this.#world.note('error', `records ${from}-${to - 1} of replica stream ${this.home} are lost`)
-    }
-    if (reader.lost.length > 0) {
+    if (reader.reportLost(this.#world.metrics)) {
       this.#owner = withAdoption(this.#owner, this.home, 0)
-      this.#owned?.writer.stateOwner()
+      this.#owned!.isPreserved = true
+      this.#owned!.writer.stateOwner()
     }
     ledger.add(claim.number, claim.record)
     const owner = Buffer.from(JSON.stringify(this.#owner))
@@ -192,9 +189,10 @@ export class AdoptedStream implements AdoptedView {
   async #settled(): Promise<void> {
     const { replicaStreams, clock, note } = this.#world
     const { home } = this
+    const preserved = this.#owned?.isPreserved === true ? this.#owned : undefined
     const attempt = async (): Promise<void> => {
       await this.#own.inherit({ ...this.#owner, settled: [...this.#owner.settled, home] })
-      await replicaStreams.delete(home)
+      await (preserved?.retire() ?? replicaStreams.delete(home))
     }
     try {
       await persist(clock, this.#stopping.signal, attempt, (error) => {
@@ -203,7 +201,12 @@ export class AdoptedStream implements AdoptedView {
     } catch {
       return
     }
-    note('info', `replica stream ${home} is settled and deleted`)
+    if (preserved === undefined) note('info', `replica stream ${home} is settled and deleted`)
+    else
+      note(
+        'warn',
+        `replica stream ${home} is delivered except for its lost records, and stays in NATS`,
+      )
     this.#isSettled = true
     await this.#leave('settled')
   }

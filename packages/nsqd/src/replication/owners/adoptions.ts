@@ -162,7 +162,11 @@ export class Adoptions {
       if (!isLed || !unasked.has(home)) continue
       const isKnown = this.#isOurs(home) || this.#taking.has(home)
       const owner = isKnown ? undefined : await lastOwnerOf(this.#world.replicaStreams, home)
-      if (owner !== undefined && this.#own.hasKey(owner.statement.key)) {
+      if (
+        owner !== undefined &&
+        !owner.statement.isRetired &&
+        this.#own.hasKey(owner.statement.key)
+      ) {
         void this.#whileTaking(view, () => this.#take(view, owner))
       }
       unasked.delete(home)
@@ -196,7 +200,9 @@ export class Adoptions {
     const sinceMs = known?.sinceMs ?? now
     const plan = this.#plan(quiet, owner, now - sinceMs)
     const { why } = plan
-    this.#silent.set(home, { home, from: owner.statement.http, bytes, ...plan, sinceMs, owner })
+    const { http, from: origin = http } = owner.statement
+    const from = why === 'damaged' ? origin : http
+    this.#silent.set(home, { home, from, bytes, ...plan, sinceMs, owner })
     if (why !== known?.why) this.#tell(view, owner, why)
     if (why !== 'due') return
     const isLast = this.#unreadable.has(home)
@@ -221,6 +227,7 @@ export class Adoptions {
     { statement }: LastOwner,
     quietMs: number,
   ): Pick<SilentStream, 'why' | 'dueMs'> {
+    if (statement.isRetired) return { why: 'damaged', dueMs: undefined }
     const waitMs = (statement.waitMs ?? 0) - quietMs
     if (waitMs > 0) return { why: 'stopped', dueMs: Math.max(waitMs, leftMs) }
     if (leftMs > 0) return { why: 'quiet', dueMs: leftMs }
@@ -247,6 +254,8 @@ export class Adoptions {
         'info',
         `${statement.node} has stopped and may come back: its replica stream is left alone for now`,
       )
+    } else if (why === 'damaged') {
+      note('warn', `replica stream ${home} (${size}) has lost records and is kept for inspection`)
     } else if (why === 'no room') {
       note('error', `no room on this disk for ${whose}`)
     } else if (why === 'needs a newer tsq') {

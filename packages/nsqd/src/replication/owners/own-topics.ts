@@ -64,6 +64,8 @@ export class OwnTopics implements Copies {
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
   #damagedPolls = 0
+  /** Whether the stream that was to be resumed had unreadable records. */
+  #hasLostRecords = false
   /** The last reason why the topics could not be opened at the start. */
   openError = ''
 
@@ -248,7 +250,8 @@ export class OwnTopics implements Copies {
           'Adopting the stream and starting a new one; some messages may be delivered twice',
       )
       this.#formerKey = key
-      const isIntact = view.isWhole && view.last >= known.coverage.lastRecord
+      const isIntact =
+        view.isWhole && !this.#hasLostRecords && view.last >= known.coverage.lastRecord
       await (isIntact ? this.#leave(known) : this.#beginStream(true))
     }
   }
@@ -327,8 +330,16 @@ export class OwnTopics implements Copies {
       }
       const reader = new StreamReader(known.home, this.#world, watcher, this.#signal)
       const first = known.record + 1
-      for (const text of await reader.complete(this.#node.dataPath, first, claim.number)) {
-        note('warn', text)
+      const problems = await reader
+        .complete(this.#node.dataPath, first, claim.number)
+        .finally(() => (this.#hasLostRecords = reader.reportLost(this.#world.metrics)))
+      for (const text of problems) note('warn', text)
+      if (this.#hasLostRecords) {
+        this.#reportDamage(known.home, 'has lost records')
+        await this.#beginStream()
+        // Until the new stream has everything, the old one must remain adoptable.
+        void this.#owned!.whole().then((isWhole) => (isWhole ? owned.retire() : owned.close()))
+        return
       }
       ledger.add(claim.number, claim.record)
       this.#resumed = ledger

@@ -41,6 +41,8 @@ export interface OwnerStatement {
   readonly from?: string
   /** The owner stopped in order, and nobody should adopt the stream for this long. */
   readonly waitMs?: number
+  /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
+  readonly isRetired?: true
 }
 
 /** Undefined if the bytes are no statement. */

@@ -1,4 +1,4 @@
-import type { ReplicaStreams } from '../stream/replica-streams.ts'
+import { type ReplicaStreams, StreamGone } from '../stream/replica-streams.ts'
 import { type OwnerStatement, readStatement } from './owner.ts'
 import { readRecord } from '../record/record.ts'
 
@@ -11,12 +11,15 @@ export interface LastOwner {
   readonly statement: OwnerStatement
 }
 
-/** Who last owned a stream; undefined if nobody ever did. */
+/** Who last owned a stream; undefined if nobody ever did, or it has been deleted. */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
   home: string,
 ): Promise<LastOwner | undefined> {
-  const stored = await replicaStreams.lastOwner(home)
+  const stored = await replicaStreams.lastOwner(home).catch((error: unknown) => {
+    if (error instanceof StreamGone) return undefined
+    throw error
+  })
   const record = stored && readRecord(stored.record)
   const statement = record?.entries[0] && readStatement(record.entries[0].body)
   return statement && { number: stored!.number, term: record.term, statement }

@@ -1,11 +1,26 @@
-import { type Clock, Holes } from '@tsq/broker'
+import { type Clock, Holes, type Note } from '@tsq/broker'
 
-import { StreamGone, type ReplicaStreams, type StoredRecord } from '../stream/replica-streams.ts'
+import {
+  type Gap,
+  type ReplicaStreams,
+  type StoredRecord,
+  StreamGone,
+} from '../stream/replica-streams.ts'
 import { type HomeRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000
-/** Then the stream has really lost its newest records. */
-const MOST_TRIES = 30
+/** A server that has just restarted takes a few seconds to serve reads, so a loss is believed only after this many tries. */
+const TRIES_FOR_A_GAP = 4
+/** The same for the newest records, which a former leader lacks without knowing it. */
+const TRIES_FOR_THE_END = 30
+/** A request that has failed this often is logged. */
+const REPORTED_FAILURES = 5
+
+export interface FeedWorld {
+  readonly replicaStreams: ReplicaStreams
+  readonly clock: Clock
+  readonly note?: Note
+}
 
 export interface FedRecord {
   readonly number: number
@@ -17,25 +32,24 @@ export interface FedRecord {
 /**
  * Reads the records of a stream in their order.
  *
- * Any server may answer, so the newest records may be missing. Those, and damaged ones, are requested from the stream's leader.
+ * Each page comes from one replica, which may lag or be damaged. What it lacks is recovered from the others.
  */
 export class Feed {
   /** Of the records read so far. */
   bytes = 0
   /** Numbers of records that no server has any more, though nobody purged them. */
   readonly lost = new Holes()
-  readonly #replicaStreams: ReplicaStreams
+  readonly #world: FeedWorld
   readonly #home: string
-  readonly #clock: Clock
   readonly #signal: AbortSignal
   /** Rejects once nobody reads any more. */
   #stopped: Promise<never> | undefined
+  #triesWithLoss = 0
 
   /** @param signal ends all waiting. */
-  constructor(replicaStreams: ReplicaStreams, home: string, clock: Clock, signal: AbortSignal) {
-    this.#replicaStreams = replicaStreams
+  constructor(world: FeedWorld, home: string, signal: AbortSignal) {
+    this.#world = world
     this.#home = home
-    this.#clock = clock
     this.#signal = signal
   }
 
@@ -67,70 +81,71 @@ export class Feed {
   }
 
   async *#read(from: number, end: number): AsyncGenerator<FedRecord | 'anew'> {
-    let next = from
-    let ahead = this.#page(next)
-    while (next < end) {
-      const page = await ahead
-      // Without an answer from this server, the leader is asked for one record.
-      const pageEnd = Math.min(Math.max((page.at(-1)?.number ?? 0) + 1, next + 1), end)
+    let ahead: Promise<StoredRecord[]> | undefined
+    for (let next = from; next < end;) {
+      const page = await (ahead ?? this.#page(next))
+      const pageEnd = (page.at(-1)?.number ?? 0) + 1
       // It arrives while this one is used.
-      if (pageEnd < end) ahead = this.#page(pageEnd)
-      for (let i = 0; next < pageEnd;) {
+      ahead = next < pageEnd && pageEnd < end ? this.#page(pageEnd) : undefined
+      let i = 0
+      do {
         while (i < page.length && page[i]!.number < next) i += 1
-        const found = readStored(next, page[i]) ?? (await this.#fromLeader(next))
-        if (typeof found === 'number') {
-          next = found
-          yield 'anew'
-          ahead = this.#page(next)
+        const own = readStored(next, page[i])
+        const found = own ?? (await this.#recover(next))
+        if ('cause' in found) {
+          if (found.cause === 'purged') yield 'anew'
+          else this.lost.add(next, Math.min(found.end, end))
+          next = found.end
+        } else {
+          this.bytes += found.bytes.length
+          yield found
+          next += 1
+        }
+        // This replica lacks more. Another one sends a whole page faster than single records are recovered.
+        if (own === undefined && next !== pageEnd && (page[i]?.number ?? Infinity) > next) {
+          ahead = undefined
           break
         }
-        next += 1
-        if (found === undefined) continue
-        this.bytes += found.bytes.length
-        yield found
-      }
+      } while (next < Math.min(pageEnd, end))
     }
   }
 
   #page(from: number): Promise<StoredRecord[]> {
-    const page = this.#answer(() => this.#replicaStreams.read(this.#home, from))
+    const page = this.#answer(() => this.#world.replicaStreams.read(this.#home, from))
     // Nobody waits for it if reading ends before.
     page.catch(() => undefined)
     return page
   }
 
-  /** The record; or the number of the first one that is left, if this one was purged; or undefined if it is lost. */
-  #fromLeader(number: number): Promise<FedRecord | number | undefined> {
+  #recover(number: number): Promise<FedRecord | Gap> {
     let tries = 0
     return this.#answer(async () => {
-      const stored = await this.#replicaStreams.stream(this.#home).firstFrom(number)
-      const found = readStored(number, stored)
-      if (found !== undefined) return found
-      const view = (await this.#replicaStreams.list()).find(({ home }) => home === this.#home)
-      if (view === undefined) throw new StreamGone(`home ${this.#home} was deleted`)
-      if (!view.isLed) throw new Error('nobody leads the stream')
-      if (view.first > number) return view.first
-      // A record behind all of these was acknowledged. Whoever lacks it led the stream before, and does not know yet that it is over.
-      if (stored === undefined && ++tries < MOST_TRIES)
-        throw new Error('it lacks the newest records')
-      this.lost.add(number, number + 1)
-      return undefined
+      const found = await this.#world.replicaStreams.recover(this.#home, number)
+      if (!('cause' in found)) return readStored(number, found)!
+      if (found.cause === 'purged') return found
+      // A record after all of these was acknowledged.
+      if (found.end === Infinity && ++tries < TRIES_FOR_THE_END)
+        throw new Error('NATS lacks the newest records')
+      if (++this.#triesWithLoss < TRIES_FOR_A_GAP) throw new Error(`NATS lacks record ${number}`)
+      return found
     })
   }
 
   /** Asks until there is an answer. */
   async #answer<T>(ask: () => Promise<T>): Promise<T> {
-    for (;;) {
+    const { clock, note } = this.#world
+    const stopped = this.#stopped!
+    for (let failures = 1; ; failures++) {
       try {
-        return await Promise.race([ask(), this.#stopped!])
+        return await Promise.race([ask(), stopped])
       } catch (error) {
         if (error instanceof StreamGone) throw error
+        if (failures === REPORTED_FAILURES) {
+          note?.('warn', `cannot read stream ${this.#home} yet - ${(error as Error).message}`)
+        }
       }
       // Throws at once if this is to stop.
-      await Promise.race([
-        this.#stopped!,
-        new Promise<void>((resolve) => this.#clock.after(RETRY_MS, resolve)),
-      ])
+      await Promise.race([stopped, new Promise<void>((resolve) => clock.after(RETRY_MS, resolve))])
     }
   }
 }

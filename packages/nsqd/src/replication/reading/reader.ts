@@ -1,17 +1,14 @@
 import path from 'node:path'
 
-import { type Clock, HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
+import { HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
 
 import { Contents } from './contents.ts'
-import { type FedRecord, Feed } from './feed.ts'
+import { type FedRecord, Feed, type FeedWorld } from './feed.ts'
 import { RestoredTopics } from './restored-topics.ts'
-import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { completeTopics, makeTopics } from './read-topics.ts'
 
-export interface ReaderWorld {
-  readonly replicaStreams: ReplicaStreams
+export interface ReaderWorld extends FeedWorld {
   readonly files: LogFiles
-  readonly clock: Clock
 }
 
 /** Sees what is read, to know where everything stands. */
@@ -52,7 +49,7 @@ export class StreamReader {
     this.#world = world
     this.#watcher = watcher
     this.#signal = signal
-    this.#feed = new Feed(world.replicaStreams, home, world.clock, signal)
+    this.#feed = new Feed(world, home, signal)
   }
 
   /** How much has been read. */
@@ -63,6 +60,18 @@ export class StreamReader {
   /** Numbers of records that no server has any more, though nobody purged them; ends are exclusive. */
   get lost(): readonly (readonly [from: number, to: number])[] {
     return this.#feed.lost.ranges()
+  }
+
+  /** Logs and counts {@link lost}. Returns whether there are any. */
+  reportLost(metrics: { lostRecords: number }): boolean {
+    for (const [from, to] of this.lost) {
+      metrics.lostRecords += to - from
+      this.#world.note?.(
+        'error',
+        `records ${from}-${to - 1} of replica stream ${this.#home} are lost`,
+      )
+    }
+    return this.lost.length > 0
   }
 
   /** Reads the records below `end` now, so that {@link readInto} has less to do. Without that call, {@link close} must follow. */

@@ -59,6 +59,8 @@ export class OwnedStream {
   readonly writer: StreamWriter
   /** Somebody else owns the stream now. */
   onLost: (() => void) | undefined
+  /** Set before {@link begin} if the stream has unreadable records. Nothing is purged from it then. */
+  isPreserved = false
   /** A record has been acknowledged. */
   onRecord: (() => void) | undefined
   readonly #world: StreamWorld
@@ -200,7 +202,7 @@ export class OwnedStream {
       },
       limits,
     )
-    this.#compactor.start()
+    if (!this.isPreserved) this.#compactor.start()
     if (role === 'shard' || this.#statement().from === undefined)
       replicaStreams.reserveStorage?.(this.name)
     this.#whole = this.#state(this.#initialSync)
@@ -296,6 +298,19 @@ export class OwnedStream {
     this.writer.close()
     if (isWritten) this.#file?.stop()
     else this.#file?.abandon()
+  }
+
+  /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum however long that takes. */
+  async retire(): Promise<void> {
+    // Older versions know only the delay.
+    const statement = {
+      ...this.#statement(),
+      waitMs: Number.MAX_SAFE_INTEGER,
+      isRetired: true,
+    } as const
+    this.onLost = undefined
+    await this.writer.end(statement).catch(() => undefined)
+    this.close()
   }
 
   async #written(statement: OwnerStatement): Promise<boolean> {

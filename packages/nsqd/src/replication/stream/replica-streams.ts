@@ -30,6 +30,13 @@ export interface StoredRecord {
   readonly record: Buffer
 }
 
+/** Records that no replica has, from the requested one up to `end`, exclusive. */
+export interface Gap {
+  readonly cause: 'purged' | 'lost'
+  /** Infinity if there is no later record. */
+  readonly end: number
+}
+
 /** The NATS servers that hold a stream. */
 export interface Replicas {
   /** How many of the three can acknowledge a write. Two are needed. */
@@ -66,11 +73,19 @@ export interface ReplicaStreams {
   purge(home: string, number: number): Promise<void>
   /** Where the records of a stream are written. */
   stream(home: string): RecordStream
-  /** The last record with which a term begins or ends; undefined where there is none. Asks who leads the stream. */
+  /** The last record with which a term begins or ends; undefined where there is none. @throws {StreamGone} */
   lastOwner(home: string): Promise<StoredRecord | undefined>
   /**
-   * Records from `from` on, ascending, 16 MiB or so at a time. Any server may answer, so the newest may be missing, and those
-   * that were removed always are.
+   * Records from `from` on, ascending, up to 16 MiB or so at a time. Any replica may answer, so the newest may be missing, and
+   * so may those that its disk has damaged.
+   *
+   * @throws {StreamGone}
    */
   read(home: string, from: number): Promise<StoredRecord[]>
+  /**
+   * One record, intact, from whichever replica has it.
+   *
+   * @throws {StreamGone}, or while the available replicas lack it and another one is unavailable.
+   */
+  recover(home: string, number: number): Promise<StoredRecord | Gap>
 }

@@ -95,6 +95,7 @@ export class Link implements Bus {
       purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
       lastOwner: (home) => this.#call(() => replicaStreams.lastOwner(home)),
       read: (...args) => this.#call(() => replicaStreams.read(...args)),
+      recover: (...args) => this.#call(() => replicaStreams.recover(...args)),
       stream: (home) => ({
         append: (record, last) => {
           const copy = Buffer.from(record)

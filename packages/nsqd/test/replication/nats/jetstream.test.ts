@@ -17,7 +17,8 @@ function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []):
   return {
     request,
     streams: { add: call, info: call, delete: call, purge: call, getMessage: call },
-    requestMany: () => Promise.resolve([...many]),
+    maxResponseBytes: Infinity,
+    readDirect: () => Promise.resolve([...many]),
     reconnect: () => {},
     presence: { id: undefined, mayBeConnected: async () => true },
   }

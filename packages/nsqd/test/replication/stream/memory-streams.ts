@@ -1,5 +1,6 @@
 import type { RecordStream } from '../../../src/replication/stream/chain.ts'
 import {
+  type Gap,
   StreamGone,
   type ReplicaStreams,
   type StreamView,
@@ -15,6 +16,14 @@ interface StoredStream {
   first: number
   readonly records: Map<number, Buffer>
   last: number
+  /** What the leader's disk has damaged. `records` is what the other replicas have. */
+  damage?: Damage
+}
+
+export interface Damage {
+  readonly numbers: ReadonlySet<number>
+  /** Whether the server has restarted since, and so no longer counts these records. */
+  readonly isNoticed: boolean
 }
 
 /** The streams of a cluster, in memory. It answers at once, unless it is told to be away. */
@@ -34,12 +43,25 @@ export class MemoryStreams implements ReplicaStreams {
     return this.byName.get(home)
   }
 
+  #existing(home: string): StoredStream {
+    const known = this.#find(home)
+    if (known === undefined) throw new StreamGone('stream not found')
+    return known
+  }
+
+  /** Damages records on one replica. As the worst case, that one leads the stream and gets every `read`. */
+  damage(home: string, damage: Damage): void {
+    this.byName.get(home)!.damage = damage
+  }
+
   async list(): Promise<StreamView[]> {
     this.#find('')
-    return [...this.byName].map(([home, { nodeId, key, first, last, records }]) => {
+    return [...this.byName].map(([home, { nodeId, key, first, last, records, damage }]) => {
       let bytes = 0
       for (const record of records.values()) bytes += record.length
-      const isWhole = records.size === last - first + 1
+      const missing = [...(damage?.isNoticed ? damage.numbers : [])].filter((at) => records.has(at))
+      while (missing.includes(first)) first += 1
+      const isWhole = records.size - missing.length === last - first + 1
       if (!this.leaderless.has(home)) {
         return { home, nodeId, key, first, last, bytes, isWhole, isLed: true }
       }
@@ -61,8 +83,7 @@ export class MemoryStreams implements ReplicaStreams {
   }
 
   async purge(home: string, number: number): Promise<void> {
-    const known = this.#find(home)
-    if (known === undefined) return
+    const known = this.#existing(home)
     for (; known.first < Math.min(number, known.last + 1); known.first++) {
       known.records.delete(known.first)
     }
@@ -79,8 +100,7 @@ export class MemoryStreams implements ReplicaStreams {
         return known.last
       },
       firstFrom: async (number) => {
-        const known = this.#find(home)
-        if (known === undefined) throw new StreamGone('stream not found')
+        const known = this.#existing(home)
         for (let at = Math.max(number, known.first); at <= known.last; at++) {
           const record = known.records.get(at)
           if (record !== undefined) return { number: at, record }
@@ -94,27 +114,37 @@ export class MemoryStreams implements ReplicaStreams {
   }
 
   async lastOwner(home: string): Promise<StoredRecord | undefined> {
-    const known = this.#find(home)
-    for (let number = known?.last ?? 0; number >= (known?.first ?? 1); number--) {
-      const record = known!.records.get(number)!
-      const kind = readRecord(record)?.entries[0]?.kind
-      if (kind === ENTRY.owner || kind === ENTRY.stopped) return { number, record }
+    const { first, last, records } = this.#existing(home)
+    for (let number = last; number >= first; number--) {
+      const record = records.get(number)
+      const kind = record && readRecord(record)?.entries[0]?.kind
+      if (kind === ENTRY.owner || kind === ENTRY.stopped) return { number, record: record! }
     }
     return undefined
   }
 
   async read(home: string, from: number): Promise<StoredRecord[]> {
-    const known = this.#find(home)
+    const { first, last, records, damage } = this.#existing(home)
     const read: StoredRecord[] = []
     let bytes = 0
-    const last = known?.last ?? 0
-    for (let number = Math.max(from, known?.first ?? 1); number <= last; number++) {
-      if (bytes > READ_BYTES) break
-      const record = known!.records.get(number)
-      if (record === undefined) continue
+    for (let number = Math.max(from, first); number <= last && bytes <= READ_BYTES; number++) {
+      const record = records.get(number)
+      if (record === undefined || damage?.numbers.has(number)) continue
       bytes += record.length
       read.push({ number, record })
     }
     return read
+  }
+
+  async recover(home: string, number: number): Promise<StoredRecord | Gap> {
+    const { first, last, records } = this.#existing(home)
+    if (number < first) return { cause: 'purged', end: first }
+    const record = records.get(number)
+    if (record !== undefined) {
+      return readRecord(record) ? { number, record } : { cause: 'lost', end: number + 1 }
+    }
+    let end = number + 1
+    while (end <= last && !records.has(end)) end += 1
+    return { cause: 'lost', end: end > last ? Infinity : end }
   }
 }

@@ -1,10 +1,9 @@
 import type { Random } from '@tsq/testing'
 
-import type { RecordStream } from '../../../src/replication/stream/chain.ts'
-import type { StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
+import type { Gap, StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
 import { MemoryStreams } from './memory-streams.ts'
 
-/** Streams on servers that lag, lose answers and hold damaged records. Only the one that leads a stream has it whole. */
+/** Streams on servers that lag, lose answers and hold damaged records. */
 export class UnsteadyStreams extends MemoryStreams {
   readonly #random: Random
   /** Runs at some moment while a stream is read, unless all is read before. */
@@ -33,15 +32,9 @@ export class UnsteadyStreams extends MemoryStreams {
     })
   }
 
-  override stream(home: string): RecordStream {
-    const stream = super.stream(home)
-    return {
-      ...stream,
-      firstFrom: async (number) => {
-        this.#loseAnswer()
-        return stream.firstFrom(number)
-      },
-    }
+  override async recover(home: string, number: number): Promise<StoredRecord | Gap> {
+    this.#loseAnswer()
+    return super.recover(home, number)
   }
 
   #loseAnswer(): void {

@@ -1,0 +1,61 @@
+// The contract of the in-memory test double, checked against real NATS servers.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { silentLogger } from '@tsq/daemon'
+import { connectNats, type NatsLink } from '@tsq/nsqd/nats'
+import { checkStreamContract, type StreamDamage } from '@tsq/nsqd/testing'
+import { NatsCluster, until } from '@tsq/testing'
+
+import { buildNatsServer } from '../build.ts'
+import { prepareOrSkip } from '../skip.ts'
+
+const WAIT = { timeoutMs: 60_000, everyMs: 200 }
+
+async function damage(
+  nats: NatsCluster,
+  link: NatsLink,
+  home: string,
+  { records, on, isNoticed }: StreamDamage,
+): Promise<void> {
+  const stream = `TSQ_${home}`
+  const { state } = await link.streams.info(stream)
+  const servers = on === 'leader' ? nats.servers.slice(0, 1) : nats.servers
+  for (const server of nats.servers) {
+    await until(
+      'all is replicated',
+      async () => (await server.recordsOf(stream)) === state.messages,
+    )
+  }
+  // A running server would answer from its cache.
+  await Promise.all(servers.map((server) => server.stop()))
+  for (const server of servers) {
+    assert.equal(server.damage(stream, [...records.values()], isNoticed), records.size)
+  }
+  await nats.start()
+  const [leader] = nats.servers
+  const leads = async (): Promise<boolean> => {
+    const current = await nats.leaderOf(stream)
+    const placement = JSON.stringify({ placement: { preferred: leader!.name } })
+    if (current !== undefined && current !== leader) {
+      await link.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, placement).catch(() => {})
+    }
+    const views = await link.replicaStreams.list().catch(() => [])
+    return current === leader && views.length > 0 && views.every(({ isLed }) => isLed)
+  }
+  await until('the damaged server leads', leads, WAIT)
+}
+
+test('NATS behaves like the in-memory streams', async (t) => {
+  const program = await prepareOrSkip(t, buildNatsServer)
+  if (program === undefined) return
+  await using nats = await NatsCluster.start(program)
+  const options = { credentials: '', tls: {}, monitor: [], name: 'test', logger: silentLogger() }
+  await using link = await connectNats({ ...options, servers: nats.urls })
+  await checkStreamContract(t, {
+    streams: link.replicaStreams,
+    catalog: link.transport.catalog,
+    damage: (home, what) => damage(nats, link, home, what),
+  })
+})
