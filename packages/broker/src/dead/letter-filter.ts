@@ -12,7 +12,7 @@ import { type Failure, FAILURES } from '../channel/failures.ts'
 import { JsonPointer } from '../json-pointer.ts'
 import { JsonValue } from '../json-value.ts'
 import type { FoundFrame } from '../peek/log-reader.ts'
-import { isPointer } from '../settings/kinds.ts'
+import { isPointer, pointerHint } from '../settings/kinds.ts'
 
 const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
@@ -34,6 +34,11 @@ export function parseWhere(text: string): Where | undefined {
   const pointer = text.slice(0, equals)
   if (equals === -1 || !isPointer(pointer)) return undefined
   return { pointer: pointer.slice(POINTER.length), value: text.slice(equals + 1) }
+}
+
+/** What text that {@link parseWhere} refuses must be, with the limit that it exceeds. */
+export function expectedWhere(text: string): string {
+  return `${WHERE}${pointerHint(text.split('=', 1)[0]!)}`
 }
 
 /** Returns undefined if no delivery fails like that. */

@@ -135,9 +135,21 @@ export function source(
 }
 
 export function isPointer(text: string): boolean {
+  return POINTER.test(text) && pointerHint(text) === ''
+}
+
+/** For the end of an error: why text that looks like a JSON pointer is refused. Otherwise empty. */
+export function pointerHint(text: string): string {
+  if (!/^json:|^[/$]/i.test(text)) return ''
+  if (!text.startsWith('json:/')) return ' (write a JSON pointer such as json:/customer/id)'
+  if (!POINTER.test(text)) return ' (write "~" in a name as ~0, and "/" as ~1)'
   const bytes = Buffer.byteLength(text) - 'json:'.length
+  if (bytes > MAX_POINTER_BYTES)
+    return ` (the pointer has ${bytes} bytes, and the limit is ${MAX_POINTER_BYTES})`
   const steps = text.split('/').length - 1
-  return POINTER.test(text) && bytes <= MAX_POINTER_BYTES && steps <= MAX_POINTER_STEPS
+  return steps > MAX_POINTER_STEPS
+    ? ` (the pointer has ${steps} levels, and the limit is ${MAX_POINTER_STEPS})`
+    : ''
 }
 
 function isIn({ min, max, zero }: Ranged & { readonly zero?: string }, value: number): boolean {

@@ -1,3 +1,6 @@
+import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
+
 import { DEAD } from '../dead/letter.ts'
 import type { SettingLimits } from './kinds.ts'
 import { checkSettings, type Said, SettingsError, warningsOf } from './said.ts'
@@ -49,11 +52,41 @@ export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits)
       match,
       pattern: patternOf(match),
       said: checkSettings(given, 'topic', limits),
-      warnings: warningsOf(given),
+      warnings: [...matchWarnings(match), ...warningsOf(given)],
     }
   }
   const problem = 'match: must be the name of a topic, or a pattern such as orders.*'
   throw new SettingsError([problem], [])
+}
+
+/** Syntax of other pattern languages, and what to write instead. */
+const FOREIGN_SYNTAX: readonly (readonly [RegExp, string])[] = [
+  [/[,|;{]|\S\s+\S/, 'write one [[topics]] table per pattern'],
+  [/\s/, 'remove the space'],
+  [/[\^$\\()[\]]/, 'it is not a regular expression, and the only wildcard is *'],
+  [/[>#%?+]/, 'the only wildcard is *'],
+]
+
+function matchWarnings(match: string): string[] {
+  const reason = whyNoMatch(match)
+  if (reason !== undefined) return [`match can never match a topic: ${reason}`]
+  return match.startsWith('.*')
+    ? ['match is not a regular expression, so it matches only names that begin with a dot; write *']
+    : []
+}
+
+function whyNoMatch(match: string): string | undefined {
+  const hash = match.indexOf('#')
+  const isEphemeral = hash > 0 && patternOf(match.slice(hash)).test(EPHEMERAL_SUFFIX)
+  const name = isEphemeral ? match.slice(0, hash) : match
+  const invalid = /[^\w.*-]/u.exec(name)?.[0]
+  if (invalid === undefined) {
+    const shortest = name.replaceAll('*', '').length + (isEphemeral ? EPHEMERAL_SUFFIX.length : 0)
+    return shortest > MAX_NAME_BYTES ? `names have at most ${MAX_NAME_BYTES} characters` : undefined
+  }
+  const advice = FOREIGN_SYNTAX.find(([syntax]) => syntax.test(name))?.[1]
+  const hint = typographyHint(name) || (advice === undefined ? '' : `; ${advice}`)
+  return `names cannot contain ${JSON.stringify(invalid)}${hint}`
 }
 
 /** `*` stands for any characters. */

@@ -1,9 +1,16 @@
 // What users say of topics and channels: settings by name, each in the one way to write it.
 
 import { formatDuration } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
 
 import { CLIENT_MAX_ATTEMPTS } from '../channel/failures.ts'
-import { hasAmbiguousPoint, type Setting, type SettingLimits, type Written } from './kinds.ts'
+import {
+  hasAmbiguousPoint,
+  pointerHint,
+  type Setting,
+  type SettingLimits,
+  type Written,
+} from './kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
 
 export type Said = Readonly<Record<string, Written>>
@@ -79,6 +86,8 @@ function shown(written: unknown): string {
 /** Names the likely cause of an invalid value. */
 function hintFor(row: Setting<unknown>, written: unknown): string {
   if (typeof written !== 'string') return ''
+  const hint = (row.allowed.includes('json:') && pointerHint(written)) || typographyHint(written)
+  if (hint !== '') return hint
   if (/\d[.,' ]\d{3}(?!\d)/.test(written)) return ' (omit thousands separators)'
   return row.isDuration && /^[1-9]\d*$/.test(written) ? ` (add a unit, such as ${written}s)` : ''
 }
