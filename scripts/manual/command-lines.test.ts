@@ -53,7 +53,9 @@ function serviceProblems(service: Service, argv: readonly string[], config: stri
     nsqlookupd: () => resolveOptions(nsqlookupdOptions, { ...input, rules: gossipRules }),
     nsqadmin: () => resolveOptions(nsqadminOptions, { ...input, rules: nsqadminRules }),
   }[input.program]
-  const result = withRules?.() ?? resolveOptions(service.options, input)
+  const result =
+    withRules?.() ??
+    resolveOptions(service.options, { ...input, builtIn: { config: service.hasConfig ?? false } })
   if (result.kind === 'error') return [result.message]
   if (result.kind !== 'options') return []
   const ignored = service.args === undefined ? result.positional : []

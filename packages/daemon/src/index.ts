@@ -25,6 +25,7 @@ export { defineOptions, OptionsError, withDefaults } from './options/table.ts'
 export type { OptionRules, OptionsOf, OptionTable } from './options/table.ts'
 export { helpText, referenceMarkdown } from './options/help.ts'
 export { environmentName } from './options/environment.ts'
+export { isSpecificAddress } from './options/near-miss.ts'
 export { nearest } from './options/nearest.ts'
 export { resolveOptions } from './options/resolve.ts'
 

@@ -1,5 +1,6 @@
 import { createLogger } from './log/logger.ts'
 import type { Logger } from './log/logger.ts'
+import { maskSecretsIn } from './log/mask-secrets.ts'
 import { loggerOf } from './log/options.ts'
 import type { LogOptionTable } from './log/options.ts'
 import { resolveOptions } from './options/resolve.ts'
@@ -10,8 +11,6 @@ import { StartupError } from './startup-error.ts'
 
 /** Passed to a daemon's `start`. */
 interface DaemonContext {
-  /** The arguments after the flags. */
-  readonly positional: readonly string[]
   /** Stops the daemon as a signal would; exit code 0. */
   readonly stop: () => void
 }
@@ -46,20 +45,21 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
       logger.fatal(reason === 'value' ? notInstantiated(program, text) : text)
     })
   }
-  const { values, warnings, positional } = resolution
+  const { values, warnings } = resolution
   const logger = loggerOf(values)
   for (const warning of warnings) logger.warn(warning)
   const lastWords = lastWordsIn(logger, program)
   // nsqd dies of SIGHUP without writing anything.
   await runForLife<D>({ ...frame, lastWords, onHangup: 'stop' }, (stop) =>
-    frame.start(values, logger, { positional, stop }),
+    frame.start(values, logger, { stop }),
   )
 }
 
 function lastWordsIn(logger: Logger, program: string): LastWords {
   return {
     notStarted: (error) => {
-      if (error instanceof StartupError) logger.fatal(notInstantiated(program, error.message))
+      if (error instanceof StartupError)
+        logger.fatal(notInstantiated(program, maskSecretsIn(error.message)))
       else if (error instanceof Error) logger.fatal(error.message, { stack: error.stack })
       else logger.fatal(String(error))
     },

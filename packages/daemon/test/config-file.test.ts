@@ -61,7 +61,7 @@ test('a boolean is a boolean or its word; an integer, which nsqd inverts, is ref
   assert.equal(values('deflate = "f"').deflate, false)
   assert.equal(
     problem('deflate = 0'),
-    'ERROR: Resolve failed to coerce value 0 (true) for field Deflate - write true or false, not 0',
+    'nsqd.toml: deflate = 0 is invalid: write true or false, not 0',
   )
 })
 
@@ -74,30 +74,61 @@ test('a key of its own replaces the one made from the flag', () => {
   assert.equal(values('id = 9').nodeId, 9)
 })
 
-test('errors are worded as nsqd words them', () => {
-  assert.equal(
-    problem('msg_timeout = "abc"'),
-    'ERROR: Resolve failed to coerce value abc (1m0s) for field MsgTimeout - time: invalid duration "abc"',
-  )
-  assert.match(
-    problem('mem_queue_size = 1.5'),
-    /^ERROR: Resolve failed to coerce value 1\.5 \(10000\) for field MemQueueSize - /,
-  )
-  assert.match(
-    problem('mem_queue_size = "x"'),
-    /^ERROR: Resolve failed to coerce value x \(10000\) for field MemQueueSize - /,
-  )
-  assert.match(problem('msg_timeout = 1.5'), / for field MsgTimeout - /)
-  assert.match(problem('data_path = 5'), / for field DataPath - write a quoted string/)
-  assert.match(problem('nsqlookupd_tcp_addresses = [5]'), / for field LookupdTcpAddress - /)
-  assert.match(problem('percentiles = ["x"]'), / for field Percentile - /)
-  assert.match(problem('percentiles = "x"'), / - Could not parse: x$/)
-  assert.equal(
-    problem('log_level = "x"'),
-    "failed parsing log_level x\ninvalid log level 'x' (debug, info, warn, error, fatal)",
-  )
-  assert.match(problem('log_level = 3'), /^failed parsing log_level 3\ninvalid log level/)
-  assert.match(problem('tls_required = "x"'), /^failed parsing tls_required x\n./)
+test('an invalid value is reported by the key as typed', () => {
+  for (const [toml, expected] of Object.entries({
+    'msg_timeout = "abc"':
+      'msg_timeout = "abc" is invalid: expected a duration with a unit, such as 250ms, 30s or 7d',
+    'mem_queue_size = 1.5': 'mem_queue_size = 1.5 is invalid: write an integer',
+    'data_path = 5': 'data_path is invalid: write a quoted string',
+    'nsqlookupd_tcp_addresses = [5]':
+      'nsqlookupd_tcp_addresses is invalid: write an array of strings, or one comma-separated string',
+    'percentiles = "x"': 'percentiles = "x" is invalid: Could not parse: x',
+    'log_level = "x"': `log_level = "x" is invalid: invalid log level 'x' (debug, info, warn, error, fatal)`,
+    'max_deflate_level = 11': 'max_deflate_level must be [1,9]',
+  })) {
+    assert.equal(problem(toml), `nsqd.toml: ${expected}`)
+  }
+})
+
+test('a syntax error names its line and likely cause, and quotes nothing', () => {
+  for (const [line, cause] of Object.entries({
+    'data_path = “/secret”': 'it contains curly quotes',
+    'users = [‘secret’]': 'it contains curly quotes',
+    'data_path\u00a0= "secret"': 'it contains a non-breaking space',
+    'data_path = /secret': 'put text in quotes',
+    'msg_timeout = 60s # “secret”': 'put text in quotes',
+    'data_path = "C:\\secret"': 'put text with backslashes in single quotes',
+    'data_path: "secret"': 'write key = value',
+    'deflate = True': 'write true or false in lower case',
+    'mem_queue_size = 10,000': 'omit thousands separators',
+    '; secret': 'a comment starts with #',
+  })) {
+    const message = problem(`id = 1\n${line}`)
+    assert.ok(message.includes(' - line 2: ') && message.includes(` (${cause}`), message)
+    assert.doesNotMatch(message, /secret/)
+  }
+})
+
+test("a flag's spelling is a key too", () => {
+  const found = values('mem-queue-size = 5\nlookupd-tcp-address = ["a"]\nnode_id = 7')
+  assert.deepEqual([found.memQueueSize, found.lookupdTcpAddresses, found.nodeId], [5, ['a'], 7])
+})
+
+test("a flag's spelling that is invalid or contradicts the key is a warning", () => {
+  const resolution = resolve('mem-queue-size = 5\nmem_queue_size = 6\nmax-deflate-level = 11')
+  assert.equal(resolution.kind, 'options')
+  assert.equal(resolution.values.memQueueSize, 6)
+  assert.deepEqual(resolution.warnings, [
+    'nsqd.toml: mem-queue-size conflicts with nsqd.toml: mem_queue_size, which sets the same option; it is ignored',
+    'nsqd.toml: max-deflate-level must be [1,9]; it is ignored',
+  ])
+})
+
+test('data-path warns that the data may be in the working directory', () => {
+  const resolution = resolve('data-path = "/data"')
+  assert.equal(resolution.kind, 'options')
+  assert.equal(resolution.values.dataPath, '/data')
+  assert.match(resolution.warnings.join(), /data-path is read as data_path.*working directory/)
 })
 
 test('a file that is missing or no TOML is named with the reason', () => {
@@ -117,10 +148,6 @@ test('unknown keys and tables are warnings that name the nearest key', () => {
     'nsqd.toml: unknown key zzzzzzzzzzzzzzz is ignored',
     'nsqd.toml: unknown key table is ignored',
   ])
-})
-
-test('a value out of range in the file is reported by its flag', () => {
-  assert.equal(problem('max_deflate_level = 11'), '--max-deflate-level must be [1,9]')
 })
 
 test('no file content makes the reader throw', () => {

@@ -36,8 +36,11 @@ test('a bad value, a bad file and a daemon that refuses end with 1 and a FATAL l
       ['--config=/nope'],
       'failed to load config file /nope - open /nope: no such file or directory\n$',
     ],
-    [['refuse'], 'failed to instantiate testd - failed to lock data-path: /data does not exist\n$'],
-    [['break'], 'cannot load metadata\n\tError: cannot load metadata\n'],
+    [
+      ['--deed=refuse'],
+      'failed to instantiate testd - failed to lock data-path: /data does not exist\n$',
+    ],
+    [['--deed=break'], 'cannot load metadata\n\tError: cannot load metadata\n'],
   ] as const
   const runs = cases.map(async ([argv, expected]) => {
     const child = new Child(t, 'daemon', argv)
@@ -68,7 +71,7 @@ test('a program that handles SIGHUP goes on after it', async (t) => {
 })
 
 test('a signal during the start closes the daemon once it has started', async (t) => {
-  const child = new Child(t, 'daemon', ['slow'])
+  const child = new Child(t, 'daemon', ['--deed=slow'])
   await child.says('starting')
   assert.equal(await child.kill('SIGTERM').ends(), 0)
   assert.equal(child.stdout, 'starting\nstarted\nclose 1\n')
@@ -84,21 +87,21 @@ test('a daemon whose parent is gone before it has started stops', async (t) => {
 })
 
 test('a daemon that does not close is ended with 1 and a sentence', async (t) => {
-  const child = new Child(t, 'daemon', ['stuck'])
+  const child = new Child(t, 'daemon', ['--deed=stuck'])
   await child.says('started')
   assert.equal(await child.kill('SIGTERM').ends(), 1)
   assert.match(child.stderr, /FATAL: testd did not stop within 0\.2 s, giving up\n$/)
 })
 
 test('a daemon that fails to close cleanly ends with 1', async (t) => {
-  const child = new Child(t, 'daemon', ['unclean'])
+  const child = new Child(t, 'daemon', ['--deed=unclean'])
   await child.says('started')
   assert.equal(await child.kill('SIGTERM').ends(), 1)
   assert.match(child.stderr, /FATAL: failed to stop cleanly - cannot persist\n/)
 })
 
 test('a stray exception or rejection is a crash: FATAL, exit code 2', async (t) => {
-  const runs = ['throw', 'reject'].map(async (deed) => {
+  const runs = ['--deed=throw', '--deed=reject'].map(async (deed) => {
     const child = new Child(t, 'daemon', [deed])
     assert.equal(await child.ends(), 2)
     assert.match(child.stderr, /FATAL: testd crashed - .*\n\t\w*Error: /)
@@ -107,13 +110,18 @@ test('a stray exception or rejection is a crash: FATAL, exit code 2', async (t) 
 })
 
 test('a daemon can stop itself', async (t) => {
-  const child = new Child(t, 'daemon', ['stop'])
+  const child = new Child(t, 'daemon', ['--deed=stop'])
   assert.equal(await child.ends(), 0)
   assert.match(child.stdout, /close 1/)
 })
 
 test('warnings and the asked log level apply from the first line', async (t) => {
-  const child = new Child(t, 'daemon', ['--verbose', '--log-level=warn', '--log-prefix=x ', 'stop'])
+  const child = new Child(t, 'daemon', [
+    '--verbose',
+    '--log-level=warn',
+    '--log-prefix=x ',
+    '--deed=stop',
+  ])
   assert.equal(await child.ends(), 0)
   assert.match(child.stderr, /^x \S+ \S+ WARNING: --verbose is deprecated: [^\n]*\n$/)
 })

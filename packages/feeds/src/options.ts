@@ -54,12 +54,14 @@ export const feedsOptions = defineOptions({
 
   apiSecretFile: text({
     flag: 'api-secret-file',
+    restricts: true,
     default: '',
     group: ACCESS,
     doc: 'file with one key:secret line per application, which makes tokens mandatory; without it anyone can read and write',
   }),
   permissions: choice({
     flag: 'permissions',
+    restricts: true,
     choices: PERMISSION_MODES,
     default: 'open',
     group: ACCESS,
@@ -104,6 +106,7 @@ export const feedsOptions = defineOptions({
 
   groups: tables({
     flag: 'groups',
+    restricts: (written) => [written].flat().some((group) => 'permissions' in Object(group)),
     group: GROUPS,
     doc: 'one [[groups]] table per feed group, with its name, type (flat, aggregated or notification), aggregation template, ranking methods, updates topic and permissions. Other groups are flat',
     check: (given) => {

@@ -6,6 +6,7 @@ import {
   defineOptions,
   duration,
   integer,
+  isSpecificAddress,
   logOptions,
   type OptionRules,
   type OptionsOf,
@@ -25,6 +26,7 @@ export const nsqadminOptions = defineOptions({
 
   httpAddress: text({
     flag: 'http-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4171',
     group: LISTENING,
     doc: 'address for the web UI and its API: host:port, or the path of a Unix socket',
@@ -41,12 +43,14 @@ export const nsqadminOptions = defineOptions({
   }),
   tlsCert: text({
     flag: 'tls-cert',
+    restricts: true,
     default: '',
     group: LISTENING,
     doc: 'certificate file; enables HTTPS',
   }),
   tlsKey: text({
     flag: 'tls-key',
+    restricts: true,
     default: '',
     group: LISTENING,
     doc: 'private key file for --tls-cert',
@@ -113,6 +117,7 @@ export const nsqadminOptions = defineOptions({
 
   users: textList({
     flag: 'user',
+    restricts: true,
     key: 'users',
     group: PEOPLE,
     doc: 'login account as name:role:hash; the role is viewer, operator or admin, and the hash comes from "nsqadmin hash-password"',
@@ -126,18 +131,21 @@ export const nsqadminOptions = defineOptions({
   }),
   adminUsers: textList({
     flag: 'admin-user',
+    restricts: true,
     key: 'admin_users',
     group: PEOPLE,
     doc: 'user name in --acl-http-header that has the admin role; if no users are configured, everyone is an admin',
   }),
   operatorUsers: textList({
     flag: 'operator-user',
+    restricts: true,
     key: 'operator_users',
     group: PEOPLE,
     doc: 'user name in --acl-http-header that has the operator role: everything except deleting and /config',
   }),
   aclHttpHeader: text({
     flag: 'acl-http-header',
+    restricts: true,
     default: 'X-Forwarded-User',
     group: PEOPLE,
     doc: 'HTTP header in which a proxy passes the authenticated user name',
@@ -146,6 +154,7 @@ export const nsqadminOptions = defineOptions({
   }),
   readOnly: boolean({
     flag: 'read-only',
+    restricts: true,
     default: false,
     group: PEOPLE,
     doc: 'refuse all changes',

@@ -1,4 +1,4 @@
-import { maskSecrets, runDaemon } from '@tsq/daemon'
+import { runDaemon } from '@tsq/daemon'
 
 import { Nsqd } from './nsqd.ts'
 import { nsqdOptions, nsqdRules } from './options/options.ts'
@@ -12,13 +12,7 @@ export function main(argv: readonly string[]): Promise<void> {
     versionText: VERSION_TEXT,
     rules: nsqdRules,
     argv,
-    start: async (values, logger, { positional, stop }) => {
-      if (positional.length > 0) {
-        // As in Go, flags end at the first argument that is not one. The operator should know what was ignored.
-        logger.warn(
-          `ignored: ${positional.map(maskSecrets).join(' ')} (values are written --flag=value)`,
-        )
-      }
+    start: async (values, logger, { stop }) => {
       const nsqd = await Nsqd.start(values, logger)
       void nsqd.drained.then(stop)
       return nsqd

@@ -6,6 +6,7 @@ import {
   defineOptions,
   duration,
   integer,
+  isSpecificAddress,
   logOptions,
   type OptionsOf,
   text,
@@ -22,18 +23,21 @@ export const nsqlookupdOptions = defineOptions({
 
   tcpAddress: text({
     flag: 'tcp-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4160',
     group: LISTENING,
     doc: 'address to listen on for nsqd: host:port or a Unix socket path. Also accepts TLS when --tls-cert is set',
   }),
   httpAddress: text({
     flag: 'http-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4161',
     group: LISTENING,
     doc: 'address to listen on for HTTP clients; may be empty if HTTPS is enabled',
   }),
   httpsAddress: text({
     flag: 'https-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4162',
     group: LISTENING,
     doc: 'address to listen on for HTTPS clients when --tls-cert is set; empty to disable',

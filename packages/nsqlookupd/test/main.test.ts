@@ -61,7 +61,7 @@ test('a bad flag, a bad file and a taken port have their exit codes', async (t) 
     [2, 2, 1, 1, 1],
   )
   assert.match(results[2].err, /FATAL: failed to load config file \/nonexistent.toml - /)
-  assert.match(results[3].err, /ERROR: Resolve failed to coerce value/)
+  assert.match(results[3].err, /FATAL: .*\.toml: \w+ .*is invalid: /)
   assert.match(results[4].err, /failed to instantiate nsqlookupd - listen \(127.* already in use/)
 })
 

@@ -36,6 +36,7 @@ export const gossipOptions = {
   }),
   gossipKeyFile: text({
     flag: 'gossip-key-file',
+    restricts: true,
     default: '',
     group: GROUP,
     doc: 'file of gossip encryption keys, one per line: 16, 24 or 32 bytes in base64. The first encrypts, all decrypt. Reloaded when it changes',

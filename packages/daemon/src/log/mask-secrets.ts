@@ -8,8 +8,18 @@ const SECRET_PARAM =
   /([?&][^=&#]*(?:secret|token|key|pass|pwd|auth|credential|signature)[^=&#]*=)[^&#]*/gi
 /** A client option or a header. The rest of the text is the secret. */
 const SECRET_REST = /(\bauth[_-]sec\w*[,=]|\bauthorization(?::(?!\d)| ))[^]+/i
+/** A password hash in the format of nsqadmin or crypt(3), also after a shell has expanded its `$` parts. */
+const PASSWORD_HASH = /(?:\bscrypt(?=[$\d\\])|\$(?:2[abxy]|argon2\w*|apr1|[156y])(?=\$))[^\s"':]+/g
+const URL_IN_TEXT = /\b[a-z][a-z\d+.-]*:\/\/[^\s"]*[^\s"),.;:]/gi
 
-/** Masks logins and secret query parameters in an address, a list of URLs or a word of a command line. */
+/** Masks password hashes, and the secrets of URLs with a password, in a sentence that may quote what a user wrote. */
+export function maskSecretsIn(text: string): string {
+  return text
+    .replace(URL_IN_TEXT, (url) => (/\/\/.*:.*@|\?/.test(url) ? maskSecrets(url) : url))
+    .replace(PASSWORD_HASH, 'xxx')
+}
+
+/** Masks password hashes, logins and secret query parameters in an address, a list of URLs or a word of a command line. */
 export function maskSecrets(text: string): string {
   return text
     .split(NEXT_URL)
@@ -17,6 +27,7 @@ export function maskSecrets(text: string): string {
     .join('')
     .replace(SECRET_PARAM, '$1xxx')
     .replace(SECRET_REST, '$1xxx')
+    .replace(PASSWORD_HASH, 'xxx')
 }
 
 function maskLogin(address: string): string {

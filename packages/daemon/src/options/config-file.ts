@@ -1,19 +1,28 @@
 // The TOML file of a daemon: flat keys, one per option.
 
 import { formatDuration } from '@tsq/protocol'
-import { parse, TomlError } from 'smol-toml'
+import { typographyHint } from '@tsq/protocol/values'
+
 import { readTextFile } from '../text-file.ts'
+import { type Ignored, restrictionsMeant } from './near-miss.ts'
+import { nearest } from './nearest.ts'
 import { OptionValueError, showValue } from './option.ts'
 import type { Option } from './option.ts'
-import { suggestion } from './nearest.ts'
-import type { OptionTable } from './table.ts'
+import { type OptionTable, spellingsOf } from './table.ts'
+import { parseToml } from './toml.ts'
 
 /** What a configuration file or the environment contributes. */
 export interface OptionSource {
   /** Values by option name. */
-  readonly values: Readonly<Record<string, unknown>>
-  /** What was ignored, a sentence each. */
-  readonly warnings: readonly string[]
+  readonly values: Record<string, unknown>
+  /** Where each value was written, by option name: `nsqd.toml: max-rdy-count`. */
+  readonly origins: Record<string, string>
+  readonly warnings: string[]
+  readonly ignored: Ignored[]
+}
+
+export function emptySource(): OptionSource {
+  return { values: {}, origins: {}, warnings: [], ignored: [] }
 }
 
 /** An invalid configuration file or environment variable. The message is the line to print. */
@@ -30,29 +39,118 @@ export function readConfigFile(
   path: string,
   readFile: ReadFile = readTextFile,
 ): OptionSource {
-  const keys = new Map(
-    Object.entries(table).map(([name, option]) => [option.key, { name, option }]),
-  )
-  const values: Record<string, unknown> = {}
-  const warnings: string[] = []
-  for (const [key, value] of Object.entries(load(path, readFile))) {
-    const known = keys.get(key)
-    if (known === undefined) {
-      warnings.push(`${path}: unknown key ${key} is ignored${suggestion(key, keys.keys())}`)
-      continue
-    }
-    values[known.name] = convert(known.option, value)
-    if (known.option.kind === 'duration' && typeof value === 'bigint' && value !== 0n) {
-      const understood = formatDuration(Number(value))
-      warnings.push(
-        `${path}: ${key} = ${value} has no unit and is read as milliseconds: ${understood}`,
-      )
-    }
-    if (known.option.deprecated !== undefined) {
-      warnings.push(`${path}: ${key} is deprecated: ${known.option.deprecated}`)
-    }
+  const spellings = spellingsOf(table)
+  const source = emptySource()
+  const entries = Object.entries(load(path, readFile))
+  // An option's own key takes precedence over its other spellings, which NSQ ignores.
+  const keys = new Set(Object.values(table).map(({ key }) => key))
+  entries.sort(([a], [b]) => Number(keys.has(b)) - Number(keys.has(a)))
+  for (const [key, written] of entries) {
+    const known = spellings.get(key.replace(/^--?/, '').replaceAll('-', '_'))
+    if (known === undefined) source.ignored.push(...unknownKey(table, path, key, written))
+    else readKey(source, known.name, known.option, `${path}: ${key}`, key, written)
   }
-  return { values, warnings }
+  return source
+}
+
+function readKey(
+  source: OptionSource,
+  name: string,
+  option: Option<unknown>,
+  origin: string,
+  key: string,
+  written: unknown,
+): void {
+  const { warnings } = source
+  let value: unknown
+  try {
+    value = convert(option, origin, written)
+    if (key !== option.key) checkAlias(source, name, option, origin, value)
+  } catch (error) {
+    // A file in which this spelling had no effect must not stop working.
+    if (key === option.key || option.restricts) throw error
+    warnings.push(`${reasonOf(error)}; it is ignored`)
+    return
+  }
+  source.values[name] = value
+  source.origins[name] = origin
+  if (option.kind === 'duration' && typeof written === 'bigint' && written !== 0n) {
+    const understood = formatDuration(Number(written))
+    warnings.push(`${origin} = ${written} has no unit and is read as milliseconds: ${understood}`)
+  }
+  if (option.deprecated !== undefined)
+    warnings.push(`${origin} is deprecated: ${option.deprecated}`)
+  if (key !== option.key && option.key === 'data_path') {
+    warnings.push(
+      `${origin} is read as data_path. NSQ and earlier versions of tsq ignored this spelling and stored their data in the working directory`,
+    )
+  }
+}
+
+/** Checks a value that is given by another spelling than the option's key. @throws {ConfigError} */
+export function checkAlias(
+  { values, origins }: OptionSource,
+  name: string,
+  option: Option<unknown>,
+  origin: string,
+  value: unknown,
+): void {
+  const problem = option.problem(value)
+  if (problem !== undefined) throw new ConfigError(`${origin} ${problem}`)
+  if (Object.hasOwn(values, name) && option.format(values[name]) !== option.format(value)) {
+    throw new ConfigError(`${origin} conflicts with ${origins[name]}, which sets the same option`)
+  }
+}
+
+/** Also looks inside an unknown table: a `[section]` line hides all the keys below it. */
+function unknownKey(table: OptionTable, path: string, key: string, written: unknown): Ignored[] {
+  const inner = [written].flat().flatMap((one) => (isTable(one) ? leavesOf(one, key) : []))
+  const spellings = spellingsOf(table)
+  const likely = nearest(key.replaceAll('-', '_'), spellings.keys())
+  const hidden = inner.find(({ leaf }) => spellings.has(leaf.replaceAll('-', '_')))?.leaf
+  const hint =
+    likely !== undefined
+      ? `; did you mean ${spellings.get(likely)!.option.key}?`
+      : hidden === undefined
+        ? ''
+        : `, with ${hidden} in it; options belong above the first [table] line`
+  const what = `${path}: unknown key ${key}${typographyHint(key)}`
+  const nested = inner.map(({ dotted, leaf, value }): Ignored => ({
+    what: `${path}: unknown key ${dotted}`,
+    warning: '',
+    meant: [dotted, leaf].flatMap((typed) => restrictionsMeant(table, typed, value)),
+    remedy: (option) => `write ${option.key} above the first [table] line`,
+  }))
+  return [
+    {
+      what,
+      warning: `${what} is ignored${hint}`,
+      meant: restrictionsMeant(table, key, written).filter(
+        (name) => !isTable(written) || table[name]!.isFileOnly,
+      ),
+      remedy: (option) => `write ${option.isFileOnly ? `[[${option.key}]]` : option.key}`,
+    },
+    ...nested,
+  ]
+}
+
+interface Leaf {
+  readonly dotted: string
+  readonly leaf: string
+  readonly value: unknown
+}
+
+function leavesOf(table: object, prefix: string): Leaf[] {
+  return Object.entries(table).flatMap(([leaf, value]: [string, unknown]) => {
+    const dotted = `${prefix}.${leaf}`
+    return isTable(value) ? leavesOf(value, dotted) : [{ dotted, leaf, value }]
+  })
+}
+
+function isTable(value: unknown): value is object {
+  return (
+    typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date)
+  )
 }
 
 function load(path: string, readFile: ReadFile): Record<string, unknown> {
@@ -60,49 +158,24 @@ function load(path: string, readFile: ReadFile): Record<string, unknown> {
     return parseToml(readFile(path))
   } catch (cause) {
     const known = OPEN_ERRORS[(cause as NodeJS.ErrnoException).code ?? '']
-    const reason = known === undefined ? reasonOf(cause) : `open ${path}: ${known}`
+    const reason =
+      known === undefined ? reasonOf(cause) : `open ${path}: ${known}${typographyHint(path)}`
     throw new ConfigError(`failed to load config file ${path} - ${reason}`, { cause })
   }
 }
 
-/** Matches strings and comments, in order to skip them, and captures values such as `10.000`. */
-const AMBIGUOUS_NUMBER =
-  /"""[^]*?"""|'''[^]*?'''|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|#.*|=[ \t]*\+?([1-9]\d*\.000)\b/g
-
-/**
- * Integers are returned as bigint, to distinguish 1 from 1.0. `10.000` is returned as a string, so that a count
- * can refuse it: its author may have meant ten thousand.
- */
-export function parseToml(source: string): Record<string, unknown> {
-  const quoted = source.replace(AMBIGUOUS_NUMBER, (match, number: string | undefined) =>
-    number === undefined ? match : `= "${number}"`,
-  )
-  return parse(quoted, { integersAsBigInt: true })
-}
-
-function convert(option: Option<unknown>, value: unknown): unknown {
+function convert(option: Option<unknown>, origin: string, written: unknown): unknown {
   try {
-    return option.fromConfig(value)
-  } catch (error) {
-    if (option.isWord) {
-      // The first line is NSQ's.
-      const message = `failed parsing ${option.key} ${showValue(value)}\n${reasonOf(error)}`
-      throw new ConfigError(message, { cause: error })
-    }
-    const was = showValue(
-      Array.isArray(option.default) ? option.default : option.format(option.default),
-    )
-    throw new ConfigError(
-      `ERROR: Resolve failed to coerce value ${showValue(value)} (${was}) ` +
-        `for field ${fieldName(option)} - ${reasonOf(error)}`,
-      { cause: error },
-    )
+    return option.fromConfig(written)
+  } catch (cause) {
+    // Text, lists and tables may hold secrets.
+    const isShown = typeof written !== 'object' && !option.kind.startsWith('text')
+    const text = typeof written === 'string' ? JSON.stringify(written) : showValue(written)
+    const shown = isShown ? ` = ${text}` : ''
+    const reason = reasonOf(cause).replace(/^parse error: /, '')
+    const hint = isShown ? typographyHint(text) : ''
+    throw new ConfigError(`${origin}${shown} is invalid: ${reason}${hint}`, { cause })
   }
-}
-
-/** `msg-timeout` as nsqd's source names it, `MsgTimeout`. */
-function fieldName(option: Option<unknown>): string {
-  return option.flag.replace(/(?:^|-)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase())
 }
 
 const OPEN_ERRORS: Readonly<Record<string, string>> = {
@@ -113,8 +186,6 @@ const OPEN_ERRORS: Readonly<Record<string, string>> = {
 
 /** Why a value or document is invalid, on one line. */
 export function reasonOf(error: unknown): string {
-  // The other lines quote the document, which may contain secrets.
-  if (error instanceof TomlError) return `line ${error.line}: ${error.message.split('\n')[0]!}`
   if (error instanceof OptionValueError) return error.fatal ?? error.message.replace('\n', ': ')
   return error instanceof Error ? error.message : String(error)
 }

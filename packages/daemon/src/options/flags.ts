@@ -3,6 +3,7 @@
 
 import { maskSecrets } from '../log/mask-secrets.ts'
 import { parseBoolean } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
 
 import { goQuote } from '../go/scalars.ts'
 import { OptionValueError } from './option.ts'
@@ -20,6 +21,8 @@ interface ParsedFlags {
   /** Values of the flags that were given, by option name. */
   readonly values: Readonly<Record<string, unknown>>
   readonly positional: readonly string[]
+  /** Words that look like flags but are not read as flags: the value of another flag, or an overridden `--config`. */
+  readonly unread: readonly { readonly word: string; readonly reason: string }[]
   readonly configFile: string
   readonly isVersion: boolean
 }
@@ -52,6 +55,7 @@ export function parseFlags(
       .map(([name, option]) => [option.flag, { name, option }]),
   )
   const values: Record<string, unknown> = {}
+  const unread: { word: string; reason: string }[] = []
   let configFile = ''
   let isVersion = false
   let index = 0
@@ -69,6 +73,9 @@ export function parseFlags(
       index += 1
       const next = argv[index]
       if (next === undefined) throw new FlagError(`flag needs an argument: -${name}`)
+      // An unset shell variable makes the next flag the value.
+      if (byFlag.has(flagIn(next)) || flagIn(next) === 'config')
+        unread.push({ word: next, reason: `it is the value of --${name}` })
       return next
     }
 
@@ -81,7 +88,10 @@ export function parseFlags(
       const earlier = values[known.name]
       values[known.name] = earlier === undefined ? value : option.append(earlier, value)
     } else if (name === 'config' && builtIn.config) {
+      const earlier = configFile
       configFile = takeValue()
+      if (earlier !== '' && earlier !== configFile)
+        unread.push({ word: `--config=${earlier}`, reason: 'only the last --config is read' })
     } else if (name === 'version' && builtIn.version) {
       isVersion = readBoolean('version', given ?? 'true')
     } else if (name === 'help' || name === 'h') {
@@ -89,11 +99,16 @@ export function parseFlags(
     } else {
       const hint = suggestion(name, byFlag.keys())
       throw new FlagError(
-        `flag provided but not defined: -${name}${hint === '' ? '' : `\n${hint.slice(2)}`}`,
+        `flag provided but not defined: -${name}${typographyHint(name)}${hint === '' ? '' : `\n${hint.slice(2)}`}`,
       )
     }
   }
-  return { values, positional: argv.slice(index), configFile, isVersion }
+  return { values, positional: argv.slice(index), unread, configFile, isVersion }
+}
+
+/** The name in a word that looks like a flag, also with a typographic dash; otherwise empty. */
+export function flagIn(word: string): string {
+  return /^[-\u2010-\u2015\u2212]{1,2}([^=\s]+)/.exec(word)?.[1] ?? ''
 }
 
 function splitFlag(word: string): { name: string; given: string | undefined } {
@@ -117,7 +132,7 @@ function readValue(option: Option<unknown>, text: string): unknown {
     const reason = error instanceof Error ? error.message : String(error)
     const value = option.isBooleanFlag ? 'boolean value' : 'value'
     throw new FlagError(
-      `invalid ${value} ${goQuote(maskSecrets(text))} for ${option.isBooleanFlag ? '' : 'flag '}-${option.flag}: ${maskSecrets(reason)}`,
+      `invalid ${value} ${goQuote(maskSecrets(text))} for ${option.isBooleanFlag ? '' : 'flag '}-${option.flag}: ${maskSecrets(reason)}${typographyHint(text)}`,
     )
   }
 }

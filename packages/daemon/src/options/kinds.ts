@@ -15,6 +15,8 @@ interface Ranged {
   readonly max?: number
 }
 
+const DURATION = 'a duration with a unit, such as 250ms, 30s or 7d'
+
 /** A span of time. The value is in milliseconds, with a fraction for anything finer. */
 export function duration(
   spec: OptionDescription<number> & Ranged & { readonly default: number },
@@ -25,12 +27,11 @@ export function duration(
     default: spec.default,
     typeName: 'duration',
     ...plainFlag,
-    parse: (value) =>
-      parseDuration(value) ?? expected('a duration with a unit, such as 250ms, 30s or 7d'),
+    parse: (value) => parseDuration(value) ?? expected(DURATION),
     fromConfig: (value) => {
       if (typeof value === 'bigint') return Number(value)
       if (typeof value !== 'string') return refuse(`write "60s", or an integer of milliseconds`)
-      return parseDuration(value) ?? refuse(`time: invalid duration ${goQuote(value)}`)
+      return parseDuration(value) ?? expected(DURATION)
     },
     append: last,
     problem: (value) =>
@@ -169,7 +170,6 @@ export function choice<const T extends string>(
     default: spec.default,
     typeName: choices.join('|'),
     ...plainFlag,
-    isWord: true,
     parse: (value) => find(value) ?? refuse(invalid(value)),
     fromConfig: (value) =>
       (typeof value === 'string' ? find(value) : undefined) ?? refuse(invalid(showValue(value))),
@@ -276,7 +276,6 @@ export function custom<T>(
     typeName: spec.typeName ?? (spec.isBooleanFlag === true ? '' : 'value'),
     ...plainFlag,
     isBooleanFlag: spec.isBooleanFlag ?? false,
-    isWord: true,
     parse: spec.parse,
     fromConfig: (value) =>
       ['string', 'boolean', 'bigint'].includes(typeof value)
@@ -329,7 +328,6 @@ const plainFlag = {
   isBooleanFlag: false,
   isFileOnly: false,
   isList: false,
-  isWord: false,
 } as const
 
 function refuse(reason: string): never {

@@ -19,6 +19,13 @@ export interface OptionDescription<T> {
   readonly deprecated?: string
   /** A rule the type can't express; returns what follows `--flag `, such as `must be post or get`. */
   readonly check?: (value: T) => string | undefined
+  /** Like `check`, for a value that is allowed but is probably a mistake. */
+  readonly caution?: (value: T) => string | undefined
+  /**
+   * Whether it restricts access, or which values as written do. If such an option is unset and something that resembles
+   * it would be ignored, the daemon does not start.
+   */
+  readonly restricts?: boolean | ((written: unknown) => boolean)
 }
 
 /** One row of an option table. */
@@ -39,8 +46,7 @@ export interface Option<T> {
   readonly isFileOnly: boolean
   /** Whether repeating the flag adds to the list rather than replacing the value. */
   readonly isList: boolean
-  /** Whether the file may hold any text; false lets the error name only the key and the value. */
-  readonly isWord: boolean
+  readonly restricts: boolean | ((written: unknown) => boolean)
 
   /** Reads one flag value. @throws {OptionValueError} */
   parse(text: string): T
@@ -50,6 +56,8 @@ export interface Option<T> {
   append(earlier: T, later: T): T
   /** What is wrong with a value from code, flag or file. The text follows `--flag `. */
   problem(value: unknown): string | undefined
+  /** What is doubtful about a valid value. The text follows `--flag `. */
+  caution(value: T): string | undefined
   /** The value as Go prints it. */
   format(value: T): string
 }
@@ -90,6 +98,8 @@ export function describe<T>(description: OptionDescription<T>, defaultText: stri
     group: description.group ?? DEFAULT_GROUP,
     defaultText: description.defaultText ?? defaultText,
     deprecated: description.deprecated,
+    restricts: description.restricts ?? false,
+    caution: description.caution ?? (() => undefined),
   }
 }
 
@@ -100,7 +110,8 @@ export function showValue(value: unknown): string {
   return maskSecrets(String(value))
 }
 
-function jsonSafe(_key: string, value: unknown): unknown {
+function jsonSafe(key: string, value: unknown): unknown {
+  if (/pass|secret|hash|token/i.test(key)) return 'xxx'
   if (typeof value === 'string') return maskSecrets(value)
   return typeof value === 'bigint' ? Number(value) : value
 }

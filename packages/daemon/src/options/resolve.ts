@@ -1,9 +1,13 @@
-import { ConfigError, readConfigFile } from './config-file.ts'
+import { typographyHint } from '@tsq/protocol/values'
+
+import { maskSecrets, maskSecretsIn } from '../log/mask-secrets.ts'
+import { ConfigError, emptySource, readConfigFile } from './config-file.ts'
 import type { ReadFile } from './config-file.ts'
 import { type Environment, environmentName, readEnvironment } from './environment.ts'
-import { FlagError, HELP_ASKED, parseFlags } from './flags.ts'
+import { FlagError, flagIn, HELP_ASKED, parseFlags } from './flags.ts'
 import type { BuiltInFlags } from './flags.ts'
 import { helpText } from './help.ts'
+import { CONFIG, type Ignored, refusalsOf, restrictionsMeant } from './near-miss.ts'
 import { checkValues, freezeValues } from './table.ts'
 import type { OptionRules, OptionsOf, OptionTable } from './table.ts'
 
@@ -70,19 +74,31 @@ export function resolveOptions<T extends OptionTable>(
       input.program,
       builtIn.config ? others : env,
       flags.values,
+      builtIn.config,
     )
     const configFile = flags.configFile === '' && builtIn.config ? configVariable : flags.configFile
     const file =
-      configFile === ''
-        ? { values: {}, warnings: [] }
-        : readConfigFile(table, configFile, input.readFile)
-    const values = { ...defaultsOf(table), ...file.values, ...variables.values, ...flags.values }
-    const problems = checkValues(table, values, input.rules)
+      configFile === '' ? emptySource() : readConfigFile(table, configFile, input.readFile)
+    const given = { ...file.values, ...variables.values, ...flags.values }
+    const ignored = [
+      ...file.ignored,
+      ...variables.ignored,
+      // Only daemons have a configuration file, and they take no arguments.
+      ...(builtIn.config ? ignoredWords(table, flags.unread, flags.positional) : []),
+    ]
+    const names = new Set([...Object.keys(given), ...(configFile === '' ? [] : [CONFIG])])
+    const refusals = refusalsOf(table, ignored, names)
+    if (refusals.length > 0) throw new ConfigError(refusals.join('; '))
+
+    const values = { ...defaultsOf(table), ...given }
+    const origins = { ...file.origins, ...variables.origins }
+    for (const name of Object.keys(flags.values)) origins[name] = `--${table[name]!.flag}`
+    const problems = checkValues(table, values, origins, input.rules)
     if (problems.length > 0) {
       return {
         kind: 'error',
         reason: 'value',
-        message: problems.join('; '),
+        message: maskSecretsIn(problems.join('; ')),
         usage: '',
         exitCode: 1,
       }
@@ -90,25 +106,77 @@ export function resolveOptions<T extends OptionTable>(
     return {
       kind: 'options',
       values: freezeValues<T>(values),
-      warnings: [...file.warnings, ...variables.warnings, ...deprecatedFlags(table, flags.values)],
+      warnings: [
+        ...file.warnings,
+        ...variables.warnings,
+        ...ignored.map(({ warning }) => warning).filter(Boolean),
+        ...deprecatedFlags(table, flags.values),
+        ...cautions(table, given, origins),
+      ].map(maskSecretsIn),
       positional: flags.positional,
     }
   } catch (error) {
     if (error instanceof FlagError) {
-      const { message, exitCode } = error
+      const { exitCode } = error
       return {
         kind: 'error',
         reason: 'flag',
-        message,
+        message: maskSecretsIn(error.message),
         usage: exitCode === 2 ? usage() : '',
         exitCode,
       }
     }
     if (error instanceof ConfigError) {
-      return { kind: 'error', reason: 'config', message: error.message, usage: '', exitCode: 1 }
+      const message = maskSecretsIn(error.message)
+      return { kind: 'error', reason: 'config', message, usage: '', exitCode: 1 }
     }
     throw error
   }
+}
+
+/** As in Go, flags end at the first word that is not one: `--read-only true --user=…` has no users. */
+function ignoredWords(
+  table: OptionTable,
+  unread: readonly { readonly word: string; readonly reason: string }[],
+  positional: readonly string[],
+): Ignored[] {
+  const [first] = positional
+  const late = positional.map((word) => ({
+    word,
+    reason: typographyHint(word).slice(2, -1) || `flags end at ${maskSecrets(first!)}`,
+  }))
+  const ignored = [...unread, ...late].map(({ word, reason }, i): Ignored => {
+    const flag = flagIn(word)
+    const written = /=(.*)/s.exec(word)?.[1] ?? 'true'
+    const what = `argument ${flag === 'config' ? word : word.replace(/=.*/s, '')} (${reason})`
+    return {
+      what,
+      warning: i < unread.length ? `${what} is not read as a flag` : '',
+      meant:
+        flag === 'config' ? [CONFIG] : flag === '' ? [] : restrictionsMeant(table, flag, written),
+      remedy: (option) => `write every flag as --${option.flag}=value`,
+    }
+  })
+  if (first === undefined) return ignored
+  const words = positional.map(maskSecrets).join(' ')
+  const warning = `ignored: ${words}${typographyHint(words)} (values are written --flag=value)`
+  return [...ignored, { what: words, warning, meant: [], remedy: () => '' }]
+}
+
+const CURLY_QUOTED = /^[\u2018-\u201f].*[\u2018-\u201f]$/s
+
+function cautions(
+  table: OptionTable,
+  given: Readonly<Record<string, unknown>>,
+  origins: Readonly<Record<string, string>>,
+): string[] {
+  return Object.entries(given).flatMap(([name, value]) => {
+    const isQuoted = [value].flat().some((one) => typeof one === 'string' && CURLY_QUOTED.test(one))
+    const caution = isQuoted
+      ? 'is in curly quotes, which become part of the value; use straight ones'
+      : table[name]!.caution(value)
+    return caution === undefined ? [] : `${origins[name]} ${caution}`
+  })
 }
 
 function defaultsOf(table: OptionTable): Record<string, unknown> {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { typographyHint } from '@tsq/protocol/values'
 import { StartupError } from '../startup-error.ts'
 import { suggestion } from './nearest.ts'
 import { showValue } from './option.ts'
@@ -44,6 +45,17 @@ export function defineOptions<const T extends OptionTable>(table: T): T {
   return Object.freeze(table)
 }
 
+/** The options by configuration key and by flag, both written with underscores. */
+export function spellingsOf(
+  table: OptionTable,
+): ReadonlyMap<string, { readonly name: string; readonly option: Option<unknown> }> {
+  const rows = Object.entries(table).map(([name, option]) => ({ name, option }))
+  return new Map([
+    ...rows.map((row) => [row.option.flag.replaceAll('-', '_'), row] as const),
+    ...rows.map((row) => [row.option.key, row] as const),
+  ])
+}
+
 /**
  * Completes options given in code with the defaults, for programs that embed a daemon.
  *
@@ -62,24 +74,32 @@ export function withDefaults<T extends OptionTable>(
   for (const [name, option] of Object.entries(table)) {
     values[name] = given[name] ?? option.default
     const problem = option.problem(values[name])
-    if (problem !== undefined) problems.push(`${name} ${problem}, not ${showValue(values[name])}`)
+    // A list of users may hold passwords.
+    const shown = option.restricts ? '' : `, not ${showValue(values[name])}`
+    if (problem !== undefined) problems.push(`${name} ${problem}${shown}`)
   }
   if (problems.length === 0) problems.push(...(rules?.(valuesOf(values)) ?? []))
   if (problems.length > 0) throw new OptionsError(problems)
   return freezeValues(values)
 }
 
-/** What is wrong with values that came from flags and file, each as `--flag must be …`. */
+/**
+ * What is wrong with values that came from flags and file, each as `--flag must be …`.
+ *
+ * @param origins what to call the options that were not given as flags.
+ */
 export function checkValues<T extends OptionTable>(
   table: T,
   values: Readonly<Record<string, unknown>>,
+  origins: Readonly<Record<string, string | undefined>>,
   rules?: OptionRules<T>,
 ): readonly string[] {
   const problems: string[] = []
   for (const [id, option] of Object.entries(table)) {
     const problem = option.problem(values[id])
-    const name = option.isFileOnly ? option.key : `--${option.flag}`
-    if (problem !== undefined) problems.push(`${name} ${problem}`)
+    if (problem === undefined) continue
+    const hint = typographyHint(showValue(values[id]))
+    problems.push(`${origins[id] ?? `--${option.flag}`} ${problem}${hint}`)
   }
   // Rules may rely on each value being valid by itself.
   return problems.length > 0 ? problems : (rules?.(valuesOf(values)) ?? [])

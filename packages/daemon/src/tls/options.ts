@@ -48,34 +48,52 @@ function readRequired(word: string): TlsRequired {
   return isYes ? 'true' : 'false'
 }
 
+function isPolicy(word: string): boolean {
+  return word === '' || word === 'require' || word === 'require-verify'
+}
+
 /** Rows for the table of a daemon, named as nsqd names them. */
 export const tlsOptions = {
   tlsCert: text({
     flag: 'tls-cert',
+    restricts: true,
     default: '',
     group: TLS,
     doc: 'PEM file of the server certificate, followed by any intermediates',
   }),
   tlsKey: text({
     flag: 'tls-key',
+    restricts: true,
     default: '',
     group: TLS,
     doc: 'PEM file of the private key for --tls-cert',
   }),
   tlsRootCaFile: text({
     flag: 'tls-root-ca-file',
+    restricts: true,
     default: '',
     group: TLS,
     doc: 'PEM file of CA certificates for verifying clients; empty for the system trust store',
   }),
   tlsClientAuthPolicy: text({
     flag: 'tls-client-auth-policy',
+    restricts: true,
     default: '',
     group: TLS,
     doc: "client certificate policy: 'require' or 'require-verify'. Implies --tls-required",
+    // NSQ takes any other word to mean that no certificate is needed.
+    check: (policy) =>
+      !isPolicy(policy) && /requ?i|reqi|ver[iy]f|mutual|^(?:true|yes|on)$/i.test(policy)
+        ? `must be require or require-verify, not ${JSON.stringify(policy)}`
+        : undefined,
+    caution: (policy) =>
+      isPolicy(policy)
+        ? undefined
+        : 'is neither require nor require-verify, so clients need TLS but no certificate',
   }),
   tlsRequired: custom<TlsRequired>({
     flag: 'tls-required',
+    restricts: true,
     default: 'false',
     isBooleanFlag: true,
     group: TLS,
@@ -86,6 +104,7 @@ export const tlsOptions = {
   }),
   tlsMinVersion: custom<TlsVersion>({
     flag: 'tls-min-version',
+    restricts: true,
     default: 'tls1.0',
     typeName: Object.keys(VERSIONS).join('|'),
     group: TLS,

@@ -1,3 +1,5 @@
+import { typographyHint } from '@tsq/protocol/values'
+
 import type { Role } from '../api.ts'
 import { parsePasswordHash, type PasswordHash } from './password.ts'
 import { ROLES } from './roles.ts'
@@ -11,14 +13,15 @@ export interface User {
 
 const NAME = /^[\p{L}\p{N}._@+-]{1,64}$/u
 
-/** Reads `name:role:hash`. For anything else returns what is wrong, without repeating the hash. */
+/** Reads `name:role:hash`. For anything else returns what is wrong, without quoting a field that may be a misplaced secret. */
 export function parseUser(entry: string): User | string {
   const [name = '', roleText = '', hashText = '', ...rest] = entry.split(':')
   if (hashText === '' || rest.length > 0) return 'is not name:role:hash'
-  if (!NAME.test(name)) return `has an invalid name: ${JSON.stringify(name.slice(0, 64))}`
+  if (!NAME.test(name))
+    return `has an invalid name; use up to 64 letters, digits and "._@+-"${typographyHint(name)}`
   const role = ROLES.find((known) => known === roleText)
   if (role === undefined) {
-    return `(${name}) has the role ${JSON.stringify(roleText.slice(0, 64))}; valid roles are ${ROLES.join(', ')}`
+    return `has an invalid role; write name:role:hash with one of ${ROLES.join(', ')}`
   }
   const hash = parsePasswordHash(hashText)
   if (hash === undefined) {

@@ -12,6 +12,7 @@ import {
   defineOptions,
   duration,
   integer,
+  isSpecificAddress,
   logOptions,
   maskSecrets,
   type OptionsOf,
@@ -46,12 +47,14 @@ export const nsqdOptions = defineOptions({
 
   tcpAddress: text({
     flag: 'tcp-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4150',
     group: LISTENING,
     doc: 'address to listen on for TCP clients: host:port or a Unix socket path',
   }),
   httpAddress: text({
     flag: 'http-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4151',
     group: LISTENING,
     doc: 'address to listen on for HTTP clients; empty to disable',
@@ -284,6 +287,7 @@ export const nsqdOptions = defineOptions({
 
   authHttpAddresses: addressList({
     flag: 'auth-http-address',
+    restricts: true,
     key: 'auth_http_addresses',
     group: AUTH,
     check: (addresses) => {
@@ -303,6 +307,7 @@ export const nsqdOptions = defineOptions({
   }),
   httpAuth: boolean({
     flag: 'http-auth',
+    restricts: true,
     default: false,
     group: AUTH,
     doc: 'require a secret for HTTP requests too, as a Basic password or Bearer token; /ping is exempt',

@@ -1,6 +1,12 @@
 // The options for TLS and compression.
 
-import { boolean, integer, text, tlsOptions as sharedTlsOptions } from '@tsq/daemon'
+import {
+  boolean,
+  integer,
+  isSpecificAddress,
+  text,
+  tlsOptions as sharedTlsOptions,
+} from '@tsq/daemon'
 
 const LISTENING = 'Listening'
 const TLS = 'TLS'
@@ -9,6 +15,7 @@ const COMPRESSION = 'Compression'
 export const tlsOptions = {
   httpsAddress: text({
     flag: 'https-address',
+    restricts: isSpecificAddress,
     default: '0.0.0.0:4152',
     group: LISTENING,
     doc: 'address to listen on for HTTPS clients when --tls-cert is set; empty to disable',
