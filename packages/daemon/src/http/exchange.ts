@@ -57,7 +57,9 @@ function exchangeOnce<T>(
   const { method, headers, path, signal, agents, connectTimeoutMs } = options
   return new Promise((resolve, reject) => {
     const fail = (error: unknown): void => reject(asError(signal.aborted ? signal.reason : error))
+    let isAnswered = false
     const onAnswer = (answer: IncomingMessage): void => {
+      isAnswered = true
       read(answer).then(resolve, fail)
     }
     const settings = { method, headers, signal, ...(path === undefined ? {} : { path }) }
@@ -70,7 +72,7 @@ function exchangeOnce<T>(
           )
         : requestHttp(url, { ...settings, agent: agents.http }, onAnswer)
     request.on('error', (error: NodeJS.ErrnoException) => {
-      const isStale = request.reusedSocket && error.code === 'ECONNRESET'
+      const isStale = request.reusedSocket && !isAnswered && error.code === 'ECONNRESET'
       fail(isStale ? new StaleConnectionError(error.message, { cause: error }) : error)
     })
     request.on('socket', (socket: Socket) => {

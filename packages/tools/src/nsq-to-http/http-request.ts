@@ -7,10 +7,7 @@ import type { SecureContextOptions } from 'node:tls'
 
 import { exchange, MAX_TIMER_MS } from '@tsq/daemon'
 
-const MOST_REDIRECTS = 10
-const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
-/** Headers that are not passed on to another host. */
-const SECRETS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'www-authenticate'])
+import { type Answer, Redirects, type Request } from './redirects.ts'
 
 export interface HttpClientSettings {
   /** Most connections to one host. */
@@ -19,21 +16,6 @@ export interface HttpClientSettings {
   /** For the whole exchange, redirects included. */
   readonly requestTimeoutMs: number
   readonly tls: SecureContextOptions & { readonly rejectUnauthorized?: boolean }
-}
-
-interface Request {
-  readonly method: 'GET' | 'POST'
-  readonly url: URL
-  /** The path in the request line, if it differs from the URL's. */
-  readonly path?: string
-  readonly headers: Readonly<Record<string, string>>
-  readonly body?: Uint8Array
-}
-
-/** The status, and the address of a redirect. */
-interface Answer {
-  readonly status: number
-  readonly location: string | undefined
 }
 
 /** Keeps connections alive, so use one for each endpoint. */
@@ -53,8 +35,8 @@ export class HttpClient {
   /**
    * Sends a request and follows up to 10 redirects.
    *
-   * @returns the status of the last answer, once its body has been read.
-   * @throws {Error} when there is no complete answer in time.
+   * @returns the status of the last answer, once its body has ended or failed.
+   * @throws {Error} when there is no answer in time.
    */
   async send(request: Request): Promise<number> {
     const { requestTimeoutMs } = this.#settings
@@ -64,14 +46,12 @@ export class HttpClient {
       Math.min(requestTimeoutMs, MAX_TIMER_MS),
     )
     try {
-      let current = request
-      for (let redirects = 0; ; redirects++) {
-        const { status, location } = await this.#exchange(current, aborter.signal)
-        if (!REDIRECTS.has(status) || location === undefined) return status
-        if (redirects === MOST_REDIRECTS) {
-          throw new Error(`stopped after ${MOST_REDIRECTS} redirects`)
-        }
-        current = redirected(current, status, location)
+      const redirects = new Redirects()
+      for (let current = request; ;) {
+        const answer = await this.#exchange(current, aborter.signal)
+        const next = redirects.follow(current, answer)
+        if (next === undefined) return answer.status
+        current = next
       }
     } finally {
       clearTimeout(timer)
@@ -84,7 +64,7 @@ export class HttpClient {
     this.#https.destroy()
   }
 
-  #exchange(request: Request, signal: AbortSignal): Promise<Answer> {
+  async #exchange(request: Request, signal: AbortSignal): Promise<Answer> {
     const { method, url, path, headers, body } = request
     const { tls, connectTimeoutMs } = this.#settings
     const agents = { http: this.#http, https: this.#https }
@@ -101,28 +81,18 @@ export class HttpClient {
       connectTimeoutMs,
       isRepeatable,
     }
-    return exchange(url, options, async (answer) => {
-      answer.resume()
-      await finished(answer)
-      return { status: answer.statusCode ?? 0, location: answer.headers.location }
-    })
+    let received: Answer | undefined
+    try {
+      return await exchange(url, options, async (answer) => {
+        received = { status: answer.statusCode ?? 0, location: answer.headers.location }
+        answer.resume()
+        await finished(answer)
+        return received
+      })
+    } catch (error) {
+      // The status says whether the work was done, even if the body then breaks off.
+      if (received === undefined) throw error
+      return received
+    }
   }
-}
-
-/**
- * The request that follows a redirect. It repeats the body, because a server that redirects a POST has not taken
- * it. Only with 303 has it been taken, and the answer is fetched from the new address.
- */
-function redirected(request: Request, status: number, location: string): Request {
-  const url = new URL(location, request.url)
-  const isSameHost = url.host === request.url.host && url.protocol === request.url.protocol
-  const kept = Object.entries(request.headers).filter(
-    ([name]) => isSameHost || !SECRETS.has(name.toLowerCase()),
-  )
-  if (status !== 303 || request.body === undefined) {
-    const { method, body } = request
-    return { method, url, headers: Object.fromEntries(kept), ...(body && { body }) }
-  }
-  const headers = kept.filter(([name]) => !/^content-(?:type|encoding|length)$/i.test(name))
-  return { method: 'GET', url, headers: Object.fromEntries(headers) }
 }

@@ -50,7 +50,7 @@ void suite('an HTTP exchange', () => {
       void text(request).then((body) => {
         const { method, url: path, headers } = request
         seen.push({ method, url: path, headers, body })
-        const [status, location] = answers[path ?? ''] ?? [404]
+        const [status, location] = answers[`${method} ${path}`] ?? answers[path ?? ''] ?? [404]
         return response.writeHead(status, location === undefined ? {} : { location }).end('answer')
       })
     })
@@ -99,6 +99,36 @@ void suite('an HTTP exchange', () => {
     }
   })
 
+  void test('an endpoint that redirects to a result page does its work once', async () => {
+    for (const status of [301, 302]) {
+      for (const rejection of [403, 404, 405, 501]) {
+        const { url, seen } = await redirecting({
+          '/': [status, '/result'],
+          'POST /result': [rejection],
+          'GET /result': [200],
+        })
+        assert.equal(await post(url), 200)
+        assert.deepEqual(
+          seen.map(({ method, url: path }) => `${method} ${path}`),
+          ['POST /', 'POST /result', 'GET /result'],
+        )
+      }
+      const { url, seen } = await redirecting({ '/': [status, '/?done'], 'GET /?done': [200] })
+      assert.equal(await post(url), 200)
+      assert.deepEqual(
+        seen.map(({ method }) => method),
+        ['POST', 'GET'],
+      )
+    }
+  })
+
+  void test('a failure of a moved endpoint is not hidden by a GET', async () => {
+    const failing = await redirecting({ '/': [302, '/new'], 'POST /new': [500], 'GET /new': [200] })
+    assert.equal(await post(failing.url), 500)
+    const otherHost = await redirecting({ 'POST /': [403], 'GET /': [200] })
+    assert.equal(await post((await redirecting({ '/': [301, otherHost.url.href] })).url), 403)
+  })
+
   void test('fetches the answer of a 303', async () => {
     const { url, seen } = await redirecting({ '/': [303, '/there'], '/there': [200] })
     assert.equal(await post(url), 200)
@@ -121,18 +151,18 @@ void suite('an HTTP exchange', () => {
     assert.equal(seen.length, 11)
   })
 
-  void test('waits for the whole answer, but not for ever', async () => {
+  void test('waits a limited time for a status, which counts even if the body fails', async () => {
     const silent = await serve(() => {})
     await assert.rejects(post(silent), /no response within 300 ms/)
     const dripping = await serve((_, response) => {
       response.writeHead(200).write('begins and')
     })
-    await assert.rejects(post(dripping), /no response within 300 ms/)
+    assert.equal(await post(dripping), 200)
     const broken = await serve((_, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('half')
       setTimeout(() => response.destroy(), 10)
     })
-    await assert.rejects(post(broken))
+    assert.equal(await post(broken), 200)
   })
 
   void test('fails when nobody listens', async () => {
