@@ -91,9 +91,15 @@ export class NsqToFile {
     const subject = `[${topic}/${channel}] `
     const names = new FileNames(topic, options)
     // An archive drops nothing: by default a message is tried for ever.
-    const consumer = makeConsumer({ program: 'nsq_to_file', topic, channel }, options, {
-      maxAttempts: 0,
-    })
+    const consumer = makeConsumer(
+      { program: 'nsq_to_file', topic, channel },
+      options,
+      {
+        maxAttempts: 0,
+      },
+      // The wait for a sync may be longer than nsqd's timeout.
+      { autoTouch: true },
+    )
     const onFatal = (error: unknown): void => {
       logger.fatal(`${subject}${error instanceof Error ? error.message : String(error)}`)
       this.#onFatal()

@@ -1,6 +1,6 @@
 // Hot: one topic, from its consumer to its files.
 //
-// Every event (messages, the sync interval, HUP, closing) is only noted. One loop then handles them one after the
+// Every event (messages, a stall, the sync interval, HUP, closing) is only noted. One loop then handles them one after the
 // other, so that no two steps use a file at the same time.
 
 import type { Message, MessageHandler } from '@tsq/client'
@@ -9,6 +9,7 @@ import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 import { connectProblem } from '../common/fatal-error.ts'
 import type { ArchiveFolder, OpenArchive } from './archive-folder.ts'
 import type { FileNames } from './file-name.ts'
+import { StallDetector } from './stall-detector.ts'
 
 /** The parts of a consumer that the archive uses. */
 export interface MessageSource {
@@ -37,6 +38,7 @@ export class TopicArchiver {
   readonly #names: FileNames
   readonly #folder: ArchiveFolder
   readonly #settings: TopicArchiverSettings
+  readonly #stalls: StallDetector
   #arrived: Message[] = []
   /** Appended to a file but not finished yet. */
   #unsynced: Message[] = []
@@ -44,6 +46,7 @@ export class TopicArchiver {
   /** The file opened last. For the same name, the search starts with its next revision. */
   #last: { readonly name: string; readonly revision: number } | undefined
   #isTickDue = false
+  #isStalled = false
   #isHangupDue = false
   #isClosing = false
   /** Files can't be written any more, so no message may be finished. */
@@ -64,6 +67,10 @@ export class TopicArchiver {
     this.#names = names
     this.#folder = folder
     this.#settings = settings
+    this.#stalls = new StallDetector(Math.min(settings.syncIntervalMs, MAX_TIMER_MS), () => {
+      this.#isStalled = true
+      this.#wake()
+    })
   }
 
   /** Starts consuming. An nsqd that can't be reached is tried again and again. */
@@ -112,8 +119,8 @@ export class TopicArchiver {
         await this.#takeArrived()
         if (this.#isTickDue) await this.#tick()
         if (this.#isHangupDue) await this.#finishOpen()
-        if (this.#isClosing || this.#consumer.isStarved) await this.#sync()
-      } while (this.#arrived.length > 0 || this.#isTickDue || this.#isHangupDue)
+        if (this.#isClosing || this.#isStalled || this.#consumer.isStarved) await this.#sync()
+      } while (this.#arrived.length > 0 || this.#isTickDue || this.#isHangupDue || this.#isStalled)
     } catch (error) {
       this.#hasFailed = true
       this.#settings.onFatal(error)
@@ -125,6 +132,8 @@ export class TopicArchiver {
   async #takeArrived(): Promise<void> {
     const arrived = this.#arrived
     this.#arrived = []
+    const [first] = arrived
+    const ageMs = first === undefined ? 0 : Date.now() - first.publishedAt.getTime()
     for (const message of arrived) {
       const nowMs = Date.now()
       let open = this.#open
@@ -135,6 +144,7 @@ export class TopicArchiver {
       if (isNew || this.#unsynced.length >= this.#settings.maxInFlight) await this.#sync()
       else if (open.file.isFull) await open.file.write()
     }
+    if (first !== undefined && this.#unsynced.length > 0) this.#stalls.arrived(ageMs)
   }
 
   async #tick(): Promise<void> {
@@ -180,6 +190,8 @@ export class TopicArchiver {
   /** Finishes messages once they are synced. Files closed since the last sync were synced when they were closed. */
   async #sync(): Promise<void> {
     const unsynced = this.#unsynced
+    this.#isStalled = false
+    this.#stalls.reset()
     if (unsynced.length > 0) {
       const { logger, subject } = this.#settings
       logger.info(`${subject}syncing ${unsynced.length} records to disk`)
@@ -199,6 +211,7 @@ export class TopicArchiver {
     // 2. Waits until the last messages are on disk.
     this.#wake()
     await this.#work
+    this.#stalls.reset()
     // 3. Moves the file to its place. After a failure it stays as it is.
     if (this.#hasFailed) await this.#open?.file.abandon()
     else await this.#closeOpen().catch((error: unknown) => this.#settings.onFatal(error))

@@ -17,6 +17,8 @@ import { type MessageSource, TopicArchiver } from '../../src/nsq-to-file/topic-a
 /** Hands out messages, and records which are finished. */
 class FakeSource extends EventEmitter<ConsumerEvents> implements MessageSource {
   isStarved = false
+  /** How long ago the messages were published. */
+  ageMs = 0
   readonly finished: string[] = []
   #handler: MessageHandler = () => undefined
 
@@ -32,6 +34,7 @@ class FakeSource extends EventEmitter<ConsumerEvents> implements MessageSource {
     for (const body of bodies) {
       const message = {
         body: Buffer.from(body),
+        publishedAt: new Date(Date.now() - this.ageMs),
         disableAutoResponse: () => undefined,
         finish: () => this.finished.push(body),
       }
@@ -126,6 +129,21 @@ void suite('one topic being archived', () => {
     await bench.archiver.close()
     assert.deepEqual(bench.source.finished, [])
     assert.match(String(bench.failures[0]), /the disk is gone/)
+  })
+
+  void test('a backlog that nsqd sends a few messages at a time is synced batch by batch', async (t) => {
+    let syncs = 0
+    await interceptSync(t, async () => void syncs++)
+    using bench = start()
+    const { source } = bench
+    source.ageMs = 60_000
+    for (let round = 1; round <= 5; round++) {
+      source.send('a', 'b', 'c')
+      await until('the batch is finished', () => source.finished.length === 3 * round)
+    }
+    // Opening the file adds one.
+    assert.equal(syncs, 6)
+    await bench.archiver.close()
   })
 
   void test('a full hand is synced', async () => {
