@@ -21,13 +21,17 @@ function to(...nsqds: readonly TestNsqd[]): string[] {
 }
 
 /** What an nsqd has of a topic, by nsq_tail. */
-async function bodiesIn(nsqd: TestNsqd, topic: string): Promise<string[]> {
+async function orderedBodiesIn(nsqd: TestNsqd, topic: string): Promise<string[]> {
   const count = (await nsqd.topic(topic))?.message_count ?? 0
   if (count === 0) return []
   const flags = [`--topic=${topic}`, `--nsqd-tcp-address=${nsqd.address}`, `--n=${count}`]
   const { code, stdout, stderr } = await runTool('nsq_tail', flags)
   assert.equal(code, 0, stderr)
-  return stdout.split('\n').slice(0, -1).toSorted()
+  return stdout.split('\n').slice(0, -1)
+}
+
+async function bodiesIn(nsqd: TestNsqd, topic: string): Promise<string[]> {
+  return (await orderedBodiesIn(nsqd, topic)).toSorted()
 }
 
 function bodies(count: number): string[] {
@@ -123,6 +127,21 @@ void suite('nsq_to_nsq', () => {
       [6, 6],
     )
     assert.deepEqual(halves.flat().toSorted(), bodies(12).toSorted())
+  })
+
+  void test('keeps each key on one destination and in order, also past one that is down', async (t) => {
+    const sent = Array.from({ length: 200 }, (_, n) => JSON.stringify({ c: n % 25, n }))
+    const topic = await newTopic(...sent)
+    const down = '--destination-nsqd-tcp-address=127.0.0.1:1'
+    const tool = start(t, topic, [down, ...to(first, second), '--key=json:/c'])
+    await source.drained(topic, CHANNEL)
+    await tool.stop()
+    const shares = await Promise.all([first, second].map((nsqd) => orderedBodiesIn(nsqd, topic)))
+    for (let c = 0; c < 25; c++) {
+      const hasKey = (body: string): boolean => body.startsWith(`{"c":${c},`)
+      const found = shares.map((share) => share.filter(hasKey)).filter(({ length }) => length > 0)
+      assert.deepEqual(found, [sent.filter(hasKey)])
+    }
   })
 
   void test('past one that is down, to one that is not', async (t) => {

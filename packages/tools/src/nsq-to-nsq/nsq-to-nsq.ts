@@ -9,6 +9,7 @@ import { makeConsumer, makeProducer, startConsumer } from '../common/clients.ts'
 import { libraryLogger, logLine } from '../common/go-log.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
+import { ByKey } from '../delivery/by-key.ts'
 import { LatencyReports } from '../delivery/latency-report.ts'
 import { Outlets, type Outlet } from '../delivery/outlets.ts'
 import { RoundRobin } from '../delivery/pool.ts'
@@ -16,6 +17,7 @@ import { poolOf } from '../delivery/pools.ts'
 import { ToOne } from '../delivery/to-one.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
 import { isFiltering, judge } from './json-filter.ts'
+import { keyFinder } from './key.ts'
 import type { NsqToNsqOptions } from './options.ts'
 
 const PROGRAM = 'nsq_to_nsq'
@@ -45,6 +47,8 @@ export class NsqToNsq {
   readonly #producers: readonly Producer[]
   readonly #consumers: readonly Consumer[]
   readonly #delivery: ToOne<Parcel>
+  readonly #keyed: ByKey<Parcel>
+  readonly #keyOf: (message: Message) => string | undefined
   readonly #line: TrafficLine
   readonly #stop = new AbortController()
 
@@ -93,6 +97,8 @@ export class NsqToNsq {
     const size = destinations.length
     const pool = poolOf(mode, { size }) ?? new RoundRobin({ size })
     this.#delivery = new ToOne({ outlets, pool, retries })
+    this.#keyed = new ByKey({ outlets, destinations: this.#producers, retries })
+    this.#keyOf = size > 1 ? keyFinder(values.key) : () => undefined
     this.#line = new TrafficLine('sent', () => this.#inHand())
   }
 
@@ -109,7 +115,9 @@ export class NsqToNsq {
     if (body === undefined) return
     try {
       const parcel = { topic, body, headers: passedOn(message) }
-      await this.#delivery.deliver(parcel, message.id, this.#stop.signal)
+      const key = this.#keyOf(message)
+      if (key === undefined) await this.#delivery.deliver(parcel, message.id, this.#stop.signal)
+      else await this.#keyed.deliver(parcel, key, this.#stop.signal)
       this.#line.done()
     } catch (error) {
       this.#line.failed()

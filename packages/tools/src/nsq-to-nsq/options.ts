@@ -3,6 +3,7 @@ import { addressList, defineOptions, integer, type OptionsOf, text, textList } f
 
 import { clientOptions } from '../common/client-options.ts'
 import { addressProblem, sourceOptions } from '../common/sources.ts'
+import { KEY_SOURCE } from './key.ts'
 
 const DESTINATION = 'Destination'
 const FILTER = 'Filter'
@@ -26,7 +27,17 @@ export const nsqToNsqOptions = defineOptions({
     flag: 'mode',
     default: 'hostpool',
     group: DESTINATION,
-    doc: 'how to choose among several destinations: hostpool, round-robin or epsilon-greedy',
+    doc: 'how to choose among several destinations for a message without a key: hostpool, round-robin or epsilon-greedy',
+  }),
+  key: text({
+    flag: 'key',
+    default: '',
+    group: DESTINATION,
+    doc: 'where a body has its key, such as json:/customer/id; messages with the same key go to the same destination. A key header takes precedence',
+    check: (source) =>
+      source === '' || KEY_SOURCE.test(source)
+        ? undefined
+        : 'must be json:/path, such as json:/customer/id',
   }),
   retries: integer({
     flag: 'retries',

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { ConnectionError, OutcomeUnknownError } from '@tsq/client'
+import { homeOf } from '@tsq/protocol'
+import { until } from '@tsq/testing'
+
+import { ByKey } from '../../src/delivery/by-key.ts'
+import { NotDelivered } from '../../src/delivery/delivery.ts'
+import { Outlets } from '../../src/delivery/outlets.ts'
+
+class FakeNsqd {
+  readonly name: string
+  readonly address: string
+  readonly taken: number[] = []
+  /** The next publishes fail with these. */
+  readonly failures: Error[] = []
+  isDown = false
+
+  constructor(address: string) {
+    this.name = this.address = address
+  }
+
+  async connect(): Promise<void> {
+    if (this.isDown) throw new ConnectionError('ERR_NOT_CONNECTED', 'down')
+  }
+
+  async send(message: number): Promise<void> {
+    await this.connect()
+    const failure = this.failures.shift()
+    if (failure !== undefined) throw failure
+    this.taken.push(message)
+  }
+}
+
+function start() {
+  const destinations = ['a:1', 'b:1'].map((address) => new FakeNsqd(address))
+  const outlets = new Outlets(destinations, 2, { onSent: () => {}, onFailed: () => {} })
+  const delivery = new ByKey({ outlets, destinations, retries: 0 })
+  const home = homeOf('key', destinations)!
+  const { signal } = new AbortController()
+  const send = (...messages: number[]): Promise<unknown> =>
+    Promise.all(messages.map((message) => delivery.deliver(message, 'key', signal)))
+  return { home, other: destinations.find((one) => one !== home)!, send }
+}
+
+test('an error response or a lost connection does not move a key', async () => {
+  const { home, other, send } = start()
+  home.failures.push(new Error('E_PUB_FAILED'))
+  await assert.rejects(send(1), NotDelivered)
+  home.failures.push(...[1, 2, 3].map(() => new OutcomeUnknownError({})))
+  await send(1, 2, 3)
+  assert.deepEqual([home.taken, other.taken], [[1, 2, 3], []])
+})
+
+test('a key moves in order while its destination is unreachable, and then returns', async () => {
+  const { home, other, send } = start()
+  home.isDown = true
+  await send(1, 2, 3)
+  await send(4)
+  assert.deepEqual(other.taken, [1, 2, 3, 4])
+  other.isDown = true
+  await assert.rejects(send(5), NotDelivered)
+  home.isDown = other.isDown = false
+  await until('it is back', () =>
+    send(5).then(
+      () => home.taken.length > 0,
+      () => false,
+    ),
+  )
+})
