@@ -17,7 +17,7 @@ export async function addOptionFacts(project: ProjectReflection, client: string)
   const load = (file: string): Promise<Record<string, OptionTable>> =>
     import(pathToFileURL(path.join(client, 'dist/src', file)).href)
   const { producerOptions } = await load('producer/producer-options.js')
-  const { poolOptions } = await load('producer/producer-pool.js')
+  const { poolOptions } = await load('producer/pool-options.js')
   const { consumerOptions, lookupOptions } = await load('consumer/consumer-options.js')
   const tables: Record<string, OptionTable | undefined> = {
     ProducerOptions: producerOptions,

@@ -3,7 +3,7 @@ import { isValidName } from '@tsq/protocol'
 import { addressKey } from '../connection/address.ts'
 import { asError } from '../errors.ts'
 import { Producer } from '../producer/producer.ts'
-import { Unheard } from '../unheard.ts'
+import { Reporter } from '../reporter.ts'
 import { connectionOptionsOf, type ConnectionConfigOptions } from './options.ts'
 
 /** @interface */
@@ -34,11 +34,12 @@ export class Writer extends EventEmitter<WriterEvents> {
   ready = false
   readonly #options: ConnectionConfigOptions
   #producer: Producer | undefined
-  readonly #unheard = new Unheard()
+  #closing: Promise<void> = Promise.resolve()
+  readonly #reporter: Reporter<WriterEvents> = new Reporter(this)
 
   /** @throws {Error} with nsqjs's own message for a bad option. */
   constructor(nsqdHost: string, nsqdPort: number | string, options: ConnectionConfigOptions = {}) {
-    super()
+    super({ captureRejections: true })
     this.setMaxListeners(10_000)
     connectionOptionsOf(options)
     this.nsqdHost = nsqdHost
@@ -57,15 +58,15 @@ export class Writer extends EventEmitter<WriterEvents> {
       maxBodyBytes: NO_LIMIT_BYTES,
     })
     this.#producer = producer
+    // A producer that is closing may still connect, to send what is pending.
     producer.on('connect', () => {
-      this.ready = true
-      this.emit('ready')
+      if (this.#producer === producer) this.ready = true
+      this.#reporter.emit('ready')
     })
     producer.on('disconnect', () => {
-      this.ready = false
-      if (this.#producer === undefined) this.emit('closed')
+      if (this.#producer === producer) this.ready = false
     })
-    producer.on('error', (error) => this.#reportError(error))
+    producer.on('error', (error) => this.#reporter.error(error))
   }
 
   /**
@@ -98,13 +99,17 @@ export class Writer extends EventEmitter<WriterEvents> {
   }
 
   /** Closes once everything published has been answered. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     const producer = this.#producer
-    const wasReady = this.ready
     this.#producer = undefined
     this.ready = false
-    await producer?.close()
-    if (producer !== undefined && !wasReady) this.emit('closed')
+    if (producer !== undefined) this.#closing = this.#close(producer)
+    return this.#closing
+  }
+
+  async #close(producer: Producer): Promise<void> {
+    await producer.close()
+    this.#reporter.emit('closed')
   }
 
   #send(
@@ -123,27 +128,28 @@ export class Writer extends EventEmitter<WriterEvents> {
       publishing = publish(producer, bodiesOf(msgs))
     } catch (error) {
       if (callback === undefined) throw error
-      process.nextTick(callback, asError(error))
-      return
+      publishing = Promise.reject(asError(error))
     }
-    void this.#tell(publishing, callback)
+    void this.#report(publishing, callback)
   }
 
-  async #tell(publishing: Promise<void>, callback: WriterCallback | undefined): Promise<void> {
+  async #report(publishing: Promise<void>, callback: WriterCallback | undefined): Promise<void> {
     let error: Error | undefined
     try {
       await publishing
     } catch (reason) {
       error = asError(reason)
     }
-    // In a separate tick, so that an error thrown by the callback does not become a rejection.
-    if (callback !== undefined) process.nextTick(callback, error)
-    else if (error !== undefined) this.#reportError(error)
-  }
-
-  #reportError(error: Error): void {
-    if (this.listenerCount('error') > 0) this.emit('error', error)
-    else this.#unheard.warn('error', error.message)
+    if (callback === undefined) {
+      if (error !== undefined) this.#reporter.error(error)
+      return
+    }
+    try {
+      await Promise.resolve(callback(error))
+    } catch (thrown) {
+      const cause = asError(thrown)
+      this.#reporter.error(new Error(`a publish callback failed: ${cause.message}`, { cause }))
+    }
   }
 }
 

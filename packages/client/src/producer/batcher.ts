@@ -1,6 +1,6 @@
-// Combines publishes to the same topic into MPUBs.
+// Collects consecutive publishes to a topic, so that they can be sent as one MPUB.
 
-import { Publish, type Heads } from './publish.ts'
+import type { Publish } from './publish.ts'
 
 export interface BatchLimits {
   readonly batchMaxMessages: number
@@ -10,76 +10,78 @@ export interface BatchLimits {
 }
 
 interface Batch {
-  bodies: Uint8Array[]
-  members: Publish[]
+  readonly members: Publish[]
   bytes: number
 }
 
 export class Batcher {
   readonly #limits: BatchLimits
-  readonly #heads: Heads
-  readonly #submit: (publish: Publish) => void
+  readonly #write: (members: Publish[]) => void
   readonly #open = new Map<string, Batch>()
-  #timer: NodeJS.Timeout | NodeJS.Immediate | undefined
+  #cancelTimer: (() => void) | undefined
 
-  /** @param submit takes a batch that is full or has waited long enough. */
-  constructor(limits: BatchLimits, heads: Heads, submit: (publish: Publish) => void) {
+  /** @param write takes publishes to one topic, in call order. */
+  constructor(limits: BatchLimits, write: (members: Publish[]) => void) {
     this.#limits = limits
-    this.#heads = heads
-    this.#submit = submit
+    this.#write = write
   }
 
-  /** @param publish settles with the batch it becomes part of. */
-  add(topic: string, body: Uint8Array, publish: Publish): void {
-    let batch = this.#open.get(topic)
-    // size(int32) count(int32) and one size(int32) a body
-    const framedBytes = batch === undefined ? 0 : batch.bytes + 4 * (batch.bodies.length + 2)
-    if (batch !== undefined && framedBytes + body.length > this.#limits.maxBodyBytes) {
-      this.#send(topic, batch)
-      batch = undefined
-    }
-    if (batch === undefined) {
-      batch = { bodies: [], members: [], bytes: 0 }
-      this.#open.set(topic, batch)
-    }
-    batch.bodies.push(body)
-    batch.members.push(publish)
-    batch.bytes += body.length
-    const { batchMaxMessages, batchMaxBytes } = this.#limits
-    if (batch.bodies.length >= batchMaxMessages || batch.bytes >= batchMaxBytes) {
-      this.#send(topic, batch)
-    } else {
-      this.#schedule()
-    }
-  }
-
-  /** Sends all batches as they are. */
-  flush(): void {
-    for (const [topic, batch] of this.#open) this.#send(topic, batch)
-  }
-
-  #send(topic: string, batch: Batch): void {
-    this.#open.delete(topic)
-    const { bodies, members, bytes } = batch
-    const [only] = members
-    if (members.length === 1 && only !== undefined) {
-      this.#submit(only)
+  /** A publish that cannot be combined ends its topic's batch, which it must not overtake. */
+  add(publish: Publish): void {
+    const { topic, bodyBytes } = publish
+    if (!publish.isBatchable) {
+      this.#send(topic)
+      this.#write([publish])
       return
     }
-    const head = this.#heads.get('MPUB', topic)
-    const settleAll = (_batch: Publish, error: Error | undefined): void => {
-      for (const member of members) member.settle(error)
+    const { batchMaxMessages, batchMaxBytes, maxBodyBytes } = this.#limits
+    let batch = this.#open.get(topic)
+    // count(int32) and one size(int32) per body
+    const framedBytes = batch === undefined ? 0 : batch.bytes + 4 * (batch.members.length + 2)
+    if (batch === undefined || framedBytes + bodyBytes > maxBodyBytes) {
+      this.#send(topic)
+      batch = { members: [], bytes: 0 }
+      this.#open.set(topic, batch)
     }
-    this.#submit(new Publish(head, bodies, bodies.length, bytes, settleAll))
+    batch.members.push(publish)
+    batch.bytes += bodyBytes
+    if (batch.members.length >= batchMaxMessages || batch.bytes >= batchMaxBytes) this.#send(topic)
+    else this.#cancelTimer ??= this.#startTimer()
   }
 
-  #schedule(): void {
-    if (this.#timer !== undefined) return
-    const onTime = (): void => {
-      this.#timer = undefined
-      this.flush()
-    }
+  /** Writes all batches as they are. */
+  flush(): void {
+    this.#stopTimer()
+    for (const topic of this.#open.keys()) this.#send(topic)
+  }
+
+  /** Removes and returns the publishes that have not been written. */
+  take(): Publish[] {
+    this.#stopTimer()
+    const members = [...this.#open.values()].flatMap((batch) => batch.members)
+    this.#open.clear()
+    return members
+  }
+
+  #send(topic: string): void {
+    const batch = this.#open.get(topic)
+    if (batch === undefined) return
+    this.#open.delete(topic)
+    this.#write(batch.members)
+  }
+
+  #startTimer(): () => void {
     const { batchLingerMs } = this.#limits
-    this.#timer = batchLingerMs === 0 ? setImmediate(onTime) : setTimeout(onTime, batchLingerMs)
+    if (batchLingerMs === 0) {
+      const immediate = setImmediate(() => this.flush())
+      return () => clearImmediate(immediate)
+    }
+    const timer = setTimeout(() => this.flush(), batchLingerMs)
+    return () => clearTimeout(timer)
+  }
+
+  #stopTimer(): void {
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
   }
 }

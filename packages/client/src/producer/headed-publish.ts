@@ -1,15 +1,7 @@
-import {
-  checkHeaders,
-  encodeHeaders,
-  HeaderError,
-  HEADERS_LENGTH_BYTES,
-  withHeaders,
-} from '@tsq/protocol'
+import { checkHeaders, encodeHeaders, HeaderError } from '@tsq/protocol'
 
-import { ArgumentError, NotSupportedError } from '../errors.ts'
-import type { Outbox } from '../transport/outbox.ts'
-import type { PublishOptions } from './producer.ts'
-import { Publish } from './publish.ts'
+import { ArgumentError } from '../errors.ts'
+import type { PublishOptions } from './publish-options.ts'
 
 /**
  * Headers of a message: a JSON object. Names may have letters, digits, `-`, `_` and `#`. Those that begin with `##` are
@@ -22,10 +14,8 @@ export type MessageHeaders = Readonly<Record<string, unknown>>
 /** Adds headers to those of a publish. */
 export type Inject = (headers: Record<string, unknown>) => void
 
-/** What a publish needs of nsqd to be sent with its headers. */
-export interface Headed {
-  /** JSON. */
-  readonly headers: Buffer
+export interface EncodedHeaders {
+  readonly json: Buffer
   /** Whether nsqd itself acts on some of them, so that the message can't go without. */
   readonly isNeeded: boolean
 }
@@ -42,7 +32,7 @@ export function headersOf(
   inject: Inject | undefined,
   wantsReceipt: boolean,
   isBatch: boolean,
-): Headed | undefined {
+): EncodedHeaders | undefined {
   const { key, id, ttlMs, delayMs } = options ?? {}
   const headers: Record<string, unknown> = { ...options?.headers }
   inject?.(headers)
@@ -65,43 +55,5 @@ export function headersOf(
     if (error instanceof HeaderError) throw new ArgumentError('ERR_HEADERS', error.message)
     throw error
   }
-  return { headers: json, isNeeded }
-}
-
-/** A PUB_EXT or MPUB_EXT. */
-export class HeadedPublish extends Publish {
-  /** The message's id, where nsqd was asked for it and has answered. */
-  messageId: string | undefined
-  readonly #address: string
-  /** What is sent to an nsqd that takes no headers; undefined if nothing may be. */
-  readonly #plain: Publish | undefined
-
-  /**
-   * @param plain the same without headers.
-   * @param isOptional whether to send that, if need be.
-   */
-  constructor(
-    address: string,
-    head: Buffer,
-    { headers, isNeeded }: Headed,
-    plain: Publish,
-    isOptional: boolean,
-  ) {
-    const { bodies, messages, onSettled } = plain
-    const headed =
-      bodies instanceof Uint8Array
-        ? withHeaders(headers, bodies)
-        : bodies.map((body) => withHeaders(headers, body))
-    const moreBytes = messages * (HEADERS_LENGTH_BYTES + headers.length)
-    super(head, headed, messages, plain.bodyBytes + moreBytes, onSettled)
-    this.#address = address
-    this.#plain = isNeeded || !isOptional ? undefined : plain
-  }
-
-  override write(outbox: Outbox): boolean {
-    if (outbox.takesHeaders) return super.write(outbox)
-    if (this.#plain !== undefined) return this.#plain.write(outbox)
-    this.settle(new NotSupportedError(this.#address))
-    return false
-  }
+  return { json, isNeeded }
 }

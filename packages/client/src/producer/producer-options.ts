@@ -19,9 +19,9 @@ export const producerOptions = {
   offlineQueue: flag({ default: true }),
   /** How long a publish waits for a connection. */
   queueTimeoutMs: integer({ default: 30_000, min: 1 }),
-  /** Most messages that may be pending at once, waiting or unanswered. */
+  /** Most messages that may be pending at once, waiting or unanswered; in a pool, per nsqd. */
   maxPendingMessages: integer({ default: 100_000, min: 1 }),
-  /** Most bytes of message bodies that may be pending at once. */
+  /** Most bytes of message bodies that may be pending at once; in a pool, per nsqd. */
   maxPendingBytes: integer({ default: 268_435_456, min: 1 }),
   /** Close a connection on which no publish was answered for this long. */
   responseTimeoutMs: integer({ default: 30_000, min: 1 }),
@@ -52,11 +52,14 @@ export type ProducerSettings = OptionsOf<typeof producerOptions>
 export type GivenProducerOptions = GivenOptions<typeof producerOptions>
 
 export function resolveProducerOptions(given: GivenProducerOptions): ProducerSettings {
-  return resolveOptions(producerOptions, given, (options) => {
-    const problems = connectionRules(options)
-    if (options.batchMaxBytes > options.maxBodyBytes) {
-      problems.push(`batchMaxBytes ${options.batchMaxBytes} > maxBodyBytes ${options.maxBodyBytes}`)
-    }
-    return problems
-  })
+  return resolveOptions(producerOptions, given, producerRules)
+}
+
+/** Rules that involve several options. */
+export function producerRules(options: ProducerSettings): string[] {
+  const problems = connectionRules(options)
+  if (options.batchMaxBytes > options.maxBodyBytes) {
+    problems.push(`batchMaxBytes ${options.batchMaxBytes} > maxBodyBytes ${options.maxBodyBytes}`)
+  }
+  return problems
 }

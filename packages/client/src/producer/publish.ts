@@ -1,85 +1,85 @@
-// Hot: one object per publish, from the call to its answer.
+// Hot: one object per publish, from the call to its response.
 
-import { checkedTopic } from '../body.ts'
+import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { Outbox } from '../transport/outbox.ts'
 
-const MAX_KNOWN = 1_000
+/** A failed attempt that a pool follows with another. */
+export interface Failure {
+  readonly address: string
+  readonly error: Error
+}
 
-export type OnSettled = (publish: Publish, error: Error | undefined) => void
-
-/** A PUB, MPUB or DPUB that waits to be sent, or for its answer. */
+/** A PUB, MPUB or DPUB, or one of their forms with headers. */
 export class Publish {
+  readonly topic: string
   /** The command line, its LF included. */
   readonly head: Buffer
   /** One body, or those of an MPUB. Borrowed from the caller. */
   readonly bodies: Uint8Array | readonly Uint8Array[]
   readonly messages: number
   readonly bodyBytes: number
-  /** When it began to wait for a connection; 0 if it never waited. */
-  waitingSince = 0
-  isSettled = false
-  readonly onSettled: OnSettled
-  resolve: (() => void) | undefined = undefined
-  reject: ((error: Error) => void) | undefined = undefined
+  /** Whether it may be combined with others into an MPUB. */
+  isBatchable = false
+  hasHeaders = false
+  /** The same without headers, if that may be sent to an nsqd that does not support them. */
+  fallback: Publish | undefined = undefined
+  /** The key, or else the id: what a pool routes by. */
+  key: string | undefined = undefined
 
-  constructor(
-    head: Buffer,
-    bodies: Uint8Array | readonly Uint8Array[],
-    messages: number,
-    bodyBytes: number,
-    onSettled: OnSettled,
-  ) {
+  /** Its place in call order. */
+  sequence = 0
+  /** How long it has waited for a connection. */
+  waitedMs = 0
+  failures: Failure[] | undefined = undefined
+  /** The id that nsqd gave the message, if it was asked for. */
+  messageId: string | undefined = undefined
+
+  isSettled = false
+  readonly promise: Promise<void>
+  resolve!: () => void
+  reject!: (error: Error) => void
+  stopListening: (() => void) | undefined = undefined
+
+  constructor(topic: string, head: Buffer, bodies: Uint8Array | readonly Uint8Array[]) {
+    this.topic = topic
     this.head = head
     this.bodies = bodies
-    this.messages = messages
-    this.bodyBytes = bodyBytes
-    this.onSettled = onSettled
+    this.messages = bodies instanceof Uint8Array ? 1 : bodies.length
+    this.bodyBytes = lengthOf(bodies)
+    this.promise = new Promise((resolve, reject) => {
+      this.resolve = resolve
+      this.reject = reject
+    })
   }
 
-  /** Returns whether it was written, so that an answer will come. */
-  write(outbox: Outbox): boolean {
-    const { bodies } = this
-    if (bodies instanceof Uint8Array) outbox.withBody(this.head, bodies)
-    else outbox.withBodies(this.head, bodies, this.bodyBytes)
-    return true
+  /** Whether only an nsqd that supports headers can take it. */
+  get needsHeaders(): boolean {
+    return this.hasHeaders && this.fallback === undefined
   }
 
-  /** Only the first call counts. */
-  settle(error?: Error): void {
-    if (this.isSettled) return
-    this.isSettled = true
-    this.onSettled(this, error)
+  /** Why it cannot be written to this connection, if there is a reason. */
+  problemAt(outbox: Outbox, address: string): Error | undefined {
+    if (this.needsHeaders && !outbox.takesHeaders) return new NotSupportedError(address)
+    const { bodies, bodyBytes } = this.#formFor(outbox)
+    if (lengthOf(bodies) === bodyBytes) return undefined
+    // Writing it would corrupt the commands after it.
+    return new ArgumentError('ERR_BODY_TYPE', 'body was resized or transferred before it was sent')
+  }
+
+  write(outbox: Outbox): void {
+    const { head, bodies, bodyBytes } = this.#formFor(outbox)
+    if (bodies instanceof Uint8Array) outbox.withBody(head, bodies)
+    else outbox.withBodies(head, bodies, bodyBytes)
+  }
+
+  #formFor(outbox: Outbox): Publish {
+    return outbox.takesHeaders ? this : (this.fallback ?? this)
   }
 }
 
-/** The commands whose lines have a topic and nothing else. */
-export type Verb = 'PUB' | 'MPUB' | 'PUB_EXT' | 'MPUB_EXT'
-
-/** Caches the command lines of recent topics. */
-export class Heads {
-  readonly #known = new Map<string, Buffer>()
-  /** The last one used, since programs mostly publish to the same topic. */
-  #lastTopic = ''
-  #lastVerb = ''
-  #lastHead: Buffer = Buffer.alloc(0)
-
-  /**
-   * Returns the command line. Checks the topic's name only when it is not cached.
-   *
-   * @throws {ArgumentError} `ERR_TOPIC_NAME`.
-   */
-  get(verb: Verb, topic: string): Buffer {
-    if (topic === this.#lastTopic && verb === this.#lastVerb) return this.#lastHead
-    const line = `${verb} ${checkedTopic(topic)}\n`
-    let head = this.#known.get(line)
-    if (head === undefined) {
-      if (this.#known.size >= MAX_KNOWN) this.#known.clear()
-      head = Buffer.from(line, 'latin1')
-      this.#known.set(line, head)
-    }
-    this.#lastTopic = topic
-    this.#lastVerb = verb
-    this.#lastHead = head
-    return head
-  }
+function lengthOf(bodies: Uint8Array | readonly Uint8Array[]): number {
+  if (bodies instanceof Uint8Array) return bodies.length
+  let bytes = 0
+  for (const body of bodies) bytes += body.length
+  return bytes
 }

@@ -1,0 +1,197 @@
+// Keeps a connection to one nsqd, and knows whether that nsqd is reachable.
+//
+//   idle ─► connecting ─► connected ─► waiting (to reconnect) ─► connecting …   any ─► closed
+
+import { reconnectDelayMs } from '../backoff.ts'
+import type { Address } from '../connection/address.ts'
+import { Connection } from '../connection/connection.ts'
+import { disconnectChannel } from '../diagnostics.ts'
+import { asError, type NsqError } from '../errors.ts'
+import type { Reporter } from '../reporter.ts'
+import { startTimeout, type Ticker } from '../timers.ts'
+import { Pipeline, type CloseReason } from './pipeline.ts'
+import type { ProducerSettings } from './producer-options.ts'
+import type { ProducerEvents } from './producer.ts'
+import type { Publish } from './publish.ts'
+
+/** How long a node that is checked again does not count as down. */
+const RECHECK_GRACE_MS = 250
+
+export interface LinkHost {
+  readonly options: ProducerSettings
+  readonly reporter: Reporter<ProducerEvents>
+  /** @param error undefined for `OK`. */
+  onResult(link: Link, publish: Publish, error: Error | undefined): void
+  onUnread(publish: Publish): void
+  /** Called before listeners hear of it. */
+  onChange(link: Link, change: LinkChange): void
+}
+
+export type LinkChange =
+  | { readonly kind: 'connected'; readonly wasDown: boolean }
+  | { readonly kind: 'connectFailed'; readonly error: Error }
+  | { readonly kind: 'disconnected'; readonly error: Error | undefined }
+  | { readonly kind: 'stillDown' | 'closed' }
+
+export class Link {
+  readonly address: string
+  state: 'idle' | 'connecting' | 'connected' | 'waiting' | 'closed' = 'idle'
+  /** Set while connected. */
+  pipeline: Pipeline | undefined
+  readonly #target: Address
+  readonly #host: LinkHost
+  readonly #aborter = new AbortController()
+  /** Failed attempts since the last connection. */
+  #failures = 0
+  #checkedAt = 0
+  #grace: Ticker | undefined
+  #retryTimer: NodeJS.Timeout | undefined
+  #retryAt = 0
+  #isRetired = false
+  /** Whether to reconnect while no publish waits, as it does from the first connection on. */
+  #keepsConnected: boolean
+  /** Whether {@link start} was called since the last attempt ended. */
+  #isWanted = false
+
+  constructor(address: Address, host: LinkHost) {
+    this.address = address.key
+    this.#target = address
+    this.#host = host
+    this.#keepsConnected = host.options.keepConnected
+  }
+
+  /** Whether the last attempt to connect failed. A lost connection alone does not show that. */
+  get isDown(): boolean {
+    return this.#failures > 0 && this.#grace === undefined
+  }
+
+  /** Connects, at once if it is idle, else when the wait after a failure has ended. */
+  start(): void {
+    this.#isWanted = true
+    if (this.state === 'idle') void this.#connect()
+  }
+
+  /** Shortens the wait before the next attempt. */
+  retryWithin(delayMs: number): void {
+    if (this.state !== 'waiting' || this.#retryAt <= performance.now() + delayMs) return
+    this.#retryAfter(delayMs)
+  }
+
+  /** If the node was found to be down at least `ageMs` ago, tries again now. For a moment it then does not count as down. */
+  recheck(ageMs: number): void {
+    if (!this.isDown || performance.now() - this.#checkedAt < ageMs) return
+    this.#checkedAt = performance.now()
+    this.#grace = startTimeout(RECHECK_GRACE_MS, () => {
+      this.#endGrace()
+      this.#host.onChange(this, { kind: 'stillDown' })
+    })
+    if (this.state === 'waiting') void this.#connect()
+  }
+
+  /** Closes once the publishes that were sent have their responses. */
+  retire(): void {
+    this.#isRetired = true
+    this.pipeline?.flush()
+    this.#closeIfRetired()
+  }
+
+  /** @param cause why the outcome of publishes without a response is unknown. */
+  close(cause?: Error): void {
+    if (this.state === 'closed') return
+    this.state = 'closed'
+    clearTimeout(this.#retryTimer)
+    this.#endGrace()
+    this.#aborter.abort()
+    this.#host.onChange(this, { kind: 'closed' })
+    this.pipeline?.close(cause)
+  }
+
+  async #connect(): Promise<void> {
+    clearTimeout(this.#retryTimer)
+    this.state = 'connecting'
+    const { signal } = this.#aborter
+    const options = { ...this.#host.options, headers: true }
+    let connection: Connection
+    try {
+      connection = await Connection.open(this.#target, options, signal)
+    } catch (error) {
+      if (!signal.aborted) this.#onConnectFailed(asError(error))
+      return
+    }
+    if (signal.aborted) connection.destroy()
+    else this.#onConnected(connection)
+  }
+
+  #onConnected(connection: Connection): void {
+    const host = this.#host
+    const wasDown = this.#failures > 0
+    this.#failures = 0
+    this.#endGrace()
+    this.state = 'connected'
+    this.#keepsConnected = true
+    const pipeline = new Pipeline(connection, host.options, {
+      onResult: (publish, error) => {
+        host.onResult(this, publish, error)
+        this.#closeIfRetired()
+      },
+      onUnread: (publish) => host.onUnread(publish),
+      onError: (error) => host.reporter.error(error),
+      onClose: (error, reason) => this.#onDisconnected(error, reason),
+    })
+    this.pipeline = pipeline
+    // Bytes that arrived with the handshake may close the connection at once.
+    connection.attach(pipeline, host.options.responseTimeoutMs)
+    if (this.pipeline !== pipeline) return
+    host.onChange(this, { kind: 'connected', wasDown })
+    host.reporter.logger.info(`connected to ${this.address}`)
+    host.reporter.emit('connect', this.address)
+  }
+
+  #onConnectFailed(error: Error): void {
+    this.#failures++
+    this.#isWanted = false
+    this.#checkedAt = performance.now()
+    this.#endGrace()
+    this.#retryAfter(reconnectDelayMs(this.#failures - 1, this.#host.options))
+    this.#host.onChange(this, { kind: 'connectFailed', error })
+    this.#host.reporter.error(error)
+  }
+
+  #onDisconnected(error: NsqError | undefined, reason: CloseReason): void {
+    const { address } = this
+    const { options, reporter } = this.#host
+    this.pipeline = undefined
+    this.#closeIfRetired()
+    const isClosed = this.state === 'closed'
+    if (!isClosed) {
+      if (reason === 'pause') void this.#connect()
+      else if (reason === 'refusal') this.#retryAfter(options.reconnectMinMs / 10)
+      else this.#retryAfter(reconnectDelayMs(0, options))
+    }
+    this.#host.onChange(this, { kind: 'disconnected', error })
+    if (disconnectChannel.hasSubscribers) disconnectChannel.publish({ address, error })
+    reporter.emit('disconnect', address, error)
+    if (isClosed) return
+    if (error !== undefined) reporter.logger.warn(`disconnected from ${address}: ${error.message}`)
+    else reporter.logger.info(`reconnecting to ${address} after a pause of this process`)
+  }
+
+  #retryAfter(delayMs: number): void {
+    this.state = 'waiting'
+    this.#retryAt = performance.now() + delayMs
+    clearTimeout(this.#retryTimer)
+    this.#retryTimer = setTimeout(() => {
+      this.state = 'idle'
+      if (this.#keepsConnected || this.#isWanted) this.start()
+    }, delayMs)
+  }
+
+  #closeIfRetired(): void {
+    if (this.#isRetired && (this.pipeline?.messages ?? 0) === 0) this.close()
+  }
+
+  #endGrace(): void {
+    this.#grace?.stop()
+    this.#grace = undefined
+  }
+}

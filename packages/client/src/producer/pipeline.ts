@@ -1,0 +1,269 @@
+// Hot: the publishes on one connection. nsqd responds to commands in order. Each publish that is sent here is handed back
+// exactly once, with a result or as unread.
+
+import { encodeNop } from '@tsq/protocol'
+import type { Connection, ConnectionHandler } from '../connection/connection.ts'
+import {
+  ConnectionError,
+  OutcomeUnknownError,
+  PeerError,
+  type NsqError,
+  type ServerError,
+} from '../errors.ts'
+import { Fifo } from '../fifo.ts'
+import { Batcher } from './batcher.ts'
+import type { Load } from './pending.ts'
+import type { ProducerSettings } from './producer-options.ts'
+import type { Publish } from './publish.ts'
+
+const NOP = encodeNop()
+/** With these nsqd rejects an MPUB for its size or for one of its messages, before it stores any. */
+const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
+
+/** Why a connection closed: nsqd closes it after refusing a publish, or drops it while this process is paused. */
+export type CloseReason = 'refusal' | 'pause' | 'other'
+
+export interface PipelineEvents {
+  /** @param error undefined for `OK`. */
+  onResult(publish: Publish, error: Error | undefined): void
+  /** nsqd has not processed the publish, so it can be sent again. */
+  onUnread(publish: Publish): void
+  /** An error frame that responds to no publish. */
+  onError(error: ServerError): void
+  /** Called after all publishes have been handed back. */
+  onClose(error: NsqError | undefined, reason: CloseReason): void
+}
+
+/** One publish, or those that were combined into one MPUB. */
+type Command = Publish | Publish[]
+
+export class Pipeline implements ConnectionHandler, Load {
+  readonly connection: Connection
+  messages = 0
+  bytes = 0
+  readonly #address: string
+  readonly #options: ProducerSettings
+  readonly #events: PipelineEvents
+  readonly #batcher: Batcher | undefined
+  readonly #commands = new Fifo<Command>()
+  /** How many of the last commands have not left the outbox. */
+  #unflushed = 0
+  #isRefused = false
+  #closeCause: Error | undefined
+  /** The oldest command at the last tick, and how long it has been the oldest. */
+  #oldest: Command | undefined
+  #oldestMs = 0
+  /** Set after a pause, while nothing may be written. */
+  #hold: { isStale: boolean; ticks: number; immediate: NodeJS.Immediate | undefined } | undefined
+  #isEndingHold = false
+
+  constructor(connection: Connection, options: ProducerSettings, events: PipelineEvents) {
+    this.connection = connection
+    this.#address = connection.address.key
+    this.#options = options
+    this.#events = events
+    this.#batcher =
+      options.batchMaxMessages > 1
+        ? new Batcher(options, (members) => this.#writeBatch(members))
+        : undefined
+  }
+
+  send(publish: Publish): void {
+    this.messages += publish.messages
+    this.bytes += publish.bodyBytes
+    if (this.#batcher !== undefined) this.#batcher.add(publish)
+    else if (this.#isWritable(publish)) this.#write(publish)
+  }
+
+  ping(): void {
+    this.connection.outbox.bytes(NOP)
+  }
+
+  /** Writes the batches that are still being collected. */
+  flush(): void {
+    this.#batcher?.flush()
+  }
+
+  /** @param cause why the outcome of publishes without a response is unknown. */
+  close(cause?: Error): void {
+    this.#closeCause = cause
+    this.connection.destroy()
+  }
+
+  // --- writing
+
+  /** Hands back a publish that was aborted or cannot be written. */
+  #isWritable(publish: Publish): boolean {
+    if (publish.isSettled) {
+      this.#handBackUnread(publish)
+      return false
+    }
+    const problem = publish.problemAt(this.connection.outbox, this.#address)
+    if (problem !== undefined) this.#handBack(publish, problem)
+    return problem === undefined
+  }
+
+  #write(publish: Publish): void {
+    publish.write(this.connection.outbox)
+    this.#commands.push(publish)
+    this.#unflushed++
+  }
+
+  #writeBatch(collected: Publish[]): void {
+    const members = collected.filter((publish) => this.#isWritable(publish))
+    const [first] = members
+    if (first === undefined) return
+    if (members.length === 1) {
+      this.#write(first)
+      return
+    }
+    this.connection.outbox.withBodies(
+      Buffer.from(`MPUB ${first.topic}\n`, 'latin1'),
+      members.map(({ bodies }) => bodies as Uint8Array),
+      members.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
+    )
+    this.#commands.push(members)
+    this.#unflushed++
+  }
+
+  mayFlush(): boolean {
+    if (this.#hold !== undefined) return false
+    this.#unflushed = 0
+    return true
+  }
+
+  // --- responses
+
+  onOk(): void {
+    const command = this.#commands.shift()
+    if (command === undefined) this.#unexpected('OK')
+    else this.#handBack(command, undefined)
+    if (this.#hold !== undefined && this.#hold.immediate === undefined) this.#endHold(false)
+  }
+
+  onReceipt(id: string): void {
+    const command = this.#commands.peek()
+    if (command !== undefined && !Array.isArray(command)) command.messageId = id
+    this.onOk()
+  }
+
+  onServerError(error: ServerError): void {
+    const command = this.#commands.shift()
+    if (command === undefined) {
+      this.#events.onError(error)
+      return
+    }
+    this.#isRefused = error.fatal
+    if (Array.isArray(command) && error.fatal && INVALID_BATCH_CODES.has(error.serverCode)) {
+      // Sent one by one, only the invalid message fails.
+      for (const member of command) member.isBatchable = false
+      this.#handBackUnread(command, true)
+    } else {
+      this.#handBack(command, error)
+    }
+  }
+
+  onCloseWait(): void {
+    this.#unexpected('CLOSE_WAIT')
+  }
+
+  onMessage(): void {
+    this.#unexpected('a message')
+  }
+
+  onHeartbeat(): void {}
+
+  #unexpected(what: string): void {
+    const address = this.#address
+    this.connection.destroy(new PeerError(`${address} unexpectedly sent ${what}`, { address }))
+  }
+
+  #handBack(command: Command, error: Error | undefined): void {
+    if (Array.isArray(command)) {
+      for (const member of command) this.#handBack(member, error)
+      return
+    }
+    this.messages -= command.messages
+    this.bytes -= command.bodyBytes
+    this.#events.onResult(command, error)
+  }
+
+  /** @param isProgress whether nsqd responded, so that the queue timeout starts again. */
+  #handBackUnread(command: Command, isProgress = false): void {
+    for (const publish of [command].flat()) {
+      this.messages -= publish.messages
+      this.bytes -= publish.bodyBytes
+      if (isProgress) publish.waitedMs = 0
+      this.#events.onUnread(publish)
+    }
+  }
+
+  // --- time
+
+  onWatch(elapsedMs: number): void {
+    const oldest = this.#commands.peek()
+    const isStuck = oldest !== undefined && oldest === this.#oldest
+    this.#oldest = oldest
+    this.#oldestMs = isStuck ? this.#oldestMs + elapsedMs : 0
+    const address = this.#address
+    const { responseTimeoutMs } = this.#options
+    if (this.#hold !== undefined) {
+      if (++this.#hold.ticks > 1) this.#endHold(isStuck)
+    } else if (this.#oldestMs >= responseTimeoutMs) {
+      const text = `${address} did not acknowledge a publish within ${responseTimeoutMs} ms`
+      this.connection.destroy(new ConnectionError('ERR_RESPONSE_TIMEOUT', text, { address }))
+    }
+  }
+
+  /** Writes nothing until the socket has been read, which shows whether nsqd closed it during the pause. */
+  onPause(isStale: boolean): void {
+    // Otherwise a program that blocks in every turn of the event loop would never write.
+    if (this.#isEndingHold && !isStale) return
+    const hold = (this.#hold ??= { isStale, ticks: 0, immediate: undefined })
+    hold.isStale ||= isStale
+    // The event loop polls for I/O between two immediates.
+    hold.immediate ??= setImmediate(() => {
+      hold.immediate = setImmediate(() => {
+        hold.immediate = undefined
+        this.#endHold(false)
+      })
+    })
+  }
+
+  /**
+   * A stale connection may have been dropped without notice, so it is replaced, once the responses that are due have arrived.
+   *
+   * @param isStuck whether they have stopped arriving.
+   */
+  #endHold(isStuck: boolean): void {
+    if (this.#hold?.isStale === true) {
+      if (isStuck || this.#commands.length <= this.#unflushed) this.close()
+      return
+    }
+    this.#clearHold()
+    this.#isEndingHold = true
+    this.connection.outbox.flush()
+    this.#isEndingHold = false
+  }
+
+  #clearHold(): void {
+    if (this.#hold?.immediate !== undefined) clearImmediate(this.#hold.immediate)
+    this.#hold = undefined
+  }
+
+  onClose(error: NsqError | undefined): void {
+    const isPause = this.#hold !== undefined || this.connection.followsPause
+    this.#clearHold()
+    const details = { address: this.#address, cause: error ?? this.#closeCause }
+    const commands = this.#commands
+    for (let next = commands.shift(); next !== undefined; next = commands.shift()) {
+      // nsqd stops reading at a command that it refuses.
+      const isUnread = this.#isRefused || commands.length < this.#unflushed
+      if (isUnread) this.#handBackUnread(next, this.#isRefused)
+      else this.#handBack(next, new OutcomeUnknownError(details))
+    }
+    this.#handBackUnread(this.#batcher?.take() ?? [])
+    const reason = isPause ? 'pause' : 'other'
+    this.#events.onClose(error, this.#isRefused ? 'refusal' : reason)
+  }
+}

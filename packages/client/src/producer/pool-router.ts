@@ -1,0 +1,145 @@
+// Hot: chooses the nsqd for each publish of a pool.
+//
+// A key belongs to the first node in its rendezvous order that is not down. It waits while that node connects, and it moves
+// only when none of its publishes is in flight, so that a later one cannot overtake an earlier one.
+
+import { publishChannel } from '../diagnostics.ts'
+import { NsqError, OutcomeUnknownError } from '../errors.ts'
+import type { Link, LinkChange } from './link.ts'
+import { overload } from './pending.ts'
+import type { PoolNodes } from './pool-nodes.ts'
+import type { PoolSettings } from './pool-options.ts'
+import type { Publish } from './publish.ts'
+import { homeOf } from './rendezvous.ts'
+import type { Router } from './send-queue.ts'
+
+/** While keys are routed around a node, a failed attempt to reach it counts for this long. */
+const RECHECK_MS = 1_000
+/** The longest wait before reconnecting to a node that a key waits for. */
+const RECONNECT_MS = 250
+
+/** The publishes of one key that have no response yet. */
+interface InFlight {
+  readonly link: Link
+  count: number
+  /** Whether later ones wait to go to another node. */
+  isBlocking: boolean
+}
+
+export class PoolRouter implements Router {
+  readonly name = 'producer pool'
+  readonly address = undefined
+  readonly expiresAsClosed = true
+  readonly #options: PoolSettings
+  readonly #nodes: PoolNodes
+  readonly #wake: () => void
+  readonly #inFlight = new Map<string, InFlight>()
+  #next = 0
+
+  /** @param wake called when a waiting publish may be able to go. */
+  constructor(options: PoolSettings, nodes: PoolNodes, wake: () => void) {
+    this.#options = options
+    this.#nodes = nodes
+    this.#wake = wake
+  }
+
+  route(publish: Publish): Link | undefined {
+    const links = this.#candidatesFor(publish)
+    const link =
+      publish.key === undefined ? this.#anyOf(links, publish) : this.#homeOf(links, publish.key)
+    if (link === undefined) this.#nodes.pollIfNoneIsUp()
+    return link
+  }
+
+  refusalOf(publish: Publish, link: Link | undefined): Error | undefined {
+    if (link?.pipeline === undefined) return undefined
+    return overload(link.pipeline, publish, this.#options, 1, link.address)
+  }
+
+  onSend(publish: Publish, link: Link): void {
+    const { key, topic, messages, bodyBytes: bytes, promise } = publish
+    if (key !== undefined) {
+      const inFlight = this.#inFlight.get(key)
+      if (inFlight === undefined) this.#inFlight.set(key, { link, count: 1, isBlocking: false })
+      else inFlight.count++
+    }
+    if (publishChannel.hasSubscribers) {
+      publishChannel.publish({ address: link.address, topic, messages, bytes, promise })
+    }
+  }
+
+  onReturn({ key }: Publish): void {
+    if (key === undefined) return
+    const inFlight = this.#inFlight.get(key)
+    if (inFlight === undefined || --inFlight.count > 0) return
+    this.#inFlight.delete(key)
+    if (inFlight.isBlocking) this.#wake()
+  }
+
+  /** A publish fails for good when one node has failed it twice, or when all have refused it and it has no key. */
+  mayRetry(publish: Publish, link: Link, error: Error): boolean {
+    if (!(error instanceof NsqError) || !error.retryable || hasFailedAt(publish, link)) return false
+    if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
+    if (publish.key !== undefined) return true
+    return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
+  }
+
+  onChange(_link: Link, change: LinkChange): void {
+    // Nodes often return together, as after a network outage. The first must not get the keys of the others.
+    if (change.kind !== 'connected' || !change.wasDown) return
+    for (const link of this.#nodes.links) link.recheck(0)
+  }
+
+  onClose(): void {
+    this.#nodes.stop()
+  }
+
+  /** Leaves out NSQ's nsqd if the publish needs headers. If no other node is left, one of those rejects it. */
+  #candidatesFor(publish: Publish): readonly Link[] {
+    const { links } = this.#nodes
+    if (!publish.needsHeaders) return links
+    const capable = links.filter((link) => link.pipeline?.connection.server?.headers !== false)
+    return capable.length > 0 ? capable : links
+  }
+
+  #homeOf(links: readonly Link[], key: string): Link | undefined {
+    if (!this.#nodes.isDiscovered) return undefined
+    let home = homeOf(key, links)
+    if (home?.isDown === true) {
+      for (const link of links) if (link.state === 'waiting') link.recheck(RECHECK_MS)
+      const reachable = links.filter((link) => !link.isDown)
+      home = homeOf(key, reachable)
+    }
+    if (home?.pipeline === undefined) {
+      home?.retryWithin(RECONNECT_MS)
+      return undefined
+    }
+    const inFlight = this.#inFlight.get(key)
+    if (inFlight === undefined) return home
+    inFlight.isBlocking ||= inFlight.link !== home
+    return inFlight.isBlocking ? undefined : home
+  }
+
+  /** Prefers a connected node that has room and has not failed this publish. */
+  #anyOf(links: readonly Link[], publish: Publish): Link | undefined {
+    const count = links.length
+    const isRandom = this.#options.strategy === 'random'
+    const first = isRandom ? Math.floor(Math.random() * count) : this.#next++
+    let full: Link | undefined
+    let failed: Link | undefined
+    let isAnyConnecting = false
+    for (let i = 0; i < count; i++) {
+      const link = links[(first + i) % count]!
+      const hasFailed = hasFailedAt(publish, link)
+      if (link.pipeline === undefined) isAnyConnecting ||= !link.isDown && !hasFailed
+      else if (hasFailed) failed ??= link
+      else if (this.refusalOf(publish, link) === undefined) return link
+      else full ??= link
+    }
+    return isAnyConnecting ? undefined : (full ?? failed)
+  }
+}
+
+function hasFailedAt(publish: Publish, link: Link): boolean {
+  return publish.failures?.some(({ address }) => address === link.address) === true
+}

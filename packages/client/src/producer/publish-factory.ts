@@ -1,0 +1,113 @@
+// Hot: checks the arguments of a call and turns them into a publish.
+
+import { withHeaders } from '@tsq/protocol'
+import { bodyBytes, checkedTopic, type Body } from '../body.ts'
+import { ArgumentError } from '../errors.ts'
+import { headersOf } from './headed-publish.ts'
+import type { ProducerSettings } from './producer-options.ts'
+import { warnOfUnknownOptions, type PublishOptions } from './publish-options.ts'
+import { Publish } from './publish.ts'
+
+const MAX_CACHED_HEADS = 1_000
+
+/** The commands whose lines have a topic and nothing else. */
+type Verb = 'PUB' | 'MPUB' | 'PUB_EXT' | 'MPUB_EXT'
+
+export class PublishFactory {
+  readonly #options: ProducerSettings
+  /** The command lines of recent topics. */
+  readonly #heads = new Map<string, Buffer>()
+  /** The last one used, since programs mostly publish to the same topic. */
+  #lastTopic = ''
+  #lastVerb = ''
+  #lastHead: Buffer = Buffer.alloc(0)
+
+  constructor(options: ProducerSettings) {
+    this.#options = options
+  }
+
+  /** @throws {ArgumentError} */
+  single(
+    topic: string,
+    body: Body,
+    options: PublishOptions | undefined,
+    wantsReceipt: boolean,
+  ): Publish {
+    const delayMs = options?.delayMs
+    const head = delayMs === undefined ? this.#head('PUB', topic) : deferredHead(topic, delayMs)
+    const plain = new Publish(topic, head, bodyBytes(body, this.#options.maxMessageBytes))
+    plain.isBatchable = delayMs === undefined
+    return this.#addHeaders('PUB_EXT', plain, options, wantsReceipt)
+  }
+
+  /** @throws {ArgumentError} */
+  many(topic: string, bodies: readonly Body[], options: PublishOptions | undefined): Publish {
+    const { maxMessageBytes, maxBodyBytes } = this.#options
+    const head = this.#head('MPUB', topic)
+    if (!Array.isArray(bodies)) {
+      throw new ArgumentError('ERR_BODY_TYPE', 'a batch must be an array of bodies')
+    }
+    if (bodies.length === 0) throw new ArgumentError('ERR_BATCH_EMPTY', 'batch is empty')
+    // Not `map`, which would skip the holes of a sparse array.
+    const all: Uint8Array[] = []
+    for (const body of bodies as readonly Body[]) all.push(bodyBytes(body, maxMessageBytes))
+    const publish = this.#addHeaders('MPUB_EXT', new Publish(topic, head, all), options, false)
+    const framedBytes = 4 + 4 * all.length + publish.bodyBytes
+    if (framedBytes > maxBodyBytes) {
+      throw new ArgumentError('ERR_BATCH_TOO_BIG', `batch too big ${framedBytes} > ${maxBodyBytes}`)
+    }
+    return publish
+  }
+
+  /** Returns `plain` itself if its messages have no headers. */
+  #addHeaders(
+    verb: 'PUB_EXT' | 'MPUB_EXT',
+    plain: Publish,
+    options: PublishOptions | undefined,
+    wantsReceipt: boolean,
+  ): Publish {
+    const { inject, optionalHeaders, maxMessageBytes } = this.#options
+    if (options === undefined && inject === undefined && !wantsReceipt) return plain
+    if (options !== undefined) warnOfUnknownOptions(options)
+    const encoded = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
+    if (encoded === undefined) return plain
+    const extend = (body: Uint8Array): Uint8Array => {
+      const bytes = withHeaders(encoded.json, body)
+      if (bytes.length <= maxMessageBytes) return bytes
+      const text = `body too big with its headers ${bytes.length} > ${maxMessageBytes}`
+      throw new ArgumentError('ERR_BODY_TOO_BIG', text)
+    }
+    const { topic, bodies } = plain
+    const extended = bodies instanceof Uint8Array ? extend(bodies) : bodies.map((b) => extend(b))
+    const publish = new Publish(topic, this.#head(verb, topic), extended)
+    publish.hasHeaders = true
+    publish.key = options?.key ?? options?.id
+    if (optionalHeaders && !encoded.isNeeded) publish.fallback = plain
+    return publish
+  }
+
+  /** @throws {ArgumentError} `ERR_TOPIC_NAME`. */
+  #head(verb: Verb, topic: string): Buffer {
+    if (topic === this.#lastTopic && verb === this.#lastVerb) return this.#lastHead
+    const line = `${verb} ${checkedTopic(topic)}\n`
+    let head = this.#heads.get(line)
+    if (head === undefined) {
+      if (this.#heads.size >= MAX_CACHED_HEADS) this.#heads.clear()
+      head = Buffer.from(line, 'latin1')
+      this.#heads.set(line, head)
+    }
+    this.#lastTopic = topic
+    this.#lastVerb = verb
+    this.#lastHead = head
+    return head
+  }
+}
+
+/** @throws {ArgumentError} `ERR_TOPIC_NAME` or `ERR_DELAY`. */
+function deferredHead(topic: string, delayMs: number): Buffer {
+  const name = checkedTopic(topic)
+  if (!Number.isSafeInteger(delayMs) || delayMs < 0) {
+    throw new ArgumentError('ERR_DELAY', `delay ${delayMs} is not a non-negative integer`)
+  }
+  return Buffer.from(`DPUB ${name} ${delayMs}\n`, 'latin1')
+}

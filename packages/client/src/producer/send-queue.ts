@@ -1,0 +1,312 @@
+// Hot: the one path of every publish, and the lifecycle that a producer and a pool share.
+//
+//   call ─► waiting (in call order) ─► a link's pipeline ─► settled
+//              ▲                            │
+//              └──── unread, or retried ────┘
+
+import type { Body } from '../body.ts'
+import type { Address } from '../connection/address.ts'
+import { asError, ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
+import type { Reporter } from '../reporter.ts'
+import { startTimeout, Ticker, tickMsOf } from '../timers.ts'
+import { Link, type LinkChange, type LinkHost } from './link.ts'
+import { overload, Pending } from './pending.ts'
+import type { ProducerSettings } from './producer-options.ts'
+import type { ProducerEvents, ProducerStats } from './producer.ts'
+import { PublishFactory } from './publish-factory.ts'
+import type { PublishOptions } from './publish-options.ts'
+import type { Publish } from './publish.ts'
+
+/** The longest wait between connection attempts while `close()` waits for publishes. */
+const CLOSING_RETRY_MS = 500
+
+/** What differs between a producer and a pool. */
+export interface Router {
+  /** For error texts: `producer`. */
+  readonly name: string
+  /** For errors, if there is only one nsqd. */
+  readonly address: string | undefined
+  /** Whether a publish that times out during `close()` fails with `ERR_CLOSED`, not `ERR_QUEUE_TIMEOUT`. */
+  readonly expiresAsClosed?: boolean
+  /**
+   * Returns the connected link that is to send the publish now, or undefined if it must wait. While an earlier publish
+   * with the same key waits, so must this one. When the result may have changed, {@link SendQueue.wake} must be called.
+   */
+  route(publish: Publish): Link | undefined
+  /**
+   * Called for a new publish.
+   *
+   * @param link where it is about to be sent, unless it will wait.
+   * @returns an error to refuse it.
+   */
+  refusalOf(publish: Publish, link: Link | undefined): Error | undefined
+  onAccepted?(publish: Publish): void
+  onSend?(publish: Publish, link: Link): void
+  /** The publish has left the link that `onSend` named. */
+  onReturn?(publish: Publish): void
+  /** Whether to send it again after it failed at `link`. */
+  mayRetry?(publish: Publish, link: Link, error: Error): boolean
+  onChange(link: Link, change: LinkChange): void
+  /** The queue is closing its links. */
+  onClose(error: ClosedError): void
+}
+
+export class SendQueue implements LinkHost {
+  readonly options: ProducerSettings
+  readonly reporter: Reporter<ProducerEvents>
+  /** Why nothing can be sent now; becomes the `cause` when a publish times out. */
+  lastError: Error | undefined
+  readonly #router: Router
+  readonly #factory: PublishFactory
+  readonly #pending = new Pending()
+  readonly #links = new Set<Link>()
+  #waiting: Publish[] = []
+  /** Whether waiting publishes may be able to go. New ones then queue behind them. */
+  #isDispatchDue = false
+  #isDispatching = false
+  /** Runs until a tick finds that no publish waits. */
+  #ticker: Ticker | undefined
+  #connects = 0
+  #closing: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(options: ProducerSettings, reporter: Reporter<ProducerEvents>, router: Router) {
+    this.options = options
+    this.reporter = reporter
+    this.#router = router
+    this.#factory = new PublishFactory(options)
+  }
+
+  get stats(): ProducerStats {
+    const { published, failed, messages, bytes } = this.#pending
+    return {
+      messagesPublished: published,
+      messagesFailed: failed,
+      pendingMessages: messages,
+      pendingBytes: bytes,
+      connects: this.#connects,
+    }
+  }
+
+  get isClosing(): boolean {
+    return this.#closing !== undefined
+  }
+
+  addLink(address: Address): Link {
+    const link = new Link(address, this)
+    this.#links.add(link)
+    return link
+  }
+
+  closedError(): ClosedError {
+    return new ClosedError(`${this.#router.name} is closed`, this.#router.address)
+  }
+
+  // --- calls
+
+  publish(topic: string, body: Body, options: PublishOptions | undefined): Promise<void> {
+    try {
+      return this.#accept(this.#factory.single(topic, body, options, false), options)
+    } catch (error) {
+      return Promise.reject(asError(error))
+    }
+  }
+
+  async publishForId(
+    topic: string,
+    body: Body,
+    options: PublishOptions | undefined,
+  ): Promise<string | undefined> {
+    const publish = this.#factory.single(topic, body, options, true)
+    await this.#accept(publish, options)
+    return publish.messageId
+  }
+
+  publishMany(
+    topic: string,
+    bodies: readonly Body[],
+    options: PublishOptions | undefined,
+  ): Promise<void> {
+    try {
+      return this.#accept(this.#factory.many(topic, bodies, options), options)
+    } catch (error) {
+      return Promise.reject(asError(error))
+    }
+  }
+
+  publishDeferred(
+    topic: string,
+    body: Body,
+    delayMs: number,
+    options: PublishOptions | undefined,
+  ): Promise<void> {
+    // JavaScript lets a missing delay through. That is a mistake, not a publish for now.
+    return this.publish(topic, body, { ...options, delayMs: delayMs ?? NaN })
+  }
+
+  flush(): Promise<void> {
+    this.#flushBatches()
+    return this.#pending.flushed()
+  }
+
+  close(): Promise<void> {
+    return (this.#closing ??= this.#shutDown())
+  }
+
+  #accept(publish: Publish, options: PublishOptions | undefined): Promise<void> {
+    if (this.#closing !== undefined) throw this.closedError()
+    const signal = options?.signal
+    signal?.throwIfAborted()
+    const router = this.#router
+    const nodes = Math.max(1, this.#links.size)
+    const full = overload(this.#pending, publish, this.options, nodes, router.address)
+    if (full !== undefined) throw full
+    const isBehind = this.#isDispatchDue || this.#isDispatching
+    const link = isBehind ? undefined : router.route(publish)
+    const refusal = router.refusalOf(publish, link)
+    if (refusal !== undefined) throw refusal
+    this.#pending.add(publish, signal)
+    if (link !== undefined) this.#send(publish, link)
+    else this.#wait(publish)
+    if (isBehind) this.wake()
+    router.onAccepted?.(publish)
+    return publish.promise
+  }
+
+  // --- waiting
+
+  /** Gives the waiting publishes another try, before any new publish. */
+  wake(): void {
+    if (this.#isDispatchDue || this.#waiting.length === 0) return
+    this.#isDispatchDue = true
+    process.nextTick(() => {
+      if (this.#isDispatchDue) this.#dispatch()
+    })
+  }
+
+  rejectWaiting(error: Error): void {
+    for (const publish of this.#takeWaiting()) this.#fail(publish, error)
+    this.#stopTickerIfIdle()
+  }
+
+  #dispatch(): void {
+    this.#isDispatchDue = false
+    this.#isDispatching = true
+    for (const publish of this.#takeWaiting()) {
+      if (publish.isSettled) continue
+      const link = this.#router.route(publish)
+      if (link === undefined) this.#wait(publish)
+      else this.#send(publish, link)
+    }
+    this.#isDispatching = false
+    if (this.#pending.isFlushing) this.#flushBatches()
+  }
+
+  /** In call order: publishes that came back from a link were appended. */
+  #takeWaiting(): Publish[] {
+    const waiting = this.#waiting.toSorted((a, b) => a.sequence - b.sequence)
+    this.#waiting = []
+    return waiting
+  }
+
+  #send(publish: Publish, link: Link): void {
+    this.#router.onSend?.(publish, link)
+    link.pipeline?.send(publish)
+  }
+
+  #flushBatches(): void {
+    for (const link of this.#links) link.pipeline?.flush()
+  }
+
+  #wait(publish: Publish): void {
+    this.#waiting.push(publish)
+    const tickMs = tickMsOf(this.options.queueTimeoutMs)
+    // The tick that is under way began before this publish did.
+    if (this.#ticker !== undefined && publish.waitedMs === 0) publish.waitedMs = 1 - tickMs
+    this.#ticker ??= new Ticker(tickMs, { onTick: () => this.#expire(tickMs) })
+  }
+
+  #expire(elapsedMs: number): void {
+    const { queueTimeoutMs } = this.options
+    const details = { address: this.#router.address, cause: this.lastError }
+    for (const publish of this.#takeWaiting()) {
+      publish.waitedMs += elapsedMs
+      if (publish.isSettled) continue
+      if (publish.waitedMs < queueTimeoutMs) {
+        this.#waiting.push(publish)
+        continue
+      }
+      const failure = publish.failures?.at(-1)?.error
+      if (this.isClosing && this.#router.expiresAsClosed) this.#fail(publish, this.closedError())
+      else this.#fail(publish, failure ?? new QueueTimeoutError(queueTimeoutMs, details))
+    }
+    this.#stopTickerIfIdle()
+  }
+
+  #stopTickerIfIdle(): void {
+    if (this.#waiting.length > 0) return
+    this.#ticker?.stop()
+    this.#ticker = undefined
+  }
+
+  /** Once an attempt may have been stored, no later error may claim that nothing was. */
+  #fail(publish: Publish, error: Error): void {
+    const unknown = publish.failures?.find((one) => one.error instanceof OutcomeUnknownError)
+    this.#pending.settle(publish, unknown?.error ?? error)
+  }
+
+  // --- links
+
+  onResult(link: Link, publish: Publish, error: Error | undefined): void {
+    this.#router.onReturn?.(publish)
+    if (error === undefined) {
+      this.#pending.settle(publish, undefined)
+    } else if (this.#router.mayRetry?.(publish, link, error) === true) {
+      publish.failures = [...(publish.failures ?? []), { address: link.address, error }]
+      publish.waitedMs = 0
+      this.#requeue(publish)
+    } else {
+      this.#fail(publish, error)
+    }
+  }
+
+  onUnread(publish: Publish): void {
+    this.#router.onReturn?.(publish)
+    this.#requeue(publish)
+  }
+
+  #requeue(publish: Publish): void {
+    if (publish.isSettled) return
+    if (this.#isClosed) {
+      this.#fail(publish, this.closedError())
+      return
+    }
+    this.#wait(publish)
+    this.wake()
+  }
+
+  onChange(link: Link, change: LinkChange): void {
+    if ('error' in change) this.lastError = change.error
+    if (change.kind === 'closed') this.#links.delete(link)
+    if (change.kind === 'connected') this.#connects++
+    if (this.isClosing) link.retryWithin(CLOSING_RETRY_MS)
+    this.#router.onChange(link, change)
+    if (change.kind === 'connected') this.#dispatch()
+    else this.wake()
+  }
+
+  async #shutDown(): Promise<void> {
+    if (this.#waiting.length > 0) for (const link of this.#links) link.retryWithin(0)
+    const flushed = this.flush()
+    await new Promise<void>((resolve) => {
+      const timeout = startTimeout(this.options.closeTimeoutMs, resolve)
+      void flushed.then(() => resolve(timeout.stop()))
+    })
+    this.#isClosed = true
+    const error = this.closedError()
+    this.#router.onClose(error)
+    for (const link of this.#links) link.close(error)
+    this.rejectWaiting(error)
+    await flushed
+  }
+}
