@@ -3,6 +3,7 @@
 // A key belongs to the first node in its rendezvous order that is not down. It waits while that node connects, and it moves
 // only when none of its publishes is in flight, so that a later one cannot overtake an earlier one.
 
+import { homeOf } from '@tsq/protocol'
 import { publishChannel } from '../diagnostics.ts'
 import { NsqError, OutcomeUnknownError } from '../errors.ts'
 import type { Link, LinkChange } from './link.ts'
@@ -10,7 +11,6 @@ import { overload } from './pending.ts'
 import type { PoolNodes } from './pool-nodes.ts'
 import type { PoolSettings } from './pool-options.ts'
 import type { Publish } from './publish.ts'
-import { homeOf } from './rendezvous.ts'
 import type { Router } from './send-queue.ts'
 
 /** While keys are routed around a node, a failed attempt to reach it counts for this long. */
