@@ -61,6 +61,15 @@ export class ChannelTimes implements Sleeper {
     this.#alarms.set(this, due)
   }
 
+  /** Makes a message due at an earlier time, if it is still deferred until `from`. */
+  bringForward(sequence: number, from: number, to: number): void {
+    if (to >= from || this.#window.stateOf(sequence) !== DEFERRED) return
+    if (this.#window.deadlineOf(sequence) !== from) return
+    this.#window.setDeadline(sequence, to)
+    this.#deferred.push(to, sequence)
+    this.#alarms.set(this, to)
+  }
+
   /** Forgets all deadlines and due times. */
   clear(): void {
     this.#deferred.clear()

@@ -11,6 +11,7 @@ import { type ChannelCheckpoint, decodeCheckpoint } from '../checkpoint/checkpoi
 import { SaveWaiters } from '../checkpoint/save-waiters.ts'
 import type { Clock } from '../clock.ts'
 import { Deferral } from './deferral.ts'
+import { DueTimes } from './due-times.ts'
 import { Delivery } from './delivery/delivery.ts'
 import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
@@ -127,11 +128,15 @@ export class Channel implements TimeEvents {
     }
     this.#window = new Window(from, latencyWindowMs !== undefined)
     this.#times = new ChannelTimes(this.#window, shared.alarms, this)
-    this.#deferral = new Deferral(host.log, this.#window, this.#times, {
+    const onChanged = (): void => this.markChanged()
+    const dueTimes = new DueTimes(shared, this.#times, {
+      onChanged,
+      warn: (text) => host.note('warn', `channel(${name}): ${text}`),
+    })
+    this.#deferral = new Deferral(host.log, this.#window, dueTimes, {
       clock: shared.clock,
-      maxWaitMs: shared.limits.maxReqTimeoutMs,
       dueAlone: this.#dueAlone,
-      onAbsorbed: () => this.markChanged(),
+      onAbsorbed: onChanged,
       onDue: (sequence) => this.cameDue(sequence),
     })
     this.#fresh = new FreshFrames(host.log, this.#window, this.#deferral)
@@ -139,12 +144,12 @@ export class Channel implements TimeEvents {
       log: host.log,
       window: this.#window,
       times: this.#times,
+      dueTimes,
       deferral: this.#deferral,
       fresh: this.#fresh,
       again: this.#again,
       counts: this.#counts,
     }
-    const onChanged = (): void => this.markChanged()
     const isShort = this.isEphemeral || host.log.isEphemeral
     this.#parts = parts
     this.#backlog = new Backlog(host, isShort ? shared.limits.memQueueSize : undefined, parts)
@@ -482,6 +487,7 @@ export class Channel implements TimeEvents {
   exit(): void {
     this.isExiting = true
     this.#times.stop()
+    this.#parts.dueTimes.stop()
     // That of an adopted channel belongs to the own one.
     if (this.settings.rate > 0) this.rate?.stop()
     this.#retries.stop()
@@ -538,7 +544,8 @@ export class Channel implements TimeEvents {
   /** For looking only: nothing in it may be changed. */
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
-    return { window: this.#window, again: this.#again, log, releasedSequence, clock: this.#clock }
+    const { window, again, dueTimes } = this.#parts
+    return { window, again, log, releasedSequence, dueTimes }
   }
 
   /** Frees memory that a burst needed. */
@@ -556,8 +563,7 @@ export class Channel implements TimeEvents {
     this.isPaused = checkpoint.isPaused
     this.isSavedPaused = checkpoint.isPaused
     this.epoch = checkpoint.epoch
-    // It was saved with a wrong clock. Unless it is saved again, the next start begins the wait anew.
-    if (restoreParts(this.#parts, checkpoint, this.#clock, this.#limits)) this.markChanged()
+    restoreParts(this.#parts, checkpoint, this.#clock)
   }
 
   /** Schedules a checkpoint. */

@@ -3,7 +3,7 @@
 import type { Clock } from '../clock.ts'
 import { isForAnother } from '../log/one-channel.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { ChannelTimes } from './channel-times.ts'
+import type { DueTimes } from './due-times.ts'
 import { DEFERRED, DUE, WAITING } from './window/cells.ts'
 import type { Window } from './window/window.ts'
 
@@ -23,9 +23,8 @@ export class Deferral {
   #isIncomplete = false
   readonly #log: TopicLog
   readonly #window: Window
-  readonly #times: ChannelTimes
+  readonly #dueTimes: DueTimes
   readonly #clock: Clock
-  readonly #maxWaitMs: number
   readonly #onAbsorbed: () => void
   readonly #onDue: (sequence: number) => void
   /** Messages that only this channel gets have it for their due time. */
@@ -35,14 +34,12 @@ export class Deferral {
   /** Unix ms. */
   #inPlaceMs = 0
 
-  /** @param shared `maxWaitMs` is the longest time that a message can be deferred. */
   constructor(
     log: TopicLog,
     window: Window,
-    times: ChannelTimes,
+    dueTimes: DueTimes,
     shared: {
       clock: Clock
-      maxWaitMs: number
       dueAlone: number
       onAbsorbed: () => void
       onDue: (sequence: number) => void
@@ -50,9 +47,8 @@ export class Deferral {
   ) {
     this.#log = log
     this.#window = window
-    this.#times = times
+    this.#dueTimes = dueTimes
     this.#clock = shared.clock
-    this.#maxWaitMs = shared.maxWaitMs
     this.#dueAlone = shared.dueAlone
     this.#onAbsorbed = shared.onAbsorbed
     this.#onDue = shared.onDue
@@ -67,17 +63,20 @@ export class Deferral {
   /** Adds a message that has just been committed. */
   absorb(sequence: number, dueMs: number): void {
     // Those before it must be added first.
-    if (!this.#isIncomplete) this.#takeOn(sequence, dueMs)
+    if (!this.#isIncomplete) this.#takeOn(sequence, dueMs, 0)
   }
 
   /** Adds the deferred messages in the log from the cursor up to `released`, as far as they can be read now. */
   absorbFromLog(released: number): void {
     this.aheadCount = 0
-    const isWhole = this.#log.forEachDeferred(this.#window.cursor, (sequence, dueMs) => {
-      if (sequence >= released || !this.#log.isThere(sequence)) return
-      if (sequence < this.absorbedSequence) this.aheadCount += 1
-      else this.#takeOn(sequence, dueMs)
-    })
+    const isWhole = this.#log.forEachDeferred(
+      this.#window.cursor,
+      (sequence, dueMs, publishedMs) => {
+        if (sequence >= released || !this.#log.isThere(sequence)) return
+        if (sequence < this.absorbedSequence) this.aheadCount += 1
+        else this.#takeOn(sequence, dueMs, publishedMs)
+      },
+    )
     this.#isIncomplete = !isWhole
     if (isWhole) this.absorbedSequence = Math.max(this.absorbedSequence, released)
   }
@@ -87,7 +86,8 @@ export class Deferral {
     if (this.#isIncomplete) this.absorbFromLog(released)
   }
 
-  #takeOn(sequence: number, dueMs: number): void {
+  /** @param publishedMs 0 for just now. */
+  #takeOn(sequence: number, dueMs: number, publishedMs: number): void {
     if (sequence < this.absorbedSequence) return
     this.absorbedSequence = sequence + 1
     this.aheadCount += 1
@@ -101,7 +101,7 @@ export class Deferral {
       this.#onDue(sequence)
     } else {
       this.#window.addStraggler(sequence, DEFERRED, 0)
-      this.#times.defer(sequence, this.#clock.now() + this.msUntil(dueMs))
+      this.#dueTimes.defer(sequence, dueMs, this.#dueTimes.offsetFor(publishedMs))
     }
     this.#onAbsorbed()
   }
@@ -114,14 +114,6 @@ export class Deferral {
     }
     this.#log.forEachDeferred(from, visit, to)
     return count
-  }
-
-  /**
-   * How long a message must wait that was saved as due at `dueMs`, in Unix ms. The wall clock may be wrong now, or
-   * have been wrong then, so no message waits longer than the longest time that can be asked for.
-   */
-  msUntil(dueMs: number): number {
-    return Math.min(Math.max(dueMs - this.#clock.wallMs(), 0), this.#maxWaitMs)
   }
 
   /** Whether the message at the cursor is known to be deferred. Does not look at the log. */

@@ -3,6 +3,7 @@ import type { ChannelTimes } from './channel-times.ts'
 import type { Deferral } from './deferral.ts'
 import type { FreshFrames } from './delivery/fresh-frames.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
+import type { DueTimes } from './due-times.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import type { Window } from './window/window.ts'
 
@@ -11,6 +12,7 @@ export interface ChannelParts {
   readonly log: TopicLog
   readonly window: Window
   readonly times: ChannelTimes
+  readonly dueTimes: DueTimes
   readonly deferral: Deferral
   readonly fresh: FreshFrames
   readonly again: Redelivery

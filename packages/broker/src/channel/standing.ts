@@ -4,31 +4,29 @@ import type { ChannelCheckpoint } from '../checkpoint/checkpoint.ts'
 import { encodeInSteps } from '../checkpoint/checkpoint-steps.ts'
 import type { Clock } from '../clock.ts'
 import { Holes, type Range } from '../log/holes.ts'
+import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../steps.ts'
 import { WAITING } from './window/cells.ts'
 import type { ChannelParts } from './parts.ts'
 
 export function checkpointOf(
-  { window, deferral }: ChannelParts,
+  { window, deferral, dueTimes }: ChannelParts,
   { isPaused, epoch }: { readonly isPaused: boolean; readonly epoch: number },
   clock: Clock,
 ): Steps<readonly Uint8Array[]> {
   const { cursor } = window
-  const place = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch }
-  return encodeInSteps(place, window, clock.wallMs() - clock.now())
+  const offsetMs = dueTimes.offsetMs()
+  const writtenMs = Math.floor(clock.now() + offsetMs)
+  const place = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch, writtenMs }
+  return encodeInSteps(place, window, offsetMs)
 }
 
-/**
- * Goes on from a checkpoint. What was in flight then waits to be delivered again.
- *
- * @returns whether a message waits as long as one can, so that its due time may be wrong.
- */
+/** Goes on from a checkpoint. What was in flight then waits to be delivered again. */
 export function restoreParts(
-  { log, window, deferral, times, again }: ChannelParts,
+  { log, window, deferral, dueTimes, again }: ChannelParts,
   checkpoint: ChannelCheckpoint,
   clock: Clock,
-  { maxReqTimeoutMs }: { readonly maxReqTimeoutMs: number },
-): boolean {
+): void {
   window.reset(checkpoint.cursor)
   for (const sequence of checkpoint.dropped) {
     // Those that are gone count as such already, or will: a kill may have taken the end of the log.
@@ -36,9 +34,9 @@ export function restoreParts(
     if (isThere) window.droppedAhead.add(sequence, sequence + 1)
   }
   deferral.absorbedSequence = checkpoint.absorbed
-  const now = clock.now()
   const { unsettled } = checkpoint
-  let waitsLongest = false
+  const offsetMs = dueTimes.offsetFor(writtenMsOf(checkpoint, log))
+  const nowMs = clock.now() + offsetMs
   window.order?.begin()
   for (let i = 0; i < unsettled.length; i++) {
     const sequence = unsettled.sequence[i]!
@@ -46,12 +44,17 @@ export function restoreParts(
     if (sequence < log.firstSequence || !log.isThere(sequence)) continue
     const wasDelivered = unsettled.wasDelivered[i] === 1
     window.addStraggler(sequence, WAITING, unsettled.attempts[i]!, wasDelivered)
-    const waitMs = deferral.msUntil(unsettled.dueMs[i]!)
-    if (waitMs > 0) times.defer(sequence, now + waitMs)
+    const dueMs = unsettled.dueMs[i]!
+    if (dueMs > nowMs) dueTimes.defer(sequence, dueMs, offsetMs)
     else again.pushFirst(sequence)
-    if (waitMs === maxReqTimeoutMs) waitsLongest = true
   }
-  return waitsLongest
+}
+
+/** Earlier releases did not store the time. That of the newest message is the nearest substitute. */
+function writtenMsOf({ writtenMs, unsettled }: ChannelCheckpoint, log: TopicLog): number {
+  if (writtenMs !== undefined) return writtenMs
+  const hasDueTimes = unsettled.dueMs.subarray(0, unsettled.length).some((dueMs) => dueMs > 0)
+  return hasDueTimes ? ([...log.segmentsBelow(Infinity)].at(-1)?.newestMs() ?? 0) : 0
 }
 
 /** Implements `Channel.compacted`. */

@@ -5,6 +5,9 @@
 // In the flags, 1 stands for paused, and bits 8 to 31 are the channel's epoch. A special message with bit 31 of its attempts
 // is ahead of the cursor and dropped. Versions that know neither have it delivered. With bit 30 it has been delivered.
 //
+// If there are due times, the last range is empty: both its ends are the time of writing, in Unix ms. Versions that do not
+// know this skip it.
+//
 // The CRC is CRC-32C over everything that follows it.
 
 import { crc32c } from '@node-rs/crc32'
@@ -32,6 +35,8 @@ export interface ChannelPlace {
   readonly isPaused: boolean
   /** Below 2^24. */
   readonly epoch: number
+  /** When the checkpoint was written, in Unix ms. Stored only together with due times. */
+  readonly writtenMs?: number
 }
 
 /** What must be known of a channel after a restart. */
@@ -47,6 +52,8 @@ export class CheckpointEncoder {
   readonly #head: Buffer
   readonly #specials: Buffer
   readonly #dropped: readonly number[]
+  readonly #writtenMs: number | undefined
+  #hasDueTimes = false
   #droppedCount = 0
   #headBytes = HEADER_BYTES
   #specialBytes = 0
@@ -58,7 +65,8 @@ export class CheckpointEncoder {
    */
   constructor(place: ChannelPlace, dropped: readonly number[], most: number) {
     this.#dropped = dropped
-    this.#head = Buffer.allocUnsafeSlow(HEADER_BYTES + most * RANGE_BYTES)
+    this.#writtenMs = place.writtenMs
+    this.#head = Buffer.allocUnsafeSlow(HEADER_BYTES + (most + 1) * RANGE_BYTES)
     this.#specials = Buffer.allocUnsafeSlow((most + dropped.length) * SPECIAL_BYTES)
     this.#head.write(MAGIC, 'latin1')
     const flags = (place.epoch << EPOCH_SHIFT) | (place.isPaused ? PAUSED : 0)
@@ -73,6 +81,7 @@ export class CheckpointEncoder {
    * @param attempts deliveries so far that count.
    */
   add(sequence: number, dueMs: number, attempts: number, wasDelivered = attempts > 0): void {
+    if (dueMs > 0) this.#hasDueTimes = true
     if (dueMs > 0 || attempts !== 1 || !wasDelivered) {
       this.#addDropped(sequence)
       this.#addSpecial(sequence, dueMs, wasDelivered ? attempts + DELIVERED : attempts)
@@ -107,6 +116,11 @@ export class CheckpointEncoder {
   /** Returns the checkpoint in parts. Nothing can be added afterwards. */
   finish(): readonly Uint8Array[] {
     this.#addDropped(Infinity)
+    if (this.#hasDueTimes && this.#writtenMs !== undefined) {
+      writeUint64(this.#head, this.#headBytes, this.#writtenMs)
+      writeUint64(this.#head, this.#headBytes + 8, this.#writtenMs)
+      this.#headBytes += RANGE_BYTES
+    }
     const head = this.#head.subarray(0, this.#headBytes)
     const specials = this.#specials.subarray(0, this.#specialBytes)
     writeUint64(head, 32, (head.length - HEADER_BYTES) / RANGE_BYTES)
@@ -141,13 +155,21 @@ export function isCheckpoint(content: Buffer): boolean {
 export function decodeCheckpoint(content: Buffer): ChannelCheckpoint | undefined {
   if (!isCheckpoint(content)) return undefined
   const flags = content.readUInt32BE(CHECKED_OFFSET)
+  const specialsStart = HEADER_BYTES + readUint64(content, 32) * RANGE_BYTES
   return {
     cursor: readUint64(content, 16),
     absorbed: readUint64(content, 24),
     isPaused: (flags & PAUSED) !== 0,
     epoch: flags >>> EPOCH_SHIFT,
-    ...readMessages(content, HEADER_BYTES + readUint64(content, 32) * RANGE_BYTES),
+    ...readWrittenMs(content, specialsStart),
+    ...readMessages(content, specialsStart),
   }
+}
+
+function readWrittenMs(content: Buffer, specialsStart: number): Pick<ChannelPlace, 'writtenMs'> {
+  if (specialsStart === HEADER_BYTES) return {}
+  const writtenMs = readUint64(content, specialsStart - RANGE_BYTES)
+  return writtenMs === readUint64(content, specialsStart - 8) ? { writtenMs } : {}
 }
 
 /** Merges the ranges and the special messages, both of which are ascending. */

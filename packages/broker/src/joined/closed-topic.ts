@@ -59,6 +59,7 @@ export class ClosedTopic {
   settleChannel(name: string, end: number): void {
     const before = this.checkpoints.get(name)
     const after = {
+      ...before,
       cursor: Math.max(before?.cursor ?? 0, end),
       absorbed: Math.max(before?.absorbed ?? 0, end),
       isPaused: before?.isPaused ?? false,

@@ -346,13 +346,13 @@ export class TopicLog {
    */
   forEachDeferred(
     from: number,
-    visit: (sequence: number, dueMs: number) => void,
+    visit: (sequence: number, dueMs: number, publishedMs: number) => void,
     to = Infinity,
   ): boolean {
     // A cursor that crosses a compacted segment asks this for every gap.
     if (this.holes.skip(from) >= to) return true
-    const visitInRange = (sequence: number, dueMs: number): void => {
-      if (sequence < to) visit(sequence, dueMs)
+    const visitInRange = (sequence: number, dueMs: number, publishedMs: number): void => {
+      if (sequence < to) visit(sequence, dueMs, publishedMs)
     }
     const reached =
       this.#reader === undefined ? from : this.#reader.forEachDeferred(from, to, visitInRange)

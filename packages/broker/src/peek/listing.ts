@@ -1,7 +1,7 @@
 // Lists the messages of a channel that are in a certain state. Reads only the channel's window and changes nothing.
 
 import { DEFERRED, DUE, HELD, IN_FLIGHT, WAITING } from '../channel/window/cells.ts'
-import type { Clock } from '../clock.ts'
+import type { DueTimes } from '../channel/due-times.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { Redelivery } from '../channel/delivery/redelivery.ts'
@@ -18,7 +18,7 @@ export interface ChannelView {
   readonly log: TopicLog
   /** Messages below may be delivered. */
   readonly releasedSequence: number
-  readonly clock: Clock
+  readonly dueTimes: Pick<DueTimes, 'offsetMs'>
 }
 
 /** A message without its content. */
@@ -40,7 +40,8 @@ const CODES = { waiting: WAITING, in_flight: IN_FLIGHT, deferred: DEFERRED } as 
  * Visits all unsettled messages once.
  */
 export function listUnsettled(view: ChannelView, state: PeekState, limit: number): Listed[] {
-  const { window, clock } = view
+  const { window } = view
+  const offset = view.dueTimes.offsetMs()
   const wanted = CODES[state]
   // Keeps the first `limit` in a heap with the last of them on top, which is why keys are negative.
   const first = new TimeHeap()
@@ -56,7 +57,6 @@ export function listUnsettled(view: ChannelView, state: PeekState, limit: number
   })
   const sequences: number[] = []
   while (first.length > 0) sequences.push(first.pop())
-  const offset = clock.wallMs() - clock.now()
   return sequences.toReversed().map((sequence) => ({
     sequence,
     state,

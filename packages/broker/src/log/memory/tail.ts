@@ -12,6 +12,7 @@ import {
 } from '@tsq/protocol'
 
 import { assert } from '../../assert.ts'
+import { publishedMsAt } from '../reading/frame-time.ts'
 import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 import type { ChunkPool } from './chunk-pool.ts'
@@ -196,15 +197,22 @@ export class Tail implements ChunkOwner {
   }
 
   /** Visits the deferred messages from `from` on, in order. */
-  forEachDeferred(from: number, visit: (sequence: number, dueMs: number) => void): void {
+  forEachDeferred(
+    from: number,
+    visit: (sequence: number, dueMs: number, publishedMs: number) => void,
+  ): void {
     const { chunks } = this
     let at = chunks.length
     while (at > 0 && chunks[at - 1]!.endSequence > from) at -= 1
     for (; at < chunks.length; at++) {
-      const { deferredSequences, deferredDueMs } = chunks[at]!
+      const chunk = chunks[at]!
+      const { deferredSequences, deferredDueMs } = chunk
       let i = deferredSequences.length
       while (i > 0 && deferredSequences[i - 1]! >= from) i -= 1
-      for (; i < deferredSequences.length; i++) visit(deferredSequences[i]!, deferredDueMs[i]!)
+      for (; i < deferredSequences.length; i++) {
+        const sequence = deferredSequences[i]!
+        visit(sequence, deferredDueMs[i]!, publishedMsAt(chunk.bytes, chunk.offsetOf(sequence)))
+      }
     }
   }
 

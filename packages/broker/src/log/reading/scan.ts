@@ -1,3 +1,5 @@
+import { MESSAGE_FRAME_HEADER_BYTES } from '@tsq/protocol'
+
 import {
   BATCH_HEADER_BYTES,
   BATCH_MAGIC,
@@ -8,6 +10,7 @@ import {
 } from '../batch.ts'
 import type { LogFiles } from '../files.ts'
 import { Holes } from '../holes.ts'
+import { publishedMsAt } from './frame-time.ts'
 import { readAround } from './unreadable.ts'
 
 const HEADER_WINDOW_BYTES = 64 * 1024
@@ -86,6 +89,12 @@ export class BatchScanner {
   frames(): Buffer {
     const start = this.offset + BATCH_HEADER_BYTES - this.#windowStart
     return this.#window.subarray(start, start + this.header.framesBytes)
+  }
+
+  /** When the first message of the batch found by `next` was published, in Unix ms; 0 if that cannot be read. */
+  publishedMs(): number {
+    const at = this.#load(this.offset + BATCH_HEADER_BYTES, MESSAGE_FRAME_HEADER_BYTES)
+    return at === -1 ? 0 : publishedMsAt(this.#window, at)
   }
 
   next(): boolean {
@@ -173,16 +182,23 @@ export class BatchScanner {
   }
 }
 
+export interface DeferredBatch extends Pick<BatchHeader, 'firstSequence' | 'count' | 'dueMs'> {
+  readonly publishedMs: number
+}
+
 /** The headers of the deferred batches in part of a segment. Reads frames only if something is wrong there. */
 export function deferredBatches(
   files: LogFiles,
   descriptor: number,
   range: ScanRange,
   checkFrames = false,
-): BatchHeader[] {
-  const found: BatchHeader[] = []
+): DeferredBatch[] {
+  const found: DeferredBatch[] = []
   const scanner = new BatchScanner(files, descriptor, { checkFrames, ...range })
-  while (scanner.next()) if (scanner.header.dueMs !== 0) found.push({ ...scanner.header })
+  while (scanner.next()) {
+    const { firstSequence, count, dueMs } = scanner.header
+    if (dueMs !== 0) found.push({ firstSequence, count, dueMs, publishedMs: scanner.publishedMs() })
+  }
   const isBelieved = checkFrames || scanner.isUnbroken
   return isBelieved ? found : deferredBatches(files, descriptor, range, true)
 }

@@ -27,7 +27,7 @@ export class SegmentReader {
   forEachDeferred(
     from: number,
     to: number,
-    visit: (sequence: number, dueMs: number) => void,
+    visit: (sequence: number, dueMs: number, publishedMs: number) => void,
   ): number | undefined {
     const segments = this.#segments.list.filter(
       (segment) =>
@@ -38,9 +38,10 @@ export class SegmentReader {
     )
     if (segments.some((segment) => this.#failures.isWaiting(segment))) return undefined
     for (const segment of segments) {
-      for (const { firstSequence, count, dueMs } of this.#deferredIn(segment, from, to) ?? []) {
+      const batches = this.#deferredIn(segment, from, to) ?? []
+      for (const { firstSequence, count, dueMs, publishedMs } of batches) {
         for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
-          if (sequence >= from) visit(sequence, dueMs)
+          if (sequence >= from) visit(sequence, dueMs, publishedMs)
         }
       }
       if (this.#failures.isWaiting(segment)) return undefined
