@@ -4,7 +4,8 @@ export type { Body } from './body.ts'
 export type { EmbeddedNsqd } from './connection/embedded-nsqd.ts'
 export { VERSION } from '@tsq/protocol'
 export { Consumer } from './consumer/consumer.ts'
-export type { ConsumerEvents, ConsumerStats, RunOptions } from './consumer/consumer.ts'
+export type { RunOptions } from './consumer/consumer.ts'
+export type { ConsumerEvents, ConsumerStats } from './consumer/consumer-events.ts'
 export type { ConsumerOptions } from './consumer/consumer-options.ts'
 export {
   ArgumentError,

@@ -89,7 +89,7 @@ export function encodeRdy(count: number): Buffer {
  * May follow the delay of a REQ.
  *
  * - `uncounted`: the delivery is not one of the message's attempts.
- * - `unread`: no handler saw the message, so it is not counted and is redelivered first.
+ * - `unread`: no handler saw the message, so it is not counted and is redelivered without delay.
  * - `default`: the delay is only the client's default, so the channel's `retry` setting overrides it.
  */
 export type RequeueFlag = typeof UNCOUNTED | 'unread' | 'default'

@@ -63,7 +63,7 @@ export const consumerOptions = {
   concurrency: integer({ default: 0, min: 0 }),
   /** Give up a message delivered more often than this: finish it without handling it again. 0 for never. The default is 5 when `onGiveUp` is set. */
   maxAttempts: integer({ default: 0, min: 0, max: 65_535 }),
-  /** Delay before a failed message is delivered again, multiplied by its attempts so far. */
+  /** Delay before a failed message is delivered again, multiplied by its attempts so far. Unless this is set, a channel's `retry` setting overrides it. */
   requeueDelayMs: integer({ default: 90_000, min: 0, max: HOUR_MS }),
   /** Longest delay of a failed message, however often it was attempted. */
   maxRequeueDelayMs: integer({ default: 900_000, min: 0, max: HOUR_MS }),
@@ -87,9 +87,9 @@ export const consumerOptions = {
     is: (given) => given === undefined || (typeof given === 'string' && /^\S+$/.test(given)),
     kind: 'a string without spaces',
   }),
-  /** Touch messages while their handler runs, before they time out. */
+  /** Touch the messages that a handler or loop has not answered yet, before they time out. Messages that still wait for a handler are always touched. */
   autoTouch: flag({ default: false }),
-  /** How long close() waits for messages in flight. */
+  /** How long close() waits for running handlers and unanswered messages. */
   closeTimeoutMs: integer({ default: 30_000, min: 0 }),
 }
 

@@ -1,94 +1,38 @@
 // A consumer: one channel of a topic, over all the nsqd that have it.
 //
-//   made ─run or iterate─► running ─close─► closing (CLS everywhere, answers go on) ─► closed
+//   created ─run or iterate─► running ─close─► closing ─► closed
 //
-// Nodes keeps the connections, Subscription is one of them, ReadyControl distributes RDY, Handlers calls the user's
-// function, and AutoTouch keeps messages from timing out while it runs.
+// Subscriptions keeps the connections, Deliveries owns the received messages, Handlers passes them to the user's function
+// or loop, and Shutdown closes all three.
 
 import { EventEmitter } from 'node:events'
 import type { ChannelName, TopicName } from '@tsq/protocol'
-import { addressOf, parseAddress, type Address } from '../connection/address.ts'
-import { AutoTouch } from './auto-touch.ts'
-import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
+import { onAbort } from '../abort.ts'
 import { checkedChannel, checkedTopic } from '../body.ts'
-import { systemClock } from './clock.ts'
-import { Connection } from '../connection/connection.ts'
+import { addressOf, parseAddress } from '../connection/address.ts'
+import { ArgumentError, ClosedError, OptionError } from '../errors.ts'
+import { parseLookupdAddress } from '../lookup/lookup.ts'
+import { Reporter } from '../reporter.ts'
+import type { ConsumerEvents, ConsumerStats } from './consumer-events.ts'
 import {
   resolveConsumerOptions,
   type ConsumerOptions,
   type ConsumerSettings,
 } from './consumer-options.ts'
-import { disconnectChannel } from '../diagnostics.ts'
-import { ArgumentError, ClosedError, OptionError, ServerError, type NsqError } from '../errors.ts'
+import { Deliveries } from './deliveries.ts'
 import { Handlers, type MessageHandler } from './handlers.ts'
-import { lookUpTopic, parseLookupdAddress } from '../lookup/lookup.ts'
-import { LookupPoller } from '../lookup/lookup-poller.ts'
 import { MessageStream } from './message-stream.ts'
 import type { Message } from './message.ts'
-import { Nodes } from './nodes.ts'
-import { ReadyControl, type Outcome } from './ready-control.ts'
-import { Subscription, type SubscriptionEvents } from './subscription.ts'
-import { Unheard } from '../unheard.ts'
+import { Shutdown } from './shutdown.ts'
+import { Subscriptions } from './subscriptions.ts'
 
 /** The default of `maxAttempts` when `onGiveUp` is set. */
 const GIVE_UP_ATTEMPTS = 5
-
-/**
- * Events of a {@link Consumer}, with the arguments of their listeners.
- *
- * @category Consumer
- * @interface
- */
-export type ConsumerEvents = {
-  /** Subscribed on an nsqd. */
-  connect: [address: string]
-  /** A connection was closed. There is no error when this side closed it. */
-  disconnect: [address: string, error: NsqError | undefined]
-  /**
-   * Something failed in the background: a connection, an nsqlookupd, an answer to a message. Never thrown. Without a
-   * listener or a `logger`, the first one is printed on standard error.
-   */
-  error: [error: Error]
-  /**
-   * A handler threw or rejected, and its message is requeued. Without a listener or a `logger`, the first failure
-   * is printed on standard error.
-   */
-  handlerError: [error: Error, message: Message]
-  /** A message exceeded `maxAttempts`; it is finished afterwards. */
-  giveUp: [message: Message]
-  /** The consumer takes no messages for `durationMs`, then a single one as a test. */
-  backoff: [level: number, durationMs: number]
-  /** Back-off is over. */
-  resume: []
-  /** The consumer is closed. */
-  close: []
-}
 
 /** @category Consumer */
 export interface RunOptions {
   /** Closes the consumer. */
   readonly signal?: AbortSignal | undefined
-}
-
-/**
- * Counters since the consumer was made, and its present state.
- *
- * @category Consumer
- */
-export interface ConsumerStats {
-  /** Deliveries. */
-  readonly messagesReceived: number
-  /** FINs, those of given up messages among them. */
-  readonly messagesFinished: number
-  /** REQs. */
-  readonly messagesRequeued: number
-  readonly messagesGivenUp: number
-  /** In flight now. */
-  readonly messagesInFlight: number
-  /** Open connections to nsqd. */
-  readonly connections: number
-  /** 0 when it is not backing off. */
-  readonly backoffLevel: number
 }
 
 /**
@@ -112,23 +56,13 @@ export class Consumer
   readonly channel: ChannelName
   readonly #options: ConsumerSettings
   readonly #onGiveUp: MessageHandler | undefined
-  readonly #unheard: Unheard
-  readonly #named: readonly Address[]
-  readonly #poller: LookupPoller
-  readonly #nodes: Nodes<Subscription>
-  readonly #ready: ReadyControl
-  readonly #subscriptions = new Set<Subscription>()
-  /** The nsqd where the channel has begun at the place that `from` says. */
-  readonly #begunAt = new Set<string>()
-  readonly #events: SubscriptionEvents
+  readonly #reporter: Reporter<ConsumerEvents>
+  readonly #subscriptions: Subscriptions
+  readonly #deliveries: Deliveries
   #handlers: Handlers | undefined
   #stream: MessageStream | undefined
-  readonly #autoTouch = new AutoTouch((visit) => this.#handlers?.forEachRunning(visit))
-  #closing: Promise<void> | undefined
-  #onLastClosed: (() => void) | undefined
-  #received = 0
-  #finished = 0
-  #requeued = 0
+  #shutdown: Shutdown | undefined
+  #stopWatchingSignal: (() => void) | undefined
   #givenUp = 0
 
   /**
@@ -137,28 +71,48 @@ export class Consumer
    * @throws {OptionError | ArgumentError} for invalid options, names or addresses.
    */
   constructor(options: ConsumerOptions) {
-    super()
+    super({ captureRejections: true })
     const { topic, channel, nsqd = [], lookupd = [], onGiveUp, ...given } = options
     const maxAttempts = given.maxAttempts ?? (onGiveUp ? GIVE_UP_ATTEMPTS : 0)
     this.#options = resolveConsumerOptions({ ...given, maxAttempts })
     this.topic = checkedTopic(topic)
     this.channel = checkedChannel(channel)
-    this.#named = [nsqd].flat().map((one) => addressOf(one))
+    const named = [nsqd].flat().map((one) => addressOf(one))
     const lookupds = [lookupd].flat().map((text) => parseLookupdAddress(text))
-    if (this.#named.length + lookupds.length === 0) {
+    if (named.length + lookupds.length === 0) {
       throw new OptionError(['either nsqd or lookupd is required'])
     }
     this.#onGiveUp = onGiveUp
-    this.#unheard = new Unheard(this.#options.logger)
-    this.#ready = this.#makeReadyControl()
-    this.#nodes = this.#makeNodes()
-    this.#poller = this.#makePoller(lookupds)
-    this.#events = this.#makeEvents()
+    this.#reporter = new Reporter<ConsumerEvents>(this, this.#options.logger)
+    this.#deliveries = new Deliveries(this.#options.autoTouch)
+    this.#subscriptions = new Subscriptions({
+      topic: this.topic,
+      channel: this.channel,
+      named,
+      lookupds,
+      options: this.#options,
+      hasDefaultDelay: given.requeueDelayMs === undefined,
+      reporter: this.#reporter,
+      onSubscribed: (msgTimeoutMs) => this.#deliveries.watch(msgTimeoutMs),
+      onMessage: (message) => {
+        this.#deliveries.add(message)
+        this.#handlers?.schedule()
+      },
+      onSettled: (message) => {
+        this.#deliveries.release(message)
+        this.#shutdown?.onProgress()
+      },
+      onDrained: () => this.#shutdown?.onProgress(),
+      onDisconnected: () => {
+        this.#deliveries.check()
+        this.#shutdown?.onProgress()
+      },
+    })
   }
 
   /** Whether it takes no messages, because of {@link pause} or a `maxInFlight` of 0. */
   get isPaused(): boolean {
-    return this.#ready.isPaused || this.#ready.maxInFlight === 0
+    return this.#subscriptions.ready.isPaused || this.#subscriptions.ready.maxInFlight === 0
   }
 
   /**
@@ -166,32 +120,32 @@ export class Consumer
    * bring more.
    */
   get isStarved(): boolean {
-    return this.#ready.isStarved
+    return this.#subscriptions.ready.isStarved
   }
 
   /** How many messages may be in flight at once, at present. */
   get maxInFlight(): number {
-    return this.#ready.maxInFlight
+    return this.#subscriptions.ready.maxInFlight
   }
 
   /** A snapshot: it does not change afterwards. */
   get stats(): ConsumerStats {
-    let inFlight = 0
-    for (const subscription of this.#subscriptions) inFlight += subscription.inFlight
+    const subscriptions = this.#subscriptions
     return {
-      messagesReceived: this.#received,
-      messagesFinished: this.#finished,
-      messagesRequeued: this.#requeued,
+      messagesReceived: subscriptions.received,
+      messagesFinished: subscriptions.finished,
+      messagesRequeued: subscriptions.requeued,
       messagesGivenUp: this.#givenUp,
-      messagesInFlight: inFlight,
-      connections: this.#subscriptions.size,
-      backoffLevel: this.#ready.level,
+      messagesInFlight: subscriptions.inFlight,
+      connections: subscriptions.size,
+      backoffLevel: subscriptions.ready.level,
     }
   }
 
   /**
    * Starts, and calls `handler` for every message, `concurrency` at a time. When it resolves (or returns), the message
-   * is finished. When it rejects (or throws), the message is requeued and the consumer backs off.
+   * is finished. When it rejects (or throws), the message is requeued and the consumer backs off. Every handler starts in
+   * the async context of this call, never in that of another message or of a publisher.
    *
    * @throws {ArgumentError} `ERR_ARGUMENT` when it runs already.
    * @throws {ClosedError} when it is closed.
@@ -201,35 +155,36 @@ export class Consumer
       throw new ArgumentError('ERR_ARGUMENT', 'handler must be a function')
     const { signal } = options
     signal?.throwIfAborted()
-    this.#start(handler, this.#options.concurrency)
-    if (signal === undefined) return
-    const onAbort = (): void => void this.close()
-    signal.addEventListener('abort', onAbort, { once: true })
-    this.once('close', () => signal.removeEventListener('abort', onAbort))
+    const concurrency = this.#options.concurrency || Infinity
+    this.#start(handler, (running) => running < concurrency)
+    this.#stopWatchingSignal = onAbort(signal, () => void this.#shutDown())
   }
 
   /**
    * Starts, and returns messages one by one. Answer each with `finish` or `requeue`; up to `maxInFlight` may be
-   * unanswered at once. Leaving the loop closes the consumer.
+   * unanswered at once. Leaving the loop closes the consumer, and requeues the current message if it stays unanswered.
    */
   [Symbol.asyncIterator](): MessageStream {
-    const stream = new MessageStream(() => this.close())
-    this.#start((message) => {
-      message.disableAutoResponse()
-      stream.push(message)
-    }, 0)
+    const stream = new MessageStream({
+      onRead: () => this.#handlers?.dispatch(),
+      onLeave: (current, isConcurrent) => this.#shutDown().leaveLoop(current, isConcurrent),
+    })
+    this.#start(
+      (message) => stream.push(message),
+      () => stream.hasReader,
+    )
     this.#stream = stream
     return stream
   }
 
   /** Takes no new messages until {@link resume}. Running handlers continue. */
   pause(): void {
-    this.#ready.pause()
+    this.#subscriptions.ready.pause()
   }
 
   /** Takes messages again after {@link pause}. */
   resume(): void {
-    this.#ready.resume()
+    this.#subscriptions.ready.resume()
   }
 
   /**
@@ -241,7 +196,7 @@ export class Consumer
     if (!Number.isSafeInteger(count) || count < 0) {
       throw new ArgumentError('ERR_ARGUMENT', `maxInFlight ${count} is not a non-negative integer`)
     }
-    this.#ready.setMaxInFlight(count)
+    this.#subscriptions.ready.setMaxInFlight(count)
   }
 
   /**
@@ -252,10 +207,10 @@ export class Consumer
   async addNsqd(address: string): Promise<void> {
     this.#checkOpen()
     const parsed = parseAddress(address)
-    if (this.#nodes.has(parsed.key)) {
+    if (this.#subscriptions.nodes.has(parsed.key)) {
       throw new ArgumentError('ERR_ARGUMENT', `already connected to ${parsed.key}`)
     }
-    await this.#nodes.add(parsed)
+    await this.#subscriptions.nodes.add(parsed)
   }
 
   /**
@@ -265,41 +220,46 @@ export class Consumer
    */
   removeNsqd(address: string): void {
     const { key } = parseAddress(address)
-    if (!this.#nodes.remove(key)) {
+    if (!this.#subscriptions.nodes.remove(key)) {
       throw new ArgumentError('ERR_ARGUMENT', `not connected to ${key}`)
     }
   }
 
   /** Asks one more nsqlookupd from the next round on. */
   addLookupd(address: string): void {
-    this.#poller.add(parseLookupdAddress(address))
+    this.#subscriptions.poller.add(parseLookupdAddress(address))
   }
 
   /** Stops asking this nsqlookupd. The last one cannot be removed. */
   removeLookupd(address: string): void {
     const url = parseLookupdAddress(address)
-    const { addresses } = this.#poller
+    const { addresses } = this.#subscriptions.poller
     if (!addresses.includes(url.href)) {
       throw new ArgumentError('ERR_ARGUMENT', `nsqlookupd ${address} is not known`)
     }
     if (addresses.length === 1) {
       throw new ArgumentError('ERR_ARGUMENT', `cannot remove the last nsqlookupd, ${address}`)
     }
-    this.#poller.remove(url)
+    this.#subscriptions.poller.remove(url)
   }
 
   /** Asks every nsqlookupd now instead of waiting for the next interval. */
   queryLookupd(): Promise<void> {
-    return this.#poller.poll()
+    return this.#subscriptions.poller.poll()
   }
 
   /**
-   * Takes no more messages, waits up to `closeTimeoutMs` until those in flight are answered, and closes the
-   * connections. Messages that no handler has started with are requeued. Every call returns the same promise, which
-   * never rejects.
+   * Starts no more handlers, and returns the messages that none has seen without costing them an attempt. Waits up to
+   * `closeTimeoutMs` for running handlers and unanswered messages, then closes the connections. Idempotent, and never
+   * rejects.
+   *
+   * Called from a handler, it resolves when the other handlers have ended. That handler's message is answered as usual,
+   * and its connection closes afterwards.
    */
   close(): Promise<void> {
-    return (this.#closing ??= this.#shutDown())
+    const caller = this.#handlers?.findCaller()
+    const shutdown = this.#shutDown()
+    return caller === undefined ? shutdown.done : shutdown.doneExcept(caller)
   }
 
   /** As {@link close}, for `await using`. */
@@ -307,193 +267,56 @@ export class Consumer
     return this.close()
   }
 
-  // --- the parts
-
-  #makeReadyControl(): ReadyControl {
-    const { backoffStrategy, backoffMultiplierMs } = this.#options
-    let strategy: BackoffStrategy
-    if (typeof backoffStrategy === 'function') strategy = backoffStrategy
-    else if (backoffStrategy === 'full_jitter') strategy = fullJitterBackoff(backoffMultiplierMs)
-    else strategy = exponentialBackoff(backoffMultiplierMs)
-    return new ReadyControl(
-      this.#named.find(({ embedded }) => embedded?.clock)?.embedded?.clock ?? systemClock,
-      { ...this.#options, strategy },
-      {
-        onBackoff: (level, durationMs) => {
-          this.#options.logger.warn(`backing off for ${durationMs} ms (level ${level})`)
-          this.emit('backoff', level, durationMs)
-        },
-        onResume: () => {
-          this.#options.logger.info('backoff ended')
-          this.emit('resume')
-        },
-      },
-    )
-  }
-
-  #makeNodes(): Nodes<Subscription> {
-    return new Nodes<Subscription>({
-      reconnectMinMs: this.#options.reconnectMinMs,
-      reconnectMaxMs: this.#options.reconnectMaxMs,
-      connect: (address, signal) => this.#connect(address, signal),
-      onConnectFailed: (_address, error) => this.#reportError(error),
-      onFoundNodeLost: () => {
-        if (this.#closing === undefined) void this.#poller.poll()
-      },
-    })
-  }
-
-  #makePoller(lookupds: readonly URL[]): LookupPoller {
-    const options = this.#options
-    const request = {
-      timeoutMs: options.lookupdPollTimeoutMs,
-      authSecret: options.lookupdAuthorization ? options.authSecret : '',
-      tls: options.lookupdTls,
-    }
-    return new LookupPoller(lookupds, {
-      intervalMs: options.lookupdPollIntervalMs,
-      jitter: options.lookupdPollJitter,
-      filter: options.discoveryFilter,
-      ask: (lookupd, signal) => lookUpTopic(lookupd, this.topic, { ...request, signal }),
-      onNodes: (addresses) => {
-        if (this.#closing === undefined) this.#nodes.setListed(addresses)
-      },
-      onError: (error) => this.#reportError(error),
-    })
-  }
-
-  #makeEvents(): SubscriptionEvents {
-    const { requeueDelayMs, maxRequeueDelayMs } = this.#options
-    return {
-      onMessage: (message, from) => {
-        this.#received++
-        this.#ready.onMessage(from)
-        this.#handlers?.push(message)
-      },
-      onAnswer: (outcome: Outcome) => {
-        if (outcome === 'success') this.#finished++
-        else this.#requeued++
-        this.#ready.onOutcome(outcome)
-      },
-      onAnswered: (from) => this.#ready.onAnswered(from),
-      onServerError: (error) => this.#reportError(error),
-      onClose: (from, error) => this.#onDisconnect(from, error),
-      requeueDelayMs: (attempts) => Math.min(requeueDelayMs * attempts, maxRequeueDelayMs),
-    }
-  }
-
-  #start(handler: MessageHandler, concurrency: number): void {
+  #start(handler: MessageHandler, hasRoom: (running: number) => boolean): void {
     this.#checkOpen()
     if (this.#handlers !== undefined)
       throw new ArgumentError('ERR_ARGUMENT', 'consumer is already running')
     const { maxAttempts } = this.#options
     const handlerOrGiveUp: MessageHandler = (message) =>
       message.attempts > maxAttempts ? this.#giveUp(message) : handler(message)
-    this.#handlers = new Handlers({
+    this.#handlers = new Handlers(this.#deliveries, {
       handler: maxAttempts === 0 ? handler : handlerOrGiveUp,
-      concurrency,
+      hasRoom,
       onHandlerError: (error, message) => this.#onHandlerError(error, message),
+      onHandlerEnd: () => this.#shutdown?.onProgress(),
     })
-    // onConnectFailed reports failures, and connecting is tried again.
-    for (const address of this.#named) this.#nodes.add(address).catch(() => {})
-    if (this.#poller.addresses.length > 0) this.#poller.start()
+    // After addNsqd(), messages may be waiting already.
+    this.#handlers.schedule()
+    this.#subscriptions.start()
   }
 
   async #giveUp(message: Message): Promise<void> {
-    this.#options.logger.warn(`giving up ${message.id} after ${message.attempts} attempts`)
+    this.#reporter.logger.warn(`giving up ${message.id} after ${message.attempts} attempts`)
     await this.#onGiveUp?.(message)
+    // A listener may be what stores the message, so its failure must requeue the message.
     this.emit('giveUp', message)
     this.#givenUp++
   }
 
   #onHandlerError(error: Error, message: Message): void {
     const { id } = message
-    this.#options.logger.error(`handler failed for ${id}: ${error.message}`)
-    if (this.emit('handlerError', error, message)) return
+    this.#reporter.logger.error(`handler failed for ${id}: ${error.message}`)
+    if (this.#reporter.emit('handlerError', error, message)) return
     const text = `handler failed for message ${id} of ${this.topic}/${this.channel}: ${error.message}`
-    this.#unheard.printFirst('handlerError', text, error)
-  }
-
-  async #connect(address: Address, signal: AbortSignal): Promise<Subscription> {
-    // After a reconnect an ephemeral channel is a new one. It would get all of that once more.
-    const from = this.#begunAt.has(address.key) ? undefined : this.#options.from
-    const headers = this.#options.headers || from !== undefined
-    const connection = await Connection.open(address, { ...this.#options, headers }, signal)
-    const subscription = await Subscription.start(
-      connection,
-      this.topic,
-      this.channel,
-      from,
-      this.#events,
-    )
-    this.#begunAt.add(address.key)
-    if (signal.aborted) {
-      subscription.destroy()
-      signal.throwIfAborted()
-    }
-    this.#options.logger.info(`subscribed at ${address.key}`)
-    this.#subscriptions.add(subscription)
-    if (subscription.maxRdyCount < this.#ready.maxInFlight) {
-      const text = `${address.key} limits RDY to ${subscription.maxRdyCount}, less than maxInFlight`
-      this.#options.logger.warn(`${text} ${this.#ready.maxInFlight}`)
-    }
-    if (this.#options.autoTouch) this.#autoTouch.keep(subscription.msgTimeoutMs)
-    this.#ready.add(subscription)
-    this.emit('connect', address.key)
-    return subscription
-  }
-
-  #onDisconnect(subscription: Subscription, error: NsqError | undefined): void {
-    this.#subscriptions.delete(subscription)
-    this.#ready.remove(subscription)
-    if (disconnectChannel.hasSubscribers) {
-      disconnectChannel.publish({ address: subscription.address, error })
-    }
-    if (error !== undefined && this.#closing === undefined) {
-      this.#options.logger.warn(`disconnected from ${subscription.address}: ${error.message}`)
-      if (!(error instanceof ServerError)) this.#reportError(error)
-    }
-    this.#nodes.onClosed(subscription)
-    this.emit('disconnect', subscription.address, error)
-    if (this.#subscriptions.size === 0) this.#onLastClosed?.()
+    this.#reporter.printFirst('handlerError', text, error)
   }
 
   #checkOpen(): void {
-    if (this.#closing !== undefined) throw new ClosedError('consumer is closed')
+    if (this.#shutdown !== undefined) throw new ClosedError('consumer is closed')
   }
 
-  #reportError(error: Error): void {
-    if (this.listenerCount('error') > 0) this.emit('error', error)
-    else this.#unheard.warn('error', error.message)
-  }
-
-  async #shutDown(): Promise<void> {
-    // 1. No new connections, and no more RDY.
-    this.#ready.stop()
-    this.#poller.stop()
-    this.#nodes.stop()
-    // 2. Every nsqd is told to stop; each connection closes when its last message is answered.
-    for (const subscription of this.#subscriptions) subscription.drain()
-    this.#stream?.end()
-    await this.#allClosed()
-    // 3. Messages that no handler has started with are requeued now instead of timing out. Running handlers are left
-    // alone.
-    for (const message of this.#handlers?.takeWaiting() ?? [])
-      message.requeue(0, { backoff: false })
-    this.#stream?.requeueWaiting()
-    for (const subscription of this.#subscriptions) subscription.end()
-    this.#autoTouch.stop()
-    this.emit('close')
-  }
-
-  #allClosed(): Promise<void> {
-    if (this.#subscriptions.size === 0) return Promise.resolve()
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, this.#options.closeTimeoutMs)
-      this.#onLastClosed = () => {
-        clearTimeout(timer)
-        resolve()
-      }
+  #shutDown(): Shutdown {
+    if (this.#shutdown !== undefined) return this.#shutdown
+    this.#shutdown = new Shutdown({
+      subscriptions: this.#subscriptions,
+      deliveries: this.#deliveries,
+      handlers: this.#handlers,
+      timeoutMs: this.#options.closeTimeoutMs,
+      onClosed: () => this.#reporter.emit('close'),
     })
+    this.#stopWatchingSignal?.()
+    this.#stream?.end()
+    void this.#shutdown.run()
+    return this.#shutdown
   }
 }

@@ -1,8 +1,10 @@
-// Hot: passes messages to the user's handler, a limited number at a time.
+// Hot: passes waiting messages to the user's handler, a limited number at a time.
 
-import { Fifo } from '../fifo.ts'
+import { AsyncResource } from 'node:async_hooks'
 import { messageEndChannel, messageStartChannel } from '../diagnostics.ts'
 import { asError } from '../errors.ts'
+import { awaitingFunctions } from './async-stack.ts'
+import type { Deliveries } from './deliveries.ts'
 import type { Message } from './message.ts'
 
 /**
@@ -14,111 +16,137 @@ export type MessageHandler = (message: Message) => unknown
 
 export interface HandlersSettings {
   readonly handler: MessageHandler
-  /** 0 for no limit. */
-  readonly concurrency: number
+  /** Whether another handler may start while `running` others do. */
+  hasRoom(running: number): boolean
   onHandlerError(error: Error, message: Message): void
+  onHandlerEnd(): void
 }
 
-/** Runs one handler at a time and is reused, so that its two callbacks are not made anew for every message. */
-class Slot {
+/** One running handler. Slots are reused. */
+interface Slot {
   message: Message | undefined
-  readonly onDone: () => void
-  readonly onFailed: (reason: unknown) => void
-
-  constructor(end: (slot: Slot, hasFailed: boolean, reason: unknown) => void) {
-    this.onDone = () => end(this, false, undefined)
-    this.onFailed = (reason) => end(this, true, reason)
-  }
+  /** Awaits the handler. Its unique name identifies the slot in an async stack trace. */
+  readonly follow: (result: PromiseLike<unknown>) => Promise<void>
 }
+
+/** Handlers that never wait for I/O yield this often, so that FIN, TOUCH and heartbeats are still sent. */
+const TIME_SLICE_MS = 10
+const RESOURCE_TYPE = 'TsqHandler'
+
+let slotCount = 0
 
 export class Handlers {
   readonly #settings: HandlersSettings
-  readonly #concurrency: number
-  readonly #waiting = new Fifo<Message>()
-  /** All slots, and those among them that are idle. */
+  readonly #deliveries: Deliveries
+  /** The async context in which the consumer was started. */
+  readonly #context = new AsyncResource(RESOURCE_TYPE)
   readonly #slots: Slot[] = []
   readonly #free: Slot[] = []
-  #running = 0
-  #isPumping = false
+  /** The slot whose handler is on the call stack. */
+  #current: Slot | undefined
+  #isDispatching = false
+  #isScheduled = false
+  #yieldedAtMs = 0
 
-  constructor(settings: HandlersSettings) {
+  constructor(deliveries: Deliveries, settings: HandlersSettings) {
+    this.#deliveries = deliveries
     this.#settings = settings
-    this.#concurrency = settings.concurrency === 0 ? Infinity : settings.concurrency
   }
 
   get running(): number {
-    return this.#running
+    return this.#slots.length - this.#free.length
   }
 
-  get waiting(): number {
-    return this.#waiting.length
+  /** The message of the handler that is calling this, directly or through functions that it awaits. */
+  findCaller(): Message | undefined {
+    if (this.#current !== undefined || this.running === 0) return this.#current?.message
+    const names = awaitingFunctions()
+    return this.#slots.find(({ follow }) => names.has(follow.name))?.message
   }
 
-  /** Hot. */
-  push(message: Message): void {
-    if (this.#waiting.length === 0 && this.#running < this.#concurrency) this.#start(message)
-    else this.#waiting.push(message)
+  isRunning(message: Message): boolean {
+    return this.#slots.some((slot) => slot.message === message)
   }
 
-  /** Visits the unanswered messages whose handlers are running. */
-  forEachRunning(visit: (message: Message) => void): void {
-    for (const { message } of this.#slots) {
-      if (message !== undefined && !message.hasResponded) visit(message)
-    }
+  /** Dispatches once all messages of the current read have arrived, so that a slow handler cannot delay their arrival. */
+  schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    process.nextTick(this.#onScheduled)
   }
 
-  /** Removes and returns the messages that no handler has started with. */
-  takeWaiting(): Message[] {
-    const taken: Message[] = []
-    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      taken.push(next)
-    }
-    return taken
+  readonly #onScheduled = (): void => {
+    this.#isScheduled = false
+    this.dispatch()
   }
 
-  #pump(): void {
-    if (this.#isPumping) return
-    this.#isPumping = true
-    while (this.#running < this.#concurrency) {
-      const message = this.#waiting.shift()
-      if (message === undefined) break
-      // It can no longer be answered: nsqd delivers it again.
-      if (message.isStale || message.isTimedOut) {
-        message.drop()
-        continue
+  readonly #onYielded = (): void => {
+    this.#yieldedAtMs = performance.now()
+    this.#onScheduled()
+  }
+
+  /** Starts as many handlers as there are waiting messages and room. */
+  dispatch(): void {
+    if (this.#isDispatching || this.#isScheduled || this.#deliveries.next === undefined) return
+    this.#isDispatching = true
+    this.#context.runInAsyncScope(this.#startWaiting)
+    this.#isDispatching = false
+  }
+
+  readonly #startWaiting = (): void => {
+    const deliveries = this.#deliveries
+    while (deliveries.next !== undefined && this.#settings.hasRoom(this.running)) {
+      const nowMs = performance.now()
+      if (nowMs - Math.max(this.#yieldedAtMs, deliveries.next.receivedAtMs) > TIME_SLICE_MS) {
+        this.#isScheduled = true
+        setImmediate(this.#onYielded)
+        return
       }
-      this.#start(message)
+      const message = deliveries.take(nowMs)
+      if (message === undefined) return
+      // With a scope of its own, a handler's `enterWith` cannot reach the next handler.
+      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(this.#start, undefined, message)
     }
-    this.#isPumping = false
   }
 
-  #start(message: Message): void {
+  readonly #start = (message: Message): void => {
     const slot = this.#free.pop() ?? this.#makeSlot()
     slot.message = message
-    this.#running++
+    this.#current = slot
     if (messageStartChannel.hasSubscribers) messageStartChannel.publish({ message })
-    let result: unknown
+    let pending: PromiseLike<unknown> | undefined
     try {
-      result = this.#settings.handler(message)
+      const result = this.#settings.handler(message)
+      if (isThenable(result)) pending = result
     } catch (error) {
       this.#end(slot, true, error)
       return
+    } finally {
+      this.#current = undefined
     }
-    if (isThenable(result)) result.then(slot.onDone, slot.onFailed)
-    else this.#end(slot, false, undefined)
+    if (pending === undefined) this.#end(slot, false, undefined)
+    else void slot.follow(pending)
   }
 
   #makeSlot(): Slot {
-    const slot = new Slot((own, hasFailed, reason) => this.#end(own, hasFailed, reason))
+    const follow = async (result: PromiseLike<unknown>): Promise<void> => {
+      try {
+        await result
+      } catch (error) {
+        this.#end(slot, true, error)
+        return
+      }
+      this.#end(slot, false, undefined)
+    }
+    Object.defineProperty(follow, 'name', { value: `tsqHandler${++slotCount}` })
+    const slot: Slot = { message: undefined, follow }
     this.#slots.push(slot)
     return slot
   }
 
   #end(slot: Slot, hasFailed: boolean, reason: unknown): void {
-    const message = slot.message
-    if (message === undefined) return
+    const message = slot.message!
     slot.message = undefined
-    this.#running--
     this.#free.push(slot)
     if (messageEndChannel.hasSubscribers) {
       messageEndChannel.publish({ message, error: hasFailed ? reason : undefined })
@@ -128,7 +156,8 @@ export class Handlers {
       if (hasFailed) message.requeue()
       else message.finish()
     }
-    this.#pump()
+    this.#settings.onHandlerEnd()
+    this.dispatch()
   }
 }
 

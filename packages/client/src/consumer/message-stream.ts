@@ -1,40 +1,53 @@
 import { Fifo } from '../fifo.ts'
 import type { Message } from './message.ts'
 
+export interface StreamOwner {
+  /** A reader is waiting for a message. */
+  onRead(): void
+  /**
+   * The loop was left.
+   *
+   * @param current the last message that it read.
+   * @param isConcurrent whether it has ever read on while a message was unsettled.
+   */
+  onLeave(current: Message | undefined, isConcurrent: boolean): Promise<void>
+}
+
 /**
  * Messages as an async iterator: what `for await (const message of consumer)` reads. Answer each of them yourself.
  *
  * @category Message
  */
 export class MessageStream implements AsyncIterableIterator<Message> {
-  readonly #waiting = new Fifo<Message>()
   readonly #readers = new Fifo<(result: IteratorResult<Message, undefined>) => void>()
-  readonly #onReturn: () => Promise<void>
+  readonly #owner: StreamOwner
+  #current: Message | undefined
+  #isConcurrent = false
   #isEnded = false
-  /** The loop was left: messages that still arrive are requeued. */
-  #isLeft = false
 
-  /**
-   * @param onReturn the loop was left.
-   * @internal
-   */
-  constructor(onReturn: () => Promise<void>) {
-    this.#onReturn = onReturn
+  /** @internal */
+  constructor(owner: StreamOwner) {
+    this.#owner = owner
   }
 
   /** @internal */
-  push(message: Message): void {
-    if (this.#isLeft) {
-      message.requeue(0, { backoff: false })
-      return
-    }
-    const reader = this.#readers.shift()
-    if (reader === undefined) this.#waiting.push(message)
-    else reader({ done: false, value: message })
+  get hasReader(): boolean {
+    return this.#readers.length > 0
   }
 
   /**
-   * No more messages will come. Those that wait can still be read.
+   * Passes a message to the next reader, which must exist.
+   *
+   * @internal
+   */
+  push(message: Message): void {
+    message.disableAutoResponse()
+    this.#current = message
+    this.#readers.shift()!({ done: false, value: message })
+  }
+
+  /**
+   * No more messages will come.
    *
    * @internal
    */
@@ -45,33 +58,19 @@ export class MessageStream implements AsyncIterableIterator<Message> {
     }
   }
 
-  /**
-   * Requeues the messages that were not read.
-   *
-   * @internal
-   */
-  requeueWaiting(): void {
-    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      next.requeue(0, { backoff: false })
-    }
-  }
-
-  /** The next message, once there is one; done when the consumer is closed. */
+  /** The next message, once there is one; done when the consumer is closing. */
   next(): Promise<IteratorResult<Message, undefined>> {
-    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      if (!next.isStale && !next.isTimedOut) return Promise.resolve({ done: false, value: next })
-      next.drop()
-    }
     if (this.#isEnded) return Promise.resolve({ done: true, value: undefined })
-    return new Promise((resolve) => this.#readers.push(resolve))
+    if (this.#current?.hasResponded === false) this.#isConcurrent = true
+    return new Promise((resolve) => {
+      this.#readers.push(resolve)
+      this.#owner.onRead()
+    })
   }
 
-  /** Requeues the messages that were not read and closes the consumer. `break` calls this. */
+  /** Closes the consumer. `break`, `return` and `throw` in the loop call this. */
   async return(): Promise<IteratorResult<Message, undefined>> {
-    this.#isLeft = true
-    this.requeueWaiting()
-    this.end()
-    await this.#onReturn()
+    await this.#owner.onLeave(this.#current, this.#isConcurrent)
     return { done: true, value: undefined }
   }
 

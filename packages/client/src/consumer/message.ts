@@ -14,18 +14,21 @@ const ATTEMPTS_AT = 8
 const ID_AT = 10
 
 /** The connection that a message came from. */
-export interface MessageOwner {
+export interface MessageSource {
   readonly address: string
   readonly msgTimeoutMs: number
   readonly maxMsgTimeoutMs: number
+  /** How long a message may wait for a handler. */
+  readonly maxWaitMs: number
   readonly isClosed: boolean
   /** Whether its messages come in the format that has headers. */
   readonly hasHeaders: boolean
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
-  finish(buffer: Buffer, idStart: number): void
-  requeue(message: Message, delayMs: number, options: RequeueOptions): void
+  finish(message: Message, buffer: Buffer, idStart: number): void
+  requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean): void
+  returnUnread(message: Message): void
   touch(buffer: Buffer, idStart: number): void
-  drop(): void
+  drop(message: Message): void
 }
 
 /** @category Message */
@@ -53,11 +56,21 @@ export class Message {
   /** When it was received or last touched, on the same clock. */
   touchedAtMs: number
   touchCount = 0
-  /** Whether FIN or REQ was sent, or can no longer be. */
-  hasResponded = false
   /** Whether the message stays unanswered when its handler ends. */
   isAutoResponseDisabled = false
-  private readonly owner: MessageOwner
+  /**
+   * See `Deliveries`.
+   *
+   * @internal
+   */
+  state: 'waiting' | 'started' | 'settled' = 'waiting'
+  /**
+   * Its index among the started messages, else -1.
+   *
+   * @internal
+   */
+  startedIndex = -1
+  private readonly source: MessageSource
   private readonly buffer: Buffer
   private readonly start: number
   private readonly end: number
@@ -66,14 +79,19 @@ export class Message {
    * @param buffer kept; the message's data is at start…end.
    * @internal
    */
-  constructor(owner: MessageOwner, buffer: Buffer, start: number, end: number, nowMs: number) {
+  constructor(source: MessageSource, buffer: Buffer, start: number, end: number, nowMs: number) {
     this.attempts = (buffer[start + ATTEMPTS_AT]! << 8) | buffer[start + ATTEMPTS_AT + 1]!
     this.receivedAtMs = nowMs
     this.touchedAtMs = nowMs
-    this.owner = owner
+    this.source = source
     this.buffer = buffer
     this.start = start
     this.end = end
+  }
+
+  /** Whether FIN or REQ was sent, or can no longer be. */
+  get hasResponded(): boolean {
+    return this.state === 'settled'
   }
 
   /** 16 characters, the same in every channel. */
@@ -96,7 +114,7 @@ export class Message {
 
   private get bodyStart(): number {
     const at = this.start + MESSAGE_HEADER_BYTES
-    return this.owner.hasHeaders ? at + extensionBytesAt(this.buffer, at) : at
+    return this.source.hasHeaders ? at + extensionBytesAt(this.buffer, at) : at
   }
 
   /**
@@ -121,7 +139,7 @@ export class Message {
   /** The {@link headers} as JSON text, in which numbers above 2^53 keep their digits. */
   get headersText(): string {
     const at = this.start + MESSAGE_HEADER_BYTES
-    if (!this.owner.hasHeaders || this.buffer[at] !== JSON_HEADERS) return '{}'
+    if (!this.source.hasHeaders || this.buffer[at] !== JSON_HEADERS) return '{}'
     return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
 
@@ -147,7 +165,7 @@ export class Message {
 
   /** The nsqd it came from. */
   get address(): string {
-    return this.owner.address
+    return this.source.address
   }
 
   /** Whether the message has timed out unanswered, so that nsqd delivers it again. An estimate by this side's clock. */
@@ -158,22 +176,26 @@ export class Message {
   /** Finishes the message: FIN. */
   finish(): void {
     if (this.hasResponded) return
-    this.hasResponded = true
-    this.owner.finish(this.buffer, this.start + ID_AT)
+    this.state = 'settled'
+    this.source.finish(this, this.buffer, this.start + ID_AT)
   }
 
   /**
    * Puts the message back on its channel: REQ.
    *
    * @param delayMs wait before it is delivered again, clamped by nsqd to its `--max-req-timeout`; without it, or with
-   *   less than 0, `requeueDelayMs` times the attempts so far, up to `maxRequeueDelayMs`.
+   *   less than 0, the default delay (see the consumer's `requeueDelayMs`). NaN gets the default too, and is reported as an `error`.
    *
    * Source: NSQ TCP protocol V2, REQ.
    */
   requeue(delayMs = -1, options: RequeueOptions = {}): void {
     if (this.hasResponded) return
-    this.hasResponded = true
-    this.owner.requeue(this, delayMs, options)
+    // Callers without types may pass anything. Whatever throws must do so before the state changes.
+    const { counts = true, backoff = counts } = options ?? {}
+    const given: unknown = delayMs
+    const numericMs = Number(given)
+    this.state = 'settled'
+    this.source.requeue(this, numericMs, counts, backoff)
   }
 
   /** Restarts the message's timeout: TOUCH. Ignored once the message is answered. */
@@ -181,7 +203,7 @@ export class Message {
     if (this.hasResponded) return
     this.touchCount++
     this.touchedAtMs = performance.now()
-    this.owner.touch(this.buffer, this.start + ID_AT)
+    this.source.touch(this.buffer, this.start + ID_AT)
   }
 
   /** Leaves the message unanswered when its handler ends. Call `finish` or `requeue` yourself, at any time. */
@@ -197,20 +219,34 @@ export class Message {
   timeUntilTimeoutMs(hard = false): number | undefined {
     if (this.hasResponded) return undefined
     const limit = hard
-      ? this.receivedAtMs + this.owner.maxMsgTimeoutMs
-      : this.touchedAtMs + this.owner.msgTimeoutMs
+      ? this.receivedAtMs + this.source.maxMsgTimeoutMs
+      : this.touchedAtMs + this.source.msgTimeoutMs
     const leftMs = limit - performance.now()
     return leftMs > 0 ? leftMs : undefined
   }
 
   /**
-   * Touches the message when less than half of its timeout is left.
+   * The fraction of its timeout that has passed since it was received or touched.
    *
    * @internal
    */
-  touchInTime(): void {
-    const leftMs = this.timeUntilTimeoutMs()
-    if (leftMs !== undefined && leftMs < this.owner.msgTimeoutMs / 2) this.touch()
+  timeoutUsed(nowMs: number): number {
+    return (nowMs - this.touchedAtMs) / this.source.msgTimeoutMs
+  }
+
+  /** @internal */
+  hasWaitedTooLong(nowMs: number): boolean {
+    return nowMs - this.receivedAtMs > this.source.maxWaitMs
+  }
+
+  /**
+   * Requeues a message that no handler has seen, without costing it an attempt.
+   *
+   * @internal
+   */
+  returnUnread(): void {
+    this.state = 'settled'
+    this.source.returnUnread(this)
   }
 
   /**
@@ -220,12 +256,12 @@ export class Message {
    */
   drop(): void {
     if (this.hasResponded) return
-    this.hasResponded = true
-    this.owner.drop()
+    this.state = 'settled'
+    this.source.drop(this)
   }
 
   /** Whether its connection is closed. */
   get isStale(): boolean {
-    return this.owner.isClosed
+    return this.source.isClosed
   }
 }

@@ -22,7 +22,6 @@ interface Node<C> {
   readonly address: Address
   isNamed: boolean
   connection: C | undefined
-  isConnecting: boolean
   failures: number
   retryTimer: NodeJS.Timeout | undefined
 }
@@ -98,7 +97,6 @@ export class Nodes<C extends NodeConnection> {
       address,
       isNamed,
       connection: undefined,
-      isConnecting: false,
       failures: 0,
       retryTimer: undefined,
     }
@@ -107,16 +105,13 @@ export class Nodes<C extends NodeConnection> {
   }
 
   async #connect(node: Node<C>): Promise<void> {
-    node.isConnecting = true
     try {
       const connection = await this.#settings.connect(node.address, this.#aborter.signal)
-      node.isConnecting = false
       node.connection = connection
       node.failures = 0
       // It was removed while it connected.
       if (this.#nodes.get(node.address.key) !== node) connection.drain()
     } catch (error) {
-      node.isConnecting = false
       node.failures++
       if (!this.#aborter.signal.aborted) {
         this.#settings.onConnectFailed(node.address, asError(error))

@@ -9,16 +9,18 @@ import {
   type ChannelName,
   type TopicName,
 } from '@tsq/protocol'
+import { onAbort } from '../abort.ts'
 import type { Connection, ConnectionHandler } from '../connection/connection.ts'
 import {
+  ArgumentError,
   ConnectionError,
   NotSupportedError,
   PeerError,
   type NsqError,
   type ServerError,
 } from '../errors.ts'
-import { Message, type MessageOwner, type RequeueOptions } from './message.ts'
-import type { ReadyPeer } from './ready-control.ts'
+import { Message, type MessageSource } from './message.ts'
+import type { Outcome, ReadyPeer } from './ready-control.ts'
 
 const FIN = Buffer.from('FIN ')
 const TOUCH = Buffer.from('TOUCH ')
@@ -28,84 +30,113 @@ const TOUCH = Buffer.from('TOUCH ')
  */
 const FLOOD_SLACK = 10_000
 const CLOSE_GRACE_MS = 10
+/** NSQ converts a delay to nanoseconds in 64 bits. */
+const MAX_DELAY_MS = 9e12
+/**
+ * The fraction of --max-msg-timeout that a message may spend waiting for a handler. NSQ counts every return as an
+ * attempt, so its messages are kept longer.
+ */
+const MAX_WAIT = 1 / 10
+const MAX_WAIT_ON_NSQ = 1 / 2
 
 /** What happens on a subscription. */
 export interface SubscriptionEvents {
   onMessage(message: Message, from: Subscription): void
   /** Called before FIN or REQ is written. */
-  onAnswer(outcome: 'success' | 'failure' | 'continue'): void
-  /** After it. */
-  onAnswered(from: Subscription): void
-  onServerError(error: ServerError): void
+  onAnswer(outcome: Outcome | 'unread'): void
+  /** Called afterwards, and for a message that is dropped. */
+  onSettled(message: Message, from: Subscription): void
+  onError(error: NsqError): void
+  /** nsqd has confirmed CLS. */
+  onDrained(): void
   onClose(from: Subscription, error: NsqError | undefined): void
   /** The delay of a message that is requeued without one. */
   requeueDelayMs(attempts: number): number
+  /** Whether the channel's `retry` setting overrides that delay. */
+  readonly hasDefaultDelay: boolean
 }
 
-export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer {
+export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer {
   readonly address: string
   readonly maxRdyCount: number
   readonly msgTimeoutMs: number
   readonly maxMsgTimeoutMs: number
+  readonly maxWaitMs: number
   readonly hasHeaders: boolean
   inFlight = 0
   isClosed = false
+  /** Whether nsqd has confirmed CLS, so that no more messages arrive. */
+  isDrained = false
   readonly #connection: Connection
   readonly #events: SubscriptionEvents
+  readonly #hasRequeueFlags: boolean
   #highestReady = 0
-  #isSubscribed: ((error?: Error) => void) | undefined
-  /** Whether {@link start} has returned it. Before that a lost connection only makes `start` reject. */
-  #isStarted = false
+  #onSubscribed: ((error?: Error) => void) | undefined
+  /** Before {@link activate}, a lost connection is thrown instead of reported. */
+  #isActive = false
   #lost: NsqError | undefined
-  #hasClsAnswer = false
   #isClosing = false
+  #isAbandoned = false
+  #graceTimer: NodeJS.Timeout | undefined
 
-  private constructor(connection: Connection, events: SubscriptionEvents) {
+  constructor(connection: Connection, events: SubscriptionEvents) {
+    const { server } = connection
     this.#connection = connection
     this.#events = events
+    this.#hasRequeueFlags = server?.requeueFlags ?? false
     this.address = connection.address.key
-    this.maxRdyCount = connection.server?.maxRdyCount ?? 1
-    this.msgTimeoutMs = connection.server?.msgTimeoutMs ?? 60_000
-    this.maxMsgTimeoutMs = connection.server?.maxMsgTimeoutMs ?? 900_000
-    this.hasHeaders = connection.server?.headers ?? false
+    this.maxRdyCount = server?.maxRdyCount ?? 1
+    this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
+    this.maxMsgTimeoutMs = server?.maxMsgTimeoutMs ?? 900_000
+    this.maxWaitMs =
+      Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) *
+      (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
+    this.hasHeaders = server?.headers ?? false
   }
 
   /**
-   * Subscribes on a fresh connection. Resolves with nsqd's `OK`.
+   * Sends SUB on the fresh connection. Resolves with nsqd's `OK`.
    *
    * @param from where the channel begins if nsqd has none yet.
+   * @param signal closes the connection.
    */
-  static async start(
-    connection: Connection,
+  async subscribe(
     topic: TopicName,
     channel: ChannelName,
     from: string | undefined,
-    events: SubscriptionEvents,
-  ): Promise<Subscription> {
-    if (from !== undefined && connection.server?.headers !== true) {
-      connection.end()
-      throw new NotSupportedError(
-        connection.address.key,
-        'does not support starting a channel in the past',
-      )
-    }
-    const subscription = new Subscription(connection, events)
-    const subscribed = new Promise<void>((resolve, reject) => {
-      subscription.#isSubscribed = (error) => {
-        subscription.#isSubscribed = undefined
-        if (error === undefined) resolve()
-        else reject(error)
+    signal: AbortSignal,
+  ): Promise<void> {
+    const connection = this.#connection
+    const stopListening = onAbort(signal, () => this.destroy())
+    try {
+      signal.throwIfAborted()
+      if (from !== undefined && !this.hasHeaders) {
+        throw new NotSupportedError(this.address, 'does not support starting a channel in the past')
       }
-    })
-    connection.attach(subscription)
-    const askedAt = performance.now()
-    connection.outbox.bytes(encodeSub(topic, channel, from))
-    await subscribed
-    connection.tookRoundTrip(askedAt)
-    // Bytes read together with the OK may have closed it.
-    if (subscription.#lost !== undefined) throw subscription.#lost
-    subscription.#isStarted = true
-    return subscription
+      const askedAt = performance.now()
+      await new Promise<void>((resolve, reject) => {
+        this.#onSubscribed = (error) => {
+          this.#onSubscribed = undefined
+          if (error === undefined) resolve()
+          else reject(error)
+        }
+        connection.attach(this)
+        connection.outbox.bytes(encodeSub(topic, channel, from))
+      })
+      connection.tookRoundTrip(askedAt)
+    } catch (error) {
+      this.destroy()
+      throw error
+    } finally {
+      stopListening()
+    }
+  }
+
+  /** From now on a closed connection is reported. Throws if it has closed, or `signal` has aborted, since the `OK`. */
+  activate(signal: AbortSignal): void {
+    if (signal.aborted) this.destroy()
+    if (this.#lost !== undefined) throw this.#lost
+    this.#isActive = true
   }
 
   get roundTripMs(): number {
@@ -129,48 +160,73 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
     this.#connection.destroy(error)
   }
 
-  /** Sends what is written, then closes. */
-  end(): void {
-    this.#connection.end()
+  /** After {@link drain}: closes once nsqd has confirmed, without waiting for answers. */
+  abandon(): void {
+    this.#isAbandoned = true
+    this.#endWhenDrained()
+  }
+
+  flush(): void {
+    this.#connection.outbox.flush()
   }
 
   // --- answers to messages
 
-  finish(buffer: Buffer, idStart: number): void {
+  finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onAnswer('success')
     if (!this.isClosed) this.#connection.outbox.aboutMessage(FIN, buffer, idStart)
-    this.#answered()
+    this.#settle(message)
   }
 
-  requeue(
-    message: Message,
-    delayMs: number,
-    { counts = true, backoff = counts }: RequeueOptions,
-  ): void {
+  requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean): void {
     this.#events.onAnswer(backoff ? 'failure' : 'continue')
-    if (!this.isClosed) {
-      const chosenMs = delayMs < 0 ? this.#events.requeueDelayMs(message.attempts) : delayMs
-      this.#connection.outbox.bytes(encodeReq(message.id, Math.round(chosenMs), counts))
+    if (delayMs >= 0) {
+      this.#sendReq(message, Math.min(delayMs, MAX_DELAY_MS), counts, undefined)
+    } else {
+      const flag = this.#events.hasDefaultDelay ? 'default' : undefined
+      this.#sendReq(message, this.#events.requeueDelayMs(message.attempts), counts, flag)
     }
-    this.#answered()
+    this.#settle(message)
+    if (Number.isNaN(delayMs)) {
+      const text = `the requeue delay of message ${message.id} is not a number; the default was used`
+      this.#events.onError(new ArgumentError('ERR_ARGUMENT', text))
+    }
+  }
+
+  returnUnread(message: Message): void {
+    this.#events.onAnswer('unread')
+    this.#sendReq(message, 0, false, 'unread')
+    this.#settle(message)
   }
 
   touch(buffer: Buffer, idStart: number): void {
     if (!this.isClosed) this.#connection.outbox.aboutMessage(TOUCH, buffer, idStart)
   }
 
-  drop(): void {
-    this.#answered()
+  drop(message: Message): void {
+    this.#settle(message)
   }
 
-  #answered(): void {
+  #sendReq(
+    { id }: Message,
+    delayMs: number,
+    counts: boolean,
+    flag: 'unread' | 'default' | undefined,
+  ): void {
+    if (this.isClosed) return
+    const granted = this.#hasRequeueFlags ? flag : undefined
+    this.#connection.outbox.bytes(encodeReq(id, Math.round(delayMs), counts, granted))
+  }
+
+  #settle(message: Message): void {
     this.inFlight--
-    this.#events.onAnswered(this)
-    if (this.#isClosing) this.#endWhenDrained()
+    this.#events.onSettled(message, this)
+    if (this.isDrained) this.#endWhenDrained()
   }
 
   #endWhenDrained(): void {
-    if (this.#hasClsAnswer && this.inFlight === 0 && !this.isClosed) this.#connection.end()
+    const isIdle = this.inFlight === 0 || this.#isAbandoned
+    if (this.isDrained && isIdle && !this.isClosed) this.#connection.end()
   }
 
   // --- frames from nsqd
@@ -191,7 +247,7 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
   }
 
   onOk(): void {
-    if (this.#isSubscribed !== undefined) this.#isSubscribed()
+    if (this.#onSubscribed !== undefined) this.#onSubscribed()
     else this.onReceipt()
   }
 
@@ -201,15 +257,16 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
 
   /** nsqd may have sent another message just before. Closing at once would leave it to time out. */
   onCloseWait(): void {
-    setTimeout(() => {
-      this.#hasClsAnswer = true
+    this.#graceTimer ??= setTimeout(() => {
+      this.isDrained = true
       this.#endWhenDrained()
+      this.#events.onDrained()
     }, CLOSE_GRACE_MS)
   }
 
   onServerError(error: ServerError): void {
-    if (this.#isSubscribed !== undefined) this.#isSubscribed(error)
-    else this.#events.onServerError(error)
+    if (this.#onSubscribed !== undefined) this.#onSubscribed(error)
+    else this.#events.onError(error)
   }
 
   onHeartbeat(): void {}
@@ -218,12 +275,13 @@ export class Subscription implements ConnectionHandler, MessageOwner, ReadyPeer 
 
   onClose(error: NsqError | undefined): void {
     this.isClosed = true
-    if (this.#isStarted) {
+    clearTimeout(this.#graceTimer)
+    if (this.#isActive) {
       this.#events.onClose(this, error)
       return
     }
     this.#lost =
       error ?? new ConnectionError('ERR_CONNECTION_LOST', 'closed', { address: this.address })
-    this.#isSubscribed?.(this.#lost)
+    this.#onSubscribed?.(this.#lost)
   }
 }

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { isValidName } from '@tsq/protocol'
 import { addressKey, parseAddress } from '../connection/address.ts'
 import { Consumer } from '../consumer/consumer.ts'
-import { Unheard } from '../unheard.ts'
+import { Reporter } from '../reporter.ts'
 import { Message } from './message.ts'
 import {
   readerSettingsOf,
@@ -44,11 +44,11 @@ export class Reader extends EventEmitter<ReaderEvents> {
   #consumer: Consumer | undefined
   #isPaused = false
   #connections = 0
-  readonly #unheard = new Unheard()
+  readonly #reporter = new Reporter<ReaderEvents>(this)
 
   /** @throws {Error} with nsqjs's own message for a bad option. */
   constructor(topic: string, channel: string, options: ReaderConnectionConfigOptions = {}) {
-    super()
+    super({ captureRejections: true })
     this.topic = topic
     this.channel = channel
     this.#settings = readerSettingsOf(options)
@@ -71,10 +71,7 @@ export class Reader extends EventEmitter<ReaderEvents> {
     this.#consumer = consumer
     consumer.on('connect', (key) => this.#onConnect(key))
     consumer.on('disconnect', (key) => this.#onDisconnect(key))
-    consumer.on('error', (error) => {
-      if (this.listenerCount('error') > 0) this.emit('error', error)
-      else this.#unheard.warn('error', error.message)
-    })
+    consumer.on('error', (error) => this.#reporter.error(error))
     if (this.#isPaused) consumer.pause()
     consumer.run((delivery) => {
       delivery.disableAutoResponse()
@@ -122,15 +119,15 @@ export class Reader extends EventEmitter<ReaderEvents> {
 
   #onConnect(key: string): void {
     const { host, port } = parseAddress(key)
-    this.emit('nsqd_connected', host, port)
+    this.#reporter.emit('nsqd_connected', host, port)
     this.#connections++
-    if (this.#connections === 1) this.emit('ready')
+    if (this.#connections === 1) this.#reporter.emit('ready')
   }
 
   #onDisconnect(key: string): void {
     const { host, port } = parseAddress(key)
-    this.emit('nsqd_closed', host, port)
+    this.#reporter.emit('nsqd_closed', host, port)
     this.#connections--
-    if (this.#connections === 0) this.emit('not_ready')
+    if (this.#connections === 0) this.#reporter.emit('not_ready')
   }
 }

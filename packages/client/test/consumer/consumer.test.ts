@@ -2,25 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer } from '../../src/consumer/consumer.ts'
-import type { ConsumerOptions } from '../../src/consumer/consumer-options.ts'
 import { NsqError } from '../../src/errors.ts'
 import type { Message } from '../../src/consumer/message.ts'
+import { consumerOf, id, QUICK, subscribed } from '../support/consumers.ts'
 import { FakeLookupd } from '../support/fake-lookupd.ts'
 import { FakeNsqd } from '../support/fake-nsqd.ts'
-
-const QUICK = { reconnectMinMs: 5, reconnectMaxMs: 20, maxBackoffMs: 0 }
-
-function consumerOf(fake: FakeNsqd, given: Partial<ConsumerOptions> = {}): Consumer {
-  return new Consumer({ topic: 't', channel: 'c', nsqd: fake.address, ...QUICK, ...given })
-}
-
-async function subscribed(fake: FakeNsqd): Promise<void> {
-  await fake.until(() => fake.sessions.some((session) => session.commands.length >= 2), 'SUB, RDY')
-}
-
-function id(number: number): string {
-  return String(number).padStart(16, '0')
-}
 
 void test('a handler that resolves finishes, one that rejects requeues', async () => {
   await using fake = await FakeNsqd.start()
@@ -126,121 +112,6 @@ void test('a message that could not be given up comes again', async () => {
   assert.equal(fake.commands[2], `REQ ${id(3)} 30`)
   assert.deepEqual(failures, ['no dead letters'])
   assert.equal(consumer.stats.messagesGivenUp, 0)
-})
-
-void test('messages can be iterated, and leaving the loop puts the rest back', async () => {
-  await using fake = await FakeNsqd.start()
-  const consumer = consumerOf(fake, { maxInFlight: 5 })
-  const bodies: string[] = []
-  const send = async (): Promise<void> => {
-    await subscribed(fake)
-    for (let i = 0; i < 5; i++) fake.last.message(String(i), `m${i}`)
-  }
-  void send()
-  for await (const message of consumer) {
-    bodies.push(message.text())
-    message.finish()
-    if (bodies.length === 3) break
-  }
-  assert.deepEqual(bodies, ['m0', 'm1', 'm2'])
-  await fake.until(() => fake.last.isClosed, 'closed')
-  assert.deepEqual(fake.commands.slice(2), [
-    `FIN ${id(0)}`,
-    `FIN ${id(1)}`,
-    `FIN ${id(2)}`,
-    `REQ ${id(3)} 0`,
-    `REQ ${id(4)} 0`,
-    'CLS',
-  ])
-})
-
-void test('closing ends the iteration once what is in hand is answered', async () => {
-  await using fake = await FakeNsqd.start()
-  const consumer = consumerOf(fake, { maxInFlight: 5 })
-  const bodies: string[] = []
-  for await (const message of consumer.on('connect', () => {
-    fake.last.message('1')
-    fake.last.message('2')
-  })) {
-    bodies.push(message.id)
-    void consumer.close()
-    message.finish()
-  }
-  assert.ok(bodies.length >= 1)
-  assert.equal(consumer.stats.messagesFinished, bodies.length)
-})
-
-void test('a long handler is touched for while it runs', async () => {
-  const msgTimeoutMs = 800
-  await using fake = await FakeNsqd.start({ identify: { msg_timeout: msgTimeoutMs } })
-  await using consumer = consumerOf(fake, { autoTouch: true })
-  const touches = (): number => fake.commands.filter((line) => line.startsWith('TOUCH')).length
-  consumer.run(() => fake.until(() => touches() >= 2, 'two touches'))
-  await subscribed(fake)
-  const startedAt = performance.now()
-  fake.last.message('1')
-  await fake.until(() => fake.commands.at(-1) === `FIN ${id(1)}`, 'FIN')
-  // Not before half of its time has gone since the last.
-  const most = (performance.now() - startedAt) / (msgTimeoutMs / 2) + 1
-  assert.ok(touches() <= most, `${touches()} touches > ${most}`)
-})
-
-void test('what waited too long for a handler is not handled', async () => {
-  await using fake = await FakeNsqd.start({ identify: { msg_timeout: 50 } })
-  await using consumer = consumerOf(fake, { maxInFlight: 2, concurrency: 1 })
-  const handled: string[] = []
-  consumer.run(async (message) => {
-    handled.push(message.text())
-    await sleep(80)
-  })
-  await subscribed(fake)
-  fake.last.message('1', 'first')
-  fake.last.message('2', 'second')
-  await fake.until(() => fake.commands.length === 3, 'FIN')
-  fake.last.message('2', 'second again')
-  await fake.until(() => fake.commands.length === 4, 'FIN')
-  assert.deepEqual(handled, ['first', 'second again'])
-  assert.equal(consumer.stats.messagesInFlight, 0)
-})
-
-void test('close asks for no more, answers what is in hand, and closes', async () => {
-  await using fake = await FakeNsqd.start()
-  const consumer = consumerOf(fake, { maxInFlight: 3, concurrency: 1 })
-  const handled: string[] = []
-  consumer.run(async (message) => {
-    await sleep(20)
-    handled.push(message.id)
-  })
-  await subscribed(fake)
-  for (let i = 0; i < 3; i++) fake.last.message(String(i))
-  await fake.until(() => consumer.stats.messagesReceived === 3, 'messages')
-  const closing = consumer.close()
-  assert.equal(consumer.close(), closing)
-  // A message written at that instant still comes, and is handled.
-  await fake.until(() => fake.commands.includes('CLS'), 'CLS')
-  fake.last.message('3')
-  await closing
-  assert.deepEqual(handled, [id(0), id(1), id(2), id(3)])
-  await fake.until(() => fake.last.isClosed, 'closed')
-  assert.equal(fake.commands.filter((command) => command.startsWith('FIN')).length, 4)
-  assert.equal(consumer.stats.connections, 0)
-  assert.throws(() => consumer.run(() => {}), { code: 'ERR_CLOSED' })
-})
-
-void test('close puts back what no handler has begun with when its time is over', async () => {
-  await using fake = await FakeNsqd.start()
-  const consumer = consumerOf(fake, { maxInFlight: 3, concurrency: 1, closeTimeoutMs: 20 })
-  const free: (() => void)[] = []
-  consumer.run(() => new Promise<void>((resolve) => free.push(resolve)))
-  await subscribed(fake)
-  for (let i = 0; i < 3; i++) fake.last.message(String(i))
-  await fake.until(() => consumer.stats.messagesReceived === 3, 'messages')
-  await consumer.close()
-  await fake.until(() => fake.last.isClosed, 'closed')
-  assert.deepEqual(fake.commands.slice(2), ['CLS', `REQ ${id(1)} 0`, `REQ ${id(2)} 0`])
-  // An answer after that is too late, and harmless.
-  for (const resolve of free) resolve()
-  await sleep(1)
 })
 
 void test('comes back when nsqd restarts, and errors crash nobody', async () => {

@@ -1,0 +1,119 @@
+// Hot: owns every received message until it is settled.
+//
+//   arrival ─► waiting ─take─► started ─FIN or REQ─► settled
+//                 └─ returned unread, timed out or connection lost ─► settled
+//
+// Waiting must cost a message nothing. It is touched while it waits and once more when it starts, so that its handler has
+// the whole timeout. Touching cannot extend nsqd's --max-msg-timeout, so it is returned unread before that gets close.
+
+import { Fifo } from '../fifo.ts'
+import type { Message } from './message.ts'
+
+/** Fractions of the message timeout. */
+const CHECK_INTERVAL = 1 / 8
+const TOUCH_WAITING_AFTER = 1 / 4
+const TOUCH_AT_START_AFTER = 1 / 32
+const AUTO_TOUCH_AFTER = 1 / 2
+
+export class Deliveries {
+  readonly #waiting = new Fifo<Message>()
+  /** Unordered. Each message knows its index. */
+  readonly #started: Message[] = []
+  readonly #autoTouch: boolean
+  #shortestTimeoutMs = Infinity
+  #timer: NodeJS.Timeout | undefined
+  #isClosing = false
+
+  /** @param autoTouch whether to keep started messages alive too. */
+  constructor(autoTouch: boolean) {
+    this.#autoTouch = autoTouch
+  }
+
+  /** The message that has waited longest. */
+  get next(): Message | undefined {
+    return this.#waiting.peek()
+  }
+
+  /** The messages that user code has seen and can still settle. */
+  get started(): readonly Message[] {
+    return this.#started
+  }
+
+  add(message: Message): void {
+    if (this.#isClosing) message.returnUnread()
+    else this.#waiting.push(message)
+  }
+
+  /** Starts the next message that can still be handled. */
+  take(nowMs: number): Message | undefined {
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      if (!keepWaiting(next, nowMs, TOUCH_AT_START_AFTER)) continue
+      next.state = 'started'
+      next.startedIndex = this.#started.push(next) - 1
+      return next
+    }
+    return undefined
+  }
+
+  /** Forgets a message that needs no more attention. */
+  release(message: Message): void {
+    const index = message.startedIndex
+    if (index < 0) return
+    const last = this.#started.pop()!
+    if (last !== message) {
+      this.#started[index] = last
+      last.startedIndex = index
+    }
+    message.startedIndex = -1
+  }
+
+  /** Checks often enough for an nsqd with this message timeout. One timer serves all messages. */
+  watch(msgTimeoutMs: number): void {
+    if (msgTimeoutMs >= this.#shortestTimeoutMs) return
+    this.#shortestTimeoutMs = msgTimeoutMs
+    clearInterval(this.#timer)
+    this.#timer = setInterval(() => this.check(), msgTimeoutMs * CHECK_INTERVAL).unref()
+  }
+
+  /** Touches the messages that need it, and releases those that cannot be answered any more. */
+  check(): void {
+    const nowMs = performance.now()
+    for (let left = this.#waiting.length; left > 0; left--) {
+      const message = this.#waiting.shift()!
+      if (keepWaiting(message, nowMs, TOUCH_WAITING_AFTER)) this.#waiting.push(message)
+    }
+    for (let index = this.#started.length - 1; index >= 0; index--) {
+      const message = this.#started[index]!
+      const used = message.timeoutUsed(nowMs)
+      if (message.isStale) this.release(message)
+      else if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
+    }
+  }
+
+  /** Returns the waiting messages to nsqd, and from now on every one that arrives. Send CLS first, or they come back. */
+  returnUnread(): void {
+    this.#isClosing = true
+    const nowMs = performance.now()
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      if (isLost(next, nowMs)) next.drop()
+      else next.returnUnread()
+    }
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+  }
+}
+
+/** Touches a waiting message that has used `touchAfter` of its timeout. Returns false if it was settled instead. */
+function keepWaiting(message: Message, nowMs: number, touchAfter: number): boolean {
+  if (isLost(message, nowMs)) message.drop()
+  else if (message.hasWaitedTooLong(nowMs)) message.returnUnread()
+  else if (message.timeoutUsed(nowMs) > touchAfter) message.touch()
+  return !message.hasResponded
+}
+
+/** Whether nsqd has taken the message back. A REQ might then hit its next delivery. */
+function isLost(message: Message, nowMs: number): boolean {
+  return message.isStale || message.timeoutUsed(nowMs) >= 1
+}

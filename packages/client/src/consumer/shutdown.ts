@@ -1,0 +1,118 @@
+// Closes a consumer:
+//
+// 1. Stop connecting and send CLS everywhere.
+// 2. Return the messages that no handler has seen.
+// 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes after its last answer.
+// 4. Close the remaining connections, once nsqd has confirmed CLS or after a second.
+
+import { startTimeout } from '../timers.ts'
+import type { Deliveries } from './deliveries.ts'
+import type { Handlers } from './handlers.ts'
+import type { Message } from './message.ts'
+import type { Subscriptions } from './subscriptions.ts'
+
+const DISCONNECT_TIMEOUT_MS = 1_000
+/** How long the current message of a loop that was left may stay unsettled. */
+const LEAVE_GRACE_MS = 500
+
+export interface ShutdownParts {
+  readonly subscriptions: Subscriptions
+  readonly deliveries: Deliveries
+  readonly handlers: Handlers | undefined
+  readonly timeoutMs: number
+  onClosed(): void
+}
+
+interface Waiter {
+  readonly isDone: () => boolean
+  readonly resolve: () => void
+}
+
+export class Shutdown {
+  /** Resolves when the consumer is closed. Never rejects. */
+  readonly done: Promise<void>
+  readonly #parts: ShutdownParts
+  readonly #waiters = new Set<Waiter>()
+  /** The messages of the handlers that have called `close()`. */
+  readonly #callers = new Set<Message>()
+  #isClosed = false
+
+  constructor(parts: ShutdownParts) {
+    this.#parts = parts
+    this.done = this.#until(() => this.#isClosed)
+  }
+
+  /** Separate from the constructor, because step 1 emits events whose listeners may call `close()` again. */
+  async run(): Promise<void> {
+    const { subscriptions, deliveries, handlers, timeoutMs } = this.#parts
+    subscriptions.drain()
+    deliveries.returnUnread()
+    const isDisconnected = (): boolean => subscriptions.size === 0
+    await this.#until(() => isDisconnected() && !handlers?.running, timeoutMs)
+    subscriptions.abandon()
+    await this.#until(isDisconnected, DISCONNECT_TIMEOUT_MS)
+    subscriptions.destroy()
+    deliveries.stop()
+    this.#parts.onClosed()
+    this.#isClosed = true
+    this.onProgress()
+  }
+
+  /** Call when a handler has ended, a message was settled or a connection has changed. */
+  onProgress(): void {
+    for (const waiter of this.#waiters) if (waiter.isDone()) waiter.resolve()
+  }
+
+  /**
+   * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when only such handlers and
+   * their messages are left.
+   */
+  async doneExcept(caller: Message): Promise<void> {
+    const { subscriptions, deliveries, handlers } = this.#parts
+    this.#callers.add(caller)
+    this.onProgress()
+    await this.#until(() => {
+      if (this.#isClosed) return true
+      const callers = [...this.#callers].filter((message) => handlers!.isRunning(message))
+      return (
+        callers.length > 0 &&
+        callers.length === handlers!.running &&
+        deliveries.started.every((message) => callers.includes(message)) &&
+        subscriptions.isDrained
+      )
+    })
+    subscriptions.flush()
+  }
+
+  /**
+   * For a loop that was left. An iterator cannot tell `throw` from `break`, so the current message may be abandoned or
+   * still in use. It gets a short time after all others are settled. A sequential loop's is then requeued; a concurrent
+   * loop's keeps the consumer open, but no longer holds up the loop's caller.
+   */
+  async leaveLoop(current: Message | undefined, isConcurrent: boolean): Promise<void> {
+    const { started } = this.#parts.deliveries
+    if (current !== undefined) {
+      await this.#until(() => this.#isClosed || started.every((one) => one === current))
+      await this.#until(() => this.#isClosed || current.hasResponded, LEAVE_GRACE_MS)
+      if (isConcurrent && !current.hasResponded) return
+      current.requeue(0, { backoff: false })
+    }
+    await this.done
+  }
+
+  #until(isDone: () => boolean, timeoutMs?: number): Promise<void> {
+    if (isDone()) return Promise.resolve()
+    return new Promise((resolve) => {
+      const waiter: Waiter = {
+        isDone,
+        resolve: () => {
+          timeout?.stop()
+          this.#waiters.delete(waiter)
+          resolve()
+        },
+      }
+      const timeout = timeoutMs === undefined ? undefined : startTimeout(timeoutMs, waiter.resolve)
+      this.#waiters.add(waiter)
+    })
+  }
+}

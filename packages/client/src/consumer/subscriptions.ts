@@ -1,0 +1,234 @@
+// All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the counters up to date.
+
+import type { ChannelName, TopicName } from '@tsq/protocol'
+import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
+import type { Address } from '../connection/address.ts'
+import { Connection } from '../connection/connection.ts'
+import { disconnectChannel } from '../diagnostics.ts'
+import { asError, ServerError, type NsqError } from '../errors.ts'
+import { lookUpTopic } from '../lookup/lookup.ts'
+import { LookupPoller } from '../lookup/lookup-poller.ts'
+import type { Reporter } from '../reporter.ts'
+import { systemClock } from './clock.ts'
+import type { ConsumerEvents } from './consumer-events.ts'
+import type { ConsumerSettings } from './consumer-options.ts'
+import type { Message } from './message.ts'
+import { Nodes } from './nodes.ts'
+import { ReadyControl } from './ready-control.ts'
+import { Subscription, type SubscriptionEvents } from './subscription.ts'
+
+export interface SubscriptionsSettings {
+  readonly topic: TopicName
+  readonly channel: ChannelName
+  readonly named: readonly Address[]
+  readonly lookupds: readonly URL[]
+  readonly options: ConsumerSettings
+  /** Whether the user has set no requeue delay, so that the channel's `retry` setting applies. */
+  readonly hasDefaultDelay: boolean
+  readonly reporter: Reporter<ConsumerEvents>
+  onSubscribed(msgTimeoutMs: number): void
+  onMessage(message: Message): void
+  onSettled(message: Message): void
+  /** nsqd has confirmed CLS. */
+  onDrained(): void
+  onDisconnected(): void
+}
+
+export class Subscriptions {
+  readonly nodes: Nodes<Subscription>
+  readonly poller: LookupPoller
+  readonly ready: ReadyControl
+  received = 0
+  finished = 0
+  requeued = 0
+  readonly #settings: SubscriptionsSettings
+  readonly #reporter: Reporter<ConsumerEvents>
+  readonly #open = new Set<Subscription>()
+  /** The nsqd that have been sent the `from` option. */
+  readonly #positioned = new Set<string>()
+  readonly #events: SubscriptionEvents
+  #isClosing = false
+
+  constructor(settings: SubscriptionsSettings) {
+    this.#settings = settings
+    this.#reporter = settings.reporter
+    this.ready = this.#makeReadyControl()
+    this.nodes = this.#makeNodes()
+    this.poller = this.#makePoller()
+    this.#events = this.#makeEvents()
+  }
+
+  get size(): number {
+    return this.#open.size
+  }
+
+  get inFlight(): number {
+    let inFlight = 0
+    for (const subscription of this.#open) inFlight += subscription.inFlight
+    return inFlight
+  }
+
+  /** Whether every nsqd has confirmed CLS, and only connections with unsettled messages are still open. */
+  get isDrained(): boolean {
+    return [...this.#open].every(({ isDrained, inFlight }) => isDrained && inFlight > 0)
+  }
+
+  start(): void {
+    // onConnectFailed reports failures, and connecting is tried again.
+    for (const address of this.#settings.named) this.nodes.add(address).catch(() => {})
+    if (this.poller.addresses.length > 0) this.poller.start()
+  }
+
+  /** Stops connecting and asks every nsqd to stop delivering. Each connection closes after its last answer. */
+  drain(): void {
+    this.#isClosing = true
+    this.ready.stop()
+    this.poller.stop()
+    this.nodes.stop()
+    for (const subscription of this.#open) subscription.drain()
+  }
+
+  flush(): void {
+    for (const subscription of this.#open) subscription.flush()
+  }
+
+  /** Stops waiting for answers. */
+  abandon(): void {
+    for (const subscription of this.#open) subscription.abandon()
+  }
+
+  destroy(): void {
+    for (const subscription of this.#open) subscription.destroy()
+  }
+
+  #makeReadyControl(): ReadyControl {
+    const { named, options } = this.#settings
+    const reporter = this.#reporter
+    return new ReadyControl(
+      named.find(({ embedded }) => embedded?.clock)?.embedded?.clock ?? systemClock,
+      { ...options, strategy: strategyOf(options, (error) => reporter.error(error)) },
+      {
+        onBackoff: (level, durationMs) => {
+          reporter.logger.warn(`backing off for ${durationMs} ms (level ${level})`)
+          reporter.emit('backoff', level, durationMs)
+        },
+        onResume: () => {
+          reporter.logger.info('backoff ended')
+          reporter.emit('resume')
+        },
+      },
+    )
+  }
+
+  #makeNodes(): Nodes<Subscription> {
+    const { reconnectMinMs, reconnectMaxMs } = this.#settings.options
+    return new Nodes<Subscription>({
+      reconnectMinMs,
+      reconnectMaxMs,
+      connect: (address, signal) => this.#connect(address, signal),
+      onConnectFailed: (_address, error) => this.#reporter.error(error),
+      onFoundNodeLost: () => void this.poller.poll(),
+    })
+  }
+
+  #makePoller(): LookupPoller {
+    const { topic, lookupds, options } = this.#settings
+    const request = {
+      timeoutMs: options.lookupdPollTimeoutMs,
+      authSecret: options.lookupdAuthorization ? options.authSecret : '',
+      tls: options.lookupdTls,
+    }
+    return new LookupPoller(lookupds, {
+      intervalMs: options.lookupdPollIntervalMs,
+      jitter: options.lookupdPollJitter,
+      filter: options.discoveryFilter,
+      ask: (lookupd, signal) => lookUpTopic(lookupd, topic, { ...request, signal }),
+      onNodes: (addresses) => this.nodes.setListed(addresses),
+      onError: (error) => this.#reporter.error(error),
+    })
+  }
+
+  #makeEvents(): SubscriptionEvents {
+    const settings = this.#settings
+    const { requeueDelayMs, maxRequeueDelayMs } = settings.options
+    return {
+      onMessage: (message, from) => {
+        this.received++
+        this.ready.onMessage(from)
+        settings.onMessage(message)
+      },
+      onAnswer: (outcome) => {
+        if (outcome === 'success') this.finished++
+        else this.requeued++
+        if (outcome !== 'unread') this.ready.onOutcome(outcome)
+      },
+      onSettled: (message, from) => {
+        this.ready.onAnswered(from)
+        settings.onSettled(message)
+      },
+      onError: (error) => this.#reporter.error(error),
+      onDrained: () => settings.onDrained(),
+      onClose: (from, error) => this.#onDisconnect(from, error),
+      requeueDelayMs: (attempts) => Math.min(requeueDelayMs * attempts, maxRequeueDelayMs),
+      hasDefaultDelay: settings.hasDefaultDelay,
+    }
+  }
+
+  async #connect(address: Address, signal: AbortSignal): Promise<Subscription> {
+    const { topic, channel, options } = this.#settings
+    const { logger } = this.#reporter
+    // A reconnect creates an ephemeral channel anew, which would replay the same history.
+    const from = this.#positioned.has(address.key) ? undefined : options.from
+    const headers = options.headers || from !== undefined
+    const asked = { ...options, logger, headers, requeueFlags: true }
+    const connection = await Connection.open(address, asked, signal)
+    const subscription = new Subscription(connection, this.#events)
+    await subscription.subscribe(topic, channel, from, signal)
+    // From here to `add` nothing may be awaited, or a close in between would be missed.
+    subscription.activate(signal)
+    this.#open.add(subscription)
+    this.#positioned.add(address.key)
+    this.#settings.onSubscribed(subscription.msgTimeoutMs)
+    this.ready.add(subscription)
+    logger.info(`subscribed at ${address.key}`)
+    if (subscription.maxRdyCount < this.ready.maxInFlight) {
+      const text = `${address.key} limits RDY to ${subscription.maxRdyCount}, less than maxInFlight`
+      logger.warn(`${text} ${this.ready.maxInFlight}`)
+    }
+    this.#reporter.emit('connect', address.key)
+    return subscription
+  }
+
+  #onDisconnect(subscription: Subscription, error: NsqError | undefined): void {
+    const { address } = subscription
+    this.#open.delete(subscription)
+    this.ready.remove(subscription)
+    if (disconnectChannel.hasSubscribers) disconnectChannel.publish({ address, error })
+    if (error !== undefined && !this.#isClosing) {
+      this.#reporter.logger.warn(`disconnected from ${address}: ${error.message}`)
+      if (!(error instanceof ServerError)) this.#reporter.error(error)
+    }
+    this.nodes.onClosed(subscription)
+    this.#reporter.emit('disconnect', address, error)
+    this.#settings.onDisconnected()
+  }
+}
+
+/** A user's function that throws or returns no duration is reported, and the default strategy answers instead. */
+function strategyOf(options: ConsumerSettings, onError: (error: Error) => void): BackoffStrategy {
+  const { backoffStrategy, backoffMultiplierMs } = options
+  if (backoffStrategy === 'full_jitter') return fullJitterBackoff(backoffMultiplierMs)
+  const exponential = exponentialBackoff(backoffMultiplierMs)
+  if (backoffStrategy === 'exponential') return exponential
+  return (level) => {
+    try {
+      const result: unknown = backoffStrategy(level)
+      if (!Number.isNaN(Number(result))) return Number(result)
+      throw new RangeError(`it returned ${String(result)}`)
+    } catch (thrown) {
+      const cause = asError(thrown)
+      onError(new Error(`backoffStrategy failed at level ${level}: ${cause.message}`, { cause }))
+      return exponential(level)
+    }
+  }
+}
