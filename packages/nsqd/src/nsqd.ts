@@ -30,6 +30,7 @@ import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { type DescriptorShares, shareDescriptors } from './system/descriptors.ts'
 import { warnOfMissingPartitions } from './cluster/missing-partitions.ts'
 import { Drain } from './drain.ts'
+import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { gossipIdentity } from './gossip/identity.ts'
 import { asDirectory, openRoutes } from './gossip/routes.ts'
 import { ToldTopics } from './gossip/told-topics.ts'
@@ -124,6 +125,7 @@ export class Nsqd implements AsyncDisposable {
     try {
       await nsqd.replication?.start(nsqd.broker)
       warnOfMissingPartitions(nsqd.broker)
+      warnOfLostOptions(nsqd.options, logger)
       await nsqd.#listen()
       nsqd.replication?.announce()
     } catch (error) {

@@ -30,7 +30,10 @@ export interface TopicSettings {
 }
 
 export interface DurableOptions extends BrokerLimits {
-  /** The data folder, created if it is missing. An nsqd can use the same folder, but only one process at a time. */
+  /**
+   * The data folder, created if it is missing. An nsqd can use the same folder, but only one process at a time. The
+   * other options are saved there as `embedded.cfg`, for nsqd's `--config`.
+   */
   readonly dataPath: string
 }
 

@@ -24,6 +24,7 @@ import { stayAlive, SystemClock } from '../system/system-clock.ts'
 import { StreamTransport } from '../tcp/stream-transport.ts'
 import { openLoopback } from './loopback.ts'
 import { MovableClock } from './movable-clock.ts'
+import { saveOptions } from './saved-options.ts'
 
 /** Where a broker in memory believes its files to be. */
 const MEMORY_PATH = '/memory'
@@ -158,6 +159,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   const lock = await lockDataPath(dataPath)
   try {
     await importAtStart(lock, options, logger)
+    saveOptions(lock.path, given, logger)
     const world = { files: new NodeFiles(), clock: new SystemClock(), lock }
     return new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, world)
   } catch (error) {

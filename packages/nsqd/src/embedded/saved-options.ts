@@ -1,0 +1,115 @@
+// openBroker()'s options are in the program, so an nsqd that later serves its data path would silently run without
+// them. The broker saves them as a configuration file, and nsqd names each one that it does not have. nsqd does not
+// apply the file by itself: its flags and configuration remain the only source of its options.
+
+import { existsSync } from 'node:fs'
+import path from 'node:path'
+
+import { type ConfigTable, type Logger, type Option, resolveOptions } from '@tsq/daemon'
+
+import { type NsqdOptions, nsqdOptions } from '../options/options.ts'
+import { NodeFiles } from '../system/node-files.ts'
+
+const FILE = 'embedded.cfg'
+const HEADER = `# The options of the last openBroker() on this data path, for nsqd --config or tsq up --config.
+# openBroker() overwrites this file. nsqd warns while its own options differ; delete the file to stop that.
+`
+/** The options that openBroker() documents, except for `topics`. */
+const NAMES = [
+  'ackAfter',
+  'msgTimeoutMs',
+  'maxReqTimeoutMs',
+  'maxMsgSize',
+  'maxBodySize',
+  'newTopicChannels',
+] as const
+type Name = (typeof NAMES)[number]
+
+/** A full disk must not keep the broker from opening, so a failure is only logged. */
+export function saveOptions(dataPath: string, given: Partial<NsqdOptions>, logger: Logger): void {
+  const lines = NAMES.filter((name) => isSet(given[name])).map((name) => lineOf(name, given))
+  for (const rule of given.topics ?? []) {
+    lines.push('', '[[topics]]', ...settingsIn(rule).map(([key, value]) => pair(key, value)))
+  }
+  const files = new NodeFiles()
+  const file = path.join(dataPath, FILE)
+  const content = Buffer.from(`${HEADER}${lines.join('\n')}\n`)
+  try {
+    if (lines.length === 0) files.remove(file)
+    else if (files.readWhole(file)?.equals(content) !== true) files.replace(file, content, true)
+  } catch (error) {
+    logger.error(`cannot save the broker's options in ${file}: ${(error as Error).message}`)
+  }
+}
+
+export function warnOfLostOptions(options: NsqdOptions, logger: Logger): void {
+  const file = path.join(options.dataPath, FILE)
+  if (!existsSync(file)) return
+  // With the current options as defaults, only what the file sets can differ.
+  const table = Object.fromEntries(
+    Object.entries(nsqdOptions).map(([name, option]) => [
+      name,
+      { ...option, default: options[name as keyof NsqdOptions] },
+    ]),
+  ) as typeof nsqdOptions
+  const saved = resolveOptions(table, { program: 'nsqd', argv: [`--config=${file}`], env: {} })
+  if (saved.kind === 'error') logger.warn(`cannot read openBroker()'s options: ${saved.message}`)
+  if (saved.kind !== 'options') return
+  const lost = differences(saved.values, options)
+  for (const text of lost) logger.warn(`openBroker() option not in effect: ${text}`)
+  if (lost.length > 0) {
+    logger.warn(
+      `to keep these options, start with --config=${file}; to drop them, delete that file`,
+    )
+  }
+}
+
+function differences(saved: NsqdOptions, current: NsqdOptions): string[] {
+  const lost = NAMES.filter((name) => !isKept(saved[name], current[name])).map(
+    (name) => `${lineOf(name, saved)} (now ${JSON.stringify(valueOf(name, current))})`,
+  )
+  const kept = byPattern(current.topics)
+  for (const [match, settings] of byPattern(saved.topics)) {
+    for (const [key, value] of settingsIn(settings)) {
+      if (isKept(value, kept.get(match)?.[key])) continue
+      lost.push(`${pair(key, value)} for topics ${JSON.stringify(match)}`)
+    }
+  }
+  return lost
+}
+
+function isKept(saved: unknown, current: unknown): boolean {
+  if (!Array.isArray(saved)) return String(saved) === String(current)
+  return Array.isArray(current) && saved.every((item) => current.includes(item))
+}
+
+/** Later tables override earlier ones. */
+function byPattern(rules: readonly ConfigTable[]): Map<unknown, ConfigTable> {
+  const merged = new Map<unknown, ConfigTable>()
+  for (const { match, ...settings } of rules)
+    merged.set(match, { ...merged.get(match), ...settings })
+  return merged
+}
+
+function settingsIn(rule: ConfigTable): [string, unknown][] {
+  return Object.entries(rule).filter(([, value]) => isSet(value))
+}
+
+function isSet(value: unknown): boolean {
+  return value !== undefined && value !== null
+}
+
+function lineOf(name: Name, options: Partial<NsqdOptions>): string {
+  return pair(nsqdOptions[name].key, valueOf(name, options))
+}
+
+/** As the configuration file has it: a duration needs its unit. */
+function valueOf(name: Name, options: Partial<NsqdOptions>): unknown {
+  const option = nsqdOptions[name] as Option<unknown>
+  return option.kind === 'duration' ? option.format(options[name]) : options[name]
+}
+
+/** JSON's strings, numbers, booleans and arrays are valid TOML. */
+function pair(key: string, value: unknown): string {
+  return `${key} = ${JSON.stringify(value)}`
+}

@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict'
+import { existsSync, writeFileSync } from 'node:fs'
+import { describe, it, mock } from 'node:test'
+
+import { resolveOptions, silentLogger } from '@tsq/daemon'
+import { Nsqd, type NsqdOptions, nsqdOptions } from '@tsq/nsqd'
+import { TempFolder } from '@tsq/testing'
+
+import { type DurableOptions, openBroker } from '../src/index.ts'
+
+const GIVEN = {
+  ackAfter: 'fsync',
+  msgTimeoutMs: 1_500,
+  maxReqTimeoutMs: 168 * 3_600_000,
+  maxMsgSize: 2_000_000,
+  maxBodySize: 9_000_000,
+  newTopicChannels: ['send'],
+  topics: [
+    { match: 'orders', dedupe_by: 'json:/"id"', order_by: 'json:/customer', max_attempts: 3 },
+    { match: 'orders', max_attempts: 5, count_requeues: false },
+  ],
+} as const satisfies Required<Omit<DurableOptions, 'dataPath'>>
+
+async function embed(folder: TempFolder, options: Partial<DurableOptions>): Promise<void> {
+  await (await openBroker({ ...options, dataPath: folder.path })).close()
+}
+
+async function warningsOf(folder: TempFolder, options: Partial<NsqdOptions>): Promise<string[]> {
+  const logger = silentLogger()
+  const warn = mock.method(logger, 'warn')
+  const place = { dataPath: folder.path, tcpAddress: '127.0.0.1:0', httpAddress: '' }
+  await (await Nsqd.start({ ...options, ...place }, logger)).close()
+  return warn.mock.calls.map(({ arguments: [text] }) =>
+    text.replace('openBroker() option not in effect: ', ''),
+  )
+}
+
+describe('nsqd on the data path of an embedded broker', () => {
+  it('names each option that it does not have, and how to keep them', async () => {
+    using folder = new TempFolder('saved-options')
+    await embed(folder, GIVEN)
+    const topics = [{ match: 'orders', order_by: 'json:/customer', max_attempts: 3 }]
+    assert.deepEqual(await warningsOf(folder, { maxMsgSize: GIVEN.maxMsgSize, topics }), [
+      'ack_after = "fsync" (now "write")',
+      'msg_timeout = "1.5s" (now "1m0s")',
+      'max_req_timeout = "168h0m0s" (now "1h0m0s")',
+      'max_body_size = 9000000 (now 5242880)',
+      'new_topic_channels = ["send"] (now [])',
+      'dedupe_by = "json:/\\"id\\"" for topics "orders"',
+      'max_attempts = 5 for topics "orders"',
+      'count_requeues = false for topics "orders"',
+      `to keep these options, start with --config=${folder.at('embedded.cfg')}; to drop them, delete that file`,
+    ])
+  })
+
+  it('has all of them with the saved file as its configuration', async () => {
+    using folder = new TempFolder('saved-options')
+    await embed(folder, GIVEN)
+    const argv = [`--config=${folder.at('embedded.cfg')}`]
+    const resolved = resolveOptions(nsqdOptions, { program: 'nsqd', argv, env: {} })
+    assert.ok(resolved.kind === 'options')
+    assert.deepEqual(resolved.warnings, [])
+    assert.deepEqual(resolved.values, { ...resolved.values, ...GIVEN })
+    assert.deepEqual(await warningsOf(folder, resolved.values), [])
+  })
+
+  it('compares only the options that the program gave when it last ran', async () => {
+    using folder = new TempFolder('saved-options')
+    await embed(folder, GIVEN)
+    await embed(folder, { newTopicChannels: ['send'] })
+    const more = { msgTimeoutMs: 5_000, newTopicChannels: ['audit', 'send'] }
+    assert.deepEqual(await warningsOf(folder, more), [])
+    await embed(folder, {})
+    assert.equal(existsSync(folder.at('embedded.cfg')), false)
+  })
+
+  it('starts with a warning if the file is damaged', async () => {
+    using folder = new TempFolder('saved-options')
+    writeFileSync(folder.at('embedded.cfg'), '\0\0\0')
+    assert.match((await warningsOf(folder, {})).join('\n'), /^cannot read .*embedded\.cfg/)
+  })
+})
