@@ -36,6 +36,11 @@ const ARCHIVE_FLAGS = [
   '--sync-interval=5s',
 ]
 
+interface ClusterOptions extends UpOptions {
+  /** Further flags for every nsqd. */
+  readonly nsqdFlags: readonly string[]
+}
+
 /** What `tsq status` and `tsq down` need to know about a cluster. */
 export interface ClusterState {
   /** The process of `tsq up`. */
@@ -70,7 +75,7 @@ export class Cluster {
   /** Where the nsqds gossip, `host:port`; none without `--gossip`. */
   #gossip: readonly string[] = []
   readonly #lock: DataPathLock
-  readonly #options: UpOptions
+  readonly #options: ClusterOptions
   readonly #events: ProcessEvents
   #closing: Promise<void> | undefined
 
@@ -82,7 +87,7 @@ export class Cluster {
    * @throws {StartupError} when another cluster has the folder, or a process does not start.
    */
   static async start(
-    options: UpOptions,
+    options: ClusterOptions,
     events: ProcessEvents,
     until: { readonly stop: AbortSignal; readonly kill: AbortSignal },
   ): Promise<Cluster | undefined> {
@@ -104,7 +109,7 @@ export class Cluster {
   }
 
   private constructor(
-    options: UpOptions,
+    options: ClusterOptions,
     dataFolder: string,
     lock: DataPathLock,
     events: ProcessEvents,
@@ -199,7 +204,8 @@ export class Cluster {
       ...this.#listening(bound),
       `--data-path=${dataPath}`,
       `--node-id=${index}`,
-      `--ack-after=${this.#options.ackAfter}`,
+      ...this.#options.nsqdFlags,
+      ...(this.#options.ackAfter === undefined ? [] : [`--ack-after=${this.#options.ackAfter}`]),
       ...(this.#options.archive === '' ? [] : [`--new-topic-channel=${ARCHIVE_CHANNEL}`]),
       ...this.#lookupds.map(
         ({ ports }) => `--lookupd-tcp-address=${hostPort(this.host, ports.tcp ?? 0)}`,

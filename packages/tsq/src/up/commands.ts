@@ -10,6 +10,7 @@ import { alignColumns, defineVerb, print, printJson, UsageError } from '@tsq/dae
 import { json } from '../output.ts'
 import { packageFolder } from '../package-folder.ts'
 import { Cluster, type ClusterState } from './cluster.ts'
+import { readNsqdConfig } from './nsqd-config.ts'
 import { type Ports, type UpOptions, upOptions } from './options.ts'
 import { Screen } from './screen.ts'
 import { readState } from './state.ts'
@@ -29,12 +30,12 @@ const DOWN_POLL_MS = 100
 
 export const up = defineVerb({
   options: upOptions,
-  examples: ['', '--nsqd=3 --replicated'],
+  examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg'],
   notes: [
     'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they exit, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
     'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`.',
   ],
-  run({ options, ignore, warn }) {
+  async run({ options, ignore, warn }) {
     if (options.gossip) ignore(['nsqlookupd'], 'with --gossip')
     else if (options.archive !== '' && options.nsqlookupd === 0) {
       throw new UsageError(
@@ -46,11 +47,13 @@ export const up = defineVerb({
       warn(`${name} is not passed to the daemons`)
       delete process.env[name]
     }
-    return supervise(options)
+    const { flags, warnings } = await readNsqdConfig(options)
+    warnings.forEach(warn)
+    return supervise(options, flags)
   },
 })
 
-async function supervise(options: UpOptions): Promise<void> {
+async function supervise(options: UpOptions, nsqdFlags: readonly string[]): Promise<void> {
   const screen = new Screen()
   const stop = new AbortController()
   const kill = new AbortController()
@@ -70,7 +73,7 @@ async function supervise(options: UpOptions): Promise<void> {
     })
   }
   const cluster = await Cluster.start(
-    options,
+    { ...options, nsqdFlags },
     {
       onLine: (one, line) => {
         if (!ROUTINE.test(line)) screen.line(one, line)

@@ -1,8 +1,16 @@
-import { boolean, choice, defineOptions, integer, type OptionsOf, text } from '@tsq/daemon'
+import {
+  boolean,
+  choice,
+  defineOptions,
+  integer,
+  type Option,
+  type OptionsOf,
+  text,
+} from '@tsq/daemon'
 
 const CLUSTER = 'Cluster'
 
-export const upOptions = defineOptions({
+const clusterOptions = defineOptions({
   nsqd: integer({
     flag: 'nsqd',
     default: 1,
@@ -70,14 +78,28 @@ export const upOptions = defineOptions({
     group: CLUSTER,
     doc: 'start three NATS servers and replicate every topic to them, so that a lost nsqd fails over; requires nats-server in PATH',
   }),
-  ackAfter: choice({
-    flag: 'ack-after',
-    choices: ['memory', 'write', 'fsync'],
-    default: 'write',
-    group: CLUSTER,
-    doc: 'when each nsqd acknowledges a publish',
-  }),
 })
+
+const ackAfter = choice({
+  flag: 'ack-after',
+  choices: ['memory', 'write', 'fsync'],
+  default: 'write',
+  group: CLUSTER,
+  doc: 'when each nsqd acknowledges a publish',
+}) as Option<string | undefined>
+
+export const upOptions = {
+  ...clusterOptions,
+  // Undefined unless it is given, so that its default does not override the configuration file.
+  ackAfter: { ...ackAfter, default: undefined, problem: () => undefined } as typeof ackAfter,
+  // `defineOptions` reserves this flag for a daemon's own file.
+  config: text({
+    flag: 'config',
+    default: '',
+    group: CLUSTER,
+    doc: 'TOML configuration file for every nsqd, for example with [[topics]] tables; addresses, data paths and node ids in it are ignored',
+  }),
+}
 
 export type UpOptions = OptionsOf<typeof upOptions>
 

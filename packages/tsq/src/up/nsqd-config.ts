@@ -1,0 +1,53 @@
+// `tsq up --config`: a configuration file for every nsqd of the cluster.
+
+import path from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+
+import { resolveOptions, StartupError } from '@tsq/daemon'
+import type { NsqdOptions } from '@tsq/nsqd'
+
+import type { UpOptions } from './options.ts'
+
+export interface NsqdConfig {
+  /** For every nsqd. */
+  readonly flags: readonly string[]
+  /** One for each key of the file that the cluster's own flags override. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Reads the file before anything starts. Each nsqd reports unknown keys itself.
+ *
+ * @throws {StartupError} if it cannot be read or has an invalid value.
+ */
+export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
+  if (up.config === '') return { flags: [], warnings: [] }
+  // Loaded on demand, since `tsq up` otherwise runs no broker code.
+  const { nsqdOptions } = await import('@tsq/nsqd')
+  const flag = `--config=${path.resolve(up.config)}`
+  const file = resolveOptions(nsqdOptions, { program: 'nsqd', argv: [flag], env: {} })
+  if (file.kind !== 'options') {
+    throw new StartupError(`invalid --config: ${file.kind === 'error' ? file.message : up.config}`)
+  }
+  const warnings = overridden(up)
+    .filter((name) => !isDeepStrictEqual(file.values[name], nsqdOptions[name].default))
+    .map((name) => `${up.config}: ${nsqdOptions[name].key} is ignored, because tsq up sets it`)
+  // The archive's flag would replace the file's list instead of adding to it.
+  const channels = up.archive === '' ? [] : file.values.newTopicChannels
+  return { flags: [flag, ...channels.map((name) => `--new-topic-channel=${name}`)], warnings }
+}
+
+/** The options that `Cluster` passes to each nsqd. */
+function overridden({ gossip, nsqlookupd, replicated }: UpOptions): (keyof NsqdOptions)[] {
+  const names: (keyof NsqdOptions)[] = [
+    'tcpAddress',
+    'httpAddress',
+    'broadcastAddress',
+    'dataPath',
+    'nodeId',
+  ]
+  if (gossip) names.push('gossipAddress', 'gossipJoin')
+  else if (nsqlookupd > 0) names.push('nsqlookupdTcpAddresses')
+  if (replicated) names.push('replicateTo', 'replicateMonitor')
+  return names
+}
