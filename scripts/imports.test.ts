@@ -31,6 +31,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'clusterinfo',
     'daemon',
     'feeds',
+    'memberlist',
     'nsqadmin',
     'nsqd',
     'nsqlookupd',

@@ -12,12 +12,6 @@ For a global installation from git, run: npm install --global "$(npm pack --sile
   process.exit(1)
 }
 if (process.env.npm_command !== 'exec' || !existsSync('dist/bin')) {
-  const { status } = spawnSync(
-    'npm run --silent build && node scripts/dist/release/git-package.js',
-    {
-      shell: true,
-      stdio: 'inherit',
-    },
-  )
+  const { status } = spawnSync('npm run --silent compile', { shell: true, stdio: 'inherit' })
   process.exitCode = status ?? 1
 }

@@ -4,9 +4,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { build } from 'vite'
+import { build, type Rolldown } from 'vite'
 
-import { type Bundled, INSTALLED } from './manifests.ts'
+import { type Bundled, ENTRY_POINTS, INSTALLED } from './manifests.ts'
 import { copyLevelAddon, nativeAddons } from './native-addons.ts'
 
 const LICENSES = 'licenses.json'
@@ -15,6 +15,37 @@ const LICENSES = 'licenses.json'
 export async function bundle(packageFolder: string, into: string): Promise<Bundled[]> {
   const manifest = readFileSync(path.join(packageFolder, 'package.json'), 'utf8')
   const { bin } = JSON.parse(manifest) as { readonly bin: Readonly<Record<string, string>> }
+  const libraries = Object.fromEntries(ENTRY_POINTS.map((name) => [name, `dist/src/${name}.js`]))
+  // Jest cannot load ES modules by default. Node itself never uses this copy.
+  await buildInto(into, packageFolder, {
+    input: libraries,
+    checks: { ineffectiveDynamicImport: false },
+    output: {
+      format: 'cjs',
+      exports: 'named',
+      esModule: true,
+      dynamicImportInCjs: false,
+      entryFileNames: 'dist/cjs/src/[name].js',
+      chunkFileNames: 'dist/cjs/lib/[name]-[hash].js',
+    },
+  })
+  writeFileSync(path.join(into, 'dist/cjs/package.json'), '{ "type": "commonjs" }\n')
+  // Last, because its licence list covers both builds.
+  await buildInto(into, packageFolder, {
+    input: { ...bin, ...libraries },
+    output: {
+      entryFileNames: ({ name }) => `${name in libraries ? 'dist/src' : 'bin'}/${name}.js`,
+      chunkFileNames: 'dist/lib/[name]-[hash].js',
+    },
+  })
+  return [...takeLicenses(into), ...copyLevelAddon(into)]
+}
+
+async function buildInto(
+  outDir: string,
+  packageFolder: string,
+  rolldownOptions: Rolldown.RolldownOptions,
+): Promise<void> {
   await build({
     configFile: false,
     root: packageFolder,
@@ -24,22 +55,15 @@ export async function bundle(packageFolder: string, into: string): Promise<Bundl
     ssr: { noExternal: true, external: INSTALLED },
     build: {
       ssr: true,
-      outDir: into,
+      outDir,
       emptyOutDir: false,
       target: 'node20',
       // Names are kept for readable stack traces.
       minify: false,
       license: { fileName: LICENSES },
-      rolldownOptions: {
-        input: { ...bin, index: 'dist/src/index.js' },
-        output: {
-          entryFileNames: ({ name }) => `${name === 'index' ? 'dist/src' : 'bin'}/${name}.js`,
-          chunkFileNames: 'dist/lib/[name]-[hash].js',
-        },
-      },
+      rolldownOptions,
     },
   })
-  return [...takeLicenses(into), ...copyLevelAddon(into)]
 }
 
 /** Reads the licence list that Vite wrote beside the bundle, and removes it. */

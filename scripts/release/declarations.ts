@@ -1,23 +1,25 @@
-// The type declarations of the bundled package: those of its index and of everything they import from the workspace.
+// The type declarations of the bundled package: those of its entry points and of everything they import from the workspace.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-import { root } from './manifests.ts'
+import { ENTRY_POINTS, root } from './manifests.ts'
 
 const packages = path.join(root, 'packages')
 /** The specifier of an import or export statement, or of an `import()` type. Examples in comments do not match. */
 const SPECIFIER = /(?<=(?:^(?:import|export) .*from |^[^*\n]*\bimport\()['"])[^'"]+/gm
 
-/** Copies the declarations into a package folder, with relative paths in place of workspace names. */
+/** Copies the declarations into a build's folder, with relative paths in place of workspace names. */
 export function copyDeclarations(into: string): void {
   const targetOf = (file: string): string => {
     const [name = '', _dist, _src, ...rest] = path.relative(packages, file).split(path.sep)
-    return path.join(into, name === 'tsq' ? 'dist/src' : `dist/types/${name}`, ...rest)
+    return path.join(into, name === 'tsq' ? 'src' : `types/${name}`, ...rest)
   }
-  const files = new Set([path.join(packages, 'tsq/dist/src/index.d.ts')])
+  const files = new Set(
+    ENTRY_POINTS.map((name) => path.join(packages, `tsq/dist/src/${name}.d.ts`)),
+  )
   for (const file of files) {
     const folder = path.dirname(targetOf(file))
     const text = readFileSync(file, 'utf8').replaceAll(SPECIFIER, (specifier) => {

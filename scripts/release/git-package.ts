@@ -1,11 +1,20 @@
 // Writes dist/, which is what npm packs when tsq is installed from a git URL: the same files as in the tarball, and a
-// launcher for each command.
+// launcher for each command. A script in the checkout's root imports it too, so every build keeps it current.
 
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { manifestOf, root } from './manifests.ts'
 import { layOutCommands } from './packages.ts'
+
+const INPUTS = [
+  'package.json',
+  'README.md',
+  'dist/.tsbuildinfo',
+  'dist/static.from',
+  'dist/static-feeds.from',
+]
 
 /** `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle. */
 function launcher(command: string): string {
@@ -17,9 +26,25 @@ await import(existsSync(checkout) ? checkout.href : '../tsq/bin/${command}.js')
 `
 }
 
-rmSync(path.join(root, 'dist'), { recursive: true, force: true })
-await layOutCommands(path.join(root, 'dist/tsq'))
-mkdirSync(path.join(root, 'dist/bin'))
-for (const [command, file] of Object.entries(manifestOf('.')['bin'] as Record<string, string>)) {
-  writeFileSync(path.join(root, file), launcher(command), { mode: 0o755 })
+/** A hash of the inputs. The compiler's and the web UIs' own build records stand for their sources. */
+function fingerprint(): string {
+  const packages = readdirSync(path.join(root, 'packages')).map((name) => `packages/${name}`)
+  const files = ['.', 'scripts', ...packages]
+    .flatMap((folder) => INPUTS.map((name) => path.join(root, folder, name)))
+    .filter((file) => existsSync(file))
+  const hash = createHash('sha256')
+  for (const file of files) hash.update(readFileSync(file))
+  return hash.digest('hex')
+}
+
+const stamp = path.join(root, 'dist/.from')
+const current = fingerprint()
+if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== current) {
+  rmSync(path.join(root, 'dist'), { recursive: true, force: true })
+  await layOutCommands(path.join(root, 'dist/tsq'))
+  mkdirSync(path.join(root, 'dist/bin'))
+  for (const [command, file] of Object.entries(manifestOf('.')['bin'] as Record<string, string>)) {
+    writeFileSync(path.join(root, file), launcher(command), { mode: 0o755 })
+  }
+  writeFileSync(stamp, current)
 }

@@ -27,3 +27,6 @@ export function manifestOf(folder: string): Manifest {
  * The root's package.json lists them, because an installation from a git URL reads that file.
  */
 export const INSTALLED: string[] = Object.keys(manifestOf('.').dependencies ?? {})
+
+/** The modules in `packages/tsq/src` that applications import, as the root's package.json exports them. */
+export const ENTRY_POINTS: readonly string[] = ['index', 'memberlist', 'nsqjs']

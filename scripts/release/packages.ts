@@ -46,14 +46,12 @@ function layOutLibrary(name: string, into: string): void {
 /** Lays out the package with the commands: the bundle, its type declarations and the web UIs. */
 export async function layOutCommands(into: string): Promise<Bundled[]> {
   const { private: _private, ...manifest } = manifestOf('packages/tsq')
-  const { dependencies = {} } = manifestOf('.')
-  const { '.': index } = manifest['exports'] as { readonly '.': unknown }
-  begin('tsq', into, {
-    ...manifest,
-    exports: { '.': index, './package.json': './package.json' },
-    dependencies,
-  })
-  copyDeclarations(into)
+  // The root has the same entry points, in `dist/tsq/`. Only it allows deep imports.
+  const { dependencies = {}, exports, typesVersions } = manifestOf('.')
+  const { './dist/*': _deep, ...named } = exports as Readonly<Record<string, unknown>>
+  const entries = JSON.stringify({ exports: named, typesVersions }).replaceAll('./dist/tsq/', './')
+  begin('tsq', into, { ...manifest, ...(JSON.parse(entries) as object), dependencies })
+  for (const build of ['dist', 'dist/cjs']) copyDeclarations(path.join(into, build))
   const code = await bundle(path.join(root, 'packages/tsq'), into)
   const bundled = new Map(code.map((one) => [`${one.name} ${one.version}`, one]))
   for (const [owner, name] of PAGES) {

@@ -1,0 +1,3 @@
+// `tsq/memberlist`: gossip membership, compatible with HashiCorp's memberlist.
+
+export * from '@tsq/memberlist'

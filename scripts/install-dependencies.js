@@ -1,0 +1,35 @@
+// The first step of `npm run build`, so that `npm start` and `npm test` work in a fresh clone and after a pull. It is
+// JavaScript because nothing has been compiled yet.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+
+/** npm writes this when an installation is complete. */
+const INSTALLED = 'node_modules/.package-lock.json'
+
+const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'))
+
+function isUpToDate() {
+  if (!existsSync(INSTALLED)) return false
+  const installed = readJson(INSTALLED).packages
+  return Object.entries(readJson('package-lock.json').packages).every(
+    ([place, { version, optional }]) =>
+      !place.includes('node_modules/') ||
+      (place in installed ? installed[place].version === version : optional),
+  )
+}
+
+const oldest = readJson('package.json').engines.node.replace('>=', '')
+if (process.versions.node.localeCompare(oldest, 'en', { numeric: true }) < 0) {
+  console.error(`tsq needs Node ${oldest} or later, but this is ${process.versions.node}.`)
+  process.exit(1)
+}
+if (!isUpToDate()) {
+  console.error('Installing dependencies and building tsq. This takes about a minute.')
+  // The flags override NODE_ENV=production and the caller's --silent. Standard output belongs to the caller.
+  const { status } = spawnSync('npm ci --include=dev --ignore-scripts --loglevel=warn', {
+    shell: true,
+    stdio: ['ignore', process.stderr, process.stderr],
+  })
+  process.exitCode = status ?? 1
+}
