@@ -2,5 +2,10 @@ import { test } from 'node:test'
 
 import { followGuide } from './guide.ts'
 
+/** Stands for the reader, who presses Ctrl-C when both orders have failed for the last time. */
+const UNTIL_DEAD = `$& &
+until [[ $(tsq dead list orders billing) == *': 2 dead letters'* ]]; do sleep 0.2; done
+kill $!; wait $!`
+
 test('the commands of "Dead letters" do what it says', (t) =>
-  followGuide(t, 'messaging/dead-letters.md'))
+  followGuide(t, 'messaging/dead-letters.md', { adapt: [[/^tsq to-http .*\n.*/m, UNTIL_DEAD]] }))

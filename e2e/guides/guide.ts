@@ -1,95 +1,170 @@
-// Does what a guide says: runs its shell commands in their order, and compares what they print with the text that follows them.
+// Follows a guide: runs its `sh` blocks in order, and compares what each prints with the `text` block after it. Guides
+// show what a person types and sees, so waiting, ports and values that vary are handled here.
 
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import type { TestContext } from 'node:test'
 
 import { findFreePort, TempFolder } from '@tsq/testing'
 
-import { NsqdProcess } from '../crash/nsqd-process.ts'
-
 const GUIDES = path.resolve(import.meta.dirname, '../../../docs/guides')
 const MODULES = path.resolve(import.meta.dirname, '../../../node_modules')
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
 const COMMANDS = /^```sh\n(?<commands>.*?)^```\n(?:\n```text\n(?<printed>.*?)^```\n)?/gms
 const CONFIGURATION = /^```toml\n(.*?)^```\n/gms
+const END_OF_BLOCK = '\u001E'
+const MAX_MS = 180_000
 
-const MAX_MS = 60_000
+/** What differs from run to run, or comes from the variable that points commands at the test's cluster. */
+const VARYING: readonly (readonly [pattern: RegExp, placeholder: string])[] = [
+  [/.*: using --\S+ from TSQ_CLI_\w+/g, ''],
+  [/\S+ (?=\(127\.0\.0\.1:)/g, '<host>'],
+  [/\b(?:127\.0\.0\.1|[abc]):\d+/g, '<address>'],
+  [/\b[\da-f]{16}\b/g, '<id>'],
+  [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/g, '<time>'],
+  [/\b\d[\d.]* ?(?:µs|ms|s)\b/g, '<duration>'],
+]
 
-/** Takes a guide's commands through an nsqd that has the guide's configuration. */
-export async function followGuide(t: TestContext, name: string): Promise<void> {
-  const text = readFileSync(path.join(GUIDES, name), 'utf8')
-  const folder = new TempFolder('guide')
-  t.after(() => folder[Symbol.dispose]())
-  // As if its packages had been installed there.
-  symlinkSync(MODULES, folder.at('node_modules'))
-  const configuration = [...text.matchAll(CONFIGURATION)].map(([, toml]) => toml).join('\n')
-  writeFileSync(folder.at('nsqd.cfg'), configuration)
-  const nsqd = new NsqdProcess(folder.path, [`--config=${folder.at('nsqd.cfg')}`])
-  t.after(() => nsqd.end('SIGKILL'))
-  await nsqd.listening()
-  const env = { ...process.env, PATH: `${installTsq(folder, nsqd)}:${process.env['PATH']}` }
-  for (const { groups } of text.matchAll(COMMANDS)) {
-    const { commands: written = '', printed } = groups!
-    const http = written.replaceAll('127.0.0.1:4151', nsqd.httpAddress)
-    const commands = http.replaceAll(/127\.0\.0\.1:4150\b/g, nsqd.tcpAddress)
-    const shell = ['-euo', 'pipefail', '-c', commands]
-    const { status, stdout, stderr } = spawnSync('bash', shell, {
-      cwd: folder.path,
-      env,
-      timeout: MAX_MS,
-    })
-    assert.equal(status, 0, `${commands}\n${stderr.toString()}`)
-    if (printed !== undefined) assert.equal(stdout.toString(), printed, commands)
-  }
+/** Guides do not show these. */
+const LOG_LINE = /(?:(?:\[nsqd\] )?\d{4}\/\d\d\/\d\d |Adding consumer for topic).*\n/g
+
+/** Runs `tsq up` with the guide's flags in the background, and points later commands at it. */
+const START_CLUSTER = `tsq up --base-port=0 --nsqadmin=false$1 > up.log &
+until grep -qs 'tsq pub' up.log; do kill -0 $! || { cat up.log >&2; exit 1; }; sleep 0.1; done
+read -r _ _ tcp _ < <(grep '^ *nsqd-1  *tcp' up.log)
+export TSQ_CLI_LOOKUPD_HTTP_ADDRESS=$(sed -n 's|^ *nsqlookupd-1  *tcp.*http://||p' up.log)`
+
+export interface Block {
+  readonly commands: string
+  /** Undefined if the guide shows no output. */
+  readonly printed: string | undefined
 }
 
-/** Runs the commands of a guide that starts its own nodes as one script, with free ports instead of the guide's. */
-export async function followWithOwnNodes(t: TestContext, name: string): Promise<void> {
-  const guide = readFileSync(path.join(GUIDES, name), 'utf8')
-  const parts = [...guide.matchAll(COMMANDS)].map(({ groups }) => groups!)
-  let script = parts.map(({ commands }) => commands).join('')
-  for (const address of new Set(script.match(/127\.0\.0\.1:\d+/g))) {
-    const [, port = ''] = address.split(':')
-    const free = String(await findFreePort())
-    script = script
-      .replaceAll(address, `127.0.0.1:${free}`)
-      .replaceAll(`--port=${port}`, `--port=${free}`)
+/** Replaces text in a guide's commands, for steps that a person does by hand, such as waiting or pressing Ctrl-C. */
+export type Adaptation = readonly [printed: string | RegExp, replacement: string]
+
+interface Options {
+  readonly adapt?: readonly Adaptation[]
+  /** The `node_modules` that has tsq; the checkout's by default. */
+  readonly modules?: string
+}
+
+export function readGuide(name: string): string {
+  return readFileSync(path.join(GUIDES, name), 'utf8')
+}
+
+export function blocksIn(text: string): Block[] {
+  return Array.from(text.matchAll(COMMANDS), ({ groups }) => ({
+    commands: groups!['commands']!,
+    printed: groups!['printed'],
+  }))
+}
+
+/** Follows a guide that starts with `tsq up`. Its `toml` blocks are the file `nsqd.cfg`. */
+export async function followGuide(
+  t: TestContext,
+  name: string,
+  options: Options = {},
+): Promise<void> {
+  const text = readGuide(name)
+  const folder = project(t, options)
+  const configuration = Array.from(text.matchAll(CONFIGURATION), ([, toml]) => toml)
+  writeFileSync(folder.at('nsqd.cfg'), configuration.join('\n'))
+  await runBlocks(blocksIn(text), folder.path, (script) =>
+    adapted(script, [...(options.adapt ?? []), [/^tsq up\b(.*)$/m, START_CLUSTER]])
+      .replaceAll(/^tsq pub /gm, 'tsq pub --nsqd-tcp-address=$tcp ')
+      .replaceAll('127.0.0.1:4150', '$tcp')
+      // A quoted here-document would not expand the address.
+      .replaceAll("<<'END'", '<<END'),
+  )
+}
+
+/** Follows a guide that starts its own nodes, with free ports instead of the guide's. */
+export async function followWithOwnNodes(
+  t: TestContext,
+  name: string,
+  options: Options = {},
+): Promise<void> {
+  const blocks = blocksIn(readGuide(name))
+  const ports = new Map<string, number>()
+  for (const { commands } of blocks) {
+    for (const [, port] of commands.matchAll(/127\.0\.0\.1:(\d+)/g)) {
+      if (!ports.has(port!)) ports.set(port!, await findFreePort())
+    }
   }
-  using folder = new TempFolder('guide')
-  symlinkSync(path.join(MODULES, '.bin'), folder.at('bin'))
-  const shell = spawn('bash', ['-euo', 'pipefail', '-c', script], {
-    cwd: folder.path,
-    env: { ...process.env, PATH: `${folder.at('bin')}:${process.env['PATH']}` },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    // A group of its own, to end the nodes that it leaves running.
+  await runBlocks(blocks, project(t, options).path, (script) =>
+    adapted(script, options.adapt ?? []).replaceAll(/(?<=127\.0\.0\.1:|--port=)\d+/g, (port) =>
+      String(ports.get(port) ?? port),
+    ),
+  )
+}
+
+/** A command that waits for the nodes with these HTTP ports. */
+export function waitForNsqd(...ports: readonly number[]): string {
+  const urls = ports.map((port) => `http://127.0.0.1:${port}/ping`).join(' ')
+  return `curl -s --retry 60 --retry-delay 1 --retry-connrefused ${urls} > /dev/null`
+}
+
+/** Runs blocks in one shell, in a folder with a `node_modules`, and ends what they leave running. */
+export async function runBlocks(
+  blocks: readonly Block[],
+  cwd: string,
+  rewrite: (script: string) => string,
+): Promise<void> {
+  const script = blocks.map(({ commands }) => `${commands}echo ${END_OF_BLOCK}\n`).join('')
+  const shell = spawn('bash', ['-euo', 'pipefail', '-c', `exec 2>&1\n${rewrite(script)}`], {
+    cwd,
+    env: { ...process.env, PATH: `${cwd}/node_modules/.bin:${process.env['PATH']}` },
+    stdio: ['ignore', 'pipe', 'inherit'],
     detached: true,
     timeout: MAX_MS,
   })
   const ended = once(shell, 'close')
-  t.after(() => ended)
-  const output = { out: '', err: '' }
-  shell.stdout.on('data', (bytes: Buffer) => (output.out += bytes.toString()))
-  shell.stderr.on('data', (bytes: Buffer) => (output.err += bytes.toString()))
+  let output = ''
+  shell.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
   const [code] = (await once(shell, 'exit')) as [number | null]
-  process.kill(-shell.pid!, 'SIGKILL')
-  assert.equal(code, 0, output.err)
-  assert.equal(output.out, parts.map(({ printed = '' }) => printed).join(''))
+  try {
+    process.kill(-shell.pid!, 'SIGTERM')
+  } catch {
+    // Nothing was left running.
+  }
+  await ended
+  assert.equal(code, 0, output)
+  const outputs = output.replaceAll(LOG_LINE, '').split(END_OF_BLOCK)
+  assert.ok(blocks.some(({ printed }) => printed !== undefined))
+  for (const [i, { commands, printed }] of blocks.entries()) {
+    if (printed !== undefined) assertPrinted(outputs[i]!, printed, commands)
+  }
 }
 
-/** Makes a `tsq` that finds this nsqd, as the real one finds that of its machine. Returns its folder. */
-function installTsq(folder: TempFolder, { httpAddress }: NsqdProcess): string {
-  const bin = folder.at('bin')
-  mkdirSync(bin)
-  const script = `#!/bin/sh
-case "$1" in
-  topic | channel | dead) about="$1 $2"; shift 2; set -- $about --nsqd-http-address=${httpAddress} "$@" ;;
-esac
-exec ${process.execPath} ${TSQ} "$@"
-`
-  writeFileSync(path.join(bin, 'tsq'), script, { mode: 0o755 })
-  return bin
+/** A new folder, as if tsq had been installed there. */
+export function project(t: TestContext, { modules = MODULES }: Options = {}): TempFolder {
+  const folder = new TempFolder('guide')
+  t.after(() => folder[Symbol.dispose]())
+  symlinkSync(modules, folder.at('node_modules'))
+  return folder
+}
+
+function adapted(script: string, adaptations: readonly Adaptation[]): string {
+  return adaptations.reduce((before, [printed, replacement]) => {
+    const after = before.replace(printed, replacement)
+    assert.notEqual(after, before, `the guide no longer has ${String(printed)}`)
+    return after
+  }, script)
+}
+
+/** Ignores white space, since columns vary in width and curl prints no newline. */
+function normalize(text: string): string {
+  const masked = VARYING.reduce((rest, [pattern, name]) => rest.replaceAll(pattern, name), text)
+  return masked.replaceAll(/\s/g, '')
+}
+
+/** In the guide, `…` matches anything. */
+function assertPrinted(actual: string, printed: string, commands: string): void {
+  const parts = normalize(printed).split('…')
+  const pattern = parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('.*')
+  const message = `${commands}printed:\n${actual}\nbut the guide shows:\n${printed}`
+  assert.match(normalize(actual), new RegExp(`^${pattern}$`), message)
 }

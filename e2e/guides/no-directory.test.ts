@@ -1,6 +1,8 @@
 import { test } from 'node:test'
 
-import { followWithOwnNodes } from './guide.ts'
+import { followWithOwnNodes, waitForNsqd } from './guide.ts'
 
-test('the commands of "No directory" do what it says', (t) =>
-  followWithOwnNodes(t, 'operate/gossip.md'))
+test('the commands of "A cluster without nsqlookupd" do what it says', (t) =>
+  followWithOwnNodes(t, 'operate/gossip.md', {
+    adapt: [['third=$!', `$&\n${waitForNsqd(4151, 4251, 4351)}`]],
+  }))

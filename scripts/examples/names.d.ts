@@ -2,8 +2,8 @@
 
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Consumer, ConsumerOptions, Message, Producer } from '@tsq/client'
 import type { StreamClient } from 'getstream'
+import type { Consumer, ConsumerOptions, Message, Producer } from 'tsq'
 
 declare global {
   type Order = { readonly id: number }
@@ -11,7 +11,6 @@ declare global {
   function charge(order: Order): Promise<void>
   const body: Buffer
   function handle(message: Message): Promise<void>
-  const log: { warn(error: Error): void }
   const where: { topic: string; channel: string; nsqd: string }
   const producer: Producer
   const broker: { close(): Promise<void> }

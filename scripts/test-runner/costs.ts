@@ -24,6 +24,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/clients/upgrades': 80,
   'interop/deploy/running': 55,
   'interop/differential/differential': 110,
+  'interop/install/installed': 35,
   'interop/install/node-versions': 10,
   'interop/memberlist/memberlist': 60,
   'interop/migration/move-from-nsq': 35,
@@ -90,7 +91,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'packages/tsq/test/dead': 40,
   'packages/tsq/test/settings': 25,
   'scripts/client-package': 5,
-  'scripts/examples': 25,
+  'scripts/examples': 20,
 }
 
 /** These keep several processes busy while real timeouts run, so little else runs beside them. */
