@@ -77,6 +77,25 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     'clock.now()',
   ),
   simulated(
+    'keeps nothing in memory on a full disk',
+    `${CLUSTER}/shards/shard-disk.js`,
+    'limitBytes: SPILL_BYTES',
+    'limitBytes: -1',
+  ),
+  simulated(
+    'claims no shard on a full disk',
+    `${CLUSTER}/shards/shards.js`,
+    'if (this.#mayClaim)',
+    'if (this.isAvailable)',
+  ),
+  {
+    name: 'partitions: drops the dedupe window on a full disk',
+    file: 'broker/dist/src/compaction/disk-pressure.js',
+    text: 'topic.past.isNeededForDedupe',
+    replacement: 'false',
+    caughtBy: 'full disks',
+  },
+  simulated(
     'times the lease from the response',
     `${STREAM}/writer.js`,
     'this.lastConfirmedMs = this.#writingSinceMs;',

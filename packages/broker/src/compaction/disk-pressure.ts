@@ -67,22 +67,36 @@ export class DiskPressure {
   #deleteOldestHistory(): boolean {
     let oldest: CompactedPart | undefined
     let oldestMs = Infinity
+    let kept: CompactedPart | undefined
     for (const topic of this.#compactor.topics) {
       // Nobody knows how much of it is wanted.
       if (topic.settings.isDamaged) continue
+      if (topic.past.isNeededForDedupe) {
+        kept = topic
+        continue
+      }
       const { sinceMs } = topic.past
       if (sinceMs >= oldestMs) continue
       oldest = topic
       oldestMs = sinceMs
     }
-    if (oldest === undefined) return false
-    oldest.past.giveUpOldest()
-    const now = this.#context.clock.now()
-    if (now >= this.#nextWarningMs) {
-      this.#nextWarningMs = now + WARN_INTERVAL_MS
-      const until = new Date(oldestMs).toISOString()
-      this.#note('warn', `DISK: full, deleting the history of topic ${oldest.name} up to ${until}`)
+    if (oldest === undefined) {
+      if (kept === undefined) return false
+      this.#warn(
+        `DISK: full, but partitioned topic ${kept.name} keeps its finished messages for dedupe_for. Add space or lower that setting`,
+      )
+      return false
     }
+    oldest.past.giveUpOldest()
+    const until = new Date(oldestMs).toISOString()
+    this.#warn(`DISK: full, deleting the history of topic ${oldest.name} up to ${until}`)
     return true
+  }
+
+  #warn(text: string): void {
+    const now = this.#context.clock.now()
+    if (now < this.#nextWarningMs) return
+    this.#nextWarningMs = now + WARN_INTERVAL_MS
+    this.#note('warn', text)
   }
 }

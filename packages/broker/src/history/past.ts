@@ -6,6 +6,8 @@ import type { Retention } from './retention.ts'
 /** What it asks of its topic. */
 interface PastHost {
   readonly isEphemeral: boolean
+  /** Undefined unless the log is in a shard. */
+  readonly leadership?: unknown
   readonly log: TopicLog
   readonly retention: Retention
   readonly channels: ReadonlyMap<string, Channel>
@@ -80,6 +82,12 @@ export class Past {
   /** When the oldest segment of history was published, in Unix ms; Infinity if there is none. */
   get sinceMs(): number {
     return this.#topic.retention.oldestMs(this.#end)
+  }
+
+  /** Whether the oldest history must stay even on a full disk, because a partition's next leader reads the ids from it. */
+  get isNeededForDedupe(): boolean {
+    const { leadership, retention } = this.#topic
+    return leadership !== undefined && this.sinceMs < Infinity && retention.dedupes(this.sinceMs)
   }
 
   /** Bytes on disk that every channel is past. */

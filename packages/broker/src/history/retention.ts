@@ -121,6 +121,11 @@ export class Retention implements Sleeper {
     return this.#oldest(end)?.newestMs() ?? Infinity
   }
 
+  /** Whether the id of a message published at this time, in Unix ms, is still remembered. */
+  dedupes(publishedMs: number): boolean {
+    return this.#dedupeMs > 0 && this.#clock.wallMs() - publishedMs <= this.#dedupeMs
+  }
+
   /** Taking publishes is worth more than the past. */
   giveUpOldest(end: number): void {
     this.#givenUp = this.#oldest(end)?.endSequence ?? this.#givenUp

@@ -254,8 +254,9 @@ export class MemoryFiles implements LogFiles {
     if (node === undefined) throw fileError('ENOENT', from)
     const target = this.#find(to)
     if (target instanceof MemoryFolder && target.entries.size > 0) throw fileError('ENOTEMPTY', to)
+    const folder = this.#folderOf(to)
     this.#folderOf(from).entries.delete(path.basename(from))
-    this.#folderOf(to).entries.set(path.basename(to), node)
+    folder.entries.set(path.basename(to), node)
   }
 
   remove(file: string): void {

@@ -23,7 +23,11 @@ export class GuestHost {
   readonly topicRules: TopicRules
   protected readonly own: Broker
 
-  constructor(own: Broker, logOptions: Partial<LogOptions> = {}) {
+  constructor(
+    own: Broker,
+    logOptions: Partial<LogOptions> = {},
+    openFiles = own.logContext.openFiles,
+  ) {
     this.own = own
     this.clock = own.clock
     this.random = own.random
@@ -34,6 +38,7 @@ export class GuestHost {
     this.topicRules = own.topicRules
     this.logContext = {
       ...own.logContext,
+      openFiles,
       options: { ...own.logContext.options, ...logOptions },
       // Those of the broker go by names of topics, which may be the same here.
       leftovers: new Leftovers(own.clock),

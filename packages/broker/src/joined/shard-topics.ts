@@ -4,6 +4,7 @@ import type { Broker } from '../broker.ts'
 import type { Copies } from '../copies.ts'
 import { settleBuried } from '../dead/after-kill.ts'
 import { hasLetters, KEPT } from '../dead/letter.ts'
+import type { LogFiles } from '../log/files.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
 import { FRESH_STATE, type TopicFolder, TopicFolders } from '../topic-folder.ts'
@@ -27,6 +28,7 @@ export interface ShardPlace {
   readonly label: string
   /** Has the logs in its folder `topics`. */
   readonly dataPath: string
+  readonly files: LogFiles
   readonly copies: Copies
   readonly leadership: Leadership
 }
@@ -44,12 +46,11 @@ export class ShardTopics extends GuestHost implements PartHost {
   #isClosed = false
 
   /** @throws what the file system reports. */
-  constructor(own: Broker, { label, dataPath, copies, leadership }: ShardPlace) {
-    super(own, UNSYNCED)
+  constructor(own: Broker, { label, dataPath, files, copies, leadership }: ShardPlace) {
+    super(own, UNSYNCED, own.logContext.openFiles.through(files))
     this.#label = label
     this.copies = copies
     this.leadership = leadership
-    const { files } = own.logContext.openFiles
     this.#place = new TopicFolders(files, dataPath, false, (_, last) => copies.nextEpoch(last))
     own.adopted.add(this)
   }
@@ -140,7 +141,8 @@ export class ShardTopics extends GuestHost implements PartHost {
   }
 
   get ownRefusal(): string | undefined {
-    return this.refusal
+    const { refusal } = this
+    return refusal === undefined || this.leadership.takesDeadLetters ? undefined : refusal
   }
 
   get isStopping(): boolean {

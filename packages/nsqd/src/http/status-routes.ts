@@ -67,6 +67,7 @@ function whyNotReady({ broker, replication, isStopping }: Nsqd): string | undefi
   if (broker.isDraining) return 'draining'
   if (broker.failure() !== undefined) return 'disk not writable'
   if (replication === undefined) return undefined
+  if (replication.coordinator?.shards.failure !== undefined) return 'cannot restore a shard'
   const { state } = replication
   if (state !== 'open' && state !== 'stating') return `replication: ${state}`
   return replication.isRefusing ? 'replication: catching up' : undefined

@@ -114,6 +114,8 @@ export class Replication implements ReplicationView {
     const coordinator =
       transport && new Coordinator({ broker, transport, streams: world, own: this.#own, dataPath })
     await coordinator?.readCatalog(signal)
+    // The polls try again.
+    await coordinator?.shards.removeFormerCopies().catch(() => undefined)
     await this.#own.open(broker, world)
     signal.throwIfAborted()
     coordinator?.start()

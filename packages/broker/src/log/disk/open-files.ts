@@ -5,6 +5,8 @@ import type { LogFiles } from '../files.ts'
 export interface OpenFile {
   readonly file: string
   readonly descriptor: number
+  /** The file system that the descriptor belongs to. */
+  readonly files: LogFiles
   isOpen: boolean
   pins: number
   lastUse: number
@@ -18,13 +20,21 @@ export class OpenFiles {
   readonly files: LogFiles
   readonly #limit: number
   readonly #onDefect: OnDefect
-  readonly #open = new Map<string, OpenFile>()
-  #uses = 0
+  #open = new Map<string, OpenFile>()
+  #uses = { count: 0 }
 
   constructor(files: LogFiles, limit: number, onDefect: OnDefect = rethrow) {
     this.files = files
     this.#onDefect = onDefect
     this.#limit = Math.max(limit, 8)
+  }
+
+  /** Opens other paths through another file system, within the same limit. */
+  through(files: LogFiles): OpenFiles {
+    const view = new OpenFiles(files, this.#limit, this.#onDefect)
+    view.#open = this.#open
+    view.#uses = this.#uses
+    return view
   }
 
   get count(): number {
@@ -39,7 +49,7 @@ export class OpenFiles {
    */
   use(file: string, mode: 'append' | 'read', previous?: OpenFile): OpenFile {
     if (previous?.isOpen === true && previous.file === file) {
-      previous.lastUse = ++this.#uses
+      previous.lastUse = ++this.#uses.count
       return previous
     }
     const key = `${mode} ${file}`
@@ -48,10 +58,10 @@ export class OpenFiles {
     if (open === undefined) {
       if (this.#open.size >= this.#limit) this.#closeOldest()
       const descriptor = this.files.open(file, mode)
-      open = { file, descriptor, isOpen: true, pins: 0, lastUse: 0 }
+      open = { file, descriptor, files: this.files, isOpen: true, pins: 0, lastUse: 0 }
       this.#open.set(key, open)
     }
-    open.lastUse = ++this.#uses
+    open.lastUse = ++this.#uses.count
     return open
   }
 
@@ -82,7 +92,7 @@ export class OpenFiles {
 
   #close(open: OpenFile): void {
     try {
-      this.files.close(open.descriptor)
+      open.files.close(open.descriptor)
     } catch {
       // The descriptor is free in any case. Whether the content was written is found out by syncing.
     }

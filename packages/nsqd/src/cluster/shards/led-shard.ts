@@ -83,6 +83,10 @@ export class LedShard implements Leadership {
     return false
   }
 
+  get takesDeadLetters(): boolean {
+    return this.#world.disk.takesDeadLetters
+  }
+
   onStorageFailure(): void {
     if (this.#hasFailed) return
     this.#hasFailed = true
@@ -101,16 +105,17 @@ export class LedShard implements Leadership {
 
   // ---- Start ----------------------------------------------------------------------------------------------------
 
-  /** Rebuilds the logs from the stream and serves them. Returns false if that failed, which ends the term. */
-  async restore(): Promise<boolean> {
+  /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
+  async restore(): Promise<string | undefined> {
     const { broker, clock, note } = this.#world
     const startMs = clock.now()
     try {
       const ledger = await this.copy.complete(this.#claim)
-      if (this.state !== 'restoring') return true
+      if (this.state !== 'restoring') return undefined
       const topics = new ShardTopics(broker, {
         label: `SHARD(${this.shard})`,
         dataPath: this.copy.folder,
+        files: this.#world.files,
         leadership: this,
         copies: {
           closedBecause: undefined,
@@ -121,13 +126,14 @@ export class LedShard implements Leadership {
       })
       this.#topics = topics
       await this.#slicer.run(topics.open())
-      if (this.state !== 'restoring') return true
+      if (this.state !== 'restoring') return undefined
       this.#stream.begin(ledger, new KeptTopics(() => topics.parts))
     } catch (error) {
-      if (this.state !== 'restoring') return true
-      note('error', `cannot restore shard ${this.shard} - ${(error as Error).message}`)
+      if (this.state !== 'restoring') return undefined
+      const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
+      note('error', failure)
       await this.release()
-      return false
+      return failure
     }
     this.state = 'serving'
     this.updateAll()
@@ -135,7 +141,7 @@ export class LedShard implements Leadership {
     const ms = Math.round(clock.now() - startMs)
     note('info', `leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
     this.onChange()
-    return true
+    return undefined
   }
 
   // ---- The catalog ----------------------------------------------------------------------------------------------
@@ -151,7 +157,7 @@ export class LedShard implements Leadership {
     if (!this.takesPublishes || this.#hasFailed) return
     try {
       this.#update(this.#topics!, name)
-      if (this.#world.broker.failure() !== undefined) this.onStorageFailure()
+      if (this.#world.disk.isBroken) this.onStorageFailure()
     } catch (error) {
       const { message } = error as Error
       this.#world.note('error', `cannot update topic ${name} in shard ${this.shard} - ${message}`)

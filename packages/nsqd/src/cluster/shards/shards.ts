@@ -12,6 +12,7 @@ import { LEASE_MS, LedShard } from './led-shard.ts'
 import { FormerCopies } from './local-copy.ts'
 import { Moves } from './moves.ts'
 import { assign } from './placement.ts'
+import { ShardDisk } from './shard-disk.ts'
 import { Silence, type Silent } from './silence.ts'
 import type { ShardWorld } from './world.ts'
 
@@ -27,6 +28,8 @@ const POLLS = {
   notAssigned: 3,
   /** More again for a new shard: the assigned node may still be creating other streams. */
   newNotAssigned: 3,
+  /** More for a node whose disk is full, if another has room. */
+  fullDisk: 3,
 }
 /** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
@@ -50,10 +53,14 @@ export class Shards {
   readonly #moves: Moves
   readonly #stopping = new AbortController()
   #stopped: Promise<void> | undefined
+  /** By shard, why this node could not restore it. */
+  readonly #failures = new Map<number, string>()
   #claimsAfterMs = 0
   #isPolling = false
 
-  constructor(world: ShardWorld, peers: Peers, requests: Requests) {
+  constructor(given: Omit<ShardWorld, 'disk'>, peers: Peers, requests: Requests) {
+    const disk = new ShardDisk(given.broker, given.files)
+    const world = { ...given, disk, files: disk.files }
     this.#world = world
     this.#peers = peers
     this.#moves = new Moves(world, peers, requests, this)
@@ -90,8 +97,18 @@ export class Shards {
   }
 
   get isAvailable(): boolean {
-    const { broker, clock } = this.#world
-    return !this.isLeaving && broker.failure() === undefined && clock.now() >= this.#claimsAfterMs
+    return this.#mayClaim && this.#world.broker.failure() === undefined
+  }
+
+  /** With a full disk it takes only shards that would otherwise have no leader. */
+  get #mayClaim(): boolean {
+    const { disk, clock } = this.#world
+    return !this.isLeaving && !disk.isBroken && clock.now() >= this.#claimsAfterMs
+  }
+
+  /** Why a shard has no leader, if this node has failed to restore it. */
+  get failure(): string | undefined {
+    return this.#failures.values().next().value
   }
 
   get isMoving(): boolean {
@@ -105,12 +122,22 @@ export class Shards {
     })
   }
 
+  /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
+  async removeFormerCopies(): Promise<void> {
+    const former = this.#formerCopies.names
+    if (former.length > 0) this.#formerCopies.check(former, await this.#world.replicaStreams.list())
+  }
+
   // ---- Claiming -------------------------------------------------------------------------------------------------
 
   /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
   async poll(used: readonly number[]): Promise<void> {
     for (const led of this.led.values()) led.updateAll()
-    this.#readAhead.dropAbandoned()
+    if (this.isAvailable) this.#readAhead.dropAbandoned()
+    else this.#readAhead.dropAbandoned(0)
+    for (const shard of this.#failures.keys()) {
+      if (this.#peers.leaderOf(shard)?.isServing === true) this.#failures.delete(shard)
+    }
     this.#moves.balance()
     if (this.#isPolling) return
     this.#isPolling = true
@@ -146,8 +173,9 @@ export class Shards {
       else if (assigned.get(shard) !== this.#peers.self.id) {
         polls -= POLLS.notAssigned + (isNew ? POLLS.newNotAssigned : 0)
       }
+      if (!this.isAvailable && nodes.some((node) => node.isAvailable)) polls -= POLLS.fullDisk
       if (polls < (isNew ? POLLS.unused : POLLS.released)) continue
-      if (this.isAvailable) this.#startClaim(shard, () => this.#vacancy(shard, view, polls, silent))
+      if (this.#mayClaim) this.#startClaim(shard, () => this.#vacancy(shard, view, polls, silent))
     }
   }
 
@@ -227,7 +255,10 @@ export class Shards {
   }
 
   async #restore(led: LedShard): Promise<void> {
-    if (!(await led.restore())) this.#claimsAfterMs = this.#world.clock.now() + BACKOFF_MS
+    const failure = await led.restore()
+    if (failure === undefined) return
+    this.#failures.set(led.shard, failure)
+    this.#claimsAfterMs = this.#world.clock.now() + BACKOFF_MS
   }
 
   // ---- Handing over ---------------------------------------------------------------------------------------------

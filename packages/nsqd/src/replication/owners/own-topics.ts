@@ -1,7 +1,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import path from 'node:path'
 
-import type { Broker, Copies, CopyEvents, TopicCopy } from '@tsq/broker'
+import { type Broker, type Copies, type CopyEvents, HALF_MADE, type TopicCopy } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
@@ -27,6 +27,7 @@ import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
 import { type Coverage, discardCovered } from '../restart/coverage.ts'
 import { Diverged, DivergenceCheck } from '../restart/divergence.ts'
 import { checkNodeId, isOwnerRunning } from '../restart/liveness.ts'
+import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
 
 /** A poll may come between a purge and the news of it, so two in a row must see the same. */
 const DAMAGED_POLLS = 2
@@ -328,7 +329,10 @@ export class OwnTopics implements Copies {
         },
         end: (tail) => check.checkTopics(tail, this.#broker.closedTopics()),
       }
-      const reader = new StreamReader(known.home, this.#world, watcher, this.#signal)
+      // On a full disk the records are compared in memory. Usually the logs have all of them.
+      const prefix = path.join(this.#node.dataPath, 'topics', HALF_MADE)
+      const files = new SpillFiles(this.#world.files, { clock, limitBytes: SPILL_BYTES, prefix })
+      const reader = new StreamReader(known.home, { ...this.#world, files }, watcher, this.#signal)
       const first = known.record + 1
       const problems = await reader
         .complete(this.#node.dataPath, first, claim.number)

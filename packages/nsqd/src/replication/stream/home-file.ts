@@ -6,7 +6,7 @@
 // It goes as far as `record`. The own disk may have lost what stands behind, for it was not synced yet.
 
 import { crc32c } from '@node-rs/crc32'
-import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
+import { type Clock, doAll, isFull, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
 
 import { Ledger, type Messages, type Place, Stretch } from '../compaction/ledger.ts'
 import type { Kept } from '../compaction/kept.ts'
@@ -103,7 +103,9 @@ export class HomeFile {
 
   /** Writes the file at once, and then every 5 s. @throws what the file system reports. */
   start(): void {
-    this.#replace(this.#record)
+    // Without the file, a new stream would not be found again.
+    if (this.#home.term === 1) this.#replace(this.#record)
+    else this.#replaceIfRoom(this.#record)
     this.#later()
   }
 
@@ -111,7 +113,7 @@ export class HomeFile {
   stop(): void {
     this.abandon()
     const isSynced = this.#unsyncedSinceMs() === Infinity
-    this.#replace(isSynced ? this.#home.ledger.endStretch() : this.#record)
+    this.#replaceIfRoom(isSynced ? this.#home.ledger.endStretch() : this.#record)
   }
 
   /** Writes nothing more: the stream belongs to another. */
@@ -177,6 +179,16 @@ export class HomeFile {
     if (this.#slicer.isStopped) return
     files.rename(draft, file)
     this.#record = record
+  }
+
+  /** Consumers must be served on a full disk. An outdated file costs the next start at most duplicates. */
+  #replaceIfRoom(record: number): void {
+    try {
+      this.#replace(record)
+    } catch (error) {
+      if (!isFull(error as Error)) throw error
+      this.#parts.onFailure(error)
+    }
   }
 
   #replace(record: number): void {

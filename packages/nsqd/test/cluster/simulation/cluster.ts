@@ -6,6 +6,7 @@ import type { Change } from '../../../src/cluster/catalog/changes.ts'
 import { readStatement } from '../../../src/replication/owners/owner.ts'
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 import { type ClientWorld, TOPIC } from './clients.ts'
+import { Volume } from './disk.ts'
 import { History } from './history.ts'
 import { SimulatedNats } from './nats.ts'
 import { type Flags, SimulatedNode } from './node.ts'
@@ -18,6 +19,7 @@ export class SimulatedCluster implements ClientWorld {
   readonly random: Random
   readonly nats: SimulatedNats
   nodes: SimulatedNode[] = []
+  readonly #volumes = new Map<number, Volume>()
   #lastNodeId = 0
 
   constructor(seed: number) {
@@ -38,9 +40,14 @@ export class SimulatedCluster implements ClientWorld {
 
   add(nodeId = ++this.#lastNodeId, files?: MemoryFiles, flags?: Flags): SimulatedNode {
     const onDefect = (text: string) => this.history.violations.push(text)
-    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, flags)
+    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, flags, this.diskOf(nodeId))
     this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
     return node
+  }
+
+  diskOf(nodeId: number): Volume {
+    if (!this.#volumes.has(nodeId)) this.#volumes.set(nodeId, new Volume())
+    return this.#volumes.get(nodeId)!
   }
 
   /** The node must have ended. Its earlier flags are not kept. */

@@ -11,6 +11,7 @@ import { SHUTDOWN_GRACE_MS, waitOutGrace } from '../../../src/running-handlers.t
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
 import { emptyDisk } from '../../replication/disks.ts'
+import { Volume, VolumeFiles } from './disk.ts'
 import { Link, type SimulatedNats } from './nats.ts'
 import { ProcessClock } from './timeline.ts'
 
@@ -42,6 +43,8 @@ export class SimulatedNode {
   readonly clock: ProcessClock
   readonly link: Link
   readonly files: MemoryFiles
+  /** `files`, with faults. */
+  readonly disk: VolumeFiles
   readonly broker: Broker
   readonly replication: Replication
   readonly connections = new Set<Connection>()
@@ -59,6 +62,7 @@ export class SimulatedNode {
     onDefect: (text: string) => void,
     files = emptyDisk(),
     flags: Flags = {},
+    volume = new Volume(),
   ) {
     const { timeline, random } = nats
     const clock = new ProcessClock(timeline, random.between(0, 400) - 200)
@@ -86,9 +90,11 @@ export class SimulatedNode {
     this.files = files
     this.link = new Link(nats, clock)
     files.clock = clock
+    const disk = new VolumeFiles(files, volume)
+    this.disk = disk
     this.replication = new Replication(options, {
       node: { nodeId, dataPath: options.dataPath, identity: () => identity },
-      files,
+      files: disk,
       logger,
       limits: LIMITS,
       freeBytes: () => undefined,
@@ -97,7 +103,7 @@ export class SimulatedNode {
     const broker = new Broker(
       { ...options, prefersNear: false },
       {
-        files,
+        files: disk,
         clock,
         random: () => ownRandom.next(),
         note: (_, text) => note(text),

@@ -1,5 +1,6 @@
 import type { Action } from './action.ts'
 import { FAULTS } from './faults.ts'
+import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
 
 /** What a scenario chooses from. */
@@ -7,4 +8,6 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   ...FAULTS,
   stop,
   drain,
+  fillDisk,
+  fillAllDisks,
 }
