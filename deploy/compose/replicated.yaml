@@ -10,7 +10,7 @@ x-nsqd: &nsqd
   command: [nsqd]
   depends_on: [nats-1, nats-2, nats-3]
   restart: unless-stopped
-  stop_grace_period: 40s
+  stop_grace_period: 55s
   healthcheck:
     test:
       [

@@ -16,7 +16,7 @@ services:
     volumes: ['nsqd-1:/data']
     ports: ['127.0.0.1:4150:4150', '127.0.0.1:4151:4151']
     restart: unless-stopped
-    stop_grace_period: 40s
+    stop_grace_period: 55s
     healthcheck:
       test:
         [

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { check, countViolations, describeViolations, type Verdict } from './checker.ts'
 import { type ClientEvent, sentSince } from './history.ts'
 
-const NONE = { lost: 0, storedTwice: 0, outOfOrder: 0, unexpected: 0 }
+const NONE = { lost: 0, storedTwice: 0, outOfOrder: 0, overlapping: 0, unexpected: 0 }
 const node = 'nsqd'
 
 // The key of a message is the letter in its id.
@@ -108,6 +108,18 @@ test('a message is out of order while its predecessor is in flight on that chann
 test('concurrent publishes have no order, even if one is retried later', () => {
   const history = [send('a1'), send('a2'), ack('a1'), ...publish('a2'), ...consume(['a2', 'a1'])]
   assertFinds(check(history, ['x']), {})
+})
+
+test('two handlers of a key may overlap after a fault, but not in a planned change', () => {
+  const planned = (id: string, channel?: string) => ({ ...deliver(id, channel), isPlanned: true })
+  const sent = publish('a1', 'a2', 'b1')
+  const rest = [planned('b1'), finish('a1'), planned('a2')]
+  assertFinds(check([...sent, planned('a1'), planned('a1', 'y'), ...rest], ['x']), {})
+  assertFinds(check([...sent, deliver('a1'), planned('a1'), finish('a1'), ...rest], ['x']), {})
+  assertFinds(check([...sent, planned('a1'), planned('a1'), ...rest], ['x']), { overlapping: 2 }, [
+    'a1 was delivered on x while a1 was being handled',
+    'a2 was delivered on x while a1 was being handled',
+  ])
 })
 
 test('a message that nobody sent is unexpected', () => {

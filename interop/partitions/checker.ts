@@ -15,6 +15,8 @@ export interface Violations {
    * was sent. One entry per message and channel.
    */
   readonly outOfOrder: readonly string[]
+  /** Delivered while a handler of its key was running on that channel, both during planned changes. One entry per delivery. */
+  readonly overlapping: readonly string[]
   /** Delivered, but never sent. */
   readonly unexpected: readonly string[]
 }
@@ -28,6 +30,8 @@ export interface Verdict {
   readonly redelivered: number
   readonly violations: Violations
 }
+
+type Delivered = Extract<ClientEvent, { type: 'delivered' }>
 
 interface Message {
   readonly id: string
@@ -49,19 +53,22 @@ export function check(history: readonly ClientEvent[], channels: readonly string
 }
 
 export function countViolations({ violations }: Verdict): Record<keyof Violations, number> {
-  const { lost, storedTwice, outOfOrder, unexpected } = violations
+  const { lost, storedTwice, outOfOrder, overlapping, unexpected } = violations
   return {
     lost: lost.length,
     storedTwice: storedTwice.length,
     outOfOrder: outOfOrder.length,
+    overlapping: overlapping.length,
     unexpected: unexpected.length,
   }
 }
 
 /** The first few violations of each kind; empty if there is none. */
 export function describeViolations({ violations }: Verdict): string[] {
-  const { lost, storedTwice, outOfOrder, unexpected } = violations
-  return [lost, storedTwice, outOfOrder, unexpected].flatMap((all) => all.slice(0, EXAMPLES))
+  const { lost, storedTwice, outOfOrder, overlapping, unexpected } = violations
+  return [lost, storedTwice, outOfOrder, overlapping, unexpected].flatMap((all) =>
+    all.slice(0, EXAMPLES),
+  )
 }
 
 class Checker {
@@ -73,6 +80,9 @@ class Checker {
   /** Every channel and id that the whole history delivers. */
   readonly #everDelivered = new Set<string>()
   readonly #outOfOrder: string[] = []
+  /** By channel and key: the deliveries that are not finished. */
+  readonly #running = new Map<string, Delivered[]>()
+  readonly #overlapping: string[] = []
   readonly #unexpected = new Set<string>()
   #resent = 0
   #failedPublishes = 0
@@ -101,10 +111,10 @@ class Checker {
         break
       case 'delivered':
         if (message === undefined) this.#unexpected.add(`${event.id} was delivered but never sent`)
-        else this.#deliver(message, event.channel, event.messageId)
+        else this.#deliver(message, event)
         break
       case 'finished':
-        message?.finished.add(event.channel)
+        if (message !== undefined) this.#finish(message, event.channel)
         break
     }
   }
@@ -128,6 +138,7 @@ class Checker {
         lost,
         storedTwice,
         outOfOrder: this.#outOfOrder,
+        overlapping: this.#overlapping,
         unexpected: [...this.#unexpected],
       },
     }
@@ -151,7 +162,28 @@ class Checker {
     return found
   }
 
-  #deliver(message: Message, channel: string, messageId: string): void {
+  #finish({ id, key, finished }: Message, channel: string): void {
+    finished.add(channel)
+    const running = this.#running.get(pair(channel, key)) ?? []
+    const at = running.findIndex((one) => one.id === id)
+    if (at !== -1) running.splice(at, 1)
+  }
+
+  #startHandler(key: string, event: Delivered): void {
+    const { id, channel, isPlanned = false } = event
+    const running = this.#running.get(pair(channel, key)) ?? []
+    const other = running.find((one) => one.isPlanned === true)
+    if (isPlanned && other !== undefined) {
+      this.#overlapping.push(
+        `${id} was delivered on ${channel} while ${other.id} was being handled`,
+      )
+    }
+    this.#running.set(pair(channel, key), [...running, event])
+  }
+
+  #deliver(message: Message, event: Delivered): void {
+    const { channel, messageId } = event
+    this.#startHandler(message.key, event)
     message.messageIds.add(messageId)
     if (message.delivered.has(channel)) {
       this.#redelivered++

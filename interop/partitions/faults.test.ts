@@ -23,7 +23,15 @@ test('go-nsq, pynsq and nsqjs on three machines', { concurrency: true }, async (
     t.test(title, async (subtest) => {
       const name = isPartitioned ? faults.join('-') : 'unpartitioned'
       const log = (text: string): void => subtest.diagnostic(text)
-      const plan = { ...SHORT, name, faults, isPartitioned }
+      // Just long enough to outlast a handover that does not wait for them.
+      const maxMs = faults.includes('restart') ? 1_500 : 0
+      const plan = {
+        ...SHORT,
+        name,
+        faults,
+        isPartitioned,
+        slowHandlers: { maxMs, probability: 0 },
+      }
       log(await runFaults({ ...plan, network, programs, seed: SEED, log }))
     })
   // Starting a cluster costs much CPU time, so the two shortest faults share one.

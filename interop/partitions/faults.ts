@@ -28,6 +28,9 @@ export const FAULTS = {
 
 export type FaultName = keyof typeof FAULTS
 
+/** In these, no two handlers of a key may overlap. */
+export const PLANNED: readonly FaultName[] = ['restart', 'scale']
+
 /** The machine is disconnected first, so that its peers get no TCP reset, as after a power failure. */
 async function loseMachine(scenario: Scenario, options: FaultOptions): Promise<void> {
   const { cluster, load } = scenario

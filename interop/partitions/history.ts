@@ -15,6 +15,8 @@ export type ClientEvent =
       readonly channel: string
       readonly messageId: string
       readonly node: string
+      /** Whether operators, and no fault, were changing the cluster. */
+      readonly isPlanned?: boolean
     }
   | { readonly type: 'finished'; readonly id: string; readonly channel: string }
 

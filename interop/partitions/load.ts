@@ -21,6 +21,13 @@ const BACKLOG_PER_KEY = 2
 /** A message counts as lost after this long without any delivery. It exceeds nsqd's message timeout. */
 const QUIET_MS = 90_000
 
+export interface SlowHandlers {
+  /** Handlers that run when a fault begins go on for up to this long. */
+  readonly maxMs: number
+  /** The chance that any other handler takes up to that long. */
+  readonly probability: number
+}
+
 export interface LoadOptions {
   readonly cluster: Cluster
   readonly clients: Programs['clients']
@@ -28,6 +35,7 @@ export interface LoadOptions {
   /** By all clients together, while nothing fails. */
   readonly perSecond: number
   readonly random: Random
+  readonly slowHandlers: SlowHandlers | undefined
 }
 
 interface Key {
@@ -44,6 +52,8 @@ interface Key {
  */
 export class Load implements Disposable {
   readonly history: (ClientEvent & { readonly timeMs: number })[] = []
+  /** Set while operators, and no fault, change the cluster. */
+  isPlanned = false
   readonly #options: LoadOptions
   readonly #clients: readonly ClientProcess[]
   readonly #keys: readonly Key[]
@@ -111,7 +121,7 @@ export class Load implements Disposable {
     } finally {
       const waiting = [...this.#held.values()].flat()
       this.#held.clear()
-      for (const finish of waiting) finish()
+      for (const finish of waiting) setTimeout(finish, this.#slowMs())
     }
   }
 
@@ -178,7 +188,7 @@ export class Load implements Disposable {
 
   #consume(channel: string, { node, messageId, body, finish }: Delivery): void {
     const { id } = JSON.parse(body) as { readonly id: string }
-    this.#record({ type: 'delivered', id, channel, messageId, node })
+    this.#record({ type: 'delivered', id, channel, messageId, node, isPlanned: this.isPlanned })
     this.#lastDeliveryMs = performance.now()
     const complete = (): void => {
       this.#record({ type: 'finished', id, channel })
@@ -186,8 +196,15 @@ export class Load implements Disposable {
       finish()
     }
     const waiting = this.#held.get(channel)
-    if (waiting === undefined) setTimeout(complete, this.#options.random.below(MAX_HANDLING_MS))
-    else waiting.push(complete)
+    const { random, slowHandlers } = this.#options
+    const isSlow = random.chance(slowHandlers?.probability ?? 0)
+    if (waiting !== undefined) waiting.push(complete)
+    else setTimeout(complete, isSlow ? this.#slowMs() : random.below(MAX_HANDLING_MS))
+  }
+
+  #slowMs(): number {
+    const { random, slowHandlers } = this.#options
+    return random.next() * (slowHandlers?.maxMs ?? 0)
   }
 
   #unfinished(ids: readonly string[]): string[] {

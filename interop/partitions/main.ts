@@ -15,7 +15,12 @@ Scenarios (default: all): ${SCENARIOS.join(', ')}
 "${CONTROL}" is one round of "network" on a topic without partitions, where the checker must find violations.
 Needs root. TSQ_SEED sets the seed.
 `
-const FULL_SIZE = { partitionMs: 45_000, pauseMs: 30_000, awaitsBalancing: true }
+const FULL_SIZE = {
+  partitionMs: 45_000,
+  pauseMs: 30_000,
+  awaitsBalancing: true,
+  slowHandlers: { maxMs: 10_000, probability: 0.02 },
+}
 
 function fail(text: string): never {
   process.stderr.write(`${text}\n`)

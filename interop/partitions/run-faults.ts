@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type FaultName, type FaultOptions, FAULTS } from './faults.ts'
+import { type FaultName, type FaultOptions, FAULTS, PLANNED } from './faults.ts'
 import { assertNoViolations, Scenario, type ScenarioOptions, summarize } from './scenario.ts'
 import { createPartitioned, createUnpartitioned } from './topic.ts'
 
@@ -24,6 +24,7 @@ export async function runFaults(options: RunOptions): Promise<string> {
   await scenario.startLoad()
   for (let round = 1; round <= rounds; round++) {
     for (const fault of faults) {
+      scenario.load.isPlanned = PLANNED.includes(fault)
       await FAULTS[fault](scenario, { ...options, round })
       await scenario.load.untilRecovered()
       scenario.log(`recovered from ${fault}, round ${round}`)

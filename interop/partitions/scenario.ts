@@ -6,7 +6,7 @@ import { check, describeViolations, type Verdict } from './checker.ts'
 import type { Programs } from './clients/programs.ts'
 import { Cluster } from './cluster/cluster.ts'
 import type { Network } from './cluster/network.ts'
-import { Load } from './load.ts'
+import { Load, type SlowHandlers } from './load.ts'
 
 export interface ScenarioOptions {
   /** Unique in the network. */
@@ -14,6 +14,8 @@ export interface ScenarioOptions {
   readonly network: Network
   readonly programs: Programs
   readonly perSecond: number
+  /** By default handlers take milliseconds. */
+  readonly slowHandlers?: SlowHandlers
   readonly seed: number
   readonly log: (text: string) => void
   /** Keeps the logs and the history of a run that passes, too. */
@@ -54,12 +56,19 @@ export class Scenario implements AsyncDisposable {
 
   /** Resolves when every client publishes to every node and consumes. */
   async startLoad(): Promise<void> {
-    const { programs, perSecond, seed } = this.#options
+    const { programs, perSecond, seed, slowHandlers } = this.#options
     const { cluster } = this
     // A generator of its own, or timing would decide which machines fail.
     const random = new Random(seed + 1)
     const { clients } = programs
-    this.#load = new Load({ cluster, clients, folder: this.#folder, perSecond, random })
+    this.#load = new Load({
+      cluster,
+      clients,
+      folder: this.#folder,
+      perSecond,
+      random,
+      slowHandlers,
+    })
     await this.#load.untilRecovered()
     this.log('the clients are running')
   }
@@ -101,10 +110,10 @@ export function assertNoViolations(verdict: Verdict): void {
 
 export function summarize(verdict: Verdict): string {
   const { acknowledged, resent, failedPublishes, redelivered, violations } = verdict
-  const { lost, storedTwice, outOfOrder, unexpected } = violations
+  const { lost, storedTwice, outOfOrder, overlapping, unexpected } = violations
   return (
     `${lost.length} lost, ${storedTwice.length} stored twice, ${outOfOrder.length} out of order, ` +
-    `${unexpected.length} unexpected (${acknowledged} acknowledged, ${failedPublishes} failed publishes, ` +
+    `${overlapping.length} overlapping handlers, ${unexpected.length} unexpected (${acknowledged} acknowledged, ${failedPublishes} failed publishes, ` +
     `${resent} sent again, ${redelivered} redelivered)`
   )
 }

@@ -93,7 +93,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/compaction/disk-pressure.js',
     text: 'topic.past.isNeededForDedupe',
     replacement: 'false',
-    caughtBy: 'full disks',
+    caughtBy: 'partition simulation',
   },
   simulated(
     'times the lease from the response',

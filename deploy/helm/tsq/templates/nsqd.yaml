@@ -31,8 +31,8 @@ spec:
     spec:
       {{- include "tsq.pod" . | nindent 6 }}
       {{- include "tsq.placement" $nsqd | nindent 6 }}
-      # 5 s of preStop, and up to 30 s for nsqd to save and hand over its state.
-      terminationGracePeriodSeconds: 45
+      # 5 s of preStop, 20 s of --shutdown-grace, and up to 30 s for nsqd to save and hand over its state.
+      terminationGracePeriodSeconds: 60
       containers:
         - name: nsqd
           {{- include "tsq.image" . | nindent 10 }}

@@ -143,7 +143,9 @@ export class StreamReader {
   }
 
   async #readUpTo(progress: Progress, end: number): Promise<void> {
-    const { contents, topics, slicer } = progress
+    const { contents, topics, slicer, scratch } = progress
+    // Now, since the logs may leave the disk no room for a folder.
+    this.#world.files.makeFolder(path.join(scratch, 'whole', 'topics'))
     for await (const found of this.#feed.read(progress.next, end)) {
       if (found === 'anew') {
         contents.clear()
