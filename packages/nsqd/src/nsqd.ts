@@ -43,7 +43,7 @@ import { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './replication/for-nsqd.ts'
 import type { Replication } from './replication/replication.ts'
-import { allParts, runningHandlers, SHUTDOWN_GRACE_MS, waitOutGrace } from './running-handlers.ts'
+import { allParts, runningHandlers, waitOutGrace } from './running-handlers.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { Lags } from './stats/lag.ts'
 import { observeCollections } from './stats/memory.ts'
@@ -398,10 +398,10 @@ export class Nsqd implements AsyncDisposable {
     return Math.floor(this.startedAt.getTime() / 1000)
   }
 
-  /** `OK`, or `NOK - ` and the disk's error. */
+  /** `OK`, or `NOK - ` and the disk's error or why a shard cannot be restored. */
   get health(): string {
-    const failure = this.broker.failure()
-    return failure === undefined ? 'OK' : `NOK - ${failure.message}`
+    const failure = this.broker.failure()?.message ?? this.replication?.coordinator?.shards.failure
+    return failure === undefined ? 'OK' : `NOK - ${failure}`
   }
 
   /** Refuses publishes from now on but keeps delivering, until nothing is left: see {@link drained}. */
@@ -444,7 +444,7 @@ export class Nsqd implements AsyncDisposable {
 
   /** How long {@link close} would now wait for consumers at most. */
   get closeGraceMs(): number {
-    return runningHandlers(allParts(this.broker)) > 0 ? SHUTDOWN_GRACE_MS : 0
+    return runningHandlers(allParts(this.broker)) > 0 ? this.options.shutdownGraceMs : 0
   }
 
   /** Stops accepting, answers what is in hand, persists every topic and channel, releases the data path. */
@@ -460,7 +460,7 @@ export class Nsqd implements AsyncDisposable {
   async #shutDown(): Promise<void> {
     // 0. Running handlers finish and other nodes take over the shards, while clients are still served.
     const coordinator = this.replication?.coordinator
-    await waitOutGrace(this.broker, SHUTDOWN_GRACE_MS, coordinator?.shards)
+    await waitOutGrace(this.broker, this.options.shutdownGraceMs, coordinator?.shards)
     if (coordinator !== undefined) await coordinator.handOver()
     // 1. Consumers are no longer sent here. That they must leave is no failure of what they hold.
     this.broker.isStopping = true

@@ -2,7 +2,6 @@
 
 import type { Broker, Clock, TopicPart } from '@tsq/broker'
 
-export const SHUTDOWN_GRACE_MS = 20_000
 const CHECK_MS = 20
 
 /**

@@ -35,6 +35,13 @@ test('a shutdown lets the handlers of an ordered channel finish, and starts no o
   assert.equal(channel.stats().depth, 1)
 })
 
+test('a shutdown waits no longer than --shutdown-grace', async (t) => {
+  const { nsqd, channel } = await withMessageInFlight(t, 'json:/key', { shutdownGraceMs: 50 })
+  assert.equal(nsqd.closeGraceMs, 50)
+  await nsqd.close()
+  assert.equal(channel.stats().depth, 1)
+})
+
 test('a shutdown does not wait for a plain channel', async (t) => {
   const { nsqd, channel } = await withMessageInFlight(t, 'off')
   assert.equal(nsqd.closeGraceMs, 0)

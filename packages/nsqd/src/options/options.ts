@@ -170,6 +170,13 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'maximum time a message may stay in flight, including extensions by TOUCH',
   }),
+  shutdownGraceMs: duration({
+    flag: 'shutdown-grace',
+    default: 20_000,
+    min: 0,
+    group: MESSAGES,
+    doc: 'how long a graceful shutdown waits for messages in flight on ordered channels and replicated topics',
+  }),
   maxMsgSize: size({
     flag: 'max-msg-size',
     default: MIB,

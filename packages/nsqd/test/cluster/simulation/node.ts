@@ -7,7 +7,7 @@ import { Random } from '@tsq/testing'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { Replication } from '../../../src/replication/replication.ts'
-import { SHUTDOWN_GRACE_MS, waitOutGrace } from '../../../src/running-handlers.ts'
+import { waitOutGrace } from '../../../src/running-handlers.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
 import { emptyDisk } from '../../replication/disks.ts'
@@ -155,7 +155,7 @@ export class SimulatedNode {
   async stop(): Promise<void> {
     const { coordinator } = this.replication
     this.isStopping = true
-    await waitOutGrace(this.broker, SHUTDOWN_GRACE_MS, coordinator?.shards)
+    await waitOutGrace(this.broker, OPTIONS.shutdownGraceMs, coordinator?.shards)
     await coordinator?.handOver()
     this.broker.isStopping = true
     this.isListening = false
