@@ -194,7 +194,7 @@ test('the catalog and partitioned topics', async (t) => {
   })
 
   await t.test('what decides routing is fixed, and one node cannot discard the topic', async () => {
-    for (const change of [{ partitions: 4 }, { order_by: 'key' }, { dedupe_by: null }]) {
+    for (const change of [{ dedupe_count: 5_000 }, { order_by: 'key' }, { dedupe_by: null }]) {
       const refused = withAdmin((admin) => admin.setTopicSettings('invoices', change))
       await assert.rejects(refused, /is fixed at/)
     }

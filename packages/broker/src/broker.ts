@@ -379,7 +379,9 @@ export class Broker implements TopicHost {
   // ---- What topics report ---------------------------------------------------------------------------------------
 
   refusalOf(topic: Topic): string | undefined {
-    return this.catalog?.refusalOf(topic)
+    if (this.catalog !== undefined) return this.catalog.refusalOf(topic)
+    const cause = this.copies ? 'has not reached NATS yet' : 'runs without --replicate-to'
+    return `topic ${topic.name} is partitioned, and this nsqd ${cause}: it cannot keep order and deduplication`
   }
 
   channelCreated(topic: Topic, channel: Channel): void {

@@ -40,7 +40,7 @@ export async function create(
 }
 
 /**
- * Hides a node from the consumers of a topic, then deletes the topic there.
+ * Hides a node from the consumers of a topic, then deletes the topic there. For a partitioned topic, the node hands its partitions over instead.
  *
  * @param node `broadcast_address:http_port`
  */
@@ -52,7 +52,11 @@ export async function tombstone(
   const steps = new Steps()
   const { lookupds } = cluster
   await steps.tell(cluster, 'nsqlookupd', lookupds, '/topic/tombstone', { topic, node })
-  await steps.tell(cluster, 'nsqd', [node], '/topic/delete', { topic, cluster: 'false' })
+  await steps.tell(cluster, 'nsqd', [node], '/topic/delete', {
+    topic,
+    cluster: 'false',
+    tombstone: 'true',
+  })
   return steps.answer
 }
 

@@ -11,7 +11,9 @@ export function partitionsIn(topic: Json): PartitionSummary[] {
     const json = objectIn(value, 'a partition')
     const numberOrNull = (field: string): number | null =>
       typeof json[field] === 'number' ? numberIn(json, field) : null
+    const depth = numberOrNull('last_known_depth')
     return {
+      ...(depth !== null && { lastKnown: { depth, ageMs: numberIn(json, 'last_known_age_ms') } }),
       partition: numberIn(json, 'partition'),
       leader: textLike(json, 'leader', ADDRESS) || null,
       depth: numberOrNull('depth'),
@@ -28,8 +30,10 @@ export function partitionsIn(topic: Json): PartitionSummary[] {
   })
 }
 
-function weight({ depth, leader }: PartitionSummary): number {
-  return Number(depth !== null) + Number(leader !== null)
+function weight({ depth, leader, lastKnown }: PartitionSummary): number {
+  // Below 1, and higher for a more recent report.
+  const recency = lastKnown === undefined ? 0 : 1 / (2 + lastKnown.ageMs)
+  return Number(depth !== null) + Number(leader !== null) + recency
 }
 
 /** Prefers what each partition's leader reports. */
@@ -59,12 +63,12 @@ export function partitionWarnings(topic: string, all: readonly PartitionSummary[
     ),
   )
   if (all.length > 1 && all.every(({ leader }) => leader === null)) {
-    return [`no partition of ${topic} has a leader: it takes no publishes and delivers nothing`]
+    return [`no partition of ${topic} has a leader: ${withoutLeader(all)}`]
   }
-  return all.flatMap(({ partition, leader, channels }) => {
+  return all.flatMap((summary) => {
+    const { partition, leader, channels } = summary
     const name = `partition ${partition} of ${topic}`
-    if (leader === null)
-      return [`${name} has no leader: it takes no publishes and delivers nothing`]
+    if (leader === null) return [`${name} has no leader: ${withoutLeader([summary])}`]
     return channels
       .filter((one) => one.depth > 0 && one.consumers === 0 && consumed.has(one.name))
       .map(
@@ -72,4 +76,12 @@ export function partitionWarnings(topic: string, all: readonly PartitionSummary[
           `${name} has a backlog for channel ${one.name}, but its leader ${leader} has no consumer: connect consumers to every nsqd`,
       )
   })
+}
+
+function withoutLeader(partitions: readonly PartitionSummary[]): string {
+  const effect = 'it takes no publishes and delivers nothing'
+  const known = partitions.flatMap(({ lastKnown }) => lastKnown?.depth ?? [])
+  if (known.length === 0) return effect
+  const total = known.reduce((sum, depth) => sum + depth)
+  return `${effect}; depths include its last known backlog of ${total}, which is stale`
 }

@@ -174,6 +174,6 @@ void suite('writes', () => {
     await tombstone(cluster, nsqd.address, 't')
     const node = encodeURIComponent(nsqd.address)
     assert.deepEqual(lookupd.asked, [`POST /topic/tombstone?topic=t&node=${node}`])
-    assert.deepEqual(nsqd.asked, ['POST /topic/delete?topic=t&cluster=false'])
+    assert.deepEqual(nsqd.asked, ['POST /topic/delete?topic=t&cluster=false&tombstone=true'])
   })
 })

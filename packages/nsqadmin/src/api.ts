@@ -96,6 +96,8 @@ export interface Partition {
   /** Waiting messages, counted once per channel; null unless the leader answered. */
   readonly depth: number | null
   readonly oldest_ms: number | null
+  /** Only while it has no leader: the backlog that the last one reported, and the age of that report. */
+  readonly last_known?: { readonly depth: number; readonly age_ms: number }
 }
 
 /** `GET /api/summary/nodes`: every nsqd at the last sample. What a node doesn't report is null. */

@@ -114,6 +114,23 @@ export class Intake {
     return sequence
   }
 
+  /**
+   * Looks a message up like a publish, but does not store it.
+   *
+   * @returns as {@link publish} if it is a duplicate, and otherwise undefined.
+   */
+  findDuplicate(
+    source: Buffer,
+    start: number,
+    end: number,
+    hasHeaders: boolean,
+  ): number | undefined {
+    const first = hasHeaders
+      ? this.#duplicates?.firstOfHeaded(source, start, end)
+      : this.#duplicates?.firstOf(source, start, end)
+    return first ? this.#repeated(first) : undefined
+  }
+
   #dueAfter(delayMs: number): number {
     return delayMs > 0 ? this.#host.clock.wallMs() + delayMs : 0
   }

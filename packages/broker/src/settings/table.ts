@@ -73,7 +73,7 @@ export const topicTable = {
     max: MAX_PARTITIONS,
     zero: 'none',
     default: 0,
-    doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes these three settings and dedupe_count until the topic is deleted',
+    doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes those two settings and dedupe_count until the topic is deleted; changing the count pauses publishes',
   }),
 }
 

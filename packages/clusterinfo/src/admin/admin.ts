@@ -29,6 +29,7 @@ import type {
   Position,
   SeekOptions,
   SettingsChange,
+  TopicSettingsOptions,
   SettledDeadLetters,
   SettleDeadLettersOptions,
   TopicSummary,
@@ -211,8 +212,11 @@ export class Admin implements Disposable {
   setTopicSettings(
     topic: string,
     settings: SettingsChange,
+    options: TopicSettingsOptions = {},
   ): Promise<AdminResult<EffectiveSettings>> {
-    return this.#run({ topic, settings }, [], (op) => changeSettings(op, settings, topic))
+    return this.#run({ topic, settings, options }, ['maxPauseMs'], (op) =>
+      changeSettings(op, settings, topic, undefined, options),
+    )
   }
 
   /** The channel must exist on every nsqd that has the topic. */

@@ -57,6 +57,7 @@ const RULES = {
   limit: COUNT,
   maxBytes: COUNT,
   timeLimitMs: COUNT,
+  maxPauseMs: COUNT,
   requestTimeoutMs: COUNT,
   authSecret: ['a string', (value) => typeof value === 'string'],
   lookupd: ['one or more addresses', isAddressList],

@@ -27,6 +27,7 @@ export type {
   SettingsChange,
   SettleDeadLettersOptions,
   SettledDeadLetters,
+  TopicSettingsOptions,
   TopicSummary,
   TotalResult,
 } from './types.ts'

@@ -81,6 +81,11 @@ export interface ChannelSummary {
   readonly paused: boolean
 }
 
+export interface TopicSettingsOptions {
+  /** How long a change of `partitions` may pause publishes: 1 s to 1 h, 5 s by default. `requestTimeoutMs` must be longer. */
+  readonly maxPauseMs?: number | undefined
+}
+
 export interface PartitionSummary {
   readonly partition: number
   /** The HTTP address of the nsqd that serves it; `null` while none does. */
@@ -90,6 +95,8 @@ export interface PartitionSummary {
   /** The age of the oldest of them; `null` if unknown. */
   readonly oldestMs: number | null
   readonly channels: readonly PartitionChannel[]
+  /** Only while it has no leader: the backlog that the last one reported, with messages in flight, and the age of that report. */
+  readonly lastKnown?: { readonly depth: number; readonly ageMs: number }
 }
 
 export interface PartitionChannel {

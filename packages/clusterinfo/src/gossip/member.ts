@@ -12,6 +12,7 @@ import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
 import { Letters } from './letters.ts'
 import { bindOf, type GossipOptions, readKeys, targetsIn } from './options.ts'
+import { Tombstones } from './tombstones.ts'
 
 /** Up to so many other nodes are sent changes directly; in larger clusters gossip alone has to do. */
 const MAX_TOLD_DIRECTLY = 64
@@ -25,6 +26,7 @@ const PATIENT_PAUSE_MS = 2_000
 
 /** A node among those that gossip: finds the others, and keeps the directory that all of them share. */
 export class GossipMember {
+  readonly tombstones: Tombstones
   readonly #options: GossipOptions
   readonly #logger: Logger
   readonly #keys: readonly Buffer[]
@@ -53,6 +55,7 @@ export class GossipMember {
       tellAll: (bytes) => this.#tellAll(bytes),
       tell: (node, kind, write) => letters.add(node, kind, write),
     })
+    this.tombstones = new Tombstones(this.directory, logger, () => this.#list?.self.name)
   }
 
   get directory(): Directory {

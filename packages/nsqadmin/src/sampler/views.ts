@@ -109,11 +109,12 @@ export function topicDetail(
       ...queueSummary(channel.shown, channel.trend),
     })),
     partitions: partitionsOf(answeringNodes(sampler), name).map(
-      ({ partition, leader, depth, oldestMs }) => ({
+      ({ partition, leader, depth, oldestMs, lastKnown }) => ({
         partition,
         leader,
         depth,
         oldest_ms: oldestMs,
+        ...(lastKnown && { last_known: { depth: lastKnown.depth, age_ms: lastKnown.ageMs } }),
       }),
     ),
     sampled_at: sampledAt,

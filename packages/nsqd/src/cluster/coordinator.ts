@@ -10,14 +10,16 @@ import { pause, persist } from '../replication/persistence.ts'
 import { seekOf } from './catalog/apply.ts'
 import { Catalog } from './catalog/catalog.ts'
 import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
-import { channelIn, type TopicEntry } from './catalog/entry.ts'
+import { channelIn, type TopicEntry, usedShards } from './catalog/entry.ts'
 import { LocalTopics } from './catalog/local-topics.ts'
 import { LostChanges } from './catalog/lost-changes.ts'
 import { within } from './deadline.ts'
+import { Departure } from './departure.ts'
 import { Forwarder } from './forwarding/forwarder.ts'
 import { Router, type RouterHost } from './forwarding/router.ts'
 import { Operations } from './operations.ts'
-import { Peers, type Status } from './peers/peers.ts'
+import { Backlogs } from './peers/backlogs.ts'
+import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { Requests } from './peers/requests.ts'
 import { POLL_MS, Shards } from './shards/shards.ts'
 import type { ClusterTransport } from './transport.ts'
@@ -38,18 +40,22 @@ export interface CoordinatorWorld {
 
 /** A node's part in the cluster's catalog and partitioned topics. */
 export class Coordinator implements RouterHost {
+  readonly backlogs: Backlogs
   readonly catalog: Catalog
+  readonly departure: Departure
   readonly operations: Operations
   readonly peers: Peers
   readonly shards: Shards
   readonly #world: CoordinatorWorld
   readonly #id: string
   readonly #startMs: number
+  readonly #startedAt: number
   readonly #requests: Requests
   readonly #topics: LocalTopics
   readonly #lostChanges: LostChanges
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
+  readonly #probers = new Map<number, Forwarder>()
   /** Channels that a SUB is creating. */
   readonly #creating = new Map<string, Promise<void>>()
   readonly #stopping = new AbortController()
@@ -65,6 +71,7 @@ export class Coordinator implements RouterHost {
     this.#world = world
     this.#id = Math.floor(random() * 2 ** 52).toString(16)
     this.#startMs = clock.now()
+    this.#startedAt = clock.wallMs()
     const catalog = new Catalog(transport.catalog, clock, streams.note)
     const peers = new Peers(transport.bus, clock, () => this.#status())
     const { signal } = this.#stopping
@@ -83,8 +90,11 @@ export class Coordinator implements RouterHost {
       statement: () => own.statement(NO_LEGACY),
     } as const
     this.shards = new Shards(shardWorld, peers, requests)
-    const shared = { catalog, topics, peers, requests, random, signal }
+    const shared = { catalog, topics, peers, requests, shards: this.shards, random, signal }
     this.operations = new Operations({ ...streams, ...shared })
+    this.departure = new Departure({ ...streams, ...shared })
+    this.shards.standsDown = () => this.departure.isStandingDown
+    this.backlogs = new Backlogs(transport.bus, clock, peers, catalog)
     this.catalog = catalog
     this.peers = peers
     this.#requests = requests
@@ -112,9 +122,16 @@ export class Coordinator implements RouterHost {
     this.peers.onStatus = ({ catalog }) => {
       if (catalog > this.catalog.position) void this.#refresh()
       for (const forwarder of this.#forwarders.values()) forwarder.statusChanged()
+      for (const prober of this.#probers.values()) prober.statusChanged()
     }
     this.peers.start()
+    this.backlogs.start()
     void this.#run()
+  }
+
+  /** Whether neither NATS nor another node responds. */
+  get isCutOff(): boolean {
+    return !this.#topics.isFollowing && this.peers.others.length === 0
   }
 
   #status(): Status {
@@ -129,6 +146,8 @@ export class Coordinator implements RouterHost {
       isAvailable: this.shards.isAvailable,
       isMoving: this.shards.isMoving,
       shards: this.shards.status,
+      startedAt: this.#startedAt,
+      features: FEATURES,
     }
   }
 
@@ -143,6 +162,7 @@ export class Coordinator implements RouterHost {
       try {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         if (this.#hasShards) this.#maintain()
+        this.#reportBacklogs()
         this.#lostChanges.check([...this.shards.led.values()].flatMap((led) => led.aheadOfCatalog))
         if (this.#hasShards || tick % IDLE_TICKS === 0) this.peers.announce()
       } catch (error) {
@@ -162,12 +182,23 @@ export class Coordinator implements RouterHost {
   }
 
   #maintain(): void {
+    const { broker } = this.#world
     this.#topics.createPartitioned()
-    const used = this.catalog.entries.flatMap(
-      ({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [],
-    )
+    this.operations.resizer.resumeAbandoned()
+    for (const [name, router] of this.#routers) {
+      const windowMs = broker.find(name)?.settings.forTopic().dedupeForMs ?? Infinity
+      router.setWindowStart(broker.clock.wallMs() - windowMs)
+    }
+    const used = usedShards(this.catalog.entries)
     this.shards.poll(used).catch((error: unknown) => this.onDefect(error))
     void this.#followUp()
+  }
+
+  #reportBacklogs(): void {
+    for (const [shard, led] of this.shards.led) {
+      const parts = [...this.#routers.keys()].flatMap((name) => led.find(name) ?? [])
+      this.backlogs.report(shard, parts)
+    }
   }
 
   #entryChanged(entry: TopicEntry): void {
@@ -175,6 +206,7 @@ export class Coordinator implements RouterHost {
     const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
     this.#hasShards ||= entry.partitionCount > 0
     this.#isUnrecorded ||= entry.layout !== undefined
+    if (entry.layout === undefined) this.backlogs.forget(entry.name)
     try {
       this.#routerOf(entry)
       this.#topics.entryChanged(entry)
@@ -236,10 +268,18 @@ export class Coordinator implements RouterHost {
   }
 
   forwarderOf(shard: number): Forwarder {
-    let forwarder = this.#forwarders.get(shard)
+    return this.#forwarderIn(this.#forwarders, shard)
+  }
+
+  proberOf(shard: number): Forwarder {
+    return this.#forwarderIn(this.#probers, shard)
+  }
+
+  #forwarderIn(forwarders: Map<number, Forwarder>, shard: number): Forwarder {
+    let forwarder = forwarders.get(shard)
     if (forwarder === undefined) {
       const world = { ...this.#world.streams, peers: this.peers, requests: this.#requests }
-      this.#forwarders.set(shard, (forwarder = new Forwarder(shard, world)))
+      forwarders.set(shard, (forwarder = new Forwarder(shard, world)))
     }
     return forwarder
   }

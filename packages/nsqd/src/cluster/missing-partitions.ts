@@ -11,10 +11,10 @@ export function lostPartitions({ name, settings }: Topic): string {
 /** Undefined unless the topic's partitions are missing on this node. */
 export function missingPartitions(broker: Broker, topic: Topic): string | undefined {
   if (topic.router !== undefined || !topic.settings.isPartitioned) return undefined
-  return (
-    broker.refusalOf(topic) ??
-    `the partitions of topic ${topic.name} are unavailable without the catalog in NATS: this node stores new messages itself, and order and deduplication hold only here`
-  )
+  const refusal = broker.refusalOf(topic)
+  return refusal === undefined
+    ? `topic ${topic.name} was deleted in the cluster: this node stores new messages itself, and order and deduplication hold only here`
+    : `publishes are refused: ${refusal}`
 }
 
 export function warnOfMissingPartitions(broker: Broker): void {

@@ -1,9 +1,7 @@
-import { type Clock, hasLetters } from '@tsq/broker'
-import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
+import { type Clock, hasLetters, type Note } from '@tsq/broker'
+import { type TopicName } from '@tsq/protocol'
 
 import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
-import type { OwnerStatement } from '../replication/owners/owner.ts'
-import { allOwners } from '../replication/owners/owners.ts'
 import type { Catalog } from './catalog/catalog.ts'
 import {
   applyChange,
@@ -13,11 +11,14 @@ import {
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
+import { allPartitions } from './catalog/entry.ts'
 import type { LocalTopics } from './catalog/local-topics.ts'
 import { Deadline } from './deadline.ts'
+import { liveOwners, placement } from './owners.ts'
 import type { Peers } from './peers/peers.ts'
 import { encodeJson, type Requests } from './peers/requests.ts'
-import type { SyncRequest } from './shards/shards.ts'
+import { PAUSE_MS, Resizer } from './resizer.ts'
+import type { Shards, SyncRequest } from './shards/shards.ts'
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
@@ -26,35 +27,51 @@ const SYNC_MS = 3_000
 export interface OperationsWorld {
   readonly clock: Clock
   readonly random: () => number
+  readonly note: Note
   readonly quorumTimeoutMs: number
   readonly signal: AbortSignal
   readonly catalog: Catalog
   readonly topics: LocalTopics
   readonly peers: Peers
   readonly requests: Requests
+  readonly shards: Shards
   /** The nodes' own replica streams. */
   readonly replicaStreams: ReplicaStreams
 }
 
+export interface ChangeOptions {
+  /** Makes a request that is sent to several nodes count once. */
+  readonly requestId?: string | undefined
+  /** How long a change of the partition count may pause publishes. */
+  readonly maxPauseMs?: number | undefined
+}
+
 /** Changes a topic in the whole cluster. */
 export class Operations {
+  readonly resizer: Resizer
   readonly #world: OperationsWorld
 
   constructor(world: OperationsWorld) {
     this.#world = world
+    this.resizer = new Resizer(world)
   }
 
   /**
    * Resolves once the catalog and this node have the change, and the stream of every partition too.
    *
-   * @param requestId makes a request that is sent to several nodes count once.
-   * @throws {ChangeRefused}, or another error if time ran out. The change may then still take effect.
+   * @throws {ChangeRefused}, {ResizeFailed}, or another error if time ran out. The change may then still take effect.
    */
-  async change(name: TopicName, change: Change, requestId = this.#newRequestId()): Promise<void> {
+  async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
+    const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
     const { catalog, clock, quorumTimeoutMs, signal } = this.#world
     const before = catalog.get(name)?.layout
     const values = change.kind === 'set' ? change.values : {}
     const isPartitioning = before === undefined && Boolean(values['partitions'])
+    if (before !== undefined && values['partitions']) {
+      const isOther =
+        values['partitions'] !== before.partitions.length || before.resize !== undefined
+      if (isOther) await this.resizer.resize(name, values, maxPauseMs, requestId)
+    }
     const limitMs = before === undefined && !isPartitioning ? WRITE_MS : quorumTimeoutMs
     const deadline = new Deadline(clock, limitMs, signal)
     const write = async (): Promise<void> => {
@@ -67,7 +84,11 @@ export class Operations {
       })
     }
     await deadline.retry(write, (error) => error instanceof ChangeRefused)
-    await this.#confirm(name, deadline, before?.partitions.map(({ shard }) => shard) ?? [])
+    await this.#confirm(
+      name,
+      deadline,
+      allPartitions(before).map(({ shard }) => shard),
+    )
   }
 
   #newRequestId(): string {
@@ -75,26 +96,15 @@ export class Operations {
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    const { catalog, random, replicaStreams, topics } = this.#world
     if (hasLetters(name)) {
       throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
     }
-    const statements = (await allOwners(replicaStreams)).map(({ statement }) => statement)
-    const old = statements.filter((one) => takesPublishes(one) && one.catalog === undefined)
+    const old = (await liveOwners(this.#world)).filter(({ catalog }) => catalog === undefined)
     if (old.length > 0) {
       const nodes = old.map(({ node }) => node).join(', ')
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
-    const usedIds = new Set(statements.flatMap(({ epochs }) => Object.keys(epochs).map(Number)))
-    const spare = Array.from({ length: NODE_ID_LIMIT }, (_, id) => id).filter(
-      (id) => !usedIds.has(id),
-    )
-    // Random, because the shards may still hold logs of this topic that a restored catalog does not know.
-    const spareNodeId = spare[Math.floor(random() * spare.length)] ?? 0
-    const usedShards = catalog.entries.flatMap(
-      ({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [],
-    )
-    return { values, local: topics.describe(name), spareNodeId, usedShards }
+    return { ...(await placement(this.#world)), values, local: this.#world.topics.describe(name) }
   }
 
   /** @param formerShards those of a topic that may have just been deleted. */
@@ -108,7 +118,7 @@ export class Operations {
       await deadline.retry(() => catalog.refresh())
     }
     const { version } = catalog.get(name)!
-    const shards = layout?.partitions.map(({ shard }) => shard) ?? formerShards
+    const shards = layout ? allPartitions(layout).map(({ shard }) => shard) : formerShards
     await Promise.all(
       shards.map((shard) => deadline.retry(() => this.#sync(shard, { topic: name, version }))),
     )
@@ -125,9 +135,7 @@ export class Operations {
 
   /** A node that does not know of the partitions would store publishes in its own log. */
   async #checkNodesHave(revision: number): Promise<void> {
-    const behind = (await allOwners(this.#world.replicaStreams))
-      .map(({ statement }) => statement)
-      .filter((one) => takesPublishes(one) && (one.catalog ?? 0) < revision)
+    const behind = (await liveOwners(this.#world)).filter(({ catalog = 0 }) => catalog < revision)
     if (behind.length === 0) return
     throw new Error(`waiting for ${behind.map(({ node }) => node).join(', ')} to apply it`)
   }
@@ -142,9 +150,4 @@ export class Operations {
       throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
     }
   }
-}
-
-/** Whether the stream's node may be running: it has neither stopped nor been fenced by an adopter. */
-function takesPublishes({ from, waitMs }: OwnerStatement): boolean {
-  return from === undefined && waitMs === undefined
 }

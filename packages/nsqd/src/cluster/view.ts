@@ -3,13 +3,22 @@
 import type { Topic, TopicPart } from '@tsq/broker'
 
 import type { Lags } from '../stats/lag.ts'
+import { allPartitions } from './catalog/entry.ts'
 import type { Coordinator } from './coordinator.ts'
+import type { KnownBacklog } from './peers/backlogs.ts'
 
 export interface PartitionSnapshot {
   readonly partition: number
   readonly shard: number
   /** The HTTP address of the node that serves it; null while none does. */
   readonly leader: string | null
+  /** It takes no more publishes, since the partition count was lowered. */
+  readonly retired?: boolean
+  /** Set while it has no leader. */
+  readonly stale?: boolean
+  /** Then, what its last leader reported as waiting or in flight, and how long ago. Absent if this node has heard no report. */
+  readonly last_known_depth?: number
+  readonly last_known_age_ms?: number
   /** Only the leader reports the following. Messages that wait, counted once for each channel. */
   readonly depth?: number
   /** The age of the oldest of them; null until it is known. */
@@ -25,18 +34,72 @@ export interface PartitionChannel {
   readonly client_count: number
 }
 
-/** Undefined unless the topic is partitioned. */
+/** What this node adds to a topic's depths for the partitions without a leader. */
+export interface StaleDepths {
+  readonly topic: number
+  readonly channels: ReadonlyMap<string, number>
+}
+
+/** Undefined unless the topic is partitioned. Lists a retired partition only while it has a backlog. */
 export function partitionSnapshots(
   coordinator: Coordinator | undefined,
   topic: Topic,
   lags: Lags,
 ): PartitionSnapshot[] | undefined {
-  return coordinator?.catalog.get(topic.name)?.layout?.partitions.map(({ shard }, partition) => {
-    const leader = coordinator.peers.leaderOf(shard)
-    const part = coordinator.shards.led.get(shard)?.find(topic.name)
+  const layout = coordinator?.catalog.get(topic.name)?.layout
+  if (coordinator === undefined || layout === undefined) return undefined
+  const { backlogs, peers, shards } = coordinator
+  return allPartitions(layout).flatMap(({ shard }, partition): PartitionSnapshot[] => {
+    const known = backlogs.get(topic.name, shard)
+    const total = known?.channels.reduce((sum, [, depth]) => sum + depth, known.depth)
+    const isRetired = partition >= layout.partitions.length
+    if (isRetired && !total) return []
+    const leader = peers.leaderOf(shard)
     const address = leader?.isServing === true ? leader.node.address : null
-    return { partition, shard, leader: address, ...(part && backlogOf(part, lags)) }
+    const snapshot = { partition, shard, leader: address, ...(isRetired && { retired: true }) }
+    const part = shards.led.get(shard)?.find(topic.name)
+    if (part !== undefined) return [{ ...snapshot, ...backlogOf(part, lags) }]
+    if (address !== null) return [snapshot]
+    const last = known && { last_known_depth: total!, last_known_age_ms: backlogs.ageOf(known) }
+    return [{ ...snapshot, stale: true, ...last }]
   })
+}
+
+/** Undefined unless this node counts a partition without a leader. */
+export function staleDepths(
+  coordinator: Coordinator | undefined,
+  topic: Topic,
+): StaleDepths | undefined {
+  if (coordinator === undefined || topic.router === undefined) return undefined
+  const counted = allPartitions(coordinator.catalog.get(topic.name)?.layout).flatMap(
+    ({ shard }) => countedBacklog(coordinator, topic, shard) ?? [],
+  )
+  if (counted.length === 0) return undefined
+  const channels = new Map<string, number>()
+  for (const [name, depth] of counted.flatMap((one) => one.channels)) {
+    channels.set(name, (channels.get(name) ?? 0) + depth)
+  }
+  return { topic: counted.reduce((sum, { depth }) => sum + depth, 0), channels }
+}
+
+/**
+ * The last known backlog of a partition without a leader, if this node is the one that counts it, so that a sum over all nodes has it
+ * once. That is the node that has run longest. When the nodes cannot hear each other, each counts what it led itself.
+ */
+export function countedBacklog(
+  coordinator: Coordinator,
+  { name }: Topic,
+  shard: number,
+): KnownBacklog | undefined {
+  const { backlogs, peers, shards } = coordinator
+  if (peers.leaderOf(shard)?.isServing === true || shards.led.get(shard)?.find(name))
+    return undefined
+  const known = backlogs.get(name, shard)
+  const [oldest] = peers.all
+    .filter(({ startedAt }) => startedAt !== undefined)
+    .toSorted((a, b) => a.startedAt! - b.startedAt! || (a.id < b.id ? -1 : 1))
+  const counter = coordinator.isCutOff ? known?.node : oldest?.id
+  return counter === peers.self.id ? known : undefined
 }
 
 function backlogOf(part: TopicPart, lags: Lags): Partial<PartitionSnapshot> {

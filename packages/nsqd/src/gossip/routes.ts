@@ -3,7 +3,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { flagParam } from '../http/params.ts'
 
-type Gossip = Pick<GossipMember, 'change' | 'directory'>
+type Gossip = Pick<GossipMember, 'change' | 'directory' | 'tombstones'>
 
 /** Deleting a name that this node lacks deletes it for all nodes, as at an nsqlookupd. */
 const DELETING = ['/topic/delete', '/channel/delete']
@@ -32,7 +32,7 @@ export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
 }
 
 /** What only an nsqlookupd has. It stays open where others need a secret, since few clients send one there. */
-export function openRoutes({ directory }: Gossip): Route[] {
+export function openRoutes({ directory, tombstones }: Gossip): Route[] {
   const tombstone: Route = {
     method: 'POST',
     path: '/topic/tombstone',
@@ -40,7 +40,7 @@ export function openRoutes({ directory }: Gossip): Route[] {
       for (const name of ['topic', 'node']) {
         if (!query.has(name)) throw new HttpError(400, `MISSING_ARG_${name.toUpperCase()}`)
       }
-      // Nothing to hide: the deletion that follows is known to all nodes at once.
+      return tombstones.add(query.get('topic')!, query.get('node')!, !query.has('relayed'))
     },
   }
   return [...directoryRoutes(directory), tombstone]

@@ -129,10 +129,10 @@ function refusal(
 ): HttpError {
   if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL')
   const isWell = broker.refusal === undefined && broker.failure() === undefined
+  const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
+  if (isWell && isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
   const isCopyMissing = isWell && replication?.isReplicated(topic) === true
   if (!isCopyMissing) return new HttpError(503, 'EXITING')
-  const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
-  if (isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
   return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }
 

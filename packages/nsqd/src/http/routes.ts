@@ -9,6 +9,7 @@ import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish-routes.ts'
 import { strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
+import { sparingPartitions } from './tombstones.ts'
 
 /** All HTTP routes of nsqd. */
 export function nsqdRoutes(nsqd: Nsqd): Route[] {
@@ -18,7 +19,7 @@ export function nsqdRoutes(nsqd: Nsqd): Route[] {
     ...operatingRoutes(nsqd),
     ...publishRoutes(nsqd),
     ...peekRoutes(nsqd),
-    ...adminRoutes(nsqd),
+    ...adminRoutes(nsqd).map((route) => sparingPartitions(route, nsqd)),
     ...configRoutes(nsqd),
   ].map(strict)
 }

@@ -4,11 +4,11 @@ import { type ChannelName, isEphemeralName, parseChannelName, type TopicName } f
 import type { LookupdInfo } from './lookupd-info.ts'
 
 /** Uses HTTPS if TLS is wanted and the nsqlookupd has it. */
-function channelsUrl(info: LookupdInfo, wantsTls: boolean): URL {
+export function lookupdUrl(info: LookupdInfo, wantsTls: boolean, path: string): URL {
   const { broadcastAddress, httpPort, httpsPort } = info
   const isSecure = wantsTls && httpsPort > 0
   const host = hostPort(broadcastAddress, isSecure ? httpsPort : httpPort)
-  return new URL(`${isSecure ? 'https' : 'http'}://${host}/channels`)
+  return new URL(`${isSecure ? 'https' : 'http'}://${host}${path}`)
 }
 
 /**
@@ -23,7 +23,7 @@ export async function askForChannels(
   topic: TopicName,
   signal: AbortSignal,
 ): Promise<ChannelName[]> {
-  const url = channelsUrl(info, wantsTls)
+  const url = lookupdUrl(info, wantsTls, '/channels')
   url.searchParams.set('topic', topic)
   const { status, text } = await client.ask(url, { method: 'GET', signal })
   if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)

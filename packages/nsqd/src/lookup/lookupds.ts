@@ -8,11 +8,14 @@ import { type ChannelName, parseChannelName } from '@tsq/protocol'
 import { askForChannels } from './channel-query.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
+import { askForRegistrations, type Registrant, type Registration } from './registration-query.ts'
 
 /** How many channels a new topic gets at most, whatever an nsqlookupd answers. */
 const MAX_CHANNELS = 1_000
 /** News of a channel that was made elsewhere a moment ago arrive within this time. */
 const NEWS_MS = 50
+/** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
+const REGISTRATION_MS = 2_000
 
 export interface LookupdsOptions {
   readonly addresses: readonly string[]
@@ -135,6 +138,26 @@ export class Lookupds implements TopicWatcher {
       if (channels.length === 0) return [`REGISTER ${topic.name}`]
       return channels.map((name) => `REGISTER ${topic.name} ${name}`)
     })
+  }
+
+  /** How the nsqlookupds that respond list a topic for this node. */
+  async registrationsOf(topic: Topic): Promise<Registration[]> {
+    const { client, tls } = this.#options
+    const self = this.#options.identity() as Registrant
+    const signal = AbortSignal.timeout(REGISTRATION_MS)
+    const found = Array.from(this.#peers.values(), async ({ address, info }) => {
+      if (info === undefined || info.broadcastAddress === '') return []
+      try {
+        return await askForRegistrations(client, info, tls !== undefined, self, topic.name, signal)
+      } catch (error) {
+        topic.note(
+          'warn',
+          `failed to query tombstones from nsqlookupd ${address} - ${(error as Error).message}`,
+        )
+        return []
+      }
+    })
+    return (await Promise.all(found)).flat()
   }
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------

@@ -2,7 +2,7 @@ import type { Channel, Topic } from '@tsq/broker'
 import type { GossipView } from '@tsq/clusterinfo/gossip'
 import { processFigures } from '@tsq/daemon'
 
-import { type PartitionSnapshot, partitionSnapshots } from '../cluster/view.ts'
+import { type PartitionSnapshot, partitionSnapshots, staleDepths } from '../cluster/view.ts'
 import type { Lag, Lags } from './lag.ts'
 import {
   type ReplicationSnapshot,
@@ -101,15 +101,17 @@ function topicSnapshot(
   if (filter.channel !== undefined && named.length === 0) return undefined
   const stats = topic.stats()
   const partitions = topic.router && partitionSnapshots(replication?.coordinator, topic, lags)
+  const stale = staleDepths(replication?.coordinator, topic)
   const { fingerprint } = topic.settings
   const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
     topic_name: topic.name,
     channels: named.map((channel) => {
       const counts = channel.stats()
+      const staleDepth = stale?.channels.get(channel.name) ?? 0
       return {
         channel_name: channel.name,
-        depth: counts.depth,
+        depth: counts.depth + staleDepth,
         backend_depth: counts.backendDepth,
         in_flight_count: counts.inFlightCount,
         deferred_count: counts.deferredCount,
@@ -123,6 +125,7 @@ function topicSnapshot(
         ...(counts.missingKeyCount > 0 ? { missing_key_count: counts.missingKeyCount } : {}),
         ...(counts.expiredCount > 0 ? { expired_count: counts.expiredCount } : {}),
         ...(counts.deadCount > 0 ? { dead_count: counts.deadCount } : {}),
+        ...(stale && { stale_depth: staleDepth }),
         client_count: channel.subscribers.length,
         clients:
           sessions === undefined
@@ -133,7 +136,7 @@ function topicSnapshot(
         lag: lagSnapshot(lags.ofChannel(channel, counts)),
       }
     }),
-    depth: stats.depth,
+    depth: stats.depth + (stale?.topic ?? 0),
     backend_depth: stats.backendDepth,
     message_count: stats.messageCount,
     message_bytes: stats.messageBytes,
@@ -145,6 +148,7 @@ function topicSnapshot(
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
     ...(fingerprint === undefined ? {} : { settings_fingerprint: fingerprint }),
+    ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
   }
 }
@@ -290,6 +294,8 @@ export interface TopicSnapshot {
   readonly lag: LagSnapshot
   readonly replicated?: boolean
   readonly settings_fingerprint?: string
+  /** The part of `depth` that is the last known backlog of partitions without a leader. */
+  readonly stale_depth?: number
   readonly partitions?: readonly PartitionSnapshot[]
 }
 
@@ -309,6 +315,7 @@ export interface ChannelSnapshot {
   readonly missing_key_count?: number
   readonly expired_count?: number
   readonly dead_count?: number
+  readonly stale_depth?: number
   readonly client_count: number
   readonly clients: readonly ClientSnapshot[] | null
   readonly paused: boolean

@@ -57,6 +57,10 @@ function gossipLines({ member_count: count, absent }: GossipView): string[] {
   return [`Gossip: ${count === 1 ? 'no other node' : `${count} nodes`}`, ...others]
 }
 
+function staleText({ stale_depth: depth }: TopicSnapshot | ChannelSnapshot): string[] {
+  return depth ? [`stale: ${pad(depth, 5)}`] : []
+}
+
 function topicLine(topic: TopicSnapshot): string {
   const prefix = topic.paused ? '*P ' : '   '
   return [
@@ -64,6 +68,7 @@ function topicLine(topic: TopicSnapshot): string {
     `depth: ${pad(topic.depth, 5)}`,
     `be-depth: ${pad(topic.backend_depth, 5)}`,
     `msgs: ${pad(topic.message_count, 8)}`,
+    ...staleText(topic),
     `e2e%: ${latencyText(topic.e2e_processing_latency)}`,
   ].join(' ')
 }
@@ -79,6 +84,7 @@ function channelLine(channel: ChannelSnapshot): string {
     `re-q: ${pad(channel.requeue_count, 5)}`,
     `timeout: ${pad(channel.timeout_count, 5)}`,
     `msgs: ${pad(channel.message_count, 8)}`,
+    ...staleText(channel),
     `e2e%: ${latencyText(channel.e2e_processing_latency)}`,
   ].join(' ')
 }

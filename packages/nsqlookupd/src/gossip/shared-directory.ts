@@ -70,6 +70,11 @@ export class SharedDirectory {
     return names.includes(channel || topic)
   }
 
+  /** Tells a node that gossips of its tombstone. */
+  tombstone(topic: string, node: string): Promise<void> {
+    return this.#gossip.tombstones.add(topic, node)
+  }
+
   #registeredOnly(topic: TopicRecord): RegisteredNode[] {
     const registry = this.#registry
     const isMember = this.#isMember()

@@ -27,6 +27,7 @@ export function writeRoutes(
       const node = anyParam(request, 'node')
       note(`DB: setting tombstone for producer@${node} of topic(${topicName})`)
       registry.tombstone(topicName, node)
+      return shared?.tombstone(topicName, node)
     }),
     post('/channel/create', (request) => {
       const { topicName, channelName } = topicChannelParams(request)
@@ -52,6 +53,6 @@ function ifRoom(create: () => void): void {
   }
 }
 
-function post(path: string, handle: (request: HttpRequest) => void): Route {
+function post(path: string, handle: (request: HttpRequest) => Promise<void> | void): Route {
   return { method: 'POST', path, handle }
 }

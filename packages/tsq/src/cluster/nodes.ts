@@ -42,6 +42,7 @@ export async function onCluster<R extends AdminResult>(
   { options, warn, ignore }: ClusterCall,
   operation: (admin: Admin) => Promise<R>,
   describe: (result: R) => readonly string[] = (result) => perNode(result, () => 'OK'),
+  requestTimeoutMs?: number,
 ): Promise<boolean> {
   const lookupd = options.lookupds.length > 0 ? options.lookupds : undefined
   if (lookupd) ignore(['nsqds'], 'with --lookupd-http-address')
@@ -50,7 +51,14 @@ export async function onCluster<R extends AdminResult>(
   let admin: Admin | undefined
   try {
     const authSecret = readNsqdSecret(options.nsqdSecretFile)
-    admin = new Admin({ lookupd, nsqd, authSecret, allowPartial: true, wholeCluster })
+    admin = new Admin({
+      lookupd,
+      nsqd,
+      authSecret,
+      allowPartial: true,
+      wholeCluster,
+      requestTimeoutMs,
+    })
     const result = await operation(admin)
     if (options.json) print(stringifyJson(result, 2))
     else if (result.nodes.length > 0) print(...describe(result).map(printable))

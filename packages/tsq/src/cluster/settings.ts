@@ -6,7 +6,7 @@ import type {
   EffectiveSettings,
   PartitionSummary,
 } from '@tsq/clusterinfo/admin'
-import { defineOptions } from '@tsq/daemon'
+import { defineOptions, duration } from '@tsq/daemon'
 import {
   alignColumns,
   type Argument,
@@ -29,13 +29,27 @@ type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]
 
 const changeOptions = defineOptions({ yes: safetyOptions.yes, ...clusterOptions })
+const setTopicOptions = defineOptions({
+  ...changeOptions,
+  maxPauseMs: duration({
+    flag: 'max-pause',
+    default: 0,
+    max: 3_600_000,
+    doc: 'how long a change of the partition count may pause publishes before it is given up; 0 for 5s',
+  }),
+})
+/** On top of the pause: nsqd waits for NATS and the other nodes before and after it. */
+const PARTITIONING_MS = 60_000
 const FIXED =
-  'partitions, order_by, dedupe_by and dedupe_count cannot be changed afterwards without deleting the topic'
+  'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes'
 
 const partitionColumns: readonly Column<PartitionSummary>[] = [
   { name: 'PARTITION', of: ({ partition }) => String(partition) },
   { name: 'LEADER', of: ({ leader }) => leader ?? 'none', isText: true },
-  { name: 'BACKLOG', of: ({ depth }) => String(depth ?? '?') },
+  {
+    name: 'BACKLOG',
+    of: ({ depth, lastKnown }) => (lastKnown ? `${lastKnown.depth} (stale)` : String(depth ?? '?')),
+  },
   {
     name: 'LAG',
     of: ({ oldestMs }) =>
@@ -81,7 +95,9 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
     ...rows.map(({ name, doc, allowed }) => `- \`${name}\`: ${doc}; ${allowed}`),
   ]
   return defineVerb({
-    options: changeOptions,
+    options: (subject === 'topic' && verb === 'set'
+      ? setTopicOptions
+      : changeOptions) as typeof setTopicOptions,
     args: {
       ...(subject === 'topic' ? topicArgs : channelArgs),
       setting: repeated({ ...setting, words }),
@@ -96,15 +112,22 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       for (const [name, value] of call.args.setting) {
         if (value !== change[name]) call.warn(`${name} is repeated; using ${change[name]}`)
       }
-      if (Number(change['partitions']) > 0) {
+      const { maxPauseMs } = call.options
+      const isPartitioning = Number(change['partitions']) > 0
+      if (!isPartitioning && maxPauseMs > 0) call.ignore(['maxPauseMs'], 'without partitions=')
+      if (isPartitioning) {
         if (isInteractive() && !call.options.yes) await confirm(`${FIXED}. Partition ${topic}?`)
         else call.warn(`note: ${FIXED}`)
       }
-      return onCluster(call, async (admin) => {
+      const set = async (admin: Admin): Promise<AdminResult> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
         const request =
           channel === undefined
-            ? admin.setTopicSettings(topic, change)
+            ? admin.setTopicSettings(
+                topic,
+                change,
+                isPartitioning && maxPauseMs > 0 ? { maxPauseMs } : {},
+              )
             : admin.setChannelSettings(topic, channel, change)
         const result = await request.catch(hint('CHANNEL_NOT_FOUND', advice))
         if (result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
@@ -114,7 +137,13 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
           ...result,
           warnings: [...new Set([...result.warnings, ...warningsOfSettings(change)])],
         }
-      })
+      }
+      return onCluster(
+        call,
+        set,
+        undefined,
+        isPartitioning ? maxPauseMs + PARTITIONING_MS : undefined,
+      )
     },
   })
 }

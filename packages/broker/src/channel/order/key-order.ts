@@ -417,6 +417,11 @@ export class KeyOrder implements Order {
     return this.#lines.get(key) !== 0
   }
 
+  /** Whether that may be so for any key. A deferred publish has no key until it is due. */
+  get mayHaveKeys(): boolean {
+    return this.#lines.count > 0 || (!this.isPlaced && this.#window.unsettled > 0)
+  }
+
   /** Delivers the first message of a key, unless it is still blocked. */
   unblock(key: number): void {
     const first = this.#blocked.get(key)

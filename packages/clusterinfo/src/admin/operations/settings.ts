@@ -4,7 +4,12 @@ import { flagIn, type Json, listIn, objectIn, textIn } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import type { Operation } from '../operation.ts'
 import { targetParams } from '../transport.ts'
-import type { AdminResult, EffectiveSettings, SettingsChange } from '../types.ts'
+import type {
+  AdminResult,
+  EffectiveSettings,
+  SettingsChange,
+  TopicSettingsOptions,
+} from '../types.ts'
 
 const PATH = '/topic/settings'
 const SETTING_NAME = /^[a-z_]{1,64}$/
@@ -27,6 +32,7 @@ export async function changeSettings(
   change: SettingsChange,
   topic: string,
   channel?: string,
+  { maxPauseMs }: TopicSettingsOptions = {},
 ): Promise<AdminResult<EffectiveSettings>> {
   for (const [name, value] of Object.entries(change)) {
     // JSON would turn it into null, which removes the setting.
@@ -37,7 +43,8 @@ export async function changeSettings(
   if (addresses.length === 0 && channel === undefined) addresses = await operation.allNodes()
   operation.expectTarget(addresses, topic)
   const able = await operation.supporting(addresses, 'settings', 'settings')
-  const params = { ...targetParams(topic, channel), ...operation.scope('settings') }
+  const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
+  const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
   const body = JSON.stringify(change)
   const nodes = await operation.each(able, async (node) => {
     const json = await operation.transport.request(node, {

@@ -25,7 +25,15 @@ const COLUMNS: readonly Column<Partition>[] = [
     label: 'Depth',
     title: 'Waiting messages, counted once per channel',
     isNumber: true,
-    cell: ({ depth }) => (depth === null ? '–' : formatCount(depth)),
+    cell: ({ depth, last_known: last }) => {
+      if (last === undefined) return depth === null ? '–' : formatCount(depth)
+      return (
+        <>
+          <Badge tone="warn">{`stale for ${formatWait(last.age_ms)}`}</Badge>{' '}
+          {formatCount(last.depth)}
+        </>
+      )
+    },
   },
   {
     id: 'lag',

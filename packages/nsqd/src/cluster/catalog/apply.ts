@@ -46,7 +46,8 @@ export function isDeleted(part: TopicPart, { deleted = 0 }: TopicEntry, may: May
 export function applyEntry(target: Target, entry: TopicEntry, may: MayDiscard): void {
   const own = ownOf(target)
   const applied = own.catalogVersion ?? 0
-  if (applied >= entry.version) return
+  // A partitioned topic's entry is applied again, to undo what was changed while the node ran without `--replicate-to`.
+  if (applied > entry.version || (applied === entry.version && entry.layout === undefined)) return
   for (const { name, deleted = 0 } of entry.channels) {
     const isDue = deleted > applied && target.channels.has(name)
     if (isDue && may(own, deleted)) target.deleteChannel(name)

@@ -3,7 +3,17 @@
 import { MAX_PARTITIONS, SETTINGS, type Written } from '@tsq/broker'
 import { type ChannelName, EPOCH_LIMIT, idPrefix } from '@tsq/protocol'
 
-import { channelIn, type Operation, type Scope, settingsOf, type TopicEntry } from './entry.ts'
+import {
+  allPartitions,
+  channelIn,
+  type Layout,
+  type Operation,
+  type Partition,
+  type Resize,
+  type Scope,
+  settingsOf,
+  type TopicEntry,
+} from './entry.ts'
 
 /** A log that misses more operations than this skips the older ones. */
 const MAX_OPERATIONS = 64
@@ -114,11 +124,15 @@ function effective(settings: Settings, name: string): Written {
   return settings[name] ?? row.write(row.default)
 }
 
-function checkFixed(entry: TopicEntry, values: Settings, channel: string | undefined): void {
+/** @throws {ChangeRefused} */
+export function checkFixed(entry: TopicEntry, values: Settings, channel?: string): void {
   const current = settingsOf(entry)
   for (const name of FIXED_SETTINGS) {
     if (!Object.hasOwn(values, name) || (channel !== undefined && values[name] === null)) continue
     if (effective(values, name) === effective(current, name)) continue
+    if (name === 'partitions') {
+      throw new ChangeRefused('partitions: cannot be turned off until the topic is deleted')
+    }
     throw new ChangeRefused(
       `${name}: is fixed at ${effective(current, name)} until the partitioned topic is deleted`,
     )
@@ -132,20 +146,24 @@ export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void 
   applyChange(entry, { kind: 'pause', channel: channel.name, paused: channel.isPaused })
 }
 
-export interface Partitioning {
+/** What decides the shards and id prefixes of new partitions. */
+export interface Placement {
+  /** An id that no node has used. */
+  readonly spareNodeId: number
+  /** The shard of each partition in the cluster. */
+  readonly usedShards: readonly number[]
+}
+
+export interface Partitioning extends Placement {
   /** The new settings, with `partitions`. */
   readonly values: Settings
   /** The topic on the node that got the request. From now on the catalog alone decides. */
   readonly local: LocalScope & { readonly channels: readonly LocalChannel[] }
-  /** An id that no node has used. */
-  readonly spareNodeId: number
-  /** The shard of each partition of the other topics. */
-  readonly usedShards: readonly number[]
 }
 
 /** @throws {ChangeRefused} */
 export function partition(entry: TopicEntry, plan: Partitioning): void {
-  const { local, spareNodeId, usedShards } = plan
+  const { local } = plan
   const values = { ...settingsOf(entry), ...local.settings, ...plan.values }
   const orderBy = effective(values, 'order_by')
   applyChange(entry, { kind: 'set', values })
@@ -159,13 +177,41 @@ export function partition(entry: TopicEntry, plan: Partitioning): void {
   }
   for (const channel of local.channels) addLocalChannel(entry, channel)
   for (const channel of entry.channels) delete channel.settings['order_by']
-  const load = (shard: number): number => usedShards.filter((used) => used === shard).length
-  const shards = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
-    .toSorted((a, b) => load(a) - load(b))
-    .slice(0, Number(values['partitions']))
-  const partitions = shards.map((shard) => {
-    const epoch = EPOCH_LIMIT - 1 - (entry.partitionCount++ % EPOCH_LIMIT)
-    return { shard, idPrefix: idPrefix(spareNodeId, epoch) }
-  })
+  const partitions = atLeast(entry, Number(values['partitions']), plan)
   entry.layout = { generation: entry.version, partitions }
+}
+
+/** The topic's partitions, and new ones in the least used shards if it has fewer than `count`. */
+function atLeast(entry: TopicEntry, count: number, placement: Placement): Partition[] {
+  const { spareNodeId, usedShards } = placement
+  const existing = allPartitions(entry.layout)
+  const load = (shard: number): number => usedShards.filter((used) => used === shard).length
+  const added = Array.from({ length: MAX_PARTITIONS }, (_, shard) => shard)
+    .filter((shard) => !existing.some((one) => one.shard === shard))
+    .toSorted((a, b) => load(a) - load(b))
+    .slice(0, Math.max(0, count - existing.length))
+    .map((shard) => {
+      const epoch = EPOCH_LIMIT - 1 - (entry.partitionCount++ % EPOCH_LIMIT)
+      return { shard, idPrefix: idPrefix(spareNodeId, epoch) }
+    })
+  return [...existing, ...added]
+}
+
+/** Pauses publishes for a change of the partition count, or resumes them with the old count. */
+export function setResize(entry: TopicEntry, layout: Layout, resize: Resize | undefined): void {
+  entry.layout = { ...layout, generation: entry.version, resize }
+}
+
+/** Resumes publishes with the new count. */
+export function finishResize(entry: TopicEntry, layout: Layout, placement: Placement): void {
+  const { version } = entry
+  const { count } = layout.resize!
+  const all = atLeast(entry, count, placement)
+  entry.settings['partitions'] = { value: count, version }
+  entry.layout = {
+    generation: version,
+    partitions: all.slice(0, count),
+    retired: all.slice(count),
+    formerCounts: { ...layout.formerCounts, [layout.partitions.length]: version },
+  }
 }

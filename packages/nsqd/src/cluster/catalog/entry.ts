@@ -35,9 +35,28 @@ export interface Partition {
 }
 
 export interface Layout {
-  /** The version that partitioned the topic. */
+  /** The version that made this layout. Leaders refuse publishes that were routed by another. */
   readonly generation: number
   readonly partitions: readonly Partition[]
+  /** Those that a lower count has left without publishes. They keep their logs, and their numbers follow the others'. */
+  readonly retired?: readonly Partition[] | undefined
+  /** For each earlier count of partitions, the version that replaced it. Absent if the count never changed. */
+  readonly formerCounts?: Readonly<Record<string, number>> | undefined
+  /** Set while publishes are paused for a change of the count. */
+  readonly resize?: Resize | undefined
+  /** By HTTP address, the version at which NSQ's nsqadmin last asked a node to delete the topic. */
+  readonly deleteRequests?: Readonly<Record<string, number>> | undefined
+}
+
+export interface Resize {
+  readonly count: number
+  /** When the change is given up, in Unix milliseconds. */
+  readonly untilMs: number
+}
+
+/** By number, the retired ones too. Empty unless the topic is partitioned. */
+export function allPartitions(layout: Layout | undefined): Partition[] {
+  return [...(layout?.partitions ?? []), ...(layout?.retired ?? [])]
 }
 
 /** Something that a partitioned topic's logs do once. */
@@ -81,6 +100,11 @@ export function emptyEntry(name: TopicName): TopicEntry {
     operations: [],
     requests: [],
   }
+}
+
+/** The shard of each partition that takes publishes. */
+export function usedShards(entries: readonly TopicEntry[]): number[] {
+  return entries.flatMap(({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [])
 }
 
 /** Undefined unless the channel exists. */

@@ -59,9 +59,10 @@ export class LocalTopics implements CatalogHooks {
   }
 
   refusalOf(topic: Topic): string | undefined {
+    const entry = this.#catalog.get(topic.name)
+    if (entry?.layout !== undefined) return `the partitions of topic ${topic.name} are not open yet`
     // Otherwise the topic was deleted in the cluster, and this node has kept it for its newer messages.
-    const isLost = (this.#catalog.get(topic.name)?.partitionCount ?? 0) === 0
-    return isLost ? lostPartitions(topic) : undefined
+    return (entry?.partitionCount ?? 0) === 0 ? lostPartitions(topic) : undefined
   }
 
   /** Applies an entry that has just been read. */

@@ -2,14 +2,24 @@
 
 import { type AckWaiter, PublishFailure, TopicFull, type TopicPart } from '@tsq/broker'
 
-import { BatchReader, DUPLICATE, KIND, type Refusal, RESULT_BYTES, type Target } from './batch.ts'
+import {
+  BatchReader,
+  DUPLICATE,
+  KIND,
+  NOT_FOUND,
+  type Refusal,
+  RESULT_BYTES,
+  type Target,
+} from './batch.ts'
 
 type Intake = TopicPart['intake']
+
+const OUTDATED = 'the topic was deleted, or its partition count is changing'
 
 /**
  * Appends a forwarded batch, and resolves to the response once the stream has its messages and the originals of its duplicates.
  *
- * @param find returns undefined if the target has been deleted. If it throws, nothing has been appended.
+ * @param find returns undefined if the target's layout has been replaced. If it throws, nothing has been appended.
  * @throws {PublishFailure} if the outcome is unknown.
  */
 export async function appendBatch(
@@ -39,10 +49,11 @@ export async function appendBatch(
     const { target, part } = targets[index]!
     try {
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
-        if (part === undefined) throw new PublishFailure('the topic was deleted')
+        if (part === undefined) throw new PublishFailure(OUTDATED)
         const next = part.endSequence
         const from = publish(part.intake, target, batch, reader)
-        if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
+        if (from === undefined) result = NOT_FOUND
+        else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
         if (part.endSequence > next) result = next
       }
     } catch (error) {
@@ -59,9 +70,18 @@ export async function appendBatch(
   return Buffer.concat([results, Buffer.from(JSON.stringify(refusals))])
 }
 
-function publish(intake: Intake, { channel }: Target, batch: Buffer, message: BatchReader): number {
-  const { start, end, delayMs } = message
-  const hasHeaders = message.kind === KIND.headed
+/** Returns the first message to wait for; undefined for a probe that found nothing. */
+function publish(
+  intake: Intake,
+  { channel }: Target,
+  batch: Buffer,
+  message: BatchReader,
+): number | undefined {
+  const { kind, start, end, delayMs } = message
+  if (kind === KIND.plainProbe || kind === KIND.headedProbe) {
+    return intake.findDuplicate(batch, start, end, kind === KIND.headedProbe)
+  }
+  const hasHeaders = kind === KIND.headed
   if (channel !== undefined) {
     return intake.publishFor(channel, batch.subarray(start, end), hasHeaders)
   }

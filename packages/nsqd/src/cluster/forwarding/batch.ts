@@ -6,12 +6,21 @@
 // response => (result(float64) idPrefix(uint32))* JSON [ refusal ]
 //
 // There is one result for each message: its sequence number, 0 for a duplicate, or -n for the nth refusal.
+// A probe is a message that is only looked up in the deduplication window. Its result is 1 if it is not a duplicate.
 
 import { readUint32, writeUint32, type ChannelName, type TopicName } from '@tsq/protocol'
 
-export const KIND = { target: 1, plain: 2, headed: 3, withdrawn: 4 } as const
-export type MessageKind = typeof KIND.plain | typeof KIND.headed
+export const KIND = {
+  target: 1,
+  plain: 2,
+  headed: 3,
+  withdrawn: 4,
+  plainProbe: 5,
+  headedProbe: 6,
+} as const
+export type MessageKind = (typeof KIND)['plain' | 'headed' | 'plainProbe' | 'headedProbe']
 export const DUPLICATE = 0
+export const NOT_FOUND = 1
 export const PREFIX_OFFSET = 8
 export const RESULT_BYTES = 12
 
@@ -106,7 +115,7 @@ export class BatchReader {
     if (at === bytes.length) return false
     this.kind = bytes[at]!
     this.start = at + (this.kind === KIND.target ? ENTRY_BYTES : MESSAGE_HEADER_BYTES)
-    const isKnown = this.kind >= KIND.target && this.kind <= KIND.withdrawn
+    const isKnown = this.kind >= KIND.target && this.kind <= KIND.headedProbe
     if (!isKnown || this.start > bytes.length) throw new RangeError('invalid batch')
     this.end = this.start + readUint32(bytes, at + 1)
     if (this.end > bytes.length) throw new RangeError('invalid batch')

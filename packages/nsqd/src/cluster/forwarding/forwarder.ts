@@ -14,6 +14,7 @@ import {
   type Refusal,
   RESULT_BYTES,
 } from './batch.ts'
+import { Probes } from './probes.ts'
 
 /** With more waiting for one shard, publishes are refused. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
@@ -43,6 +44,7 @@ class Batch {
   readonly numbers: number[] = []
   readonly offsets: number[] = []
   readonly sinceMs: number
+  probes: Probes | undefined
   onDone: (() => void) | undefined
 
   constructor(sinceMs: number) {
@@ -114,6 +116,24 @@ export class Forwarder {
     this.#sendSoon()
   }
 
+  /**
+   * Holds back the message that was just added until another partition has said whether it is a duplicate.
+   *
+   * @param prober forwards probes only. Two forwarders could otherwise wait for each other.
+   */
+  probeLast(
+    prober: Forwarder,
+    target: Buffer,
+    kind: MessageKind,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    const batch = this.#waiting.at(-1)!
+    batch.probes ??= new Probes(batch)
+    batch.probes.sendLast(prober, target, kind, source, start, end)
+  }
+
   #sendSoon(): void {
     if (this.#isSending) return
     this.#isSending = true
@@ -133,6 +153,7 @@ export class Forwarder {
       this.#waitingBytes -= batch.writer.length
       const { senders, numbers } = batch
       try {
+        if (batch.probes !== undefined) await batch.probes.answered()
         report(batch, await this.#deliver(batch))
         const bytes = batch.writer.length + this.#waitingBytes
         this.#groupCommit.acknowledged(bytes, clock.now() - startMs)

@@ -32,6 +32,8 @@ export interface Routes {
   readonly target: Buffer
   targetFor(channel: ChannelName): Buffer
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder
+  /** For the partitions that may know the message's id from before the count changed. Valid until the next call. */
+  probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[]
   onDefect(error: unknown): void
 }
 
@@ -58,8 +60,9 @@ export class RoutedPublisher implements Publisher, Sender {
     this.#routes = routes
   }
 
+  /** Not while a message may still be refused: a successor's messages would overtake its retry. */
   get isStale(): boolean {
-    return this.#routes.isClosed
+    return this.#routes.isClosed && this.#storedNumber === this.endSequence
   }
 
   get endSequence(): number {
@@ -107,6 +110,12 @@ export class RoutedPublisher implements Publisher, Sender {
     forwarder.add(this, number, target, kind, delayMs, source, start, end)
     this.#results.push(PENDING)
     this.#idPrefixes.push(PENDING)
+    // A message for one channel is not deduplicated.
+    if (target !== this.#routes.target) return number
+    for (const prober of this.#routes.probersFor(source, headers, body, end)) {
+      const probe = kind === KIND.headed ? KIND.headedProbe : KIND.plainProbe
+      forwarder.probeLast(prober, target, probe, source, start, end)
+    }
     return number
   }
 

@@ -3,15 +3,25 @@
 import { Partitioner, type Place, type Publisher, type TopicRouter } from '@tsq/broker'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
-import { type Layout, settingsOf, type TopicEntry } from '../catalog/entry.ts'
+import { allPartitions, type Layout, settingsOf, type TopicEntry } from '../catalog/entry.ts'
 import { encodeTarget } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
+
+/** Ids are looked up in former partitions this much longer than `dedupe_for`, since the nodes' clocks differ. */
+const CLOCK_MARGIN_MS = 60_000
+
+/** How the topic was routed under an earlier count. */
+interface FormerRouting {
+  readonly partitioner: Partitioner
+  readonly endedMs: number
+}
 
 export interface RouterHost {
   /** Why this node refuses all publishes; undefined while it does not. */
   refusal(): string | undefined
   forwarderOf(shard: number): Forwarder
+  proberOf(shard: number): Forwarder
   leads(shard: number): boolean
   ensureChannel(topic: TopicName, channel: ChannelName, from?: Place): Promise<void> | undefined
   onDefect(error: unknown): void
@@ -22,25 +32,60 @@ export class Router implements TopicRouter, Routes {
   readonly name: TopicName
   readonly generation: number
   readonly target: Buffer
-  /** Set once the topic is deleted. */
+  /** Set once the topic is deleted or has another layout. */
   isClosed = false
   readonly #host: RouterHost
   readonly #routes: readonly { readonly shard: number; readonly forwarder: Forwarder }[]
   readonly #partitioner: Partitioner
+  readonly #pause: string | undefined
+  /** Of all partitions, by number. */
+  readonly #shards: readonly number[]
+  readonly #former: readonly FormerRouting[]
+  /** Those whose ids may still be within `dedupe_for`. */
+  #probed: readonly FormerRouting[]
+  readonly #probers: Forwarder[] = []
   #lastUnkeyed = 0
 
-  constructor(entry: TopicEntry, { generation, partitions }: Layout, host: RouterHost) {
+  constructor(entry: TopicEntry, layout: Layout, host: RouterHost) {
+    const { generation, partitions, formerCounts = {}, resize } = layout
     const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'off' } = settingsOf(entry)
     this.name = entry.name
     this.generation = generation
     this.target = this.targetFor(undefined)
     this.#host = host
     this.#routes = partitions.map(({ shard }) => ({ shard, forwarder: host.forwarderOf(shard) }))
-    this.#partitioner = new Partitioner(partitions.length, String(orderBy), String(dedupeBy))
+    const partitionerOf = (count: number): Partitioner =>
+      new Partitioner(count, String(orderBy), String(dedupeBy))
+    this.#partitioner = partitionerOf(partitions.length)
+    this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
+    this.#shards = allPartitions(layout).map(({ shard }) => shard)
+    this.#former = Object.entries(dedupeBy === 'off' ? {} : formerCounts).map(
+      ([count, endedMs]) => ({ partitioner: partitionerOf(Number(count)), endedMs }),
+    )
+    this.#probed = this.#former
   }
 
   get refusal(): string | undefined {
-    return this.#host.refusal()
+    return this.#pause ?? this.#host.refusal()
+  }
+
+  /** Stops probing for the counts that ended before the deduplication window, which begins at this Unix time. */
+  setWindowStart(startMs: number): void {
+    this.#probed = this.#former.filter(({ endedMs }) => endedMs + CLOCK_MARGIN_MS > startMs)
+  }
+
+  probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[] {
+    const probers = this.#probers
+    if (probers.length > 0) probers.length = 0
+    if (this.#probed.length === 0) return probers
+    const current = this.#partitioner.partitionOf(source, headers, body, end)
+    for (const { partitioner } of this.#probed) {
+      const former = partitioner.partitionOf(source, headers, body, end)
+      if (former === current) continue
+      const prober = this.#host.proberOf(this.#shards[former]!)
+      if (!probers.includes(prober)) probers.push(prober)
+    }
+    return probers
   }
 
   targetFor(channel: ChannelName | undefined): Buffer {

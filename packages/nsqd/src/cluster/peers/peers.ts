@@ -22,7 +22,13 @@ export interface Status {
   /** Whether it is handing a shard over. */
   readonly isMoving: boolean
   readonly shards: readonly ShardStatus[]
+  /** Unix milliseconds. Older versions omit this and the following. */
+  readonly startedAt?: number
+  readonly features?: readonly Feature[]
 }
+
+export const FEATURES = ['resize'] as const
+export type Feature = (typeof FEATURES)[number]
 
 export interface ShardStatus {
   readonly shard: number

@@ -212,10 +212,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'POST /topic/delete': {
       summary: 'Delete a topic with its channels',
-      notes: 'With gossip, deleting an unknown topic or channel succeeds.',
+      notes:
+        'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`.',
       ...onTopic,
       required: anyTopic,
       ...discarding,
+      optional: {
+        ...discarding.optional,
+        tombstone: boolean('Act as a tombstoned node, without asking nsqlookupd.'),
+      },
     },
     'POST /topic/empty': {
       summary: 'Discard the messages that no channel has received',
@@ -240,14 +245,20 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: 'Change the settings of a topic or channel',
       notes: 'Without `channel`, creates the topic if necessary.',
       ...onTopic,
-      optional: { channel, ...inCluster },
+      optional: {
+        channel,
+        max_pause: text(
+          'How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.',
+        ),
+        ...inCluster,
+      },
       refuses: 'all',
       body: 'SettingsChange',
       returns: ['Settings'],
       errors: {
         400: 'INVALID_SETTING',
         ...NO_CHANNEL,
-        409: 'SETTINGS_DAMAGED',
+        409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED',
         503: 'NOT_REPLICATED EXITING',
       },
     },
@@ -373,9 +384,11 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       returns: ['Channels'],
     },
     'POST /topic/tombstone': {
-      summary: "Accept nsqlookupd's tombstone request, without effect",
+      summary: 'Tell a node that the next `/topic/delete` is meant for it alone',
       ...gossip,
+      notes: `${gossip.notes} It matters for partitioned topics only, and hides no node from lookups.`,
       required: { ...anyTopic, node: text('HTTP address of an nsqd.') },
+      optional: { relayed: boolean('Set by a node that passes the request on.') },
     },
   },
   Debugging: {

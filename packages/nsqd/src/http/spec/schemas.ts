@@ -57,6 +57,11 @@ const queue = {
   e2e_processing_latency: nullable(map('Percentiles of the time from publish to FIN, as in NSQ.')),
   lag: ref('Lag'),
 }
+const staleDepth = {
+  stale_depth: integer(
+    'The part of `depth` that is the last known backlog of partitions without a leader. One node counts it.',
+  ),
+}
 const node = {
   broadcast_address: text(),
   hostname: text(),
@@ -112,6 +117,7 @@ export const SCHEMAS = {
       settings_fingerprint: text(
         'Equal on nodes with the same settings for the topic and its channels.',
       ),
+      ...staleDepth,
       partitions: list(ref('PartitionStats')),
     },
   ),
@@ -122,6 +128,12 @@ export const SCHEMAS = {
       leader: nullable(text('The HTTP address of the nsqd that serves it.')),
     },
     {
+      retired: boolean('It takes no publishes since the count was lowered, but has a backlog.'),
+      stale: boolean('It has no leader, so its backlog cannot be read.'),
+      last_known_depth: integer(
+        'While stale: the messages that were waiting or in flight, counted once per channel. Absent if unknown.',
+      ),
+      last_known_age_ms: integer('The age of that count.'),
       depth: integer(
         'Waiting messages, counted once per channel. Only the leader reports this and the following.',
       ),
@@ -152,6 +164,7 @@ export const SCHEMAS = {
       missing_key_count: integer('Messages without the key of `order_by`.'),
       expired_count: integer(),
       dead_count: integer(),
+      ...staleDepth,
       zone_local_msg_count: integer(),
       region_local_msg_count: integer(),
       global_msg_count: integer(),

@@ -1,6 +1,7 @@
+import type { Topic } from '@tsq/broker'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
-import { type PartitionSnapshot, partitionSnapshots } from '../../cluster/view.ts'
+import { countedBacklog, type PartitionSnapshot, partitionSnapshots } from '../../cluster/view.ts'
 import type { Nsqd } from '../../nsqd.ts'
 
 /** Only nsqds with `--replicate-to` have them. A topic has at most 12 series in each. */
@@ -11,13 +12,13 @@ export function partitionMetrics(
   function gauge(
     name: string,
     help: string,
-    read: (partition: PartitionSnapshot) => number | undefined,
+    read: (partition: PartitionSnapshot, topic: Topic) => number | undefined,
   ): void {
     function* samples(): Iterable<MetricSample> {
       for (const topic of broker.list()) {
         const partitions = topic.router && partitionSnapshots(replication?.coordinator, topic, lags)
         for (const one of partitions ?? []) {
-          const value = read(one)
+          const value = read(one, topic)
           if (value !== undefined) yield [[topic.name, String(one.partition)], value]
         }
       }
@@ -34,12 +35,18 @@ export function partitionMetrics(
   )
   gauge(
     'nsqd_partition_depth',
-    'messages waiting in a partition that this node leads, counted once per channel',
-    ({ depth }) => depth,
+    'messages waiting in a partition, counted once per channel; from its leader, or without one the last known value from one node',
+    ({ shard, depth, last_known_depth: last }, topic) =>
+      depth ?? (countedBacklog(replication!.coordinator!, topic, shard) && last),
+  )
+  gauge(
+    'nsqd_partition_depth_stale_seconds',
+    'age of the last known depth of a partition without a leader; +Inf if none is known',
+    ({ stale, last_known_age_ms: ms = Infinity }) => (stale ? ms / 1_000 : undefined),
   )
   gauge(
     'nsqd_partition_oldest_message_age_seconds',
-    'age of the oldest of those messages',
+    'age of the oldest message waiting in a partition that this node leads',
     ({ oldest_ms: ms }) => (typeof ms === 'number' ? ms / 1_000 : undefined),
   )
 }

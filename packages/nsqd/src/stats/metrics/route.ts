@@ -2,6 +2,7 @@ import type { Steps } from '@tsq/broker'
 import { gossipMetrics } from '@tsq/clusterinfo/gossip'
 import { HttpReply, Metrics, METRICS_TYPE, type Route } from '@tsq/daemon'
 
+import { staleDepths } from '../../cluster/view.ts'
 import type { Nsqd } from '../../nsqd.ts'
 import { LongText } from '../long-text.ts'
 import { brokerMetrics } from './broker-metrics.ts'
@@ -19,6 +20,7 @@ export function metricsRoute(nsqd: Nsqd): Route {
     limit: metricsMaxSeries,
     hasLatencies: e2eLatencyPercentiles.length > 0,
     lags: nsqd.lags,
+    staleOf: (topic) => staleDepths(nsqd.replication?.coordinator, topic),
   })
   if (nsqd.replication !== undefined) replicationMetrics(metrics, nsqd.replication)
   if (nsqd.replication !== undefined) partitionMetrics(metrics, nsqd)

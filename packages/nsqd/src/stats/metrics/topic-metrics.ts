@@ -1,6 +1,7 @@
 import type { Channel, ChannelStats, Steps, Topic, TopicPart, TopicStats } from '@tsq/broker'
 import type { Durations, Metrics, MetricSample } from '@tsq/daemon'
 
+import type { StaleDepths } from '../../cluster/view.ts'
 import type { Lag, Lags } from '../lag.ts'
 import { BoundedReadings, type Reading } from './bounded.ts'
 
@@ -161,32 +162,37 @@ interface TopicMetricsOptions {
   /** Whether channels keep end-to-end latencies. */
   readonly hasLatencies: boolean
   readonly lags: Lags
+  /** What the depths include for partitions without a leader. */
+  readonly staleOf?: (topic: Topic) => StaleDepths | undefined
 }
 
 /** The metrics of topics and channels. They show the values of the last `refresh`. */
 export class TopicMetrics {
   readonly #topics: BoundedReadings<Topic>
   readonly #channels: BoundedReadings<Channel>
-  /** A channel does not know the name of its topic. */
-  readonly #topicOf = new WeakMap<Channel, string>()
+  /** A channel does not know its topic. */
+  readonly #topicOf = new WeakMap<Channel, Topic>()
   #topicReadings: readonly Reading<Topic>[] = []
   #channelReadings: readonly Reading<Channel>[] = []
 
-  constructor(metrics: Metrics, { limit, hasLatencies, lags }: TopicMetricsOptions) {
+  constructor(metrics: Metrics, { limit, hasLatencies, lags, staleOf }: TopicMetricsOptions) {
     this.#topics = new BoundedReadings(limit, {
       labels: (topic) => [topic.name],
       gauges: (topic) => {
         const stats = topic.stats()
-        return readAll(topicGauges, stats, topic, lags.ofTopic(topic, stats.depth))
+        const depth = stats.depth + (staleOf?.(topic)?.topic ?? 0)
+        return readAll(topicGauges, { ...stats, depth }, topic, lags.ofTopic(topic, stats.depth))
       },
       counters: (topic) => readAll(topicCounters, topic.stats(), topic),
       isGreatest: (i) => GREATEST.test(topicGauges[i]![0]),
     })
     this.#channels = new BoundedReadings(limit, {
-      labels: (channel) => [this.#topicOf.get(channel) ?? '', channel.name],
+      labels: (channel) => [this.#topicOf.get(channel)?.name ?? '', channel.name],
       gauges: (channel) => {
         const stats = channel.stats()
-        return readAll(channelGauges, stats, channel, lags.ofChannel(channel, stats))
+        const stale = staleOf?.(this.#topicOf.get(channel)!)?.channels.get(channel.name)
+        const depth = stats.depth + (stale ?? 0)
+        return readAll(channelGauges, { ...stats, depth }, channel, lags.ofChannel(channel, stats))
       },
       counters: (channel) => readAll(channelCounters, channel.stats(), channel),
       isGreatest: (i) => GREATEST.test(channelGauges[i]![0]),
@@ -227,7 +233,7 @@ export class TopicMetrics {
     const channels: Channel[] = []
     for (const topic of topics) {
       for (const channel of topic.channels.values()) {
-        this.#topicOf.set(channel, topic.name)
+        this.#topicOf.set(channel, topic)
         channels.push(channel)
       }
       yield

@@ -1,0 +1,99 @@
+// Changes the partition count with `tsq topic set` on three nsqd processes, while producers publish, retry and repeat old messages.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Client, Random, SEED, until } from '@tsq/testing'
+import type * as Cluster from '../../e2e/replication/cluster.ts'
+import { buildNatsServer } from '../build.ts'
+import { repositoryFolder } from '../folders.ts'
+import { prepareOrSkip } from '../skip.ts'
+
+const CLUSTER = join(repositoryFolder, 'e2e', 'dist', 'replication', 'cluster.js')
+const TSQ = join(repositoryFolder, 'packages', 'tsq', 'bin', 'tsq.js')
+const PATIENT = { timeoutMs: 90_000, everyMs: 50 }
+const KEYS = 16
+
+test('the partition count changes under load', async (t) => {
+  const program = await prepareOrSkip(t, buildNatsServer)
+  if (program === undefined) return
+  process.env['TSQ_NATS_SERVER'] = program
+  const { ReplicatedCluster } = (await import(CLUSTER)) as typeof Cluster
+  await using cluster = await ReplicatedCluster.start(15)
+  const daemons = cluster.nodes.map(({ daemon }) => daemon)
+  const env = { ...process.env, TSQ_CLI_LOOKUPD_HTTP_ADDRESS: cluster.lookupdAddress }
+  const tsq = (line: string) =>
+    promisify(execFile)(process.execPath, [TSQ, ...line.split(' ')], { env })
+  await tsq('topic set invoices partitions=2 order_by=json:/key dedupe_by=json:/id dedupe_for=1h')
+  await tsq('channel create invoices ledger')
+
+  const random = new Random(SEED)
+  const acked = Array.from({ length: KEYS }, () => 0)
+  const finished = Array.from({ length: KEYS }, (): number[] => [])
+  const total = () => acked.reduce((sum, count) => sum + count)
+  const run = { isOver: false, repeats: 0, longestMs: 0 }
+  t.after(() => (run.isOver = true))
+
+  async function publish(key: number, number: number) {
+    const body = JSON.stringify({ key, number, id: `${key}-${number}` })
+    const startMs = performance.now()
+    while (performance.now() - startMs < PATIENT.timeoutMs) {
+      const url = `http://${random.pick(daemons).httpAddress}/pub?topic=invoices`
+      if ((await (await fetch(url, { method: 'POST', body })).text()) === 'OK') {
+        run.longestMs = Math.max(run.longestMs, performance.now() - startMs)
+        return
+      }
+      await sleep(50)
+    }
+    assert.fail('publishes do not resume')
+  }
+
+  const producers = Promise.all(
+    acked.map(async (_, key) => {
+      while (!run.isOver) {
+        await publish(key, acked[key]!)
+        acked[key]! += 1
+        await publish(key, random.below(acked[key]!))
+        run.repeats += 1
+        await sleep(40)
+      }
+    }),
+  )
+  const moreMessages = (goal = total() + 200) =>
+    until('more are published', () => total() > goal, PATIENT)
+
+  await moreMessages()
+  await assert.rejects(
+    tsq('topic set invoices partitions=6 --max-pause=1s'),
+    /PARTITIONS_UNCHANGED: the topic still has 2 partitions/,
+  )
+  for (const { tcpAddress } of daemons) {
+    const client = await Client.open(tcpAddress)
+    t.after(() => client.close())
+    client.onMessage = ({ id, text }) => {
+      const { key, number } = JSON.parse(text) as { key: number; number: number }
+      setTimeout(() => {
+        finished[key]!.push(number)
+        client.command(`FIN ${id}`)
+      }, random.below(30))
+    }
+    await client.subscribe('invoices', 'ledger', 100)
+  }
+  for (const count of [6, 3, 12]) {
+    await tsq(`topic set invoices partitions=${count} --max-pause=1m`)
+    await moreMessages()
+  }
+  run.isOver = true
+  await producers
+  await until('all are finished', () => finished.flat().length >= total(), PATIENT)
+  assert.deepEqual(
+    finished,
+    acked.map((count) => Array.from({ length: count }, (_, i) => i)),
+  )
+  assert.match((await tsq('topic show invoices')).stdout, /^ *11 +127\.0\.0\.1:\d+ +0 /m)
+  t.diagnostic(
+    `${total()} messages, ${run.repeats} repeats, longest publish ${Math.round(run.longestMs)} ms`,
+  )
+})

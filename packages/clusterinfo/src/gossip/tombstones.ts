@@ -1,0 +1,72 @@
+import { hostPort, HttpClient, type Logger } from '@tsq/daemon'
+
+import type { Directory } from './directory.ts'
+
+/** nsqlookupd's default. */
+const LIFETIME_MS = 45_000
+/** Shorter than the request timeout of NSQ's nsqadmin, which waits for the relay. */
+const RELAY_MS = 2_000
+
+/**
+ * A tombstone hides nothing from a gossiping cluster. But the deletion that follows means something else for a partitioned topic, so
+ * the node must know of the tombstone first. Gossip could be overtaken by that deletion, so it is relayed over HTTP.
+ */
+export class Tombstones {
+  readonly #directory: Directory
+  readonly #logger: Logger
+  readonly #ownName: () => string | undefined
+  /** When each topic of this node was tombstoned. */
+  readonly #sinceMs = new Map<string, number>()
+
+  constructor(directory: Directory, logger: Logger, ownName: () => string | undefined) {
+    this.#directory = directory
+    this.#logger = logger
+    this.#ownName = ownName
+  }
+
+  /**
+   * Resolves once the node has the tombstone, or could not be reached. Only members are contacted.
+   *
+   * @param node `broadcast_address:http_port`
+   * @param mayRelay false for a request that was relayed already.
+   */
+  async add(topic: string, node: string, mayRelay = true): Promise<void> {
+    const member = this.#directory
+      .listed()
+      .find(({ about: { broadcastAddress: host, httpPort } }) =>
+        [hostPort(host, httpPort), `${host}:${httpPort}`].includes(node),
+      )
+    if (member === undefined) return
+    if (member.name === this.#ownName()) {
+      this.#dropExpired()
+      if (member.topics.has(topic)) this.#sinceMs.set(topic, performance.now())
+    } else if (mayRelay) {
+      await this.#relay(topic, hostPort(member.about.broadcastAddress, member.about.httpPort))
+    }
+  }
+
+  /** Whether this node is tombstoned for the topic. A tombstone counts once. */
+  take(topic: string): boolean {
+    this.#dropExpired()
+    return this.#sinceMs.delete(topic)
+  }
+
+  #dropExpired(): void {
+    const now = performance.now()
+    for (const [topic, ms] of this.#sinceMs) if (now - ms > LIFETIME_MS) this.#sinceMs.delete(topic)
+  }
+
+  async #relay(topic: string, node: string): Promise<void> {
+    const client = new HttpClient({ connectTimeoutMs: RELAY_MS, requestTimeoutMs: RELAY_MS })
+    const query = new URLSearchParams({ topic, node, relayed: 'true' }).toString()
+    try {
+      const url = new URL(`http://${node}/topic/tombstone?${query}`)
+      const { status } = await client.ask(url, { method: 'POST' })
+      if (status !== 200) throw new Error(`status ${status}`)
+    } catch (error) {
+      this.#logger.warn(`GOSSIP: cannot relay a tombstone to ${node} - ${(error as Error).message}`)
+    } finally {
+      client.close()
+    }
+  }
+}

@@ -1,0 +1,76 @@
+// Hot for `dedupe_for` after the partition count has changed.
+
+import { PublishFailure } from '@tsq/broker'
+
+import { type BatchWriter, DUPLICATE, type MessageKind } from './batch.ts'
+import type { Forwarder, Sender } from './forwarder.ts'
+
+interface ProbedBatch {
+  readonly writer: BatchWriter
+  readonly senders: readonly Sender[]
+  readonly numbers: readonly number[]
+  readonly offsets: readonly number[]
+}
+
+/**
+ * Asks the former partitions of a batch's messages for their ids. It withdraws duplicates from the batch, which acknowledges them,
+ * and fails the messages that could not be looked up. A probe's number is its message's index in the batch.
+ */
+export class Probes implements Sender {
+  /** That of the message's own sender, since a leader's refusal extends to all later messages of an id. */
+  id = 0
+  /** No probe may be withdrawn: its result would read as a duplicate. */
+  readonly failedNumber = Infinity
+  readonly #batch: ProbedBatch
+  #pending = 0
+  #onAnswered: (() => void) | undefined
+
+  constructor(batch: ProbedBatch) {
+    this.#batch = batch
+  }
+
+  /** Probes for the batch's last message. */
+  sendLast(
+    prober: Forwarder,
+    target: Buffer,
+    kind: MessageKind,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    const index = this.#batch.senders.length - 1
+    this.id = this.#batch.senders[index]!.id
+    this.#pending += 1
+    try {
+      prober.add(this, index, target, kind, 0, source, start, end)
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+      this.failed(index, error)
+    }
+  }
+
+  /** Resolves once every probe has a result or has failed. */
+  answered(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onAnswered = resolve
+      this.wake()
+    })
+  }
+
+  stored(index: number, result: number): void {
+    const { writer, offsets } = this.#batch
+    this.#pending -= 1
+    if (result === DUPLICATE) writer.withdraw(offsets[index]!)
+  }
+
+  failed(index: number, failure: PublishFailure): void {
+    const { writer, offsets, senders, numbers } = this.#batch
+    this.#pending -= 1
+    writer.withdraw(offsets[index]!)
+    senders[index]!.failed(numbers[index]!, failure)
+  }
+
+  wake(): void {
+    if (this.#pending === 0) this.#onAnswered?.()
+  }
+}

@@ -1,0 +1,40 @@
+// What the nodes' own replica streams say about the cluster. Unlike announcements, they also name nodes that are cut off.
+
+import { NODE_ID_LIMIT } from '@tsq/protocol'
+
+import type { OwnerStatement } from '../replication/owners/owner.ts'
+import { allOwners } from '../replication/owners/owners.ts'
+import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
+import type { Catalog } from './catalog/catalog.ts'
+import type { Placement } from './catalog/changes.ts'
+import { usedShards } from './catalog/entry.ts'
+
+interface OwnersWorld {
+  readonly random: () => number
+  readonly catalog: Catalog
+  readonly replicaStreams: ReplicaStreams
+}
+
+/** The nodes that may be running: they have neither stopped nor been fenced by an adopter. */
+export async function liveOwners({ replicaStreams }: OwnersWorld): Promise<OwnerStatement[]> {
+  return (await allOwners(replicaStreams))
+    .map(({ statement }) => statement)
+    .filter(({ from, waitMs }) => from === undefined && waitMs === undefined)
+}
+
+export async function placement({
+  catalog,
+  random,
+  replicaStreams,
+}: OwnersWorld): Promise<Placement> {
+  const owners = await allOwners(replicaStreams)
+  const usedIds = new Set(
+    owners.flatMap(({ statement }) => Object.keys(statement.epochs).map(Number)),
+  )
+  const spare = Array.from({ length: NODE_ID_LIMIT }, (_, id) => id).filter(
+    (id) => !usedIds.has(id),
+  )
+  // Random, because the shards may still hold logs of this topic that a restored catalog does not know.
+  const spareNodeId = spare[Math.floor(random() * spare.length)] ?? 0
+  return { spareNodeId, usedShards: usedShards(catalog.entries) }
+}

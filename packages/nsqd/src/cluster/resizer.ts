@@ -1,0 +1,211 @@
+// Changes the partition count of a topic.
+//
+//   pause publishes ─► every partition settles its keys and checkpoints ─► resume with the new count
+//                      └─ not in time ───────────────────────────────────► resume with the old count
+//
+// Both steps are compare-and-sets in the catalog, so several nodes may run the same change, and any may end it.
+
+import type { TopicPart } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import {
+  beginChange,
+  ChangeRefused,
+  checkFixed,
+  finishResize,
+  type Placement,
+  type Settings,
+  setResize,
+} from './catalog/changes.ts'
+import type { Layout, TopicEntry } from './catalog/entry.ts'
+import { Deadline } from './deadline.ts'
+import { liveOwners, placement } from './owners.ts'
+import type { OperationsWorld } from './operations.ts'
+import { encodeJson } from './peers/requests.ts'
+import type { SyncRequest } from './shards/shards.ts'
+import { NotDelivered } from './transport.ts'
+
+/** The default is shorter than the request timeout of `Admin`. */
+export const PAUSE_MS = { default: 5_000, minimum: 1_000, maximum: 3_600_000 } as const
+/** After its limit, a pause is left this long to the node that began it. */
+const ABANDONED_MS = 3_000
+const REQUEST_MS = 3_000
+
+/** The count is as before, and publishes are accepted. Another attempt may succeed. */
+export class ResizeFailed extends Error {
+  override readonly name = 'ResizeFailed'
+}
+
+export class Resizer {
+  readonly #world: OperationsWorld
+  readonly #resuming = new Set<TopicName>()
+
+  constructor(world: OperationsWorld) {
+    this.#world = world
+    world.requests.handle('settle', (shard, body) =>
+      this.#settle(shard, JSON.parse(body.toString()) as SyncRequest),
+    )
+  }
+
+  /**
+   * Resolves once the catalog has the count in `values`. The other values are only checked.
+   *
+   * @throws {ChangeRefused}, {ResizeFailed}, or another error if NATS did not respond. The change may then still take effect.
+   */
+  async resize(
+    name: TopicName,
+    values: Settings,
+    maxPauseMs: number,
+    requestId: string,
+  ): Promise<void> {
+    const { catalog, clock } = this.#world
+    const { partitions, ...others } = values
+    const count = Number(partitions)
+    checkFixed(catalog.get(name)!, others)
+    const plan = await this.#retry(() => this.#plan()).catch((cause: unknown) => {
+      if (cause instanceof ChangeRefused) throw cause
+      throw new ResizeFailed((cause as Error).message, { cause })
+    })
+    await this.#edit(name, (entry, layout) => {
+      const running = layout.resize?.count
+      if (running !== undefined && running !== count) {
+        throw new ResizeFailed(`a change to ${running} partitions is in progress`)
+      }
+      if (running !== undefined || layout.partitions.length === count) return false
+      if (!beginChange(entry, clock.wallMs(), `${requestId}/pause`)) return false
+      setResize(entry, layout, { count, untilMs: clock.wallMs() + maxPauseMs })
+      return true
+    })
+    const paused = catalog.get(name)!.layout
+    const obstacle =
+      paused?.resize?.count === count ? await this.#finish(name, paused, plan) : undefined
+    const now = catalog.get(name)!.layout?.partitions.length
+    if (now === count) return
+    if (now === undefined) throw new ResizeFailed('the topic was deleted')
+    const cause = obstacle ?? 'the change was given up'
+    throw new ResizeFailed(
+      `the topic still has ${now} partitions, and publishes have resumed: ${cause}. Let consumers catch up, or allow a longer pause (tsq: --max-pause)`,
+    )
+  }
+
+  /** An older node would not look for duplicates in the former partitions. */
+  async #plan(): Promise<Placement> {
+    const { peers } = this.#world
+    const old = peers.all.filter(({ features }) => features?.includes('resize') !== true)
+    if (old.length > 0) {
+      const nodes = old.map(({ address }) => address).join(', ')
+      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
+    }
+    const announced = new Set(peers.all.map(({ address }) => address))
+    const silent = (await liveOwners(this.#world)).filter(({ http }) => !announced.has(http))
+    if (silent.length === 0) return placement(this.#world)
+    throw new Error(
+      `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,
+    )
+  }
+
+  /** Ends the pause. Returns why the count was not changed, if this node knows. */
+  async #finish(name: TopicName, paused: Layout, plan: Placement): Promise<string | undefined> {
+    const { clock } = this.#world
+    const obstacle = await this.#awaitSettled(name, paused)
+    await this.#edit(name, (entry, layout) => {
+      if (layout.generation !== paused.generation) return false
+      beginChange(entry, clock.wallMs())
+      if (obstacle === undefined) finishResize(entry, layout, plan)
+      else setResize(entry, layout, undefined)
+      return true
+    })
+    return obstacle
+  }
+
+  /** Returns undefined once all partitions are settled, and otherwise the reason. */
+  async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
+    const { catalog, clock, peers, requests, signal } = this.#world
+    const deadline = new Deadline(clock, paused.resize!.untilMs - clock.wallMs(), signal)
+    const body = encodeJson({ topic, version: paused.generation } satisfies SyncRequest)
+    const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
+    const settle = async (shard: number): Promise<void> => {
+      const leader = peers.leaderOf(shard)
+      if (leader?.isServing !== true) throw new Error('it has no leader')
+      await requests.send(leader.node.id, 'settle', shard, body, REQUEST_MS)
+    }
+    const obstacles = await Promise.all(
+      paused.partitions.map(({ shard }, partition) =>
+        deadline
+          .retry(() => settle(shard), isOver)
+          .catch((error: unknown) => `partition ${partition}: ${(error as Error).message}`),
+      ),
+    )
+    return obstacles.find((one) => typeof one === 'string')
+  }
+
+  /** The leader's side. Resolves once the stream has the pause, and checkpoints that owe no key. */
+  async #settle(shard: number, { topic, version }: SyncRequest): Promise<void> {
+    const led = this.#world.shards.led.get(shard)
+    await led?.sync(topic, version)
+    const part = led?.find(topic)
+    if (led === undefined || part === undefined) throw new NotDelivered('its leader is changing')
+    if (part.settings.forChannel().orderBy === 'off') return
+    const unsettled = unsettledIn(part)
+    if (unsettled !== undefined) throw new NotDelivered(unsettled)
+    // The next leader must not repeat a key's older messages while another partition delivers newer ones.
+    for (const channel of part.channels.values()) part.saver.saveChannel(channel)
+    await led.sync(topic, version)
+  }
+
+  /** Resumes publishes where the node that paused them has failed. Call once a second. */
+  resumeAbandoned(): void {
+    const { catalog, clock, note } = this.#world
+    const isAbandoned = (layout: Layout | undefined): boolean =>
+      clock.wallMs() > (layout?.resize?.untilMs ?? Infinity) + ABANDONED_MS
+    for (const { name, layout: known } of catalog.entries) {
+      if (!isAbandoned(known) || this.#resuming.has(name)) continue
+      this.#resuming.add(name)
+      note(
+        'warn',
+        `the change of topic ${name}'s partition count was abandoned; resuming publishes`,
+      )
+      this.#edit(name, (entry, layout) => {
+        if (!isAbandoned(layout)) return false
+        beginChange(entry, clock.wallMs())
+        setResize(entry, layout, undefined)
+        return true
+      })
+        // A later call tries again.
+        .catch(() => undefined)
+        .finally(() => this.#resuming.delete(name))
+    }
+  }
+
+  /** Updates the entry if the topic is still partitioned. */
+  #edit(name: TopicName, edit: (entry: TopicEntry, layout: Layout) => boolean): Promise<void> {
+    return this.#retry(() =>
+      this.#world.catalog.update(
+        name,
+        (entry) => entry.layout !== undefined && edit(entry, entry.layout),
+      ),
+    )
+  }
+
+  #retry<T>(attempt: () => Promise<T>): Promise<T> {
+    const { clock, quorumTimeoutMs, signal } = this.#world
+    return new Deadline(clock, quorumTimeoutMs, signal).retry(
+      attempt,
+      (error) => error instanceof ChangeRefused || error instanceof ResizeFailed,
+    )
+  }
+}
+
+/** Names the messages that a key's later ones must wait for. Deferred publishes are not among them. */
+function unsettledIn(part: TopicPart): string | undefined {
+  const { depth } = part.stats()
+  if (depth > 0) return `${depth} messages wait in the topic, which is paused or has no channel`
+  for (const channel of part.channels.values()) {
+    if (channel.order === undefined) continue
+    const stats = channel.stats()
+    const count = stats.depth + stats.inFlightCount
+    if (count > 0) return `channel ${channel.name} has ${count} unfinished messages`
+    if (channel.order.mayHaveKeys) return `channel ${channel.name} has messages waiting for a retry`
+  }
+  return undefined
+}
