@@ -79,6 +79,13 @@ export class Worker {
     return this.#add(this.#others, item)
   }
 
+  /** Rejects everything that has not been written yet. Nothing may be added afterwards. */
+  abandon(reason: Error): void {
+    for (const list of [this.#commands, this.#jobs.high, this.#jobs.low, this.#others]) {
+      for (const one of list.splice(0)) one.failed(reason)
+    }
+  }
+
   #add<Item>(list: Waiting<Item>[], item: Item): Promise<void> {
     return new Promise((done, failed) => {
       list.push({ item, done, failed })

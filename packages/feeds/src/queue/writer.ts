@@ -41,6 +41,8 @@ const LONGEST_PAUSE_MS = 5_000
 /** A command this old comes from the topic's history. More like it may follow for `LATE_FOR_MS`. */
 const LATE_MS = 86_400_000
 const LATE_FOR_MS = 3_600_000
+/** Shorter than the consumers' `closeTimeoutMs`, after which a message in the worker's queue would cost an attempt. */
+const DRAIN_TIMEOUT_MS = 20_000
 const UPDATES_PER_PUBLISH = 1_000
 const COMMANDS_IN_FLIGHT = 2_000
 const JOBS_IN_FLIGHT = 200
@@ -77,7 +79,11 @@ export class Writer {
   /** Completes or requeues the messages in flight. The others stay in nsqd. */
   async close(): Promise<void> {
     clearTimeout(this.#cleaning)
-    await (this.#closing ??= Promise.all(this.#consumers.map((one) => one.close())))
+    this.#closing ??= Promise.all(this.#consumers.map((one) => one.close()))
+    const abandon = (): void => this.#worker.abandon(new Error('the writer is closing'))
+    const timer = setTimeout(abandon, DRAIN_TIMEOUT_MS)
+    await this.#closing
+    clearTimeout(timer)
   }
 
   #consumeCommands(): void {
@@ -153,6 +159,8 @@ export class Writer {
       channel,
       nsqd,
       maxInFlight,
+      // Messages wait in the worker's queue, behind a slow store or more urgent work.
+      autoTouch: true,
       maxBackoffMs: LONGEST_PAUSE_MS,
       logger,
     })
