@@ -21,7 +21,11 @@ export class NsqTail {
   readonly #count: number
   readonly #isJson: boolean
   readonly #context: Pick<ToolContext, 'end' | 'fail' | 'exit'>
-  #isEnding = false
+  /** Messages that will not be printed. Returned before the consumers close, they would come straight back. */
+  readonly #surplus: Message[] = []
+  /** Why the output cannot be written any more. */
+  #failure: Error | undefined
+  #closed: Promise<unknown> | undefined
 
   /** @throws {FatalError} */
   static async start(
@@ -64,18 +68,29 @@ export class NsqTail {
           headers: values.isJson,
           ...(secret === '' ? {} : { authSecret: secret, lookupdAuthorization: false }),
         },
-        { maxInFlight: this.#maxInFlight },
+        // A slow reader, such as a pager, must not make messages time out.
+        { maxInFlight: this.#maxInFlight, autoTouch: true },
       ),
     )
     // On a terminal the messages themselves show the progress.
     this.#line = stdout.isTTY ? undefined : new TrafficLine('printed', () => this.#inHand())
   }
 
-  /** Finishes the messages being printed and requeues the rest. */
+  /** Finishes the messages being printed and returns the rest. */
   async close(): Promise<void> {
-    this.#isEnding = true
-    await Promise.all(this.#consumers.map((consumer) => consumer.close()))
+    await this.#closeConsumers()
     this.#line?.stop()
+    const failure = this.#failure
+    if (failure === undefined) return
+    // The reader is gone, like `head` after its last line. That needs no message.
+    if ('code' in failure && failure.code === 'EPIPE') this.#context.exit(1)
+    this.#context.fail(failure)
+  }
+
+  #closeConsumers(): Promise<unknown> {
+    this.#closed ??= Promise.all(this.#consumers.map((consumer) => consumer.close()))
+    for (const message of this.#surplus.splice(0)) message.requeue(0, { counts: false })
+    return this.#closed
   }
 
   /** With `--n`, never takes more messages than it will still print. */
@@ -83,33 +98,34 @@ export class NsqTail {
     let taken = 0
     let printed = 0
     return async (message) => {
-      if (this.#isEnding || taken === this.#count) {
-        message.requeue(0, { backoff: false })
+      if (taken === this.#count) {
+        message.disableAutoResponse()
+        this.#surplus.push(message)
         return
       }
       taken++
-      await this.#print(consumer.topic, message)
+      if (!(await this.#print(consumer.topic, message))) return
       printed++
       const left = this.#count - printed
       // Before FIN, so that nsqd sends no other in its place.
       if (left < this.#maxInFlight) consumer.setMaxInFlight(left)
       message.finish()
-      if (left > 0) return
-      this.#isEnding = true
-      this.#context.end()
+      if (left === 0) this.#context.end()
     }
   }
 
-  async #print(topic: string, message: Message): Promise<void> {
+  /** If the output fails, it returns the message to nsqd, ends the tool and resolves to false. */
+  async #print(topic: string, message: Message): Promise<boolean> {
     try {
       await this.#printer.print(topic, this.#isJson ? jsonLine(topic, message) : message.body)
       this.#line?.done()
+      return true
     } catch (error) {
-      // The reader is gone, like `head` after its last line. That is no error.
-      if (error instanceof Error && 'code' in error && error.code === 'EPIPE') {
-        this.#context.exit(1)
-      }
-      this.#context.fail(error)
+      this.#failure ??= error as Error
+      this.#surplus.push(message)
+      void this.#closeConsumers()
+      this.#context.end()
+      return false
     }
   }
 

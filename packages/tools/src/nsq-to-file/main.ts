@@ -10,7 +10,7 @@ export function main(argv: readonly string[]): Promise<void> {
     argv,
     checkFirst: firstProblem,
     check: nsqToFileProblem,
-    start: (options, { exit }) => Promise.resolve(new NsqToFile(options, () => exit(1))),
+    start: (options, context) => Promise.resolve(new NsqToFile(options, context)),
     onHangup: (tool) => tool.hangUp(),
   })
 }

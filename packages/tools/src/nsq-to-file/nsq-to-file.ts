@@ -1,6 +1,7 @@
 import { createLogger, type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 
 import { makeConsumer } from '../common/clients.ts'
+import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { ArchiveFolder } from './archive-folder.ts'
 import { checkPort, Discovery, hostAndPort } from './discovery.ts'
@@ -17,18 +18,17 @@ export class NsqToFile {
   readonly #discovery: Discovery | undefined
   /** Keeps the process alive when no topic could be started. */
   readonly #life: NodeJS.Timeout
-  readonly #onFatal: () => void
+  readonly #context: Pick<ToolContext, 'end' | 'exit'>
+  #hasFailed = false
 
   /**
-   * Starts at once.
+   * Starts at once. When files can't be written, it logs why, closes all topics and exits with 1.
    *
-   * @param onFatal called when files can't be written. The reason has been logged, and no message is finished any
-   * more.
    * @throws {FatalError}
    */
-  constructor(options: NsqToFileOptions, onFatal: () => void) {
+  constructor(options: NsqToFileOptions, context: Pick<ToolContext, 'end' | 'exit'>) {
     this.#options = options
-    this.#onFatal = onFatal
+    this.#context = context
     this.#logger = createLogger({
       level: levelOf(options.logLevel) ?? 'info',
       prefix: options.logPrefix,
@@ -61,6 +61,7 @@ export class NsqToFile {
     clearInterval(this.#life)
     this.#discovery?.close()
     await Promise.all([...this.#archivers.values()].map((archiver) => archiver.close()))
+    if (this.#hasFailed) this.#context.exit(1)
   }
 
   #addTopics(topics: readonly string[]): void {
@@ -102,7 +103,8 @@ export class NsqToFile {
     )
     const onFatal = (error: unknown): void => {
       logger.fatal(`${subject}${error instanceof Error ? error.message : String(error)}`)
-      this.#onFatal()
+      this.#hasFailed = true
+      this.#context.end()
     }
     failWithoutReplay(consumer, onFatal)
     const folder = new ArchiveFolder({

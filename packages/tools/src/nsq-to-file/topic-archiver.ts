@@ -123,6 +123,10 @@ export class TopicArchiver {
       } while (this.#arrived.length > 0 || this.#isTickDue || this.#isHangupDue || this.#isStalled)
     } catch (error) {
       this.#hasFailed = true
+      // A full disk is not the messages' fault, so they go back without an attempt.
+      void this.#consumer.close()
+      for (const message of [...this.#unsynced, ...this.#arrived])
+        message.requeue(0, { counts: false })
       this.#settings.onFatal(error)
     } finally {
       this.#isWorking = false
@@ -130,8 +134,8 @@ export class TopicArchiver {
   }
 
   async #takeArrived(): Promise<void> {
-    const arrived = this.#arrived
-    this.#arrived = []
+    // They stay in the list until all are appended, so that a failure finds them.
+    const arrived = this.#arrived.slice()
     const [first] = arrived
     const ageMs = first === undefined ? 0 : Date.now() - first.publishedAt.getTime()
     for (const message of arrived) {
@@ -144,6 +148,7 @@ export class TopicArchiver {
       if (isNew || this.#unsynced.length >= this.#settings.maxInFlight) await this.#sync()
       else if (open.file.isFull) await open.file.write()
     }
+    this.#arrived.splice(0, arrived.length)
     if (first !== undefined && this.#unsynced.length > 0) this.#stalls.arrived(ageMs)
   }
 

@@ -20,6 +20,8 @@ class FakeSource extends EventEmitter<ConsumerEvents> implements MessageSource {
   /** How long ago the messages were published. */
   ageMs = 0
   readonly finished: string[] = []
+  /** Requeued without an attempt. */
+  readonly returned = new Set<string>()
   #handler: MessageHandler = () => undefined
 
   run(handler: MessageHandler): void {
@@ -37,6 +39,7 @@ class FakeSource extends EventEmitter<ConsumerEvents> implements MessageSource {
         publishedAt: new Date(Date.now() - this.ageMs),
         disableAutoResponse: () => undefined,
         finish: () => this.finished.push(body),
+        requeue: (_: number, { counts = true }) => counts || this.returned.add(body),
       }
       void this.#handler(message as unknown as Message)
     }
@@ -120,7 +123,7 @@ void suite('one topic being archived', () => {
     await bench.archiver.close()
   })
 
-  void test('a failed sync finishes nothing, then or later', async (t) => {
+  void test('a failed sync finishes nothing, then or later, and costs no attempt', async (t) => {
     await interceptSync(t, () => Promise.reject(new Error('EIO: the disk is gone')))
     using bench = start()
     bench.source.send('one', 'two')
@@ -128,6 +131,7 @@ void suite('one topic being archived', () => {
     bench.source.send('three')
     await bench.archiver.close()
     assert.deepEqual(bench.source.finished, [])
+    assert.deepEqual([...bench.source.returned], ['one', 'two'])
     assert.match(String(bench.failures[0]), /the disk is gone/)
   })
 
