@@ -199,9 +199,9 @@ test('the catalog and partitioned topics', async (t) => {
       await assert.rejects(refused, /is fixed at/)
     }
     const reorder = withAdmin((admin) =>
-      admin.setChannelSettings('invoices', 'audit', { order_by: 'off' }),
+      admin.setChannelSettings('invoices', 'audit', { order_by: 'key' }),
     )
-    await assert.rejects(reorder, /order_by: is fixed/)
+    await assert.rejects(reorder, /must use the topic's order_by/)
     await assert.rejects(
       withAdmin((admin) => admin.deleteTopic('invoices'), false),
       /whole-cluster/,

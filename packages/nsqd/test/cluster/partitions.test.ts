@@ -314,3 +314,34 @@ test('an adopter does not bring back a channel that was deleted while its node w
   assert.deepEqual(await consume(cluster, 30_000), [1])
   assert.deepEqual([...adopter!.broker.find(TOPIC)!.channels.keys()], [channel])
 })
+
+/** How many messages a consumer gets without finishing any. */
+async function heldAtOnce({ listening, timeline }: SimulatedCluster, name: string) {
+  let count = 0
+  const connections = listening.map((node) => {
+    const connection = node.connect({ onMessage: () => void count++, onClosed: () => undefined })
+    connection.send(`SUB ${TOPIC} ${name}\nRDY 100\n`)
+    return connection
+  })
+  await timeline.pass(1_000)
+  for (const connection of connections) connection.destroy()
+  return count
+}
+
+test('a channel may turn order off, before or after partitioning, and keeps that in a failover', async () => {
+  const cluster = await SimulatedCluster.start(SEED)
+  const set = (name: string, orderBy: string) =>
+    cluster.change({ kind: 'set', channel: name as ChannelName, values: { order_by: orderBy } })
+  await set('before', 'off')
+  await cluster.change({ kind: 'set', values: { partitions: 2, ...SETTINGS } })
+  await cluster.change({ kind: 'create', channel })
+  await set('after', 'off')
+  await assert.rejects(set('after', 'key'), /the topic's order_by=json:\/key, or off$/)
+  await assert.rejects(cluster.change({ kind: 'set', values: { order_by: 'off' } }), /is fixed/)
+  await publish(cluster, 0, 20)
+  leaderOf(cluster).kill()
+  await cluster.timeline.pass(15_000)
+  const counts = []
+  for (const name of ['before', 'after', channel]) counts.push(await heldAtOnce(cluster, name))
+  assert.deepEqual(counts, [20, 20, 5])
+})

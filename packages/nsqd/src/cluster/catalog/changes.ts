@@ -130,6 +130,10 @@ export function checkFixed(entry: TopicEntry, values: Settings, channel?: string
   for (const name of FIXED_SETTINGS) {
     if (!Object.hasOwn(values, name) || (channel !== undefined && values[name] === null)) continue
     if (effective(values, name) === effective(current, name)) continue
+    if (name === 'order_by' && channel !== undefined) {
+      if (values[name] === 'off') continue
+      throw new ChangeRefused(`order_by: ${channelOrderRule(effective(current, name))}`)
+    }
     if (name === 'partitions') {
       throw new ChangeRefused('partitions: cannot be turned off until the topic is deleted')
     }
@@ -139,9 +143,20 @@ export function checkFixed(entry: TopicEntry, values: Settings, channel?: string
   }
 }
 
+function channelOrderRule(topicOrder: Written): string {
+  const choice = topicOrder === 'off' ? '' : ', or off'
+  return `a channel of a partitioned topic must use the topic's order_by=${topicOrder}${choice}`
+}
+
+/** A channel's settings without an `order_by` of its own, unless that is `off`: another key would span partitions. */
+export function withoutOwnOrder(settings: Settings): Settings {
+  const { order_by: own, ...others } = settings
+  return own === 'off' ? settings : others
+}
+
 /** Adds a channel that a node had before the topic was partitioned. */
 export function addLocalChannel(entry: TopicEntry, channel: LocalChannel): void {
-  const { order_by: _, ...values } = channel.settings
+  const values = withoutOwnOrder(channel.settings)
   applyChange(entry, { kind: 'set', channel: channel.name, values })
   applyChange(entry, { kind: 'pause', channel: channel.name, paused: channel.isPaused })
 }
@@ -170,13 +185,15 @@ export function partition(entry: TopicEntry, plan: Partitioning): void {
   applyChange(entry, { kind: 'pause', paused: local.isPaused })
   for (const { name, settings } of local.channels) {
     const own = settings['order_by'] ?? orderBy
-    if (own === orderBy) continue
+    if (own === orderBy || own === 'off') continue
     throw new ChangeRefused(
-      `partitions: channel ${name} has order_by=${own}, but all channels must use the topic's order_by=${orderBy}`,
+      `partitions: channel ${name} has order_by=${own}, but ${channelOrderRule(orderBy)}`,
     )
   }
   for (const channel of local.channels) addLocalChannel(entry, channel)
-  for (const channel of entry.channels) delete channel.settings['order_by']
+  for (const { settings } of entry.channels) {
+    if (settings['order_by']?.value !== 'off') delete settings['order_by']
+  }
   const partitions = atLeast(entry, Number(values['partitions']), plan)
   entry.layout = { generation: entry.version, partitions }
 }
