@@ -29,6 +29,12 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     caughtBy: 'partition scenarios',
   },
   simulated(
+    'takes what one replica lacks for lost',
+    'nsqd/dist/src/replication/reading/feed.js',
+    'await this.#world.replicaStreams.recover(this.#home, number)',
+    "await this.#world.replicaStreams.recover(this.#home, number).then((found) => 'cause' in found ? found : { cause: 'lost', end: number + 1 })",
+  ),
+  simulated(
     'continues from an outdated copy',
     `${CLUSTER}/shards/local-copy.js`,
     'readInto(this.folder, number)',

@@ -75,6 +75,7 @@ export type { DataPathLock } from './data-path-lock.ts'
 export { openFilesLimit } from './open-files-limit.ts'
 
 export { processFigures } from './process-figures.ts'
+export { exitProcess } from './exit.ts'
 export { exitWithoutStart, runForLife } from './process-life.ts'
 export type { LastWords, Running, SignalHandlers } from './process-life.ts'
 export { runDaemon } from './run-daemon.ts'

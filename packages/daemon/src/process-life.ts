@@ -1,5 +1,6 @@
 // The life of a daemon's or a tool's process: signals, crashes and exit codes. No other code ends the process.
 
+import { exitProcess } from './exit.ts'
 import type { Resolution } from './options/resolve.ts'
 import type { OptionTable } from './options/table.ts'
 import { nameProcess } from './process-name.ts'
@@ -59,11 +60,11 @@ export function exitWithoutStart(
  * Starts the program, and ends the process with it: exit code 0 after a clean stop, 1 when it can't start or close,
  * 2 after a crash.
  *
- * @param start gets a function that stops the program like a signal.
+ * @param start gets a function that stops the program like a signal, and an abort signal that tells it to wait for nothing more.
  */
 export async function runForLife<R extends Running>(
   options: LifeOptions<R>,
-  start: (stop: () => void) => Promise<R>,
+  start: (stop: () => void, stopping: AbortSignal) => Promise<R>,
 ): Promise<void> {
   nameProcess(options.program)
   const life = new ProcessLife(options)
@@ -71,19 +72,20 @@ export async function runForLife<R extends Running>(
   life.watchForSignals(options)
   life.watchForParent()
   try {
-    life.started(await start(() => life.stop()))
+    life.started(await start(() => life.stop(), life.stopping.signal))
   } catch (error) {
     options.lastWords.notStarted(error)
-    process.exit(1)
+    life.exit(1)
   }
 }
 
 class ProcessLife<R extends Running> {
+  readonly stopping = new AbortController()
   readonly #program: string
   readonly #lastWords: LastWords
   readonly #closeTimeoutMs: number
   #running: R | undefined
-  #isStopping = false
+  #stopMs: number | undefined
 
   constructor({ program, lastWords, closeTimeoutMs }: LifeOptions<R>) {
     this.#program = program
@@ -94,7 +96,7 @@ class ProcessLife<R extends Running> {
   watchForCrashes(): void {
     const crash = (error: unknown): void => {
       this.#lastWords.crashed(error)
-      process.exit(2)
+      this.exit(2)
     }
     process.on('uncaughtException', crash)
     process.on('unhandledRejection', crash)
@@ -122,24 +124,25 @@ class ProcessLife<R extends Running> {
   started(running: R): void {
     this.#running = running
     // A signal came while it was starting.
-    if (this.#isStopping) void this.#close(running)
+    if (this.stopping.signal.aborted) void this.#close(running)
   }
 
   stop(): void {
-    if (this.#isStopping) return
-    this.#isStopping = true
+    if (this.stopping.signal.aborted) return
+    this.#stopMs = performance.now()
+    this.stopping.abort()
     const timeoutMs = this.#closeTimeoutMs + (this.#running?.closeGraceMs ?? 0)
     setTimeout(() => {
       this.#lastWords.gaveUp(
         `${this.#program} did not stop within ${timeoutMs / 1_000} s, giving up`,
       )
-      process.exit(1)
+      this.exit(1)
     }, timeoutMs)
     if (this.#running !== undefined) void this.#close(this.#running)
   }
 
   #tell(handler: ((running: R) => void) | undefined): void {
-    if (this.#running !== undefined && !this.#isStopping) handler?.(this.#running)
+    if (this.#running !== undefined && !this.stopping.signal.aborted) handler?.(this.#running)
   }
 
   async #close(running: R): Promise<void> {
@@ -147,8 +150,12 @@ class ProcessLife<R extends Running> {
       await running.close()
     } catch (error) {
       this.#lastWords.notClosed(error)
-      process.exit(1)
+      this.exit(1)
     }
-    process.exit(0)
+    this.exit(0)
+  }
+
+  exit(code: number): never {
+    exitProcess(code, this.#stopMs === undefined ? 0 : performance.now() - this.#stopMs)
   }
 }

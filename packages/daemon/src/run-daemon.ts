@@ -13,6 +13,8 @@ import { StartupError } from './startup-error.ts'
 interface DaemonContext {
   /** Stops the daemon as a signal would; exit code 0. */
   readonly stop: () => void
+  /** Aborted when the daemon is to stop. A start that waits for other services should end then. */
+  readonly stopping: AbortSignal
 }
 
 interface DaemonFrame<T extends OptionTable, D extends Running> {
@@ -50,8 +52,8 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
   for (const warning of warnings) logger.warn(warning)
   const lastWords = lastWordsIn(logger, program)
   // nsqd dies of SIGHUP without writing anything.
-  await runForLife<D>({ ...frame, lastWords, onHangup: 'stop' }, (stop) =>
-    frame.start(values, logger, { stop }),
+  await runForLife<D>({ ...frame, lastWords, onHangup: 'stop' }, (stop, stopping) =>
+    frame.start(values, logger, { stop, stopping }),
   )
 }
 

@@ -3,6 +3,7 @@
 import { lookup } from 'node:dns/promises'
 import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createSecureContext, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
 import { readNsqdSecret } from '@tsq/clusterinfo'
@@ -20,6 +21,9 @@ import {
 import { parseUser, type User } from './auth/users.ts'
 import { Cidr } from './cidr.ts'
 import type { NsqadminOptions } from './options.ts'
+
+/** The start waits this long for DNS. A later failure is still logged. */
+const RESOLVE_MS = 2_000
 
 /** What is made from the options. */
 export interface Settings {
@@ -154,9 +158,10 @@ async function resolve(flag: string, address: string, logger: Logger): Promise<v
     return fail('must be host:port')
   const { host } = parsed
   if (isIP(host) !== 0) return
-  await lookup(host).catch((error: unknown) => {
+  const resolved = lookup(host).catch((error: unknown) => {
     logger.warn(`failed to resolve --${flag} (${address}), will retry - ${reasonOf(error)}`)
   })
+  await Promise.race([resolved, sleep(RESOLVE_MS, undefined, { ref: false })])
 }
 
 function cidrOf(text: string): Cidr | undefined {

@@ -101,9 +101,14 @@ export class Nsqd implements AsyncDisposable {
   /**
    * Opens the data path and listens. If that fails, closes what was opened so far.
    *
+   * @param stopping ends the wait for NATS, as `--quorum-timeout` does.
    * @throws {StartupError} with a sentence for the operator about the option, data path or address at fault.
    */
-  static async start(given: Partial<NsqdOptions> = {}, logger = silentLogger()): Promise<Nsqd> {
+  static async start(
+    given: Partial<NsqdOptions> = {},
+    logger = silentLogger(),
+    stopping?: AbortSignal,
+  ): Promise<Nsqd> {
     const options = withDefaults(nsqdOptions, given, nsqdRules)
     const tls = loadCertificates(options)
     const gossip = await gossipFor(options, logger)
@@ -123,7 +128,7 @@ export class Nsqd implements AsyncDisposable {
       })
     }
     try {
-      await nsqd.replication?.start(nsqd.broker)
+      await nsqd.replication?.start(nsqd.broker, stopping)
       warnOfMissingPartitions(nsqd.broker)
       warnOfLostOptions(nsqd.options, logger)
       await nsqd.#listen()

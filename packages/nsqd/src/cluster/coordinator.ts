@@ -28,6 +28,8 @@ import type { ClusterTransport } from './transport.ts'
 const IDLE_TICKS = 3
 /** How long a stopping node waits for the publishes that it has forwarded. */
 const FLUSH_MS = 5_000
+/** What a shutdown allows for the handover and the flush together, once handlers have finished. */
+const HANDOVER_MS = 14_000
 
 export interface CoordinatorWorld {
   readonly broker: Broker
@@ -318,9 +320,16 @@ export class Coordinator implements RouterHost {
   /** Hands the shards over and waits for forwarded publishes. Clients are still served meanwhile. */
   async handOver(): Promise<void> {
     const { clock } = this.#world.broker
-    await this.shards.stop()
+    const endMs = clock.now() + HANDOVER_MS
+    await within(clock, HANDOVER_MS, this.shards.stop()).catch(() => {
+      for (const led of this.shards.led.values()) led.end('its handover did not complete')
+    })
     const flushed = Array.from(this.#forwarders.values(), (forwarder) => forwarder.flushed())
-    await within(clock, FLUSH_MS, Promise.all(flushed)).catch(() => undefined)
+    await within(
+      clock,
+      Math.min(FLUSH_MS, Math.max(endMs - clock.now(), 0)),
+      Promise.all(flushed),
+    ).catch(() => undefined)
     this.#stopping.abort(new Error('nsqd stops'))
   }
 }

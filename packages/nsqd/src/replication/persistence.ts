@@ -19,6 +19,16 @@ export async function pause(clock: Clock, ms: number, signal: AbortSignal): Prom
   })
 }
 
+/** Stops waiting for the work when the signal is aborted. The work itself goes on. @throws the reason to stop. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const stop = (): void => reject(signal.reason as Error)
+    if (signal.aborted) stop()
+    signal.addEventListener('abort', stop)
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', stop))
+  })
+}
+
 /**
  * Tries until it works, once a second.
  *

@@ -72,20 +72,24 @@ export class Replication implements ReplicationView {
   /**
    * Opens the copied topics. Without a quorum they stay closed until there is one, and this resolves after `--quorum-timeout`.
    *
+   * @param stopping ends the wait early.
    * @throws {StartupError} with a sentence for the operator.
    */
-  async start(broker: Broker): Promise<void> {
+  async start(broker: Broker, stopping?: AbortSignal): Promise<void> {
     this.#broker = broker
     const { quorumTimeoutMs } = this.#settings
     const opened = this.#open(broker)
     let cancel: (() => void) | undefined
     const late = new Promise<'late'>((resolve) => {
       cancel = broker.clock.after(quorumTimeoutMs, () => resolve('late'))
+      if (stopping?.aborted) resolve('late')
+      stopping?.addEventListener('abort', () => resolve('late'))
     })
     const first = await Promise.race([opened, late])
     cancel?.()
     if (first !== 'late') return
-    this.#note('error', 'no quorum of NATS servers: copied topics stay closed until there is one')
+    if (!stopping?.aborted)
+      this.#note('error', 'no quorum of NATS servers: copied topics stay closed until there is one')
     opened.catch((error: unknown) => {
       if (!this.#stopping.signal.aborted) this.#note('error', (error as Error).message)
     })

@@ -9,6 +9,8 @@ import { type CounterValues, packLines, StatsdLines } from './statsd-lines.ts'
 
 /** The packets of a push are spread over the interval minus this. */
 const SPREAD_MARGIN_MS = 1_000
+/** The last push is dropped if it takes longer than this, as with a DNS server that does not respond. */
+const CLOSE_MS = 1_000
 
 interface StatsdOptions {
   /** `host:port` */
@@ -71,7 +73,9 @@ export class Statsd {
   async close(): Promise<void> {
     clearInterval(this.#timer)
     await this.#making
+    const late = setTimeout(() => this.#push?.drop(), CLOSE_MS)
     await this.#push?.finish()
+    clearTimeout(late)
   }
 }
 

@@ -1,5 +1,6 @@
 import { NsqError } from '@tsq/client'
 import {
+  exitProcess,
   exitWithoutStart,
   type LastWords,
   type OptionsOf,
@@ -98,5 +99,5 @@ function fail(error: unknown): never {
 }
 
 function exit(code: number): never {
-  process.exit(code)
+  exitProcess(code)
 }

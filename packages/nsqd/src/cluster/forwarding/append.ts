@@ -58,7 +58,10 @@ export async function appendBatch(
       }
     } catch (error) {
       if (!(error instanceof PublishFailure)) throw error
-      result = -refusals.push({ reason: error.message, isFull: error instanceof TopicFull })
+      // Senders share equal refusals, so that the response stays smaller than the batch.
+      const known = refusals.findIndex(({ reason }) => reason === error.message)
+      if (known < 0) refusals.push({ reason: error.message, isFull: error instanceof TopicFull })
+      result = known < 0 ? -refusals.length : -(known + 1)
       refused.set(reader.sender, result)
     }
     at = results.writeDoubleBE(result, at)

@@ -25,6 +25,10 @@ const STATUS = { done: 0, notDelivered: 1, failed: 2 } as const
 /** Of all incomplete requests together. Beyond it the oldest are dropped, and their senders repeat them. */
 const MAX_FRAGMENT_BYTES = 256 * 1024 * 1024
 const FRAGMENT_MS = 30_000
+const TOO_LARGE = Buffer.concat([
+  Buffer.of(STATUS.failed),
+  Buffer.from('the response exceeds the payload limit of NATS'),
+])
 const EMPTY = Buffer.alloc(0)
 
 /** @throws {NotDelivered} if it has done nothing, or any other error if the outcome is unknown. */
@@ -55,7 +59,10 @@ export class Requests {
     this.#sender = world.random()
     bus.subscribe(
       subjectOf(ownId),
-      (request, respond) => void this.#respond(request)?.then(respond),
+      (request, respond) =>
+        void this.#respond(request)?.then((body) =>
+          respond(body.length > bus.maxBodyBytes ? TOO_LARGE : body),
+        ),
     )
   }
 

@@ -10,7 +10,7 @@ import type { OwnTopics } from './own-topics.ts'
 import type { StreamWorld } from '../stream/owned-stream.ts'
 import { FORMAT, NO_LEGACY, withAdoption } from './owner.ts'
 import { type LastOwner, lastOwnerOf } from './owners.ts'
-import { pause } from '../persistence.ts'
+import { pause, untilAborted } from '../persistence.ts'
 import { SettledStreams } from './settled.ts'
 import type { SilentStream } from '../stats.ts'
 
@@ -103,7 +103,7 @@ export class Adoptions {
     const askedMs = clock.now()
     let views: StreamView[]
     try {
-      views = await replicaStreams.list()
+      views = await this.#response(replicaStreams.list())
       await this.#clearLeftovers(views)
       await this.#takeBack(views)
     } catch {
@@ -129,6 +129,11 @@ export class Adoptions {
     }
   }
 
+  /** A shutdown waits for the poll, which must not wait for NATS. */
+  #response<T>(request: Promise<T>): Promise<T> {
+    return untilAborted(request, this.#signal)
+  }
+
   #isOurs(home: string): boolean {
     return home === this.#own.owned?.name || this.adopted.has(home)
   }
@@ -143,7 +148,7 @@ export class Adoptions {
       const folder = path.join(this.#options.folder, name)
       const isElsewhere = this.#isOurs(home) || views.some((view) => view.home === home)
       const owner = isElsewhere ? undefined : ownerIn(files, folder)
-      if (owner === undefined || (await this.#own.isSettled(home))) {
+      if (owner === undefined || (await this.#response(this.#own.isSettled(home)))) {
         files.removeFolderLater(folder)
         continue
       }
@@ -161,7 +166,9 @@ export class Adoptions {
       // One without a leader cannot be asked. The others don't wait for it.
       if (!isLed || !unasked.has(home)) continue
       const isKnown = this.#isOurs(home) || this.#taking.has(home)
-      const owner = isKnown ? undefined : await lastOwnerOf(this.#world.replicaStreams, home)
+      const owner = isKnown
+        ? undefined
+        : await this.#response(lastOwnerOf(this.#world.replicaStreams, home))
       if (
         owner !== undefined &&
         !owner.statement.isRetired &&

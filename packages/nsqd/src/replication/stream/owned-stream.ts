@@ -23,6 +23,8 @@ import { InitialSync } from '../compaction/initial-sync.ts'
 
 /** What fails every few seconds, as on a full disk, is in the log this often. */
 const REPORT_AGAIN_MS = 600_000
+/** Enough for a NATS election. A shutdown has 30 s in all, whatever `--quorum-timeout` is. */
+const MAX_STOP_MS = 8_000
 
 /** What the streams of a node share. */
 export interface StreamWorld {
@@ -287,7 +289,7 @@ export class OwnedStream {
   }
 
   /**
-   * The owner stops in order. All topics must be closed. Waits for the quorum as long as a publish does.
+   * The owner stops in order. All topics must be closed. Waits for the quorum for a limited time.
    *
    * @throws what the file system reports.
    */
@@ -317,7 +319,7 @@ export class OwnedStream {
     const { clock, quorumTimeoutMs } = this.#world
     let cancel: (() => void) | undefined
     const late = new Promise<boolean>((resolve) => {
-      cancel = clock.after(quorumTimeoutMs, () => resolve(false))
+      cancel = clock.after(Math.min(quorumTimeoutMs, MAX_STOP_MS), () => resolve(false))
     })
     const written = this.writer.end(statement).then(
       () => true,
