@@ -23,7 +23,7 @@ export interface LinkHost {
   /** @param error undefined for `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void
   onUnread(publish: Publish): void
-  /** Called before listeners hear of it. */
+  /** Called before the event is emitted. */
   onChange(link: Link, change: LinkChange): void
 }
 

@@ -11,7 +11,7 @@ export interface PublishOptions {
   readonly signal?: AbortSignal | undefined
   /** Says what the message is about. Where a channel keeps the order of keys, messages of one key are handled one by one. */
   readonly key?: string | undefined
-  /** Tells the message from others. Where a topic takes no duplicates, a second one with this id is dropped. */
+  /** Identifies the message. A topic with `dedupe_by=id` drops a second one with this id. */
   readonly id?: string | undefined
   /** How long the message may be delivered, in ms. */
   readonly ttlMs?: number | undefined

@@ -26,7 +26,7 @@ export class Publish {
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
 
-  /** Its place in call order. */
+  /** Its position in call order. */
   sequence = 0
   /** How long it has waited for a connection. */
   waitedMs = 0

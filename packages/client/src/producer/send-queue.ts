@@ -221,7 +221,7 @@ export class SendQueue implements LinkHost {
   #wait(publish: Publish): void {
     this.#waiting.push(publish)
     const tickMs = tickMsOf(this.options.queueTimeoutMs)
-    // The tick that is under way began before this publish did.
+    // The current tick began before this publish, so it does not count.
     if (this.#ticker !== undefined && publish.waitedMs === 0) publish.waitedMs = 1 - tickMs
     this.#ticker ??= new Ticker(tickMs, { onTick: () => this.#expire(tickMs) })
   }
