@@ -39,9 +39,13 @@ interface PodContainer {
 /** The fields that the tests read, of any kind of resource. */
 export interface Resource {
   readonly kind: string
-  readonly metadata: { readonly name: string }
+  readonly metadata: {
+    readonly name: string
+    readonly annotations?: Readonly<Record<string, string>>
+  }
   readonly data?: Readonly<Record<string, string>>
   readonly spec: {
+    readonly containers?: readonly [PodContainer]
     readonly replicas?: number
     readonly serviceName?: string
     readonly selector?: Readonly<Record<string, unknown>>

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -41,6 +41,13 @@ void test('systemd finds nothing in the units', async (t) => {
   const folder = join(contrib, 'systemd')
   const units = readdirSync(folder).map((name) => join(folder, name))
   assert.deepEqual(await outcome('systemd-analyze', ['verify', ...units]), [0, ''])
+})
+
+void test('the units of the programs that gossip may list the network interfaces', () => {
+  for (const program of ['nsqd', 'nsqlookupd']) {
+    const unit = readFileSync(join(contrib, `systemd/${program}.service`), 'utf8')
+    assert.match(unit, /^RestrictAddressFamilies=.*\bAF_NETLINK\b/m)
+  }
 })
 
 void test('a container is healthy while one of its ports answers OK', async (t) => {

@@ -1,5 +1,7 @@
 import { statfs } from 'node:fs'
 
+import { type VolumeSpace, volumeSpace } from '../system/volume-space.ts'
+
 /** How long a reading of the file system is used. */
 const GOOD_FOR_MS = 5_000
 
@@ -8,8 +10,7 @@ const GOOD_FOR_MS = 5_000
  * be slow.
  */
 export class DiskSpace {
-  #free: number | undefined
-  #size: number | undefined
+  #space: VolumeSpace | undefined
   readonly #folder: string
   #askedAt = Number.NEGATIVE_INFINITY
   #isAsking = false
@@ -22,12 +23,12 @@ export class DiskSpace {
   /** Bytes that nsqd may still write; undefined where the system doesn't say. */
   get free(): number | undefined {
     this.#look()
-    return this.#free
+    return this.#space?.freeBytes
   }
 
   get size(): number | undefined {
     this.#look()
-    return this.#size
+    return this.#space?.totalBytes
   }
 
   #look(): void {
@@ -36,8 +37,7 @@ export class DiskSpace {
     statfs(this.#folder, (error, stats) => {
       this.#isAsking = false
       this.#askedAt = performance.now()
-      this.#free = error === null ? stats.bavail * stats.bsize : undefined
-      this.#size = error === null ? stats.blocks * stats.bsize : undefined
+      this.#space = error === null ? volumeSpace(this.#folder, stats) : undefined
     })
   }
 }

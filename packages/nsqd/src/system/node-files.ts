@@ -3,6 +3,8 @@ import path from 'node:path'
 
 import { doAll, isMissing, type LogFiles, type Steps } from '@tsq/broker'
 
+import { type VolumeSpace, volumeSpace } from './volume-space.ts'
+
 /** Bytes written between two pauses. Copying them into the page cache takes a fraction of a millisecond. */
 const MAX_STEP_BYTES = 512 * 1024
 
@@ -87,11 +89,9 @@ export class NodeFiles implements LogFiles {
     fs.close(descriptor, () => {})
   }
 
-  space(folder: string): { freeBytes: number; totalBytes: number } | undefined {
+  space(folder: string): VolumeSpace | undefined {
     try {
-      const { bavail, blocks, bsize } = fs.statfsSync(folder)
-      // Some network and FUSE file systems report zeros.
-      return blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+      return volumeSpace(folder, fs.statfsSync(folder))
     } catch {
       return undefined
     }
