@@ -109,6 +109,8 @@ try {
   await until('kube-apiserver is ready', isReady, { timeoutMs: 180_000, everyMs: 2_000 })
   console.log(kubectl('', 'version'))
   kubectl('', 'create', 'namespace', NAMESPACE)
+  // The upgrade hook's pod needs it, and no controller runs to create it.
+  kubectl('', 'create', `--namespace=${NAMESPACE}`, 'serviceaccount', 'default')
   // Workloads that violate the strictest Pod Security Standard cause a warning, and so an error.
   kubectl('', 'label', 'namespace', NAMESPACE, 'pod-security.kubernetes.io/warn=restricted')
   for (const kind of ['PodMonitor', 'PrometheusRule'])

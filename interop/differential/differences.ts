@@ -91,6 +91,14 @@ export const differences: readonly Difference[] = [
     endsScript: true,
   },
   {
+    name: 'a delay over the limit is explained',
+    reason: 'INVALID_DEFER has a detail that names the flag',
+    reconcile: ({ theirs, ours }) => {
+      const body = ours.http?.body.replace(/^(\{"message":"INVALID_DEFER"),"detail":.*/, '$1}')
+      return { theirs, ours: { ...ours, http: ours.http && { ...ours.http, body: body! } } }
+    },
+  },
+  {
     name: 'topology is reported',
     reason:
       'IDENTIFY, /info and /stats have the keys of topology-aware consumption, which came after the release',

@@ -32,9 +32,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'delivers deferred messages early',
-    file: 'broker/dist/src/channel/deferral.js',
-    text: 'Math.max(dueMs - this.#clock.wallMs(), 0)',
-    replacement: 'Math.max(dueMs - this.#clock.wallMs() - 100, 0)',
+    file: 'broker/dist/src/channel/due-times.js',
+    text: 'Math.max(dueMs - offsetMs,',
+    replacement: 'Math.max(dueMs - offsetMs - 100,',
   },
   {
     name: 'gives headers out as part of the body',

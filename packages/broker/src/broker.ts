@@ -135,7 +135,6 @@ export class Broker implements TopicHost {
     this.#newTopicChannels = options.newTopicChannels as readonly ChannelName[]
     this.channelLimits = {
       maxMsgTimeoutMs: options.maxMsgTimeoutMs,
-      maxReqTimeoutMs: options.maxReqTimeoutMs,
       maxChannelConsumers: options.maxChannelConsumers,
       memQueueSize: options.memQueueSize,
       mostHeld: MOST_HELD,

@@ -10,8 +10,10 @@ interface BrokerLimits {
   readonly ackAfter?: 'memory' | 'write' | 'fsync'
   /** How long a consumer may take before its message is delivered again; 60 s by default. */
   readonly msgTimeoutMs?: number
-  /** Longest delay of a deferred or requeued message; an hour by default. */
+  /** Longest delay of a requeued message; an hour by default. */
   readonly maxReqTimeoutMs?: number
+  /** Longest delay of a deferred publish; `maxReqTimeoutMs` by default. */
+  readonly maxDeferTimeoutMs?: number
   /** Most bytes of a message; 1 MiB by default. */
   readonly maxMsgSize?: number
   /** Most bytes of a batch; 5 MiB by default. */

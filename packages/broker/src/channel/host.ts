@@ -33,7 +33,6 @@ export interface ChannelHost<C> {
 
 export interface ChannelLimits {
   readonly maxMsgTimeoutMs: number
-  readonly maxReqTimeoutMs: number
   /** 0 for no limit. */
   readonly maxChannelConsumers: number
   /** How many messages an ephemeral channel keeps waiting before it drops the oldest. */

@@ -154,7 +154,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   /**
    * Publishes a message that is delivered after `delayMs` at the earliest.
    *
-   * @param delayMs a whole number from 0; nsqd refuses more than its `--max-req-timeout`, an hour by default.
+   * @param delayMs a whole number from 0; nsqd refuses more than its `--max-defer-timeout`, an hour by default.
    * @throws {ArgumentError} before anything is sent: also `ERR_DELAY`. The rest as {@link publish}.
    *
    * Source: NSQ TCP protocol V2, DPUB.

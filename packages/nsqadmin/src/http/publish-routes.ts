@@ -14,7 +14,6 @@ import type { WriteContext } from './write-routes.ts'
 const MAX_MESSAGE_BYTES = 1024 * 1024
 /** The size of a message in base64, with room for the other fields. */
 const MAX_REQUEST_BYTES = 2 * MAX_MESSAGE_BYTES
-const MAX_DEFER_MS = 24 * 3_600_000
 
 /** `POST /api/publish`: one message to one node. */
 export function publishRoutes({ cluster, gatekeeper, actions }: WriteContext): Route[] {
@@ -48,7 +47,8 @@ interface Publish {
 function publishIn(request: HttpRequest): Publish {
   const json = jsonBody(request.body)
   const { body, body_base64: base64, defer_ms: deferMs = 0, node } = json
-  if (typeof deferMs !== 'number' || !(deferMs >= 0 && deferMs <= MAX_DEFER_MS)) {
+  // The limit is nsqd's.
+  if (typeof deferMs !== 'number' || !(deferMs >= 0 && deferMs <= Number.MAX_SAFE_INTEGER)) {
     throw new HttpError(400, 'INVALID_DEFER_MS')
   }
   if (node !== undefined && typeof node !== 'string') throw new HttpError(400, 'INVALID_NODE')

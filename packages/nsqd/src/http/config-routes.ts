@@ -14,6 +14,7 @@ import {
 } from '@tsq/daemon'
 
 import type { Nsqd } from '../nsqd.ts'
+import { maxDeferMs } from '../options/defer-limit.ts'
 import { nsqdOptions } from '../options/options.ts'
 
 /** Options whose words NSQ's nsqd shows as numbers. */
@@ -39,6 +40,8 @@ function currentValue(nsqd: Nsqd, name: string): unknown {
       return nsqd.broadcastTcpPort
     case 'broadcastHttpPort':
       return nsqd.broadcastHttpPort
+    case 'maxDeferTimeoutMs':
+      return maxDeferMs(nsqd.options)
     case 'tlsRequired':
       return tlsRequiredBy(nsqd.options)
     default:

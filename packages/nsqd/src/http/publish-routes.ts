@@ -10,6 +10,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { parseDuration, type TopicName } from '@tsq/protocol'
 
 import type { Nsqd } from '../nsqd.ts'
+import { maxDeferMs } from '../options/defer-limit.ts'
 import type { NsqdOptions } from '../options/options.ts'
 import { publishHeaded } from '../session/headed-message.ts'
 import { MOST_PUBLISHED_AT_ONCE, skipMessages } from '../session/mpub-walk.ts'
@@ -103,9 +104,11 @@ function publishForOne(
 function readDelay(text: string | undefined, options: NsqdOptions): number {
   if (text === undefined) return 0
   const value = DECIMAL.test(text) ? Number(text) : Math.floor(parseDuration(text) ?? -1)
-  const isGood = value >= 0 && value <= options.maxReqTimeoutMs
-  if (!isGood) throw new HttpError(400, 'INVALID_DEFER')
-  return value
+  if (!(value >= 0)) throw new HttpError(400, 'INVALID_DEFER')
+  const limitMs = maxDeferMs(options)
+  if (value <= limitMs) return value
+  const detail = `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout)`
+  throw new HttpError(400, 'INVALID_DEFER', {}, detail)
 }
 
 /** Creates the topic if necessary. If the disk refuses that, the message is refused too. */

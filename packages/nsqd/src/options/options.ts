@@ -22,6 +22,7 @@ import {
 } from '@tsq/daemon'
 import { isEphemeralName, isValidName, NODE_ID_LIMIT } from '@tsq/protocol'
 
+import { maxDeferOption } from './defer-limit.ts'
 import { oldOptions } from './old-options.ts'
 import { statisticsOptions, statisticsRules } from '../stats/options.ts'
 import { authUrl } from '../auth/auth-url.ts'
@@ -190,8 +191,9 @@ export const nsqdOptions = defineOptions({
     default: BROKER_DEFAULTS.maxReqTimeoutMs,
     min: 0,
     group: MESSAGES,
-    doc: 'maximum delay of a requeued or deferred message',
+    doc: 'maximum delay of a requeued message, and the default of --max-defer-timeout',
   }),
+  maxDeferTimeoutMs: maxDeferOption(MESSAGES),
   maxBodySize: size({
     flag: 'max-body-size',
     default: 5 * MIB,

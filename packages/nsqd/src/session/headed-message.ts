@@ -5,6 +5,7 @@
 import type { Publisher } from '@tsq/broker'
 import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
+import { maxDeferMs } from '../options/defer-limit.ts'
 import type { NsqdOptions } from '../options/options.ts'
 
 /** Headers as long as this, `{}`, are none. */
@@ -18,7 +19,7 @@ export function checkHeaded(
   source: Buffer,
   start: number,
   end: number,
-  { maxReqTimeoutMs }: NsqdOptions,
+  options: NsqdOptions,
 ): void {
   if (end - start < HEADERS_LENGTH_BYTES) throw new HeaderError('header length is missing')
   const json = start + HEADERS_LENGTH_BYTES
@@ -28,8 +29,8 @@ export function checkHeaded(
   if (body === json) return
   checkHeaders(source, json, body)
   const delayMs = delayOf(source, json, body)
-  if (delayMs > maxReqTimeoutMs) {
-    const most = Math.floor(maxReqTimeoutMs)
+  if (delayMs > maxDeferMs(options)) {
+    const most = Math.floor(maxDeferMs(options))
     throw new HeaderError(`header ##defer ${delayMs} out of range 0-${most}`)
   }
 }

@@ -81,9 +81,12 @@ void test('/pub checks size, emptiness, query, topic and delay in this order', a
     ['/pub?topic=&defer=x', 'x', 400, 'INVALID_TOPIC'],
     ['/pub?topic=a%20b&defer=x', 'x', 400, 'INVALID_TOPIC'],
     [`/pub?topic=${'n'.repeat(65)}`, 'x', 400, 'INVALID_TOPIC'],
-    ...['', 'x', '-1', '60001', '1.5', '1_0', '0x1', '%201', '99999999999999999999'].map(
-      (defer): Case => [`/pub?topic=t&defer=${defer}`, 'x', 400, 'INVALID_DEFER'],
-    ),
+    ...['', 'x', '-1', '1.5', '1_0', '0x1', '%201'].map((defer): Case => [
+      `/pub?topic=t&defer=${defer}`,
+      'x',
+      400,
+      'INVALID_DEFER',
+    ]),
     ['/pub?topic=t&defer', 'x', 400, 'INVALID_DEFER'],
   ]
   for (const one of cases) await refused(nsqd, one)

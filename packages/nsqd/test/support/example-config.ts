@@ -20,6 +20,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   broadcast_address: '"nsqd1.example"',
   id: '1',
   data_path: '"/var/lib/nsqd"',
+  max_defer_timeout: '"168h"',
   statsd_address: '"127.0.0.1:8125"',
   e2e_processing_latency_percentiles: '[1.0, 0.99, 0.95]',
   topology_region: '"eu"',

@@ -1,7 +1,7 @@
 // Hot: every message of a partitioned topic is written to a batch, and read from it by the leader.
 //
 // batch    => (target message*)*
-// target   => kind(uint8 = 1) size(uint32) JSON { topic, generation, channel? }
+// target   => kind(uint8 = 1) size(uint32) JSON { topic, generation, channel?, extraDelayMs? }
 // message  => kind(uint8) size(uint32) sender(uint32) delay(uint32, ms) bytes
 // response => (result(float64) idPrefix(uint32))* JSON [ refusal ]
 //
@@ -27,6 +27,8 @@ export const RESULT_BYTES = 12
 const ENTRY_BYTES = 5
 export const MESSAGE_HEADER_BYTES = ENTRY_BYTES + 8
 const FIRST_CAPACITY = 2_048
+/** What a message's own field holds, about 50 days. */
+const MAX_DELAY_MS = 2 ** 32 - 1
 
 /** Where the messages that follow go. */
 export interface Target {
@@ -34,6 +36,8 @@ export interface Target {
   readonly generation: number
   /** Set if only this channel gets them. */
   readonly channel?: ChannelName | undefined
+  /** Added to a delay of {@link MAX_DELAY_MS}. Older leaders ignore it. */
+  readonly extraDelayMs?: number
 }
 
 /** Why a message was certainly not stored. */
@@ -48,6 +52,14 @@ export function encodeTarget(target: Target): Buffer {
   entry[0] = KIND.target
   writeUint32(entry, 1, json.length)
   return entry
+}
+
+function decodeTarget(bytes: Buffer, start: number, end: number): Target {
+  return JSON.parse(bytes.toString('utf8', start, end)) as Target
+}
+
+function withExtraDelay(target: Buffer, extraDelayMs: number): Buffer {
+  return encodeTarget({ ...decodeTarget(target, ENTRY_BYTES, target.length), extraDelayMs })
 }
 
 export class BatchWriter {
@@ -69,6 +81,10 @@ export class BatchWriter {
     start: number,
     end: number,
   ): number {
+    if (delayMs > MAX_DELAY_MS) {
+      const extended = withExtraDelay(target, delayMs - MAX_DELAY_MS)
+      return this.add(extended, kind, sender, MAX_DELAY_MS, source, start, end)
+    }
     this.#reserve(target.length + MESSAGE_HEADER_BYTES + end - start)
     const bytes = this.#bytes
     if (target !== this.#target) this.length += target.copy(bytes, this.length)
@@ -103,6 +119,8 @@ export class BatchReader {
   start = 0
   end = 0
   readonly #bytes: Buffer
+  #targetStart = 0
+  #targetEnd = 0
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes
@@ -119,14 +137,19 @@ export class BatchReader {
     if (!isKnown || this.start > bytes.length) throw new RangeError('invalid batch')
     this.end = this.start + readUint32(bytes, at + 1)
     if (this.end > bytes.length) throw new RangeError('invalid batch')
-    if (this.kind === KIND.target) return true
+    if (this.kind === KIND.target) {
+      this.#targetStart = this.start
+      this.#targetEnd = this.end
+      return true
+    }
     this.sender = readUint32(bytes, at + ENTRY_BYTES)
     this.delayMs = readUint32(bytes, at + ENTRY_BYTES + 4)
+    if (this.delayMs === MAX_DELAY_MS) this.delayMs += this.target().extraDelayMs ?? 0
     return true
   }
 
-  /** The current entry, which must be a target. */
+  /** The latest target. */
   target(): Target {
-    return JSON.parse(this.#bytes.toString('utf8', this.start, this.end)) as Target
+    return decodeTarget(this.#bytes, this.#targetStart, this.#targetEnd)
   }
 }

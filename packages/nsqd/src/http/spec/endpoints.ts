@@ -140,7 +140,9 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       permission: 'publish',
       required: { topic },
       optional: {
-        defer: text('Delay, in milliseconds or as a duration (`30s`), up to `--max-req-timeout`.'),
+        defer: text(
+          'Delay, in milliseconds or as a duration (`30s`), up to `--max-defer-timeout`.',
+        ),
         key: text('Ordering key.'),
         id: text('Deduplication id.'),
         ttl,

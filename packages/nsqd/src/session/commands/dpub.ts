@@ -1,5 +1,6 @@
 import { ProtocolError } from '@tsq/protocol'
 
+import { maxDeferMs } from '../../options/defer-limit.ts'
 import { EchoError } from '../echo-error.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import type { Session } from '../session.ts'
@@ -15,14 +16,14 @@ export function dpub(session: Session, input: Input): number {
   if (delayMs === undefined) {
     throw new EchoError('E_INVALID', 'DPUB could not parse timeout ', input.token(2))
   }
-  const { maxReqTimeoutMs, maxMsgSize } = session.options
-  if (delayMs > maxReqTimeoutMs) {
+  const limitMs = maxDeferMs(session.options)
+  if (delayMs > limitMs) {
     throw new ProtocolError(
       'E_INVALID',
-      `DPUB timeout ${input.digits(2)} out of range 0-${Math.floor(maxReqTimeoutMs)}`,
+      `DPUB timeout ${input.digits(2)} out of range 0-${Math.floor(limitMs)}`,
     )
   }
-  const end = input.readBody('DPUB', maxMsgSize)
+  const end = input.readBody('DPUB', session.options.maxMsgSize)
   if (end === NEED_MORE) return NEED_MORE
   if (session.auth !== undefined && !session.auth.mayPublish('DPUB', input.text(1))) return WAIT
   let from: number
