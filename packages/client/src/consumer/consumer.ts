@@ -166,7 +166,10 @@ export class Consumer
    */
   [Symbol.asyncIterator](): MessageStream {
     const stream = new MessageStream({
-      onRead: () => this.#handlers?.dispatch(),
+      onRead: () => {
+        this.#handlers?.dispatch()
+        this.#shutdown?.onProgress()
+      },
       onLeave: (current, isConcurrent) => this.#shutDown().leaveLoop(current, isConcurrent),
     })
     this.#start(
@@ -311,6 +314,7 @@ export class Consumer
       subscriptions: this.#subscriptions,
       deliveries: this.#deliveries,
       handlers: this.#handlers,
+      stream: this.#stream,
       timeoutMs: this.#options.closeTimeoutMs,
       onClosed: () => this.#reporter.emit('close'),
     })

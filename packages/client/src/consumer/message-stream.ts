@@ -2,12 +2,12 @@ import { Fifo } from '../fifo.ts'
 import type { Message } from './message.ts'
 
 export interface StreamOwner {
-  /** A reader is waiting for a message. */
+  /** The loop has asked for the next message. */
   onRead(): void
   /**
    * The loop was left.
    *
-   * @param current the last message that it read.
+   * @param current the message that it was working on.
    * @param isConcurrent whether it has ever read on while a message was unsettled.
    */
   onLeave(current: Message | undefined, isConcurrent: boolean): Promise<void>
@@ -28,6 +28,15 @@ export class MessageStream implements AsyncIterableIterator<Message> {
   /** @internal */
   constructor(owner: StreamOwner) {
     this.#owner = owner
+  }
+
+  /**
+   * Whether the loop is still working on a message, whose connection may be gone.
+   *
+   * @internal
+   */
+  get isHandling(): boolean {
+    return this.#current?.hasResponded === false
   }
 
   /** @internal */
@@ -60,10 +69,11 @@ export class MessageStream implements AsyncIterableIterator<Message> {
 
   /** The next message, once there is one; done when the consumer is closing. */
   next(): Promise<IteratorResult<Message, undefined>> {
-    if (this.#isEnded) return Promise.resolve({ done: true, value: undefined })
-    if (this.#current?.hasResponded === false) this.#isConcurrent = true
+    this.#isConcurrent ||= this.isHandling
+    this.#current = undefined
     return new Promise((resolve) => {
-      this.#readers.push(resolve)
+      if (this.#isEnded) resolve({ done: true, value: undefined })
+      else this.#readers.push(resolve)
       this.#owner.onRead()
     })
   }

@@ -8,6 +8,7 @@
 import { startTimeout } from '../timers.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { Handlers } from './handlers.ts'
+import type { MessageStream } from './message-stream.ts'
 import type { Message } from './message.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
@@ -19,6 +20,7 @@ export interface ShutdownParts {
   readonly subscriptions: Subscriptions
   readonly deliveries: Deliveries
   readonly handlers: Handlers | undefined
+  readonly stream: MessageStream | undefined
   readonly timeoutMs: number
   onClosed(): void
 }
@@ -44,11 +46,14 @@ export class Shutdown {
 
   /** Separate from the constructor, because step 1 emits events whose listeners may call `close()` again. */
   async run(): Promise<void> {
-    const { subscriptions, deliveries, handlers, timeoutMs } = this.#parts
+    const { subscriptions, deliveries, handlers, stream, timeoutMs } = this.#parts
     subscriptions.drain()
     deliveries.returnUnread()
     const isDisconnected = (): boolean => subscriptions.size === 0
-    await this.#until(() => isDisconnected() && !handlers?.running, timeoutMs)
+    await this.#until(
+      () => isDisconnected() && !handlers?.running && !stream?.isHandling,
+      timeoutMs,
+    )
     subscriptions.abandon()
     await this.#until(isDisconnected, DISCONNECT_TIMEOUT_MS)
     subscriptions.destroy()
