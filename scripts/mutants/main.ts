@@ -31,6 +31,7 @@ const PACKAGES = [
   'expression',
   'feeds',
   'testing',
+  'tsq',
 ] as const
 
 /** They are tried in this order until one notices. */
@@ -46,6 +47,7 @@ const TESTS = {
   'partition scenarios': 'nsqd/dist/test/cluster/partitions.test.js',
   retransmission: 'nsqd/dist/test/cluster/retransmission.test.js',
   'ordered checkpoints': 'broker/dist/test/checkpoint/ordered.test.js',
+  'client simulation': 'tsq/dist/test/simulation/simulation.test.js',
 } as const
 type TestName = keyof typeof TESTS
 const NAMES = Object.keys(TESTS) as TestName[]

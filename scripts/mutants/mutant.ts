@@ -9,5 +9,9 @@ export interface Mutant {
   readonly replacement: string
   /** The only test to try, by its name in `main.ts`. */
   readonly caughtBy?:
-    'partition simulation' | 'partition scenarios' | 'retransmission' | 'ordered checkpoints'
+    | 'client simulation'
+    | 'partition simulation'
+    | 'partition scenarios'
+    | 'retransmission'
+    | 'ordered checkpoints'
 }

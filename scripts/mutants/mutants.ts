@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { CLIENT_MUTANTS } from './client.ts'
 import type { Mutant } from './mutant.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 
 export const MUTANTS: readonly Mutant[] = [
+  ...CLIENT_MUTANTS,
   ...PARTITION_MUTANTS,
   {
     name: 'does not check the CRC of a batch',

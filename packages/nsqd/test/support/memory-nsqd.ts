@@ -1,0 +1,72 @@
+import { Broker, type Clock, MemoryFiles } from '@tsq/broker'
+import { ConnectionMemory, createLogger, withDefaults } from '@tsq/daemon'
+
+import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../src/options/options.ts'
+import { Sessions } from '../../src/session/sessions.ts'
+import type { Transport } from '../../src/session/transport.ts'
+import { writeNanoseconds } from '../../src/system/system-clock.ts'
+
+const DATA_PATH = '/data'
+const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
+const SILENT = createLogger({ level: 'fatal', prefix: '' })
+
+export type MemoryClock = Pick<Clock, 'now' | 'wallMs' | 'after'>
+
+/** A real broker with real sessions, without ports or a disk, on the caller's clock. */
+export class MemoryNsqd {
+  readonly #options: NsqdOptions
+  readonly #time: MemoryClock
+  #files: MemoryFiles
+  #process: { broker: Broker; sessions: Sessions } | undefined
+
+  constructor(options: Partial<NsqdOptions>, time: MemoryClock) {
+    this.#options = { ...DEFAULTS, ...options, dataPath: DATA_PATH }
+    this.#time = time
+    this.#files = new MemoryFiles({ soon: (run) => void time.after(0, run) })
+    this.#files.makeFolder(DATA_PATH)
+  }
+
+  /** Undefined while it is not running. */
+  get broker(): Broker | undefined {
+    return this.#process?.broker
+  }
+
+  start(random: () => number): Broker {
+    const options = this.#options
+    const time = this.#time
+    const after: Clock['after'] = (ms, run) => time.after(ms, () => this.broker === broker && run())
+    const clock: Clock = {
+      now: () => time.now(),
+      wallMs: () => time.wallMs(),
+      stamp: (target) => writeNanoseconds(time.wallMs(), target),
+      after,
+      soon: (run) => void after(0, run),
+    }
+    const broker: Broker = new Broker(
+      { ...options, prefersNear: false },
+      { files: this.#files, clock, random, note: () => {} },
+    )
+    const sessions = new Sessions({
+      options,
+      logger: SILENT,
+      clock,
+      turn: broker.turn,
+      memory: new ConnectionMemory(options.connectionBytes),
+      auth: undefined,
+      isTlsRequired: false,
+      topic: (name) => broker.topic(name),
+    })
+    this.#process = { broker, sessions }
+    return broker
+  }
+
+  accept(transport: Transport): void {
+    this.#process!.sessions.open(transport)
+  }
+
+  /** Like SIGKILL. The caller closes the connections. */
+  kill(): void {
+    this.#process = undefined
+    this.#files = this.#files.afterKill()
+  }
+}

@@ -1,0 +1,134 @@
+// Simulated time for the client's process and its servers. The client uses it through the global timers.
+
+import { setImmediate as drainMicrotasks } from 'node:timers/promises'
+
+/** A paused process runs its overdue timers before it reads its sockets, as Node does. */
+type Kind = 'server' | 'timer' | 'input'
+
+interface Event {
+  atMs: number
+  readonly kind: Kind
+  run: (() => void) | undefined
+}
+
+const START_WALL_MS = 1_800_000_000_000
+
+/** Replaces a property, and adds the function that restores it to `cleanup`. */
+export function replace(
+  cleanup: (() => void)[],
+  target: object,
+  key: string,
+  value: unknown,
+): void {
+  const original: unknown = Reflect.get(target, key)
+  Reflect.set(target, key, value)
+  cleanup.push(() => Reflect.set(target, key, original))
+}
+
+export class EventLoop {
+  /** The timers that the client has set and not cleared. */
+  readonly timers = new Set<object>()
+  /** The total length of all pauses so far. */
+  pausedMs = 0
+  #nowMs = 1_000
+  #pausedUntilMs = 0
+  /** Sorted, with the next event last. */
+  readonly #events: Event[] = []
+
+  now(): number {
+    return this.#nowMs
+  }
+
+  wallMs(): number {
+    return START_WALL_MS + Math.floor(this.#nowMs)
+  }
+
+  /** The time for which the client's process has run. */
+  get runningMs(): number {
+    return Math.max(this.#nowMs, this.#pausedUntilMs) - this.pausedMs
+  }
+
+  get isPaused(): boolean {
+    return this.#nowMs <= this.#pausedUntilMs
+  }
+
+  after(ms: number, run: () => void, kind: Kind = 'server'): () => void {
+    const event: Event = { atMs: this.#nowMs + Math.max(0, Math.ceil(ms)), kind, run }
+    this.#insert(event)
+    return () => (event.run = undefined)
+  }
+
+  /** Waits in the client's process. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve, 'timer'))
+  }
+
+  pause(ms: number): void {
+    this.#pausedUntilMs = this.#nowMs + ms
+    this.pausedMs += ms
+  }
+
+  /** Runs until the client's process has had `ms` more. */
+  async run(ms: number): Promise<void> {
+    const endMs = this.runningMs + ms
+    while (this.runningMs < endMs || this.isPaused) {
+      let isOver = false
+      this.after(Math.max(1, endMs - this.runningMs), () => (isOver = true), 'timer')
+      await this.runUntil(() => isOver, Infinity)
+    }
+  }
+
+  /** Returns false if `isDone` is still false after `limitMs`. */
+  async runUntil(isDone: () => boolean, limitMs: number): Promise<boolean> {
+    const endMs = this.#nowMs + limitMs
+    await drainMicrotasks()
+    while (!isDone()) {
+      const event = this.#events.at(-1)
+      if (event === undefined || event.atMs > endMs) return false
+      this.#events.pop()
+      if (event.run === undefined) continue
+      const resumeMs = this.#pausedUntilMs + (event.kind === 'input' ? 1 : 0)
+      if (event.kind !== 'server' && event.atMs < resumeMs) {
+        event.atMs = resumeMs
+        this.#insert(event)
+        continue
+      }
+      this.#nowMs = event.atMs
+      event.run()
+      if (event.kind !== 'server') await drainMicrotasks()
+    }
+    return true
+  }
+
+  install(cleanup: (() => void)[]): void {
+    const timer = (repeats: boolean) => (run: () => void, ms?: number) => {
+      const delayMs = ms === undefined ? 0 : Math.max(1, ms)
+      const fire = (): void => {
+        if (repeats) handle.cancel = this.after(delayMs, fire, 'timer')
+        else this.timers.delete(handle)
+        run()
+      }
+      const handle = {
+        cancel: this.after(delayMs, fire, 'timer'),
+        ref: () => handle,
+        unref: () => handle,
+      }
+      this.timers.add(handle)
+      return handle
+    }
+    const clear = (handle?: { cancel(): void }): void => {
+      if (handle !== undefined && this.timers.delete(handle)) handle.cancel()
+    }
+    for (const name of ['Timeout', 'Interval', 'Immediate']) {
+      replace(cleanup, globalThis, `set${name}`, timer(name === 'Interval'))
+      replace(cleanup, globalThis, `clear${name}`, clear)
+    }
+    replace(cleanup, performance, 'now', () => this.now())
+    replace(cleanup, Date, 'now', () => this.wallMs())
+  }
+
+  #insert(event: Event): void {
+    const index = this.#events.findLastIndex(({ atMs }) => atMs > event.atMs)
+    this.#events.splice(index + 1, 0, event)
+  }
+}

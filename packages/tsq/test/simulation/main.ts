@@ -1,0 +1,15 @@
+// Runs many scenarios of the client simulation: main.js <first seed> [<count>].
+// It stops at the first failure. TSQ_TRACE=1 prints the clients' logs.
+
+import { runScenario } from './scenario.ts'
+
+const [first = 1, count = 1] = process.argv.slice(2).map(Number)
+let acknowledged = 0
+for (let seed = first; seed < first + count; seed++) {
+  const outcome = await runScenario(seed)
+  acknowledged += outcome.acknowledged
+  if (outcome.violations.length === 0) continue
+  console.log(`seed ${seed}: ${outcome.violations.slice(0, 3).join('; ')}`)
+  process.exit(1)
+}
+console.log(`${count} scenarios, ${acknowledged} messages acknowledged, none failed`)

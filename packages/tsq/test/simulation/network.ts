@@ -1,0 +1,180 @@
+// Connects the client's real `net.Socket` objects to simulated servers.
+
+import dns from 'node:dns'
+import { Socket } from 'node:net'
+
+import type { Transport, TransportEvents } from '@tsq/nsqd/testing'
+
+import { type EventLoop, replace } from './event-loop.ts'
+
+export interface Server {
+  readonly latencyMs: number
+  /** Returns false to refuse the connection. */
+  accept(connection: Connection): boolean
+}
+
+/** Sees the bytes of a connection at the server's end. */
+export interface Tap {
+  onRead(bytes: Buffer): void
+  onWrite(bytes: Buffer): void
+}
+
+/** One connection. The server uses it as its transport. */
+export class Connection implements Transport {
+  readonly remoteHost = '10.0.0.99'
+  readonly remotePort = 50_000
+  readonly offersTls = false
+  readonly tls = undefined
+  readonly compression = undefined
+  readonly pendingBytes = 0
+  readonly unreadBytes = 0
+  readonly heldBytes = 0
+  tap: Tap | undefined
+  /** Whether the server's end is open. */
+  isOpen = true
+  readonly #loop: EventLoop
+  readonly #socket: Socket
+  readonly #latencyMs: number
+  /** What is on its way to the client; null is the end. */
+  readonly #outgoing: (Buffer | null)[] = []
+  #events: TransportEvents | undefined
+  #isEnded = false
+  #isDiscarding = false
+
+  constructor(loop: EventLoop, socket: Socket, latencyMs: number) {
+    this.#loop = loop
+    this.#socket = socket
+    this.#latencyMs = latencyMs
+  }
+
+  /** @param bytes null when the client has closed. */
+  fromClient(bytes: Buffer | null): void {
+    this.#loop.after(this.#latencyMs, () => {
+      if (!this.isOpen) return
+      if (bytes === null) {
+        this.#events?.onEnd()
+        this.#loop.after(1, () => this.destroy())
+      } else if (!this.#isDiscarding) {
+        this.tap?.onRead(bytes)
+        this.#events?.onBytes(bytes)
+      }
+    })
+  }
+
+  start(events: TransportEvents): void {
+    this.#events = events
+  }
+
+  write(pieces: readonly Uint8Array[], written: () => void): void {
+    const bytes = Buffer.concat(pieces)
+    this.tap?.onWrite(bytes)
+    this.#toClient(bytes)
+    written()
+  }
+
+  pause(): void {
+    throw new Error('the simulation sends too little to need back-pressure')
+  }
+
+  resume(): void {}
+
+  upgrade(): void {
+    throw new Error('the simulation has neither TLS nor compression')
+  }
+
+  discardInput(): void {
+    this.#isDiscarding = true
+  }
+
+  end(): void {
+    this.#toClient(null)
+    this.#isEnded = true
+  }
+
+  destroy(): void {
+    if (!this.isOpen) return
+    this.end()
+    this.isOpen = false
+    this.#loop.after(0, () => this.#events?.onClosed())
+  }
+
+  /** Closes it and loses what is on its way. */
+  cut(): void {
+    if (!this.isOpen) return
+    this.#outgoing.length = 0
+    this.#isEnded = false
+    this.destroy()
+  }
+
+  #toClient(bytes: Buffer | null): void {
+    if (this.#isEnded) return
+    this.#outgoing.push(bytes)
+    const deliver = (): void => {
+      const next = this.#outgoing.shift()
+      if (next !== undefined && !this.#socket.destroyed) this.#socket.push(next)
+    }
+    this.#loop.after(this.#latencyMs, deliver, 'input')
+  }
+}
+
+export class Network {
+  /** By IP address. The name `node-7` resolves to 10.0.0.7. */
+  readonly servers = new Map<string, Server>()
+  /** The client's sockets that are not destroyed. */
+  readonly sockets = new Set<Socket>()
+  readonly #loop: EventLoop
+  readonly #dnsDelayMs: number
+
+  constructor(loop: EventLoop, dnsDelayMs: number) {
+    this.#loop = loop
+    this.#dnsDelayMs = dnsDelayMs
+  }
+
+  install(cleanup: (() => void)[]): void {
+    type Target = { host: string }
+    const connect = this.#connect.bind(this)
+    replace(
+      cleanup,
+      Socket.prototype,
+      'connect',
+      function (this: Socket, target: Target | [Target], onConnect?: () => void) {
+        if (onConnect !== undefined) this.once('connect', onConnect)
+        connect(this, [target].flat()[0]!.host)
+        return this
+      },
+    )
+    type Callback = (error: null, records: dns.LookupAddress[]) => void
+    replace(cleanup, dns, 'lookup', (name: string, _: unknown, done: Callback) => {
+      const records = [{ address: name.replace('node-', '10.0.0.'), family: 4 }]
+      this.#loop.after(this.#dnsDelayMs, () => done(null, records), 'input')
+    })
+  }
+
+  #connect(socket: Socket, ip: string): void {
+    const server = this.servers.get(ip)!
+    const connection = new Connection(this.#loop, socket, server.latencyMs)
+    this.sockets.add(socket)
+    socket._read = () => {}
+    socket._writev = (chunks, done) => {
+      connection.fromClient(Buffer.concat(chunks.map(({ chunk }) => Buffer.from(chunk))))
+      done()
+    }
+    socket._write = (chunk, encoding, done) => socket._writev!([{ chunk, encoding }], done)
+    socket._final = (done) => done()
+    socket._destroy = (error, done) => {
+      this.sockets.delete(socket)
+      connection.fromClient(null)
+      done(error)
+      process.nextTick(() => socket.emit('close', error !== null))
+    }
+    this.#loop.after(server.latencyMs, () => {
+      const isAccepted = server.accept(connection)
+      const report = (): void => {
+        if (socket.destroyed) return
+        if (isAccepted) socket.emit('connect')
+        else socket.destroy(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }))
+      }
+      this.#loop.after(server.latencyMs, report, 'input')
+    })
+  }
+}

@@ -1,0 +1,93 @@
+import type { Mutant } from './mutant.ts'
+
+function simulated(name: string, module: string, text: string, replacement: string): Mutant {
+  const file = `client/dist/src/${module}.js`
+  return { name: `client: ${name}`, file, text, replacement, caughtBy: 'client simulation' }
+}
+
+/** At least one for each invariant of the client simulation. */
+export const CLIENT_MUTANTS: readonly Mutant[] = [
+  simulated('counts an unread message', 'consumer/subscription', "0, false, 'unread')", '0, true)'),
+  simulated(
+    'lets a waiting message time out',
+    'consumer/deliveries',
+    'TOUCH_WAITING_AFTER = 1 / 4',
+    'TOUCH_WAITING_AFTER = 2',
+  ),
+  simulated(
+    'lets a running message time out',
+    'consumer/deliveries',
+    'AUTO_TOUCH_AFTER = 1 / 2',
+    'AUTO_TOUCH_AFTER = 2',
+  ),
+  simulated(
+    'exceeds its concurrency',
+    'consumer/consumer',
+    'running < concurrency',
+    'running <= concurrency',
+  ),
+  simulated('starts handlers after close', 'consumer/shutdown', 'deliveries.returnUnread();', ''),
+  simulated(
+    'closes before its handlers end',
+    'consumer/shutdown',
+    'isDisconnected() && !handlers?.running',
+    'isDisconnected()',
+  ),
+  simulated(
+    'waits for the handler that closes it',
+    'consumer/consumer',
+    'this.#handlers?.findCaller()',
+    'undefined',
+  ),
+  simulated(
+    "delays a loop's error",
+    'consumer/shutdown',
+    'LEAVE_GRACE_MS = 500',
+    'LEAVE_GRACE_MS = 30_000',
+  ),
+  simulated('never resolves close', 'consumer/shutdown', 'this.#isClosed = true;', ''),
+  simulated('leaves a timer running', 'consumer/shutdown', 'deliveries.stop();', ''),
+  simulated(
+    'shares an async context',
+    'consumer/handlers',
+    'new AsyncResource(RESOURCE_TYPE).runInAsyncScope(this.#start, undefined, message)',
+    'this.#start(message)',
+  ),
+  simulated(
+    'sends an invalid delay',
+    'consumer/subscription',
+    'Math.min(delayMs, MAX_DELAY_MS)',
+    'delayMs',
+  ),
+  simulated(
+    "lets a listener's error escape",
+    'reporter',
+    'this.#onListenerError(thrown, event);\n            return true;',
+    'throw thrown;',
+  ),
+  simulated(
+    'takes a connecting node for down',
+    'producer/link',
+    'this.#failures > 0 && this.#grace === undefined',
+    'this.pipeline === undefined',
+  ),
+  simulated(
+    'drops a node that is briefly unlisted',
+    'producer/pool-nodes',
+    'UNLISTED_MS = 60_000',
+    'UNLISTED_MS = 0',
+  ),
+  simulated(
+    'reorders queued publishes',
+    'producer/send-queue',
+    'a.sequence - b.sequence',
+    'b.sequence - a.sequence',
+  ),
+  simulated(
+    'drops queued publishes at close',
+    'producer/send-queue',
+    'startTimeout(this.options.closeTimeoutMs,',
+    'startTimeout(0,',
+  ),
+  simulated('does not notice its own pause', 'timers', 'PAUSE_MS = 250', 'PAUSE_MS = Infinity'),
+]
