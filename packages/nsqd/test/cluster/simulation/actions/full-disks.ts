@@ -1,6 +1,7 @@
 import { FIRST_CHANNEL } from '../clients.ts'
 import type { SimulatedCluster } from '../cluster.ts'
 import type { Action } from './action.ts'
+import { FAULTS } from './faults.ts'
 
 /** Longer than any other actions can keep consumers waiting. */
 const DRAIN_LIMIT_MS = 150_000
@@ -24,9 +25,14 @@ function fill(cluster: SimulatedCluster, nodeIds: readonly number[], ms: number)
 
 export const fillDisk: Action = (cluster, { nodeId }, ms) => fill(cluster, [nodeId], ms)
 
-export const fillAllDisks: Action = (cluster, _, ms) =>
+/** Half of the time the node also crashes, so that its shards must be restored on a full disk. */
+export const fillAllDisks: Action = (cluster, node, ms) => {
+  const { nodes, random, timeline } = cluster
   fill(
     cluster,
-    cluster.nodes.map(({ nodeId }) => nodeId),
+    nodes.map(({ nodeId }) => nodeId),
     ms,
   )
+  if (random.chance(0.5))
+    timeline.after(ms / 2, () => node.isStopping || FAULTS['kill']!(cluster, node, ms))
+}
