@@ -112,6 +112,35 @@ test('a shard moves to a node with room, without a redelivery', async () => {
   assert.ok(await publishTo(cluster, leader, { id: 20, key: 0 }))
 })
 
+test('a node whose topics stay closed leaves the shards to the others', async () => {
+  const { cluster, timeline, leader } = await withFullDisks()
+  const { home } = leader.replication
+  // It cannot record the stream that would replace this one.
+  cluster.nats.nodes.byName.delete(home!)
+  await timeline.pass(10_000)
+  assert.match(leader.broker.copies!.closedBecause!, /ENOSPC/)
+  assert.deepEqual(await drain(cluster, 30_000), IDS)
+})
+
+test('a purge that .home does not know of is not taken for a loss', async () => {
+  const cluster = await clusterWith({ dedupe_by: 'off' })
+  const { timeline, nats } = cluster
+  const node = cluster.listening[0]!
+  const stream = nats.nodes.byName.get(node.replication.home!)!
+  subscribe(cluster, finish)
+  for (const id of IDS) {
+    await publishTo(cluster, node, { id, key: 0, padding })
+    await timeline.pass(1_000)
+  }
+  const { first } = stream
+  assert.ok(await timeline.until(() => stream.first > first, 30_000))
+  node.kill()
+  const next = cluster.restart(node)
+  await timeline.pass(15_000)
+  assert.doesNotMatch(next.notes.join('\n'), /has lost records/)
+  assert.equal(next.replication.home, node.replication.home)
+})
+
 test('a node that cannot restore a shard says so until the shard has a leader', async () => {
   const cluster = await clusterWith({ partitions: 1 })
   const { timeline } = cluster

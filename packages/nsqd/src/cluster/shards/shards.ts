@@ -30,6 +30,8 @@ const POLLS = {
   newNotAssigned: 3,
   /** More for a node whose disk is full, if another has room. */
   fullDisk: 3,
+  /** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
+  closed: 5,
 }
 /** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
@@ -55,6 +57,7 @@ export class Shards {
   #stopped: Promise<void> | undefined
   /** By shard, why this node could not restore it. */
   readonly #failures = new Map<number, string>()
+  #closedPolls = 0
   #claimsAfterMs = 0
   #isPolling = false
 
@@ -103,7 +106,8 @@ export class Shards {
   /** With a full disk it takes only shards that would otherwise have no leader. */
   get #mayClaim(): boolean {
     const { disk, clock } = this.#world
-    return !this.isLeaving && !disk.isBroken && clock.now() >= this.#claimsAfterMs
+    if (this.isLeaving || disk.isBroken || this.#closedPolls >= POLLS.closed) return false
+    return clock.now() >= this.#claimsAfterMs
   }
 
   /** Why a shard has no leader, if this node has failed to restore it. */
@@ -132,7 +136,12 @@ export class Shards {
 
   /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
   async poll(used: readonly number[]): Promise<void> {
-    for (const led of this.led.values()) led.updateAll()
+    const closedBecause = this.#world.broker.copies?.closedBecause
+    this.#closedPolls = closedBecause === undefined ? 0 : this.#closedPolls + 1
+    for (const led of this.led.values()) {
+      if (this.#closedPolls >= POLLS.closed) led.end(`the topics are closed - ${closedBecause}`)
+      else led.updateAll()
+    }
     if (this.isAvailable) this.#readAhead.dropAbandoned()
     else this.#readAhead.dropAbandoned(0)
     for (const shard of this.#failures.keys()) {

@@ -1,7 +1,14 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import path from 'node:path'
 
-import { type Broker, type Copies, type CopyEvents, HALF_MADE, type TopicCopy } from '@tsq/broker'
+import {
+  type Broker,
+  type Copies,
+  type CopyEvents,
+  HALF_MADE,
+  isFull,
+  type TopicCopy,
+} from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 
@@ -409,7 +416,7 @@ export class OwnTopics implements Copies {
         record,
         file: this.#file,
       })
-      this.#broker.labelRun(this.#runLabel(owned.name))
+      this.#labelRun(owned)
     } catch (error) {
       this.closedBecause = (error as Error).message
       await this.#broker.closeCopied()
@@ -422,6 +429,15 @@ export class OwnTopics implements Copies {
     this.#world.note('info', `replica stream ${owned.name} open, term ${term}`)
     if (owned.withoutCopyBytes > 0) {
       this.#world.note('info', `${owned.withoutCopyBytes} bytes have no copy yet`)
+    }
+  }
+
+  /** A resumed stream can do without the label on a full disk: the next start then only discards less. */
+  #labelRun({ name, writer }: OwnedStream): void {
+    try {
+      this.#broker.labelRun(this.#runLabel(name))
+    } catch (error) {
+      if (writer.term === 1 || !isFull(error as Error)) throw error
     }
   }
 

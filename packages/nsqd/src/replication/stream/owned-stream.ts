@@ -15,7 +15,7 @@ import { StreamWriter } from './writer.ts'
 import { HomeFile } from './home-file.ts'
 import type { ReplicaStreams, StreamView } from './replica-streams.ts'
 import type { Kept } from '../compaction/kept.ts'
-import type { Ledger } from '../compaction/ledger.ts'
+import type { Ledger, Stretch } from '../compaction/ledger.ts'
 import { Compactor } from '../compaction/compactor.ts'
 import type { OwnerStatement } from '../owners/owner.ts'
 import { type Coverage, coverageOf } from '../restart/coverage.ts'
@@ -144,10 +144,29 @@ export class OwnedStream {
   isDamaged(view: StreamView | undefined, last: number): boolean {
     if (view === undefined) return true
     if (!view.isLed) return false
-    const headEnd = (this.#ledger?.stretches[0]?.last ?? Infinity) + 1
-    this.#first ??= Math.min(view.first, headEnd)
+    this.#first ??= Math.min(view.first, this.#purgeableEnd())
     const first = Math.max(this.#first, (this.#compactor?.purgedRecord ?? 0) + 1)
     return !view.isWhole || view.last < last || view.first > first
+  }
+
+  /** Where an earlier term's purges may have ended. `.home` can predate them, above all on a full disk. */
+  #purgeableEnd(): number {
+    if (this.#ledger === undefined) return Infinity
+    const { stretches } = this.#ledger
+    const needed = this.#ledger
+      .places()
+      .reduce((min, { record }) => Math.min(min, record), Infinity)
+    const isNeeded = ({ last, messages }: Stretch): boolean =>
+      last >= needed ||
+      [...messages].some(([epoch, ranges]) =>
+        [...ranges.values()].some(({ from, to }) => this.#kept!.find(epoch)?.hasPending(from, to)),
+      )
+    let end = stretches[0]?.last ?? Infinity
+    for (const stretch of stretches) {
+      if (isNeeded(stretch)) break
+      end = stretch.last
+    }
+    return end + 1
   }
 
   /**

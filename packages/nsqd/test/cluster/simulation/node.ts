@@ -16,6 +16,7 @@ import { Link, type SimulatedNats } from './nats.ts'
 import { ProcessClock } from './timeline.ts'
 
 export const MSG_TIMEOUT_MS = 5_000
+const ADOPTION_RESERVE_BYTES = 64 * 1024
 const OPTIONS = {
   ...withDefaults(nsqdOptions, {}, nsqdRules),
   dataPath: '/data',
@@ -97,7 +98,7 @@ export class SimulatedNode {
       files: disk,
       logger,
       limits: LIMITS,
-      freeBytes: () => undefined,
+      freeBytes: () => volume.freeBytes - ADOPTION_RESERVE_BYTES,
       connect: async () => this.link.cluster,
     })
     const broker = new Broker(
