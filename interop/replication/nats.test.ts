@@ -126,6 +126,7 @@ test('homes on a NATS cluster', async (t) => {
     assert.ok(left)
     left.pause()
     try {
+      await left.paused()
       // Enough to fill what the system takes for it.
       const waiting = Array.from({ length: 20 }, () => stream.append(record(OWNER, MIB / 2), 0))
       await new Promise((resolve) => setImmediate(resolve))

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -248,6 +248,13 @@ export class NatsServer {
   pause(): void {
     this.#child?.kill('SIGSTOP')
     this.#isPaused = true
+  }
+
+  /** The signal of {@link pause} takes effect only once the process is scheduled. */
+  async paused(): Promise<void> {
+    const state = () =>
+      execFileSync('ps', ['-o', 'stat=', '-p', String(this.#child?.pid)]).toString()
+    await until(`${this.name} is paused`, () => state().includes('T'))
   }
 
   resume(): void {

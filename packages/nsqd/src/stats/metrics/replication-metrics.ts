@@ -8,7 +8,8 @@ export function replicationMetrics(metrics: Metrics, view: ReplicationView): voi
   metrics.gauge({
     name: 'nsqd_replication_silent_homes',
     help: 'dead nodes whose messages nobody has taken over yet, as this node sees it',
-    read: () => view.silent.filter(({ why }) => why !== 'quiet' && why !== 'stopped').length,
+    read: () =>
+      view.silent.filter(({ why }) => !['quiet', 'stopped', 'damaged'].includes(why)).length,
   })
   metrics.counter({
     name: 'nsqd_replication_adoptions_total',
