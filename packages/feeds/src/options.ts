@@ -19,6 +19,7 @@ import { Groups } from './groups.ts'
 import { originProblem } from './http/cors.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import { PERMISSION_MODES } from './permissions.ts'
+import { parsePostgresUrl } from './store/postgres-url.ts'
 
 const LISTENING = 'Listening'
 const ACCESS = 'Access'
@@ -249,6 +250,8 @@ export function feedsWarnings({ groups, dataPath, postgresUrl }: FeedsOptions): 
       ({ name }) =>
         `group ${String(name)} is flat, so its aggregation has no effect; set type to aggregated or notification`,
     )
+  if (postgresUrl !== '')
+    warnings.push(...parsePostgresUrl(postgresUrl).warnings.map((one) => `--postgres-url: ${one}`))
   if (dataPath === '') return warnings
   if (postgresUrl !== '') warnings.push('--data-path has no effect with --postgres-url')
   else if (!existsSync(dataPath))

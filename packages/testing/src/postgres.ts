@@ -2,7 +2,7 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, existsSync, readdirSync } from 'node:fs'
+import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 
@@ -50,16 +50,37 @@ export class TestPostgres implements AsyncDisposable {
   readonly #folder: TempFolder
   readonly #server: ChildProcess
 
-  static async start(): Promise<TestPostgres> {
+  /**
+   * @param settings such as `port=5432`, which override the defaults.
+   * @param files written to the data directory, by name.
+   */
+  static async start(
+    settings: readonly string[] = [],
+    files: Readonly<Record<string, string>> = {},
+  ): Promise<TestPostgres> {
     const folder = new TempFolder('postgres')
     const options = { ...ownerFor(folder.path), cwd: folder.path }
     const bin = programs() ?? '/usr/bin'
     const data = folder.at('data')
     const init = ['-D', data, '-U', 'tsq', '-A', 'trust', '-E', 'UTF8', '--locale=C', '--no-sync']
     execFileSync(path.join(bin, 'initdb'), init, { ...options, stdio: 'pipe' })
+    for (const [name, content] of Object.entries(files)) {
+      writeFileSync(path.join(data, name), content, { mode: 0o600 })
+      if (options.uid !== undefined) chownSync(path.join(data, name), options.uid, options.gid!)
+    }
     const server = spawn(
       path.join(bin, 'postgres'),
-      ['-D', data, '-k', folder.path, '-c', 'listen_addresses=', '-c', 'fsync=off'],
+      [
+        '-D',
+        data,
+        '-k',
+        folder.path,
+        '-c',
+        'listen_addresses=',
+        '-c',
+        'fsync=off',
+        ...settings.flatMap((one) => ['-c', one]),
+      ],
       { ...options, stdio: ['ignore', 'ignore', 'pipe'] },
     )
     const postgres = new TestPostgres(folder, server)

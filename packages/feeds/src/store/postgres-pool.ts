@@ -3,6 +3,8 @@ import { Socket } from 'node:net'
 import type * as Postgres from 'pg'
 
 import { clientClass } from './postgres-client.ts'
+import { PostgresTargets } from './postgres-targets.ts'
+import { parsePostgresUrl } from './postgres-url.ts'
 
 export interface PoolOptions {
   readonly size: number
@@ -31,19 +33,22 @@ const CONFIGURE = `SELECT set_config(name, value, false)
 /** Connections to PostgreSQL on which no wait is unlimited. */
 export class PostgresPool {
   readonly #pool: Postgres.Pool
+  readonly #targets: PostgresTargets
   readonly #sockets = new Set<Socket>()
 
   constructor(library: typeof Postgres, url: string, { size, timeoutMs, prepare }: PoolOptions) {
     const settings = JSON.stringify({ ...SERVER_SETTINGS, statement_timeout: timeoutMs })
+    const { targets, hasSeveralHosts } = parsePostgresUrl(url)
+    this.#targets = new PostgresTargets(targets)
     const onConnect = async (client: Postgres.ClientBase): Promise<void> => {
       // The query that is running fails too, and reports it.
       client.on('error', () => {})
+      if (hasSeveralHosts) await this.#expectPrimary(client)
       await client.query(CONFIGURE, [settings])
       await prepare?.(client)
     }
     this.#pool = new library.Pool({
-      connectionString: url,
-      Client: clientClass(library),
+      Client: this.#targets.clientClass(clientClass(library)),
       max: size,
       min: 1,
       application_name: 'tsq feeds',
@@ -61,7 +66,7 @@ export class PostgresPool {
 
   async query<Row extends object>(query: Postgres.QueryConfig): Promise<Row[]> {
     try {
-      return (await this.#pool.query<Row>(query)).rows
+      return (await this.#targets.tryEach(() => this.#pool.query<Row>(query))).rows
     } catch (error) {
       // When one connection goes silent, the idle ones have usually done so too. Each would cost another timeout.
       if ((error as Error).message === 'Query read timeout') this.#destroySockets()
@@ -75,6 +80,16 @@ export class PostgresPool {
     await this.#pool.end()
     clearTimeout(insist)
     for (const socket of this.#sockets) socket.destroySoon()
+  }
+
+  async #expectPrimary(client: Postgres.ClientBase): Promise<void> {
+    const { rows } = await client.query<{ transaction_read_only: string }>(
+      'SHOW transaction_read_only',
+    )
+    if (rows[0]!.transaction_read_only === 'off') return
+    const error = new Error('a server is read-only')
+    this.#targets.failed(client, error)
+    throw error
   }
 
   #newSocket(): Socket {

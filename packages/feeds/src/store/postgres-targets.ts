@@ -1,0 +1,71 @@
+import type * as Postgres from 'pg'
+
+import type { Target } from './postgres-url.ts'
+
+/** `pg_hba.conf` has no entry for a connection with, or without, TLS. */
+const NOT_AUTHORIZED = '28000'
+
+/** Keeps to the target that works, and moves on to the next when a connection to it fails. */
+export class PostgresTargets {
+  readonly #targets: readonly Target[]
+  #current = 0
+  readonly #indexOf = new WeakMap<object, number>()
+  /** For each error of a failed connection, the number of targets that it rules out. */
+  readonly #failures = new WeakMap<object, number>()
+
+  constructor(targets: readonly Target[]) {
+    this.#targets = targets
+  }
+
+  /** A client class whose instances connect to the current target. */
+  clientClass(Base: typeof Postgres.Client): typeof Postgres.Client {
+    // oxlint-disable-next-line typescript/no-this-alias -- the class has a `this` of its own
+    const targets = this
+    return class extends Base {
+      constructor(config?: string | Postgres.ClientConfig) {
+        const connectionString = targets.#targets[targets.#current]!.url
+        super({ ...(config as Postgres.ClientConfig), connectionString })
+        targets.#indexOf.set(this, targets.#current)
+      }
+
+      /** The pool always passes a callback. */
+      override connect(done?: (error: never, client: never) => void): never {
+        return super.connect((error: Error) => {
+          if (error) targets.failed(this, error)
+          done?.(error as never, this as never)
+        }) as never
+      }
+    }
+  }
+
+  /** Records that a new connection is unusable. */
+  failed(client: object, error: Error & { readonly code?: string }): void {
+    const index = this.#indexOf.get(client)!
+    const isTlsRefused = error.code === NOT_AUTHORIZED || /not support SSL/.test(error.message)
+    // An outage must not make later connections go without TLS.
+    const step = this.#targets[index + 1]?.isFallback && !isTlsRefused ? 2 : 1
+    this.#failures.set(error, step)
+    if (this.#current === index) this.#current = (index + step) % this.#targets.length
+  }
+
+  /** Repeats `query` while it fails before reaching a server, at most once per target. */
+  async tryEach<T>(query: () => Promise<T>): Promise<T> {
+    const reasons = new Set<string>()
+    for (let left = this.#targets.length; ;) {
+      try {
+        return await query()
+      } catch (caught) {
+        const error = caught as Error
+        // The pool wraps the error of a connection that timed out.
+        const step = this.#failures.get(error) ?? this.#failures.get(error.cause as object)
+        if (step === undefined) throw error
+        reasons.add(
+          error instanceof AggregateError ? (error.errors[0] as Error).message : error.message,
+        )
+        left -= step
+        if (left > 0) continue
+        throw reasons.size === 1 ? error : new Error([...reasons].join('; '), { cause: error })
+      }
+    }
+  }
+}
