@@ -76,7 +76,7 @@ export function errorTests(shared: Shared): void {
     assert.ok(refused.status === 'rejected')
     const { code, serverCode, message } = refused.reason as Record<string, unknown>
     assert.deepEqual([code, serverCode], ['ERR_SERVER', 'E_BAD_MESSAGE'])
-    assert.equal(message, 'E_BAD_MESSAGE PUB message too big 101 > 100')
+    assert.equal(message, "E_BAD_MESSAGE PUB message too big 101 > 100 (see nsqd's --max-msg-size)")
     assert.equal((await nsqd.topic('t'))?.message_count, 2)
   })
 

@@ -29,7 +29,10 @@ export function bodyBytes(body: Body, maxBytes: number): Uint8Array {
   }
   if (bytes.length === 0) throw new ArgumentError('ERR_BODY_EMPTY', 'body is empty')
   if (bytes.length > maxBytes) {
-    throw new ArgumentError('ERR_BODY_TOO_BIG', `body too big ${bytes.length} > ${maxBytes}`)
+    throw new ArgumentError(
+      'ERR_BODY_TOO_BIG',
+      `body too big ${bytes.length} > ${maxBytes} (see the option maxMessageBytes)`,
+    )
   }
   return bytes
 }

@@ -1,4 +1,4 @@
-import { isFatalErrorCode } from '@tsq/protocol'
+import { isFatalErrorCode, limitHint } from '@tsq/protocol'
 
 /**
  * The base of every error of this package. Match on `code`: texts may change, codes do not.
@@ -179,7 +179,8 @@ export class ServerError extends NsqError {
   /** @internal */
   constructor(serverText: string, address?: string) {
     const serverCode = serverText.split(' ', 1)[0] ?? ''
-    super('ERR_SERVER', RETRYABLE_SERVER_CODES.has(serverCode), serverText, { address })
+    const text = `${serverText}${limitHint(serverText)}`
+    super('ERR_SERVER', RETRYABLE_SERVER_CODES.has(serverCode), text, { address })
     this.serverCode = serverCode
     this.serverText = serverText
     this.fatal = isFatalErrorCode(serverCode)

@@ -54,7 +54,10 @@ export class PublishFactory {
     const publish = this.#addHeaders('MPUB_EXT', new Publish(topic, head, all), options, false)
     const framedBytes = 4 + 4 * all.length + publish.bodyBytes
     if (framedBytes > maxBodyBytes) {
-      throw new ArgumentError('ERR_BATCH_TOO_BIG', `batch too big ${framedBytes} > ${maxBodyBytes}`)
+      throw new ArgumentError(
+        'ERR_BATCH_TOO_BIG',
+        `batch too big ${framedBytes} > ${maxBodyBytes} (see the option maxBodyBytes)`,
+      )
     }
     return publish
   }
@@ -74,7 +77,7 @@ export class PublishFactory {
     const extend = (body: Uint8Array): Uint8Array => {
       const bytes = withHeaders(encoded.json, body)
       if (bytes.length <= maxMessageBytes) return bytes
-      const text = `body too big with its headers ${bytes.length} > ${maxMessageBytes}`
+      const text = `body too big with its headers ${bytes.length} > ${maxMessageBytes} (see the option maxMessageBytes)`
       throw new ArgumentError('ERR_BODY_TOO_BIG', text)
     }
     const { topic, bodies } = plain

@@ -78,7 +78,9 @@ void test('what nsqd would refuse is refused before anything is sent', async () 
     'ERR_DELAY',
     'ERR_DELAY',
   ])
-  await assert.rejects(producer.publish('t', 'x'.repeat(11)), { message: 'body too big 11 > 10' })
+  await assert.rejects(producer.publish('t', 'x'.repeat(11)), {
+    message: 'body too big 11 > 10 (see the option maxMessageBytes)',
+  })
   assert.equal(fake.sessions.length, 0)
 })
 

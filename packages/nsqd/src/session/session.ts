@@ -16,6 +16,7 @@ import {
   type ChannelName,
   encodeError,
   encodeResponse,
+  limitHint,
   ProtocolError,
   RESPONSE_HEARTBEAT,
   type TopicName,
@@ -198,7 +199,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
       this.#fail(INTERNAL_ERROR)
       return
     }
-    this.#log('info', error.message)
+    this.#log('info', `${error.message}${limitHint(error.message)}`)
     this.#fail(encodeError(error instanceof EchoError ? error.bytes : error.message))
   }
 

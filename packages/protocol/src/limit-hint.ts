@@ -1,0 +1,21 @@
+/** nsqd's errors for exceeding a limit, and the flags that set it. The texts are NSQ's, which name no flag. */
+const LIMITS: readonly (readonly [RegExp, string])[] = [
+  [/(?:DPUB timeout|header ##defer) \d+ out of range/, '--max-req-timeout'],
+  [/ message too big /, '--max-msg-size'],
+  [/ body too big | invalid message count [1-9]/, '--max-body-size'],
+  [/RDY count \d+ out of range/, '--max-rdy-count'],
+  [/IDENTIFY heartbeat interval \([1-9]\d{3,}\)/, '--max-heartbeat-interval'],
+  [/IDENTIFY msg timeout \([1-9]\d{3,}\)/, '--max-msg-timeout'],
+  [/IDENTIFY output buffer size \((?:6[5-9]|[7-9]\d|[1-9]\d{2,})\)/, '--max-output-buffer-size'],
+  [
+    /IDENTIFY output buffer timeout \(\d+\)/,
+    '--min-output-buffer-timeout and --max-output-buffer-timeout',
+  ],
+  [/ consumers for \S+ exceeds limit/, '--max-channel-consumers'],
+]
+
+/** For the end of an error from nsqd: names the flag behind the limit that it reports. Empty for other errors. */
+export function limitHint(errorText: string): string {
+  const flags = LIMITS.find(([pattern]) => pattern.test(errorText))?.[1]
+  return flags === undefined ? '' : ` (see nsqd's ${flags})`
+}
