@@ -1,6 +1,6 @@
 // The secret for nsqds that ask for one over HTTP (`nsqd --http-auth`). From a file, since others see command lines.
 
-import { type Option, readTextFile, text } from '@tsq/daemon'
+import { type Option, readSecretFile, text } from '@tsq/daemon'
 
 /** The option of every program that asks nsqds over HTTP. */
 export function nsqdSecretOption(place: { readonly group?: string } = {}): Option<string> {
@@ -21,5 +21,5 @@ export function nsqdSecretOption(place: { readonly group?: string } = {}): Optio
 
 /** The first line of the file; empty where there is no file. */
 export function readNsqdSecret(file: string): string {
-  return file === '' ? '' : (readTextFile(file).split(/\r?\n/, 1)[0] ?? '')
+  return file === '' ? '' : (readSecretFile(file).split(/\r?\n/, 1)[0] ?? '')
 }

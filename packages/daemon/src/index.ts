@@ -46,6 +46,8 @@ export {
   LOG_LEVEL_NUMBERS,
   logLevelIn,
 } from './http/config-value.ts'
+export { IgnoredInput } from './http/ignored-input.ts'
+export type { RouteInput } from './http/ignored-input.ts'
 export { HttpError } from './http/http-error.ts'
 export { HttpReply, HttpStream, JSON_TYPE, TEXT_TYPE } from './http/reply.ts'
 export type { HttpRequest } from './http/request.ts'
@@ -87,7 +89,7 @@ export type { MemoryHolder } from './connection-memory.ts'
 export { HeldBytes } from './held-bytes.ts'
 export { StatusLine } from './status-line.ts'
 export { MAX_TIMER_MS } from './timers.ts'
-export { readTextFile } from './text-file.ts'
+export { readSecretFile, readTextFile } from './text-file.ts'
 export { makeFolder } from './make-folder.ts'
 export { StartupError } from './startup-error.ts'
 export { BUILT_WITH, NSQ_VERSION, versionText } from './version.ts'

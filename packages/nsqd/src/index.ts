@@ -7,6 +7,7 @@ export type { NsqdOptions } from './options/options.ts'
 export { problemsOfSettings, warningsOfSettings } from './options/topics.ts'
 export {
   CHANNEL_SETTINGS,
+  expectedWhere,
   parseFailure,
   parsePlace,
   parseWhere,

@@ -25,6 +25,11 @@ test('each question and each refusal has its status and text', async () => {
     ['POST /topic/create?topic=*', 400, '{"message":"INVALID_ARG_TOPIC"}'],
     ['POST /topic/create?topic=b', 200, ''],
     ['POST /topic/create?topic=a&topic=z', 200, ''],
+    [
+      'POST /topic/delete?topic=a&dry_run=true',
+      400,
+      '{"message":"UNSUPPORTED_ARG","detail":"parameter \\"dry_run\\" is not supported here; this route takes topic"}',
+    ],
     ['GET /topics', 200, '{"topics":["a","b"]}'],
     ['GET /lookup?topic=a', 200, '{"channels":[],"producers":[]}'],
     ['POST /channel/create?topic=a', 400, '{"message":"MISSING_ARG_CHANNEL"}'],

@@ -1,6 +1,9 @@
 /** nsqd's errors for exceeding a limit, and the flags that set it. The texts are NSQ's, which name no flag. */
 const LIMITS: readonly (readonly [RegExp, string])[] = [
-  [/(?:DPUB timeout|header ##defer) \d+ out of range/, '--max-req-timeout'],
+  [
+    /(?:DPUB timeout|header ##defer) \d+ out of range/,
+    '--max-defer-timeout, which defaults to --max-req-timeout',
+  ],
   [/ message too big /, '--max-msg-size'],
   [/ body too big | invalid message count [1-9]/, '--max-body-size'],
   [/RDY count \d+ out of range/, '--max-rdy-count'],

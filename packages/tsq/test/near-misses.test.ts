@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { type OptionTable, resolveOptions } from '@tsq/daemon'
-import { feedsOptions } from '@tsq/feeds'
+import { Feeds, feedsOptions } from '@tsq/feeds'
 import { Nsqadmin, nsqadminOptions } from '@tsq/nsqadmin'
 import { nsqdOptions } from '@tsq/nsqd'
-import { nsqlookupdOptions } from '@tsq/nsqlookupd'
+import { Nsqlookupd, nsqlookupdOptions } from '@tsq/nsqlookupd'
 
 const TABLES = {
   nsqd: nsqdOptions,
@@ -171,6 +171,21 @@ test('no message about any option repeats a password or a hash', () => {
       }
     }
   }
+})
+
+test('a secret given in place of its file is not repeated', async () => {
+  const httpAddress = '127.0.0.1:0'
+  assert.equal(
+    resolve('nsqadmin', ['--nsqd-secret-file=canary']).text,
+    "--nsqd-secret-file can't be read: no such file",
+  )
+  await assert.rejects(Feeds.start({ httpAddress, apiSecretFile: 'key:canary' }), {
+    message: 'cannot use --api-secret-file: no such file',
+  })
+  const listeners = { httpAddress, tcpAddress: httpAddress, gossipAddress: httpAddress }
+  await assert.rejects(Nsqlookupd.start({ ...listeners, gossipKeyFile: 'canary' }), {
+    message: '--gossip-key-file: no such file',
+  })
 })
 
 test('a user with its fields in the wrong order is refused without quoting them', async () => {

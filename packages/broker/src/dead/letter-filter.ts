@@ -38,7 +38,7 @@ export function parseWhere(text: string): Where | undefined {
 
 /** What text that {@link parseWhere} refuses must be, with the limit that it exceeds. */
 export function expectedWhere(text: string): string {
-  return `${WHERE}${pointerHint(text.split('=', 1)[0]!)}`
+  return `${WHERE}${pointerHint(text.split('=', 1)[0]!) || ', such as json:/customer/id=c7'}`
 }
 
 /** Returns undefined if no delivery fails like that. */

@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import {
   isHostPort,
   parseListenAddress,
-  readTextFile,
+  readSecretFile,
   StartupError,
   text,
   textList,
@@ -100,14 +100,13 @@ export function bindOf(
 export function readKeys(file: string): Buffer[] {
   if (file === '') return []
   const refuse = (why: string, cause?: unknown): never => {
-    throw new StartupError(`--gossip-key-file=${file}: ${why}`, { cause })
+    throw new StartupError(`--gossip-key-file: ${why}`, { cause })
   }
   let lines: string[]
   try {
-    lines = readTextFile(file).split('\n')
+    lines = readSecretFile(file).split('\n')
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException
-    return refuse(code === 'ENOENT' ? 'no such file' : message, error)
+    return refuse((error as Error).message, error)
   }
   const keys = lines.flatMap((line, i) => {
     const word = line.trim()

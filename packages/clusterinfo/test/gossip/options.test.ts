@@ -40,7 +40,7 @@ void test('a file of keys has one a line; errors name the line and show no key',
   writeFileSync(file, `${keys[0]!.toString('base64')}\nsecret`)
   assert.throws(
     () => readKeys(file),
-    /--gossip-key-file=.*: line 2 is not a key of 16, 24 or 32 bytes/,
+    /--gossip-key-file: line 2 is not a key of 16, 24 or 32 bytes/,
   )
   writeFileSync(file, '\n')
   assert.throws(() => readKeys(file), /no key found/)

@@ -2,10 +2,17 @@ import { HttpError } from './http-error.ts'
 
 /** The parameters of a request. The first of repeated ones counts. */
 export class Query {
+  /** A parameter that was repeated with another value. */
+  readonly conflicting: string | undefined
   readonly #values: ReadonlyMap<string, string>
 
-  constructor(values: ReadonlyMap<string, string>) {
+  constructor(values: ReadonlyMap<string, string>, conflicting?: string) {
     this.#values = values
+    this.conflicting = conflicting
+  }
+
+  names(): Iterable<string> {
+    return this.#values.keys()
   }
 
   get(name: string): string | undefined {
@@ -31,13 +38,16 @@ export function parseQuery(target: string): Query {
   if (start === -1) return new Query(values)
   const text = target.slice(start + 1)
   if (text.includes(';') || BAD_ESCAPE.test(text)) throw new HttpError(400, 'INVALID_REQUEST')
+  let conflicting: string | undefined
   for (const part of text.split('&')) {
     if (part === '') continue
     const equals = part.indexOf('=')
     const name = decode(equals === -1 ? part : part.slice(0, equals))
-    if (!values.has(name)) values.set(name, equals === -1 ? '' : decode(part.slice(equals + 1)))
+    const value = equals === -1 ? '' : decode(part.slice(equals + 1))
+    if (!values.has(name)) values.set(name, value)
+    else if (values.get(name) !== value) conflicting = name
   }
-  return new Query(values)
+  return new Query(values, conflicting)
 }
 
 // Works on bytes, as the target was sent: escapes that aren't UTF-8 are no error here; the names made of them are.

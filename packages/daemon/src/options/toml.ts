@@ -8,6 +8,7 @@ const STRING_OR_COMMENT = /"(?:\\.|[^"\\])*"|'[^']*'|#.*/g
 
 /** Common mistakes, by the look of the line. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [/^\s*```/, 'remove the Markdown fence'],
   [/^\s*(?:;|\/\/)/, 'a comment starts with #'],
   [/^\s*[\w-]+\s*:/, 'write key = value'],
   [/^\s*[\w-]+\s*=\s*(?:True|False|TRUE|FALSE)\s*$/, 'write true or false in lower case'],

@@ -2,7 +2,7 @@
 
 import { subtle, type webcrypto } from 'node:crypto'
 
-import { type Logger, readTextFile, StartupError } from '@tsq/daemon'
+import { type Logger, readSecretFile, StartupError } from '@tsq/daemon'
 import { JOSEError, JWTExpired } from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
 
@@ -43,11 +43,11 @@ export type Secrets = ReadonlyMap<string, string>
 export function loadSecrets(file: string, logger: Logger): Secrets {
   if (file === '') return new Map()
   try {
-    const secrets = parseSecrets(readTextFile(file), logger)
+    const secrets = parseSecrets(readSecretFile(file), logger)
     if (secrets.size === 0) throw new Error('it contains no secret')
     return secrets
   } catch (error) {
-    throw new StartupError(`cannot use --api-secret-file=${file}: ${(error as Error).message}`, {
+    throw new StartupError(`cannot use --api-secret-file: ${(error as Error).message}`, {
       cause: error,
     })
   }

@@ -2,13 +2,13 @@ import {
   cancelMessage,
   deadTopicName,
   type LetterChoice,
+  expectedWhere,
   parseFailure,
   parseWhere,
   Pile,
   PublishFailure,
   type Taken,
   type Topic,
-  WHERE,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
@@ -141,7 +141,7 @@ function choiceIn({ query }: HttpRequest): LetterChoice {
   }
   if (choice.ids?.size === 0) throw invalidArg('id', 'one or more message ids')
   if (where !== undefined && choice.where === undefined) {
-    throw invalidArg('where', WHERE)
+    throw invalidArg('where', expectedWhere(where))
   }
   if (why !== undefined && choice.why === undefined)
     throw invalidArg('why', '"requeued", "timed out" or "connection lost"')

@@ -1,7 +1,7 @@
 import type { HttpRequest, Logger } from '@tsq/daemon'
 import { formatDuration, type TopicName } from '@tsq/protocol'
 
-const PUB_ONLY = ['defer', 'key', 'id', 'channel', 'answer']
+export const PUB_ONLY = ['defer', 'key', 'id', 'channel', 'answer']
 
 /** Logs parameters that may not do what the publisher meant, each once per process. The response must stay `OK`. */
 export class PublishWarnings {

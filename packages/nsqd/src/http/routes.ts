@@ -1,4 +1,4 @@
-import type { Route } from '@tsq/daemon'
+import { IgnoredInput, type Route } from '@tsq/daemon'
 
 import type { Nsqd } from '../nsqd.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
@@ -7,12 +7,13 @@ import { configRoutes } from './config-routes.ts'
 import { operatingRoutes } from './operating-routes.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish-routes.ts'
-import { strict } from './spec/strict.ts'
+import { inputOf, strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
 import { sparingPartitions } from './tombstones.ts'
 
 /** All HTTP routes of nsqd. */
 export function nsqdRoutes(nsqd: Nsqd): Route[] {
+  const ignored = new IgnoredInput(nsqd.logger)
   return [
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
@@ -21,5 +22,5 @@ export function nsqdRoutes(nsqd: Nsqd): Route[] {
     ...peekRoutes(nsqd),
     ...adminRoutes(nsqd).map((route) => sparingPartitions(route, nsqd)),
     ...configRoutes(nsqd),
-  ].map(strict)
+  ].map((route) => strict(ignored.watch(route, inputOf(route))))
 }

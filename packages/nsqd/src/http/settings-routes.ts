@@ -9,6 +9,7 @@ import {
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
 
 import { channelIn, settingsOf } from '../cluster/catalog/entry.ts'
 import { missingPartitions } from '../cluster/missing-partitions.ts'
@@ -154,5 +155,8 @@ function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
   } catch {
     // Refused below.
   }
-  throw new HttpError(400, 'INVALID_SETTING the body must be a JSON object')
+  throw new HttpError(
+    400,
+    `INVALID_SETTING the body must be a JSON object${typographyHint(body.toString())}`,
+  )
 }

@@ -243,7 +243,7 @@ void suite('an nsqd that gossips', () => {
     )
     await assert.rejects(
       runNsqd(t, { gossipAddress: '127.0.0.1:0', gossipKeyFile: '/nowhere' }),
-      /--gossip-key-file=\/nowhere: no such file/,
+      /--gossip-key-file: no such file/,
     )
   })
 })

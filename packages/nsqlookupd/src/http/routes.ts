@@ -1,10 +1,28 @@
-import { HttpError, type HttpRequest, type Logger, probeRoutes, type Route } from '@tsq/daemon'
+import {
+  HttpError,
+  type HttpRequest,
+  IgnoredInput,
+  type Logger,
+  probeRoutes,
+  type Route,
+} from '@tsq/daemon'
 
 import type { SharedDirectory } from '../gossip/shared-directory.ts'
 import { bump, type Counters } from '../stats/counters.ts'
 import { metricsRoute, type MetricsSource } from '../stats/metrics.ts'
 import { queryRoutes } from './query-routes.ts'
 import { writeRoutes } from './write-routes.ts'
+
+/** The parameters that each path reads. */
+const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
+  '/lookup': ['topic'],
+  '/channels': ['topic'],
+  '/topic/create': ['topic'],
+  '/topic/delete': ['topic'],
+  '/topic/tombstone': ['topic', 'node'],
+  '/channel/create': ['topic', 'channel'],
+  '/channel/delete': ['topic', 'channel'],
+}
 
 /** All HTTP endpoints of nsqlookupd. */
 export function nsqlookupdRoutes(
@@ -15,8 +33,11 @@ export function nsqlookupdRoutes(
   const { registry, counters } = source
   const note = (text: string): void => logger.info(text)
   const routes = [...queryRoutes(registry, shared), ...writeRoutes(registry, note, shared)]
+  const ignored = new IgnoredInput(logger)
   return [
-    ...routes.map((route) => counting(route, counters)),
+    ...routes.map((route) =>
+      counting(ignored.watch(route, { query: PARAMETERS[route.path] ?? [] }), counters),
+    ),
     metricsRoute(source),
     ...probeRoutes(),
   ]

@@ -2,7 +2,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { SharedDirectory } from '../gossip/shared-directory.ts'
 import { type Registry, RegistryFullError } from '../registry/registry.ts'
-import { anyParam, topicChannelParams, topicParam } from './params.ts'
+import { anyParam, refuseSelectors, topicChannelParams, topicParam } from './params.ts'
 
 /** Endpoints that change the registry. Registered nsqds are not told; those that gossip are. */
 export function writeRoutes(
@@ -18,6 +18,7 @@ export function writeRoutes(
     }),
     post('/topic/delete', (request) => {
       const topicName = anyParam(request, 'topic')
+      refuseSelectors(request, ['topic'])
       const wasListed = shared?.delete(topicName)
       const wasHere = registry.deleteTopic(topicName)
       if (wasListed ?? wasHere) note(`DB: removing topic(${topicName})`)
@@ -25,6 +26,7 @@ export function writeRoutes(
     post('/topic/tombstone', (request) => {
       const topicName = anyParam(request, 'topic')
       const node = anyParam(request, 'node')
+      refuseSelectors(request, ['topic', 'node'])
       note(`DB: setting tombstone for producer@${node} of topic(${topicName})`)
       registry.tombstone(topicName, node)
       return shared?.tombstone(topicName, node)
@@ -36,6 +38,7 @@ export function writeRoutes(
     }),
     post('/channel/delete', (request) => {
       const { topicName, channelName } = topicChannelParams(request)
+      refuseSelectors(request, ['topic', 'channel'])
       const wasListed = shared?.delete(topicName, channelName)
       const wasHere = registry.deleteChannel(topicName, channelName)
       if (!(wasListed ?? wasHere)) throw new HttpError(404, 'CHANNEL_NOT_FOUND')

@@ -5,7 +5,7 @@ import { isUtf8 } from 'node:buffer'
 import type { DeadLetter, DeadLetterList } from '@tsq/clusterinfo/admin'
 import { integer, type Option, text } from '@tsq/daemon'
 import { argument, defineVerb, optional, type Verb } from '@tsq/daemon/command'
-import { parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
+import { expectedWhere, parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
 
 import { counted } from '../output.ts'
 import {
@@ -28,7 +28,8 @@ const selectors = {
       default: '',
       group,
       doc: `only dead letters with this value in their JSON body: ${WHERE}`,
-      check: (value) => (value === '' || parseWhere(value) ? undefined : `must be ${WHERE}`),
+      check: (value) =>
+        value === '' || parseWhere(value) ? undefined : `must be ${expectedWhere(value)}`,
     }),
   ),
   why: withoutDefault(

@@ -1,10 +1,35 @@
 // Refuses parameters that a route would ignore, since `limt=1` or `dryrun=true` would otherwise discard everything.
 
-import { HttpError, type HttpRequest, isSelectorName, type Route } from '@tsq/daemon'
+import {
+  HttpError,
+  type HttpRequest,
+  isSelectorName,
+  type Route,
+  type RouteInput,
+} from '@tsq/daemon'
 
+import { PUB_ONLY } from '../publish-warnings.ts'
 import { type Endpoint, endpointOf } from './endpoints.ts'
 
 const MAX_NAME_SHOWN = 64
+
+const GO_BOOLEANS = ['true', 'false', '1', '0']
+/** Parameters whose other values are not refused. */
+const VALUES = {
+  answer: ['id'],
+  binary: GO_BOOLEANS,
+  format: ['json', 'text'],
+  include_clients: GO_BOOLEANS,
+  include_mem: GO_BOOLEANS,
+}
+
+export function inputOf(route: Route): RouteInput {
+  const { required, optional, body } = endpointOf(route)
+  const query = Object.keys({ ...required, ...optional })
+  // These have a warning of their own.
+  if (route.path === '/mpub') query.push(...PUB_ONLY)
+  return { query, values: VALUES, ...(body !== undefined && { body: 'any' }) }
+}
 
 export function strict(route: Route): Route {
   const endpoint = endpointOf(route)

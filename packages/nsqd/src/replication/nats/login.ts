@@ -7,7 +7,7 @@ import {
   tokenAuthenticator,
   usernamePasswordAuthenticator,
 } from '@nats-io/transport-node'
-import { readTextFile, StartupError } from '@tsq/daemon'
+import { readSecretFile, StartupError } from '@tsq/daemon'
 
 import type { NatsAddress } from './nats-server.ts'
 
@@ -71,11 +71,9 @@ function firstLine(flag: string, file: string): string {
 
 function read(flag: string, file: string): string {
   try {
-    return readTextFile(file)
+    return readSecretFile(file)
   } catch (error) {
-    // The system's message has the path, which may be a secret that was given by mistake.
-    const { code = 'unreadable' } = error as NodeJS.ErrnoException
-    return refuse(flag, code === 'ENOENT' ? 'no such file' : code)
+    return refuse(flag, (error as Error).message)
   }
 }
 
