@@ -99,13 +99,19 @@ describe('dead letters in a browser', () => {
     await page.getByText('3 dead letters').waitFor()
   })
 
-  it('are chosen by what is in them, and dropped', async () => {
+  it('are chosen by what is in them, and dropped after a question', async () => {
     await page.getByLabel('Value in the body').fill('json:/customer=c7')
     await view.button('Filter').click()
     await page.getByText('2 dead letters').waitFor()
     await letter('"order":1').getByRole('checkbox').check()
     await view.button('Drop 1 chosen').click()
-    await page.getByText('Dropped 1.').waitFor()
+    await view.dialog().getByRole('button', { name: 'Cancel' }).click()
+    await page.getByText('2 dead letters').waitFor()
+    assert.equal(await letter('"order":1').getByRole('button', { name: 'Drop' }).count(), 0)
+    await letter('"order":1').getByText('requeued').click()
+    await letter('"order":1').getByRole('button', { name: 'Drop' }).click()
+    await view.inspect('drop-dialog')
+    await view.confirm('Drop', 1)
     await page.getByText('1 dead letter', { exact: true }).waitFor()
     await view.button('Return all 1').click()
     await until('the other one is delivered', () => delivered.length === 2)

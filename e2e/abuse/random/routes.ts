@@ -59,6 +59,7 @@ export const nsqadminRoutes: readonly string[] = [
   'POST /api/login',
   'POST /api/logout',
   'POST /api/publish',
+  'POST /api/cancel',
   'POST /api/bulk',
   'POST /api/topics',
   'POST /api/topics/NAME',

@@ -129,8 +129,14 @@ export class Api {
   }
 
   /** @throws {SourceError} */
-  async post(address: string, path: string, params: Params, body?: Uint8Array): Promise<void> {
-    await this.#ask('Post', this.#writes, address, urlOf(address, path, params), { body })
+  async post(
+    address: string,
+    path: string,
+    params: Params,
+    body?: Uint8Array,
+    headers?: Params,
+  ): Promise<void> {
+    await this.#ask('Post', this.#writes, address, urlOf(address, path, params), { body, headers })
   }
 
   close(): void {
@@ -155,9 +161,11 @@ export class Api {
     url: string,
     {
       body,
+      headers,
       signal,
     }: {
       readonly body?: Uint8Array | string | undefined
+      readonly headers?: Params | undefined
       readonly signal?: AbortSignal | undefined
     },
   ): Promise<string> {
@@ -170,7 +178,7 @@ export class Api {
         method: METHODS[verb],
         ...(signal === undefined ? {} : { signal }),
         ...(body === undefined ? {} : { body }),
-        ...(body instanceof Uint8Array ? { headers: BYTES } : {}),
+        ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })
       .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
     if (answer.status === 200) return answer.text

@@ -241,6 +241,23 @@ export interface PublishRequest {
   readonly body?: string
   readonly body_base64?: string
   readonly defer_ms?: number
+  /** The ordering key. */
+  readonly key?: string
+  /** Names are stored in lower case. */
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+/** `POST /api/cancel` */
+export interface CancelRequest {
+  readonly topic: string
+  readonly id: string
+}
+
+export interface CancelResult extends ActionResult {
+  /** Channels that will not deliver the message. */
+  readonly cancelled: readonly string[]
+  /** Channels that have it in flight or have finished it. */
+  readonly late: readonly string[]
 }
 
 /** `GET /api/features?topic=`: what the nodes of a topic can do that NSQ's nsqd can't. */

@@ -1,6 +1,6 @@
 // Dead letters of a channel: looked at, returned to it, or thrown away.
 
-import { deadTopicName, parseFailure, parseWhere } from '@tsq/broker'
+import { deadTopicName, expectedWhere, parseFailure, parseWhere } from '@tsq/broker'
 import { type Answer, httpAddressOf, type NodeResult } from '@tsq/clusterinfo'
 import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -80,7 +80,10 @@ function filterIn({ why, where }: Readonly<Record<string, unknown>>): DeadChoice
   const isFailure = typeof why === 'string' && parseFailure(why) !== undefined
   if (why !== undefined && !isFailure) throw new HttpError(400, 'INVALID_ARG_WHY')
   const isWhere = typeof where === 'string' && parseWhere(where) !== undefined
-  if (where !== undefined && !isWhere) throw new HttpError(400, 'INVALID_ARG_WHERE')
+  if (where !== undefined && !isWhere) {
+    const detail = `where must be ${expectedWhere(typeof where === 'string' ? where : '')}`
+    throw new HttpError(400, 'INVALID_ARG_WHERE', {}, detail)
+  }
   return { ...(isFailure ? { why } : {}), ...(isWhere ? { where } : {}) }
 }
 

@@ -1,5 +1,6 @@
 import { HttpError, type HttpRequest, isSelectorName } from '@tsq/daemon'
 import { type ChannelName, parseChannelName, parseTopicName, type TopicName } from '@tsq/protocol'
+import { typographyHint } from '@tsq/protocol/values'
 
 /** @throws {HttpError} 400 `INVALID_TOPIC` */
 export function topicIn(text: unknown): TopicName {
@@ -30,7 +31,8 @@ export function integerParam(
   if (text === undefined || text === '') return range.default
   const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN
   if (value >= range.min && value <= range.max) return value
-  throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`)
+  const detail = `${name} must be from ${range.min} to ${range.max}`
+  throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, detail)
 }
 
 /** The JSON object of a body. @throws {HttpError} 400 with the reason */
@@ -40,7 +42,9 @@ export function jsonBody(body: Buffer): Readonly<Record<string, unknown>> {
   try {
     value = JSON.parse(body.toString())
   } catch (error) {
-    throw new HttpError(400, error instanceof Error ? error.message : 'invalid JSON')
+    // The rest of the parser's message quotes the body, which may hold a password.
+    const reason = (error as Error).message.replace(/(?:^|, )(?:\.\.\.)?".*/s, '') || 'invalid JSON'
+    throw new HttpError(400, `${reason}${typographyHint(body.toString())}`)
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>

@@ -1,12 +1,14 @@
-import { probeRoutes, type Route } from '@tsq/daemon'
+import { IgnoredInput, probeRoutes, type Route } from '@tsq/daemon'
 
 import { clusterAdmin } from '../actions/cluster-admin.ts'
 import type { Nsqadmin } from '../nsqadmin.ts'
 import { auditRoutes } from './audit-routes.ts'
 import { bulkRoutes } from './bulk-routes.ts'
+import { cancelRoutes } from './cancel-routes.ts'
 import { configRoutes } from './config-routes.ts'
 import { deadRoutes } from './dead-routes.ts'
 import { eventsRoutes } from './events-routes.ts'
+import { INPUTS } from './inputs.ts'
 import { metricsRoutes } from './metrics-routes.ts'
 import { pageRoutes } from './page.ts'
 import { peekRoutes } from './peek-routes.ts'
@@ -46,6 +48,7 @@ export function nsqadminRoutes(admin: Nsqadmin): Route[] {
     ...writeRoutes(writes),
     ...bulkRoutes(writes),
     ...publishRoutes(writes),
+    ...cancelRoutes(writes),
     ...settingsRoutes(writes),
     ...replayRoutes(writes),
     ...deadRoutes(writes),
@@ -67,7 +70,14 @@ export function nsqadminRoutes(admin: Nsqadmin): Route[] {
     ...admin.graphite.routes(),
     ...metricsRoutes(admin),
   ]
-  return routes.map((route) => ({ ...route, path: below(basePath, route.path) }))
+  const ignored = new IgnoredInput(logger)
+  return routes
+    .map((route) =>
+      /^\/(?:api|config)\//.test(route.path)
+        ? ignored.watch(route, INPUTS[`${route.method} ${route.path}`] ?? {})
+        : route,
+    )
+    .map((route) => ({ ...route, path: below(basePath, route.path) }))
 }
 
 /** For the page, where everyone could read a password or a key in the query. */

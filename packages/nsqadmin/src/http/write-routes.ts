@@ -82,7 +82,9 @@ function createIn(context: WriteContext, doer: Doer): Promise<ActionResult> {
     channel === undefined
       ? creating
       : { name: 'create_channel', topic, channel, toldBefore: creating }
-  return actions.run(doer, action, () => create(cluster, topic, channel))
+  const creation = actions.run(doer, action, () => create(cluster, topic, channel))
+  if (body['from'] === undefined) return creation
+  return creation.then((result) => ({ ...result, warnings: ['from is ignored without a channel'] }))
 }
 
 function actionIn(request: HttpRequest): TopicAction {

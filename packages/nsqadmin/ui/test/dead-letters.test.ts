@@ -47,8 +47,8 @@ describe('a dead letter', () => {
   })
 
   it('is honest about what came of it', () => {
-    assert.equal(outcomeText('return', 12, 0), 'Returned 12.')
-    assert.equal(outcomeText('drop', 12, 3), 'Dropped 12. 3 are left, or died again.')
-    assert.equal(outcomeText('return', 0, 0), 'Returned none: somebody was faster.')
+    assert.equal(outcomeText(12, 0), 'Returned 12.')
+    assert.equal(outcomeText(12, 3), 'Returned 12. 3 are left, or died again.')
+    assert.equal(outcomeText(0, 0), 'Returned none: somebody was faster.')
   })
 })

@@ -4,6 +4,8 @@ import type {
   ActionResult,
   BulkRequest,
   BulkResult,
+  CancelRequest,
+  CancelResult,
   DeadRequest,
   DeadResult,
   PublishRequest,
@@ -55,6 +57,10 @@ export function actOnMany(request: BulkRequest): Promise<BulkResult> {
 
 export function publish(request: PublishRequest): Promise<ActionResult> {
   return post('/publish', request)
+}
+
+export function cancelMessage(request: CancelRequest): Promise<CancelResult> {
+  return post('/cancel', request)
 }
 
 export function settleDead(request: DeadRequest): Promise<DeadResult> {

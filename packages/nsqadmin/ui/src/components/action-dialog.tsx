@@ -17,6 +17,10 @@ export interface Action {
   readonly verb: string
   /** What must be typed first, for what can't be undone. */
   readonly typed?: string
+  /** Set for what can't be undone but needs no typing. */
+  readonly isDestructive?: boolean
+  /** On the button that closes the dialog, where "Cancel" would be ambiguous. */
+  readonly dismiss?: string
   readonly run: () => Promise<ActionResult | BulkResult>
   /** After it worked and the result was seen. */
   readonly onDone?: (() => void) | undefined
@@ -61,7 +65,10 @@ export function ActionDialog({ action, onClose }: ActionDialogProps) {
     } catch (error) {
       setState({ kind: 'asking', error: errorText(error) })
     }
-    void queries.invalidateQueries({ predicate: (query) => query.meta?.['live'] === true })
+    void queries.invalidateQueries({
+      predicate: ({ meta, queryKey: [kind] }) =>
+        meta?.['live'] === true || kind === 'dead' || kind === 'peek',
+    })
   }
   const close = (): void => {
     onClose()
@@ -113,10 +120,10 @@ function Question({ action, state, onRun, onClose }: QuestionProps) {
           <Notice tone="bad">{state.error}</Notice>
         ) : undefined}
         <DialogButtons>
-          <Button onClick={onClose}>Cancel</Button>
+          <Button onClick={onClose}>{action.dismiss ?? 'Cancel'}</Button>
           <Button
             type="submit"
-            kind={action.typed === undefined ? 'primary' : 'dangerSolid'}
+            kind={action.typed === undefined && !action.isDestructive ? 'primary' : 'dangerSolid'}
             disabled={!isTyped || isRunning}
           >
             {isRunning ? 'Working…' : action.verb}

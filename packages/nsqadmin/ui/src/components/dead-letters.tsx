@@ -2,7 +2,7 @@
 
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
-import { Badge, Button, Field, inputClass, monoInputClass, Notice, Row } from '@tsq/ui'
+import { Badge, Button, Field, inputClass, monoInputClass, Notice } from '@tsq/ui'
 import { formatCount, formatDate, plural } from '@tsq/ui/format'
 
 import type { DeadChoice, DeadLetters, DeadRequest, PeekedMessage } from '../../../src/api.ts'
@@ -12,6 +12,7 @@ import { deathOf, outcomeText, returnCommand } from '../lib/dead-letters.ts'
 import { channelPath } from '../lib/routes.ts'
 import { useAsk } from '../state/ask.tsx'
 import { useMay } from '../state/session.tsx'
+import type { Action } from './action-dialog.tsx'
 import { Command } from './command.tsx'
 import styles from './dead-letters.module.css'
 import { NotEverywhere } from './features.tsx'
@@ -19,8 +20,8 @@ import { MessageDetails, MessageList } from './message.tsx'
 import { Outcome } from './outcome.tsx'
 import { Asked, Link, Warnings } from './ui.tsx'
 
-/** Settles some letters, or all that are shown or would be. */
-type Settle = (action: DeadRequest['action'], letters?: readonly PeekedMessage[]) => void
+/** Returns some letters, or all that match the filter. */
+type Return = (letters?: readonly PeekedMessage[]) => void
 
 const NONE: ReadonlySet<string> = new Set()
 const REASONS = ['requeued', 'timed out', 'connection lost']
@@ -45,12 +46,12 @@ export function DeadLettersView({ topic, channel }: DeadLettersProps) {
         predicate: ({ meta, queryKey }) => meta?.['live'] === true || queryKey[0] === 'dead',
       }),
   })
-  const settle: Settle = (action, some) =>
+  const returnLetters: Return = (some) =>
     settling.mutate({
-      action,
+      action: 'return',
       topic,
       channel,
-      ...(some === undefined ? choice : { letters: some.map(({ node, id }) => ({ node, id })) }),
+      ...(some === undefined ? choice : { letters: some.map(referenceTo) }),
     })
   return (
     <>
@@ -58,12 +59,7 @@ export function DeadLettersView({ topic, channel }: DeadLettersProps) {
       {isFiltered || letters.data?.count ? (
         <Filter choice={choice} onChange={setChoice} />
       ) : undefined}
-      <Outcome
-        of={settling}
-        done={(count) =>
-          outcomeText(settling.variables?.action ?? 'return', count, settling.data?.left ?? 0)
-        }
-      />
+      <Outcome of={settling} done={(count) => outcomeText(count, settling.data?.left ?? 0)} />
       <Asked query={letters}>
         {(data) => (
           <Letters
@@ -71,7 +67,7 @@ export function DeadLettersView({ topic, channel }: DeadLettersProps) {
             channel={channel}
             choice={choice}
             letters={data}
-            onSettle={settling.isPending ? undefined : settle}
+            onReturn={settling.isPending ? undefined : returnLetters}
           />
         )}
       </Asked>
@@ -128,14 +124,22 @@ interface LettersProps extends DeadLettersProps {
   readonly choice: DeadChoice
   readonly letters: DeadLetters
   /** Undefined while it is at work. */
-  readonly onSettle: Settle | undefined
+  readonly onReturn: Return | undefined
 }
 
-function Letters({ topic, channel, choice, letters, onSettle }: LettersProps) {
+function Letters({ topic, channel, choice, letters, onReturn }: LettersProps) {
   const { count, messages, message, topic: pile } = letters
   const [chosen, setChosen] = useState(NONE)
   const mayAct = useMay('operator')
   const some = messages.filter((one) => chosen.has(keyOf(one)))
+  const what = some.length > 0 ? `${some.length} chosen` : `all ${formatCount(count)}`
+  const ask = useAsk()
+  const drop = (): void =>
+    ask(
+      some.length > 0
+        ? dropAction(topic, channel, some)
+        : dropAllAction(topic, channel, choice, count),
+    )
   const choose = (key: string): void => {
     const next = new Set(chosen)
     if (!next.delete(key)) next.add(key)
@@ -158,29 +162,40 @@ function Letters({ topic, channel, choice, letters, onSettle }: LettersProps) {
         cause, then return them: {channel} gets them again, and no other channel does.
       </p>
       {mayAct ? (
-        <Buttons
-          topic={topic}
-          channel={channel}
-          choice={choice}
-          count={count}
-          some={some}
-          onSettle={onSettle}
-        />
+        <div className={styles['actions']}>
+          <Button
+            kind="primary"
+            disabled={onReturn === undefined}
+            onClick={() => onReturn?.(some.length > 0 ? some : undefined)}
+          >
+            Return {what}
+          </Button>
+          <Command lines={[returnCommand(topic, channel, choice, some)]} />
+        </div>
       ) : undefined}
       <MessageList>
         {messages.map((letter) => (
           <Letter
             key={keyOf(letter)}
+            topic={topic}
+            channel={channel}
             letter={letter}
             isChosen={chosen.has(keyOf(letter))}
             onChoose={() => choose(keyOf(letter))}
-            onSettle={onSettle}
+            onReturn={onReturn}
           />
         ))}
       </MessageList>
-      {pile === null ? undefined : (
-        <Link to={channelPath(pile, 'kept')}>The same as a topic: {pile}</Link>
-      )}
+      <div className={styles['actions']}>
+        {mayAct ? (
+          <Button kind="danger" disabled={onReturn === undefined} onClick={drop}>
+            Drop {what}
+          </Button>
+        ) : undefined}
+        {pile === null ? undefined : (
+          <Link to={channelPath(pile, 'kept')}>The same as a topic: {pile}</Link>
+        )}
+      </div>
     </>
   )
 }
@@ -204,56 +219,41 @@ function keyOf({ node, id }: PeekedMessage): string {
   return `${node} ${id}`
 }
 
-interface ButtonsProps extends DeadLettersProps {
-  readonly choice: DeadChoice
-  readonly count: number
-  readonly some: readonly PeekedMessage[]
-  readonly onSettle: Settle | undefined
+function referenceTo({ node, id }: PeekedMessage): { node: string; id: string } {
+  return { node, id }
 }
 
-function Buttons({ topic, channel, choice, count, some, onSettle }: ButtonsProps) {
-  const ask = useAsk()
-  const isChosen = some.length > 0
-  const what = isChosen ? `${some.length} chosen` : `all ${formatCount(count)}`
-  const isBusy = onSettle === undefined
-  const dropAll = (): void =>
-    ask({
-      title: `Drop all dead letters of ${topic}/${channel}?`,
-      text: `${plural(count, 'message')} that ${channel} never finished will be gone. This can't be undone.`,
-      verb: 'Drop all',
-      typed: channel,
-      run: () => settleDead({ action: 'drop', topic, channel, ...choice }),
-    })
-  return (
-    <Row>
-      <Button
-        kind="primary"
-        disabled={isBusy}
-        onClick={() => onSettle?.('return', isChosen ? some : undefined)}
-      >
-        Return {what}
-      </Button>
-      <Button
-        kind="danger"
-        disabled={isBusy}
-        onClick={() => (isChosen ? onSettle?.('drop', some) : dropAll())}
-      >
-        Drop {what}
-      </Button>
-      <Command lines={[returnCommand(topic, channel, choice, some)]} />
-    </Row>
-  )
+function dropAction(topic: string, channel: string, letters: readonly PeekedMessage[]): Action {
+  return {
+    title: `Drop ${plural(letters.length, 'dead letter')} of ${topic}/${channel}?`,
+    text: `${plural(letters.length, 'message')} that ${channel} never finished will be gone. This can't be undone.`,
+    verb: 'Drop',
+    isDestructive: true,
+    run: () => settleDead({ action: 'drop', topic, channel, letters: letters.map(referenceTo) }),
+  }
 }
 
-interface LetterProps {
+function dropAllAction(topic: string, channel: string, choice: DeadChoice, count: number): Action {
+  const which = Object.keys(choice).length > 0 ? 'all matching' : 'all'
+  return {
+    title: `Drop ${which} dead letters of ${topic}/${channel}?`,
+    text: `${plural(count, 'message')} that ${channel} never finished will be gone. This can't be undone.`,
+    verb: 'Drop all',
+    typed: channel,
+    run: () => settleDead({ action: 'drop', topic, channel, ...choice }),
+  }
+}
+
+interface LetterProps extends DeadLettersProps {
   readonly letter: PeekedMessage
   readonly isChosen: boolean
   readonly onChoose: () => void
-  readonly onSettle: Settle | undefined
+  readonly onReturn: Return | undefined
 }
 
-function Letter({ letter, isChosen, onChoose, onSettle }: LetterProps) {
+function Letter({ topic, channel, letter, isChosen, onChoose, onReturn }: LetterProps) {
   const mayAct = useMay('operator')
+  const ask = useAsk()
   const { why, sentence, attempts, at } = deathOf(letter)
   return (
     <li className={styles['letter']}>
@@ -274,27 +274,30 @@ function Letter({ letter, isChosen, onChoose, onSettle }: LetterProps) {
           </>
         }
         story={
-          <p>
-            {sentence} {at === undefined ? '' : `It died ${formatDate(at)}.`}
-          </p>
+          <div className={styles['actions']}>
+            <p>
+              {sentence} {at === undefined ? '' : `It died ${formatDate(at)}.`}
+            </p>
+            {mayAct ? (
+              <Button
+                kind="danger"
+                aria-label={`Drop ${letter.id}`}
+                onClick={() => ask(dropAction(topic, channel, [letter]))}
+              >
+                Drop
+              </Button>
+            ) : undefined}
+          </div>
         }
       />
       {mayAct ? (
         <div className={styles['buttons']}>
           <Button
-            disabled={onSettle === undefined}
+            disabled={onReturn === undefined}
             aria-label={`Return ${letter.id}`}
-            onClick={() => onSettle?.('return', [letter])}
+            onClick={() => onReturn?.([letter])}
           >
             Return
-          </Button>
-          <Button
-            kind="danger"
-            disabled={onSettle === undefined}
-            aria-label={`Drop ${letter.id}`}
-            onClick={() => onSettle?.('drop', [letter])}
-          >
-            Drop
           </Button>
         </div>
       ) : undefined}

@@ -18,10 +18,12 @@ interface MessageProps {
   readonly story?: ReactNode
 }
 
-export function Message(props: MessageProps) {
+/** @param props.action a button at the end of the line. */
+export function Message({ action, ...props }: MessageProps & { readonly action?: ReactNode }) {
   return (
     <li className={styles['message']}>
       <MessageDetails {...props} />
+      {action}
     </li>
   )
 }

@@ -5,11 +5,13 @@ import { useState } from 'react'
 import { Badge, Button, Field, inputClass, Notice, Segments } from '@tsq/ui'
 import { formatSpan, plural } from '@tsq/ui/format'
 
-import type { MessageState, PeekedMessage, PeekResult } from '../../../src/api.ts'
+import type { CancelRequest, MessageState, PeekedMessage, PeekResult } from '../../../src/api.ts'
+import { cancelMessage } from '../api/actions.ts'
 import { peekQuery } from '../api/queries.ts'
 import { maySee } from '../lib/roles.ts'
+import { useAsk } from '../state/ask.tsx'
 import { useParams } from '../state/location.ts'
-import { useSession } from '../state/session.tsx'
+import { useMay, useSession } from '../state/session.tsx'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
 import { Asked, Warnings } from './ui.tsx'
@@ -99,18 +101,22 @@ export function Peek({ topic, channels, nodes }: PeekProps) {
           Look again
         </Button>
       </div>
-      <Asked query={peek}>{(data) => <Peeked result={data} at={peek.dataUpdatedAt} />}</Asked>
+      <Asked query={peek}>
+        {(data) => <Peeked topic={topic} result={data} at={peek.dataUpdatedAt} />}
+      </Asked>
     </>
   )
 }
 
 interface PeekedProps {
+  readonly topic: string
   readonly result: PeekResult
   /** When it was asked, in milliseconds. */
   readonly at: number
 }
 
-function Peeked({ result, at }: PeekedProps) {
+function Peeked({ topic, result, at }: PeekedProps) {
+  const mayAct = useMay('operator')
   const { messages, unsupported, message } = result
   return (
     <>
@@ -129,12 +135,35 @@ function Peeked({ result, at }: PeekedProps) {
                 key={`${one.node} ${one.id} ${one.state}`}
                 message={one}
                 labels={<StateLabel message={one} at={at} />}
+                action={
+                  mayAct && one.state === 'deferred' ? (
+                    <CancelButton topic={topic} id={one.id} />
+                  ) : undefined
+                }
               />
             ))}
           </MessageList>
         </>
       )}
     </>
+  )
+}
+
+function CancelButton({ topic, id }: CancelRequest) {
+  const ask = useAsk()
+  const confirm = (): void =>
+    ask({
+      title: `Cancel message ${id}?`,
+      text: `It is removed from every channel of ${topic} that has not delivered it. This can't be undone.`,
+      verb: 'Cancel message',
+      dismiss: 'Keep it',
+      isDestructive: true,
+      run: () => cancelMessage({ topic, id }),
+    })
+  return (
+    <Button kind="danger" aria-label={`Cancel ${id}`} onClick={confirm}>
+      Cancel
+    </Button>
   )
 }
 

@@ -5,6 +5,7 @@ import { formatBytes, formatDuration } from '@tsq/ui/format'
 import { indentJson } from '@tsq/daemon/json'
 
 import { publish } from '../api/actions.ts'
+import { parseHeaderLines } from '../lib/header-lines.ts'
 import styles from './messages.module.css'
 import { errorText } from './ui.tsx'
 
@@ -16,15 +17,21 @@ interface PublishFormProps {
 export function PublishForm({ topic, nodes }: PublishFormProps) {
   const queries = useQueryClient()
   const [body, setBody] = useState('')
+  const [key, setKey] = useState('')
+  const [headerLines, setHeaderLines] = useState('')
   const [delay, setDelay] = useState('')
   const [node, setNode] = useState('')
   const [sent, setSent] = useState(0)
   const delayMs = Math.round(Number(delay) * 1000)
+  const headers = parseHeaderLines(headerLines)
+  const isMalformed = typeof headers === 'string'
   const sending = useMutation({
     mutationFn: () =>
       publish({
         topic,
         body,
+        ...(key !== '' && { key }),
+        ...(!isMalformed && { headers }),
         ...(node !== '' && { node }),
         ...(delayMs > 0 && { defer_ms: delayMs }),
       }),
@@ -51,7 +58,26 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
             spellCheck={false}
           />
         </Field>
+        <Field label="Headers" hint={isMalformed ? headers : 'Optional. One name: value per line.'}>
+          <textarea
+            className={monoInputClass}
+            rows={3}
+            value={headerLines}
+            aria-invalid={isMalformed}
+            onChange={(event) => setHeaderLines(event.target.value)}
+            spellCheck={false}
+          />
+        </Field>
         <div className={styles['tools']}>
+          <Field label="Ordering key">
+            <input
+              className={monoInputClass}
+              value={key}
+              onChange={(event) => setKey(event.target.value)}
+              autoComplete="off"
+              spellCheck={false}
+            />
+          </Field>
           <Field label="Delay in seconds">
             <input
               className={inputClass}
@@ -75,7 +101,11 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
               ))}
             </select>
           </Field>
-          <Button type="submit" kind="primary" disabled={bytes === 0 || sending.isPending}>
+          <Button
+            type="submit"
+            kind="primary"
+            disabled={bytes === 0 || isMalformed || sending.isPending}
+          >
             {delayMs > 0 ? `Publish in ${formatDuration(delayMs * 1e6)}` : 'Publish'}
           </Button>
           {pretty === undefined || pretty === body ? undefined : (
@@ -92,6 +122,11 @@ export function PublishForm({ topic, nodes }: PublishFormProps) {
             <Notice key={result.node} tone={result.ok ? 'good' : 'bad'}>
               {result.ok ? `Published to ${result.node}` : `${result.node}: ${result.error}`}
               {sent > 1 && result.ok ? ` (${sent} so far)` : ''}
+            </Notice>
+          ))}
+          {sending.data?.warnings?.map((warning) => (
+            <Notice key={warning} tone="warn">
+              {warning}
             </Notice>
           ))}
         </Row>

@@ -38,11 +38,10 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** What came of returning or dropping. */
-export function outcomeText(action: 'return' | 'drop', count: number, left: number): string {
-  const verb = action === 'return' ? 'Returned' : 'Dropped'
-  if (count === 0) return `${verb} none: somebody was faster.`
-  return left === 0 ? `${verb} ${count}.` : `${verb} ${count}. ${left} are left, or died again.`
+/** The result of returning dead letters. */
+export function outcomeText(count: number, left: number): string {
+  if (count === 0) return 'Returned none: somebody was faster.'
+  return left === 0 ? `Returned ${count}.` : `Returned ${count}. ${left} are left, or died again.`
 }
 
 /** @param some the chosen ones; none for all that are meant. */

@@ -10,10 +10,11 @@ const SENTENCES: Readonly<Record<string, string>> = {
   CHANNEL_NOT_FOUND: 'There is no such channel.',
   NODE_NOT_FOUND: 'There is no such node.',
   NOT_SUPPORTED: "No nsqd of this topic can do that: they are NSQ's own.",
-  INVALID_ARG_WHERE: 'Write where the value is and what it must be, such as json:/customer/id=c7.',
   INVALID_PLACE: 'Invalid position. Write a duration such as 90m, 2h or 7d.',
   INVALID_SETTING: 'It refuses the value: perhaps retry waits longer than its --max-req-timeout.',
   CHANNEL_FULL: "That is more than the channel's max_depth allows. Set max_depth=0 for it first.",
+  INVALID_DEFER:
+    'The delay is longer than its --max-defer-timeout, which defaults to --max-req-timeout.',
   MESSAGE_EMPTY: 'A message must have a body.',
 }
 
@@ -36,6 +37,8 @@ export function reasonOf(error: string): string {
 export function explain(message: string): string {
   const sentence = Object.hasOwn(SENTENCES, message) ? SENTENCES[message] : undefined
   if (sentence !== undefined) return sentence
+  const detail = /^(?:INVALID_ARG_WHERE|INVALID_HEADER|MESSAGE_NOT_FOUND): (.*)/s.exec(message)?.[1]
+  if (detail !== undefined) return detail
   if (message.startsWith(INVALID_SETTING)) return message.slice(INVALID_SETTING.length)
   const silent = new Map<string, string>()
   const others: string[] = []
