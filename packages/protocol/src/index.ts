@@ -106,4 +106,5 @@ export {
   parseDuration,
   parseSize,
   parseTime,
+  typographyHint,
 } from './values/index.ts'

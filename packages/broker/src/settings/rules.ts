@@ -1,5 +1,4 @@
-import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES } from '@tsq/protocol'
-import { typographyHint } from '@tsq/protocol/values'
+import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
 import { DEAD } from '../dead/letter.ts'
 import type { SettingLimits } from './kinds.ts'

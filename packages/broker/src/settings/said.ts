@@ -1,7 +1,6 @@
 // What users say of topics and channels: settings by name, each in the one way to write it.
 
-import { formatDuration } from '@tsq/protocol'
-import { typographyHint } from '@tsq/protocol/values'
+import { formatDuration, typographyHint } from '@tsq/protocol'
 
 import { CLIENT_MAX_ATTEMPTS } from '../channel/failures.ts'
 import {

@@ -91,6 +91,10 @@ export function bindOf(
   }
 }
 
+function refuse(why: string, cause?: unknown): never {
+  throw new StartupError(`--gossip-key-file: ${why}`, { cause })
+}
+
 /**
  * Reads the keys.
  *
@@ -99,9 +103,6 @@ export function bindOf(
  */
 export function readKeys(file: string): Buffer[] {
   if (file === '') return []
-  const refuse = (why: string, cause?: unknown): never => {
-    throw new StartupError(`--gossip-key-file: ${why}`, { cause })
-  }
   let lines: string[]
   try {
     lines = readSecretFile(file).split('\n')

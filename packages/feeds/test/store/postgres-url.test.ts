@@ -22,9 +22,11 @@ test('every target has one of the hosts, and the login and database of the URL',
   )
 })
 
+function warnings(query: string, env = {}): string {
+  return parsePostgresUrl(`postgres://db/feeds${query}`, env).warnings.join()
+}
+
 test('a mode that does not verify the server is a warning, also from the environment', () => {
-  const warnings = (query: string, env = {}): string =>
-    parsePostgresUrl(`postgres://db/feeds${query}`, env).warnings.join()
   assert.match(warnings('?sslmode=require'), /use sslmode=verify-full/)
   assert.match(warnings('', { PGSSLMODE: 'prefer' }), /use sslmode=verify-full/)
   assert.match(warnings('?sslmode=required'), /is not one of/)
