@@ -3,6 +3,7 @@ import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 
 import type { Change } from '../../../src/cluster/catalog/changes.ts'
+import { allPartitions } from '../../../src/cluster/catalog/entry.ts'
 import { readStatement } from '../../../src/replication/owners/owner.ts'
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 import { type ClientWorld, TOPIC } from './clients.ts'
@@ -62,7 +63,7 @@ export class SimulatedCluster implements ClientWorld {
   /** A node must not deliver once another has claimed the shard. */
   checkDelivery(node: SimulatedNode, id: string): void {
     const prefix = Number.parseInt(id.slice(0, 6), 16)
-    const { partitions } = node.coordinator.catalog.get(TOPIC)!.layout!
+    const partitions = allPartitions(node.coordinator.catalog.get(TOPIC)!.layout)
     const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
     if (this.#claimantOf(shard) !== node.name) {
       this.history.violations.push(`stale delivery: ${id} by ${node.name}`)

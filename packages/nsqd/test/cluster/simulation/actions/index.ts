@@ -2,12 +2,17 @@ import type { Action } from './action.ts'
 import { FAULTS } from './faults.ts'
 import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
+import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
 
 /** What a scenario chooses from. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
   ...FAULTS,
   stop,
   drain,
+  tombstone,
+  resize,
+  restartUnreplicated,
+  restartUnselected,
   fillDisk,
   fillAllDisks,
 }
