@@ -14,4 +14,7 @@ export interface Mutant {
     | 'partition scenarios'
     | 'retransmission'
     | 'ordered checkpoints'
+    | 'partition count'
+    | 'missing partitions'
+    | 'tombstones'
 }

@@ -36,8 +36,10 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/replication/full': 40,
   'interop/replication/nats': 35,
   'interop/replication/page': 30,
+  'interop/replication/partition-admin': 60,
   'interop/replication/partitions': 20,
   'interop/replication/partitions-guide': 25,
+  'interop/replication/resize': 30,
   'interop/replication/rows': 75,
   'interop/replication/secrets': 20,
   'interop/replication/secured': 20,
@@ -98,7 +100,7 @@ export const SLOW: Readonly<Record<string, number>> = {
 const BUSY = /^interop\/(differential|partitions\/faults|replication\/rows)/
 /** These mostly wait for timeouts and elections. */
 const WAITING =
-  /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup|replication\/(drill|nats|page|partitions|secrets|secured))/
+  /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup|replication\/(drill|nats|page|partition|resize|secrets|secured))/
 
 export function costOf(name: string): Cost {
   const seconds = SLOW[name] ?? 1

@@ -56,3 +56,17 @@ test('partitions show what their leaders report, and one without a leader is an 
     'partition 1 of orders has no leader: it takes no publishes and delivers nothing',
   ])
 })
+
+const leaderless = (known = {}) => ({
+  partitions: [{ partition: 0, leader: null, stale: true, ...known }],
+})
+
+test('a partition without a leader shows the most recent of the last known backlogs', () => {
+  const cluster = nodes(
+    leaderless({ last_known_depth: 9, last_known_age_ms: 4_000 }),
+    leaderless({ last_known_depth: 5, last_known_age_ms: 9_000 }),
+    leaderless(),
+  )
+  assert.deepEqual(partitionsOf(cluster, 'orders')[0]!.lastKnown, { depth: 9, ageMs: 4_000 })
+  assert.match(texts(partitionProblems(cluster)).join(), /last known backlog of 9, which is stale/)
+})

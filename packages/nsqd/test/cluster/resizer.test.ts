@@ -57,6 +57,34 @@ test('former partitions are not asked once the window has passed', async () => {
   assert.ok(cluster.timeline.now - startMs < 2_000)
 })
 
+test('a message is refused while its former partition cannot be asked', async () => {
+  const cluster = await clusterWith({ partitions: 2, dedupe_for: '1h' })
+  const deliveries = consume(cluster)
+  await resize(cluster, 1)
+  leaderOf(cluster, 1)!.kill()
+  await cluster.timeline.pass(3_500)
+  // So that nobody takes the shard over.
+  for (const { coordinator } of cluster.listening) coordinator.shards.poll = async () => {}
+  const acked = []
+  for (const id of range(0, 4)) {
+    if (await publishTo(cluster, cluster.listening[0]!, { id, key: id })) acked.push(id)
+  }
+  await cluster.timeline.pass(500)
+  assert.ok(acked.length > 0 && acked.length < 4, String(acked))
+  assert.deepEqual(idsOf(deliveries), acked)
+})
+
+test('a connection keeps its layout while a publish may still be refused', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const { broker } = cluster.listening[0]!
+  const [idle, busy] = [0, 1].map(() => broker.find(TOPIC)!.openPublisher())
+  busy!.intake.publish(Buffer.from('{}'), 0, 2, 0)
+  Object.assign(broker.find(TOPIC)!.router!, { isClosed: true })
+  assert.deepEqual([idle!.isStale, busy!.isStale], [true, false])
+  await cluster.timeline.pass(500)
+  assert.equal(busy!.isStale, true)
+})
+
 test('publishes are refused until running handlers have finished', async () => {
   const cluster = await clusterWith({ partitions: 1 })
   const { timeline, listening } = cluster

@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { doAll } from '@tsq/broker'
+import { Metrics } from '@tsq/daemon'
+
 import { partitionSnapshots, staleDepths } from '../../src/cluster/view.ts'
 import { Lags } from '../../src/stats/lag.ts'
+import { partitionMetrics } from '../../src/stats/metrics/partition-metrics.ts'
+import { TopicMetrics } from '../../src/stats/metrics/topic-metrics.ts'
+import { type StatsSource, statsSnapshot } from '../../src/stats/snapshot.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import type { SimulatedNode } from './simulation/node.ts'
@@ -68,4 +74,50 @@ test('a node that has heard no report says that the backlog is unknown, and coun
   await cluster.timeline.pass(3_500)
   assert.deepEqual(partitionsAt(late), [{ partition: 0, shard: 0, leader: null, stale: true }])
   assert.deepEqual(depths(cluster), { live: 0, stale: 30 })
+})
+
+test('/stats and the metrics include the last known backlog, and mark it', async () => {
+  const cluster = await withBacklog(1)
+  leaderOf(cluster)!.kill()
+  await cluster.timeline.pass(3_500)
+  const filter = { topic: TOPIC, channel: undefined, includeClients: false, includeMemory: false }
+  const channels = []
+  let text = ''
+  for (const { broker, clock, coordinator, replication } of cluster.listening) {
+    const lags = new Lags(clock)
+    const source: Partial<StatsSource> = {
+      topics: broker.list(),
+      percentiles: [],
+      lags,
+      replication,
+    }
+    const [topic] = statsSnapshot(source as StatsSource, filter).topics!
+    channels.push(
+      topic!.channels.map(({ depth, stale_depth: stale }) => `${depth}/${stale}`).join(),
+    )
+    const metrics = new Metrics()
+    const options = { limit: 10, hasLatencies: false, lags }
+    const topics = new TopicMetrics(metrics, {
+      ...options,
+      staleOf: (one) => staleDepths(coordinator, one),
+    })
+    partitionMetrics(metrics, { broker, replication, lags })
+    doAll(topics.refresh(broker.list()))
+    text += [...metrics.lines()].join('')
+  }
+  const values = (name: string) =>
+    Array.from(text.matchAll(new RegExp(`^${name}\\{.*\\} (.*)$`, 'gm')), ([, value]) =>
+      Number(value),
+    )
+  assert.deepEqual(channels.toSorted(), ['0/undefined', '30/30'])
+  assert.deepEqual(
+    values('nsqd_channel_depth').toSorted((a, b) => a - b),
+    [0, 30],
+  )
+  assert.deepEqual(values('nsqd_partition_depth'), [30])
+  assert.deepEqual(values('nsqd_partition_leader'), [0, 0])
+  assert.deepEqual(
+    values('nsqd_partition_depth_stale_seconds').map((seconds) => seconds > 3),
+    [true, true],
+  )
 })

@@ -30,7 +30,8 @@ function promtool(...args: string[]): string {
 function partitionMetricsText(): string {
   const coordinator = {
     catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }] } }) },
-    peers: { leaderOf: () => undefined },
+    peers: { leaderOf: () => undefined, all: [], self: { id: 'a' } },
+    backlogs: { get: () => undefined },
     shards: { led: new Map() },
   }
   const broker = { list: () => [{ name: 'orders', router: {} }] }
