@@ -3,11 +3,13 @@ import path from 'node:path'
 
 import { CLIENT_MUTANTS } from './client.ts'
 import type { Mutant } from './mutant.ts'
+import { OPERATION_MUTANTS } from './operations.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...OPERATION_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',

@@ -1,4 +1,5 @@
 import type { Action } from './action.ts'
+import { damageReplica } from './damaged-replica.ts'
 import { FAULTS } from './faults.ts'
 import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
@@ -15,4 +16,5 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   restartUnselected,
   fillDisk,
   fillAllDisks,
+  damageReplica,
 }
