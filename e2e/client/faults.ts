@@ -166,8 +166,11 @@ export class FaultRuns {
     })
     const { signal } = new AbortController()
     const finished = new Set<string>()
-    const handler = async (message: { text(): string }): Promise<void> => {
+    /** For each id, the deliveries to the handler that no FIN or REQ on the wire accounts for. */
+    const unanswered = new Map<string, number>()
+    const handler = async (message: { id: string; text(): string }): Promise<void> => {
       this.#deliveries++
+      unanswered.set(message.id, (unanswered.get(message.id) ?? 0) + 1)
       if (random.chance(0.5)) await pause(random.next() * 2)
       if (random.chance(0.2)) throw new Error('as told')
       finished.add(message.text())
@@ -177,12 +180,11 @@ export class FaultRuns {
       timeoutMs: HANG_MS,
     })
     await consumer.close()
-    for (const commands of proxy.commands) {
-      const answers = commands.filter((line) => /^(FIN|REQ) /.test(line))
-      const ids = answers.map((line) => line.split(' ')[1])
-      // A message that was requeued may come again to the same connection.
-      const requeued = answers.filter((line) => line.startsWith('REQ')).length
-      assert.ok(new Set(ids).size >= ids.length - requeued, 'a message was answered twice')
+    for (const line of proxy.commands.flat()) {
+      const id = /^(?:FIN|REQ) (\w+)(?: \d+)?$/.exec(line)?.[1]
+      if (id === undefined) continue
+      unanswered.set(id, (unanswered.get(id) ?? 0) - 1)
+      assert.ok(unanswered.get(id)! >= 0, 'a delivery was answered twice')
     }
     assert.equal(consumer.stats.messagesInFlight, 0)
     assert.equal(getEventListeners(signal, 'abort').length, 0)
