@@ -1,4 +1,4 @@
 // `tsq/nsqjs`: the drop-in replacement for the nsqjs package.
 
-export * from '@tsq/client/nsqjs'
-export { default } from '@tsq/client/nsqjs'
+export { default, Message, Reader, Writer } from '@tsq/client/nsqjs'
+export type * from '@tsq/client/nsqjs'
