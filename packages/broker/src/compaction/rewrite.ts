@@ -61,7 +61,7 @@ export class Rewrite {
   }
 
   /**
-   * Changes nothing if a source is deleted meanwhile, or if more of its messages become live.
+   * Changes nothing if a source is deleted meanwhile, if more of its messages become live, or if a checkpoint must come first.
    *
    * @throws what the file system reports.
    */
@@ -74,6 +74,7 @@ export class Rewrite {
       if (this.#sources.some(({ isRemoved }) => isRemoved)) return
       if (!this.#live.isValidFor(this.#result.firstSequence, this.#end)) return
       if (this.#result.bytes > 0) this.#renameDraft()
+      else if (this.#awaitsCheckpoints()) return
     } finally {
       openFiles.forget(this.#draft)
       leftovers.attempt(this.#draft, () => this.#files.remove(this.#draft))
@@ -81,6 +82,12 @@ export class Rewrite {
     this.#switchOver()
     if (this.#result.bytes > 0) yield* this.#cleanUp()
     else for (const source of this.#sources) this.#segments.removeFiles(source, this.#isUrgent)
+  }
+
+  /** An empty result leaves no file to show that the sources were compacted, so they go by the rule for deletions. */
+  #awaitsCheckpoints(): boolean {
+    const { listed } = this.#topic.past
+    return !this.#isUrgent && this.#sources.filter((source) => listed.isListed(source)).length > 0
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { Channel } from '../channel/channel.ts'
+import { ListedSegments } from '../checkpoint/listed-segments.ts'
 import type { Hold } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
@@ -19,12 +20,16 @@ interface PastHost {
 
 /** The part of a topic's log that its channels are past: what is history, and what can be deleted. */
 export class Past {
+  readonly listed: ListedSegments
   readonly #topic: PastHost
   /** Where history and the deduplication window began when messages were last deleted. */
   #retainedSequence = 0
+  /** Where the slowest channel stood then. */
+  #lastEnd = 0
 
   constructor(topic: PastHost) {
     this.#topic = topic
+    this.listed = new ListedSegments(topic)
   }
 
   /** Where the channel that is furthest behind stands, or the topic itself if it holds messages back. */
@@ -40,20 +45,23 @@ export class Past {
   /** Deletes the messages that all channels are past and that are not kept as history. */
   deleteUnneeded(): void {
     const { channels, letterHolds, log, retention } = this.#topic
-    let end = retention.startOf(this.#end)
+    if (this.#end < this.#lastEnd) this.listed.reset()
+    this.#lastEnd = this.#end
+    let end = retention.startOf(this.#lastEnd)
     // The segment that the slowest channel is in has finished messages too.
     const current = log.segments?.list.findLast(({ firstSequence }) => firstSequence < end)
     const isPartlyPast = current !== undefined && current.endSequence > end
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of letterHolds) end = Math.min(end, from)
-    log.deleteBelow(end, (from, to, isLast) => {
+    const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
       for (const channel of channels.values()) {
         // What its old checkpoint names would be taken for lost if there were no log at all after a kill.
         const isNamed = isLast && channel.isUnsaved && !channel.isEphemeral
         if (isNamed || channel.needs(from, to)) return true
       }
       return false
-    })
+    }
+    log.deleteBelow(end, isNeeded, (segment) => this.listed.isListed(segment))
   }
 
   /** Like the end of the past, but ephemeral channels count too. */

@@ -456,10 +456,12 @@ export class TopicLog {
    * Deletes messages below `sequence`, except for segments that are still needed.
    *
    * @param isNeeded whether a range, end exclusive, must stay, which may be the last one on disk.
+   * @param isListed whether a segment that is not needed has to wait for checkpoints. Not asked on a full disk.
    */
   deleteBelow(
     sequence: number,
     isNeeded: (from: number, to: number, isLast: boolean) => boolean,
+    isListed: (segment: Segment) => boolean,
   ): void {
     const segments = this.#segments
     if (segments === undefined) {
@@ -476,6 +478,7 @@ export class TopicLog {
         const isLast = segment === segments.list.at(-1) && !isRoomWanted
         const { firstSequence, endSequence, gaps } = segment
         if (isNeeded(firstSequence, endSequence, isLast)) return true
+        if (!isRoomWanted && isListed(segment)) return true
         // One hole instead of many, which an older segment would keep in memory.
         if (gaps.length > 0) this.holes.addSorted([[firstSequence, endSequence]])
         return false

@@ -1,0 +1,39 @@
+import type { Channel } from '../channel/channel.ts'
+import type { Segment } from '../log/disk/segment.ts'
+
+/**
+ * Keeps a finished segment until no checkpoint on disk can list its messages as pending. After a kill they would otherwise
+ * look lost, and `tsq check` could not tell that from a missing file.
+ */
+export class ListedSegments {
+  readonly #topic: { readonly channels: ReadonlyMap<string, Channel> }
+  /** How many checkpoints each segment still waits for. */
+  #waits = new WeakMap<Segment, { left: number }>()
+
+  constructor(topic: { readonly channels: ReadonlyMap<string, Channel> }) {
+    this.#topic = topic
+  }
+
+  /** For a segment that no channel needs. Becomes false once each channel has saved what it knew at the first call. */
+  isListed(segment: Segment): boolean {
+    const wait = this.#waits.get(segment) ?? this.#beginWait()
+    this.#waits.set(segment, wait)
+    return wait.left > 0
+  }
+
+  #beginWait(): { left: number } {
+    const durable = [...this.#topic.channels.values()].filter(({ isEphemeral }) => !isEphemeral)
+    const wait = { left: durable.length }
+    const saved = (): void => void (wait.left -= 1)
+    for (const { isUnsaved, saveWaiters } of durable) {
+      if (isUnsaved) saveWaiters.add(saved)
+      else saveWaiters.addToCurrent(saved)
+    }
+    return wait
+  }
+
+  /** A channel has moved back, so it may list segments again. */
+  reset(): void {
+    this.#waits = new WeakMap()
+  }
+}
