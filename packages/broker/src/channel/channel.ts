@@ -61,6 +61,8 @@ export class Channel implements TimeEvents {
   nextSaveMs = 0
   /** How many checkpoints have been written. Set by the saver. */
   savedCount = 0
+  /** Neither its checkpoint on disk nor one that is being written lists a message from here on as pending. */
+  listedEnd = Infinity
   /** Whether its last checkpoint says that it is paused. Set by the saver. */
   isSavedPaused = false
   /** The checkpoint that is being written. Set by the saver. */

@@ -16,16 +16,18 @@ export class ListedSegments {
 
   /** For a segment that no channel needs. Becomes false once each channel has saved what it knew at the first call. */
   isListed(segment: Segment): boolean {
-    const wait = this.#waits.get(segment) ?? this.#beginWait()
+    const wait = this.#waits.get(segment) ?? this.#beginWait(segment)
     this.#waits.set(segment, wait)
     return wait.left > 0
   }
 
-  #beginWait(): { left: number } {
-    const durable = [...this.#topic.channels.values()].filter(({ isEphemeral }) => !isEphemeral)
-    const wait = { left: durable.length }
+  #beginWait({ firstSequence }: Segment): { left: number } {
+    const listing = [...this.#topic.channels.values()].filter(
+      ({ isEphemeral, listedEnd }) => !isEphemeral && listedEnd > firstSequence,
+    )
+    const wait = { left: listing.length }
     const saved = (): void => void (wait.left -= 1)
-    for (const { isUnsaved, saveWaiters } of durable) {
+    for (const { isUnsaved, saveWaiters } of listing) {
       if (isUnsaved) saveWaiters.add(saved)
       else saveWaiters.addToCurrent(saved)
     }

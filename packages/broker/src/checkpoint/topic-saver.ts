@@ -134,7 +134,9 @@ export class TopicSaver {
       return
     }
     channel.saveWaiters.began()
-    const { isPaused } = channel
+    const { isPaused, cursor, absorbedSequence } = channel
+    const listedEnd = channel.view().window.unsettled === 0 ? 0 : Math.max(cursor, absorbedSequence)
+    channel.listedEnd = Math.max(channel.listedEnd, listedEnd)
     // Outside `try`: what goes wrong here is no fault of the disk.
     const content = yield* channel.checkpoint()
     try {
@@ -148,6 +150,7 @@ export class TopicSaver {
         isRoutine && isPauseSaved,
       )
       channel.savedCount += 1
+      channel.listedEnd = listedEnd
       channel.isSavedPaused = isPaused
       channel.saveWaiters.saved()
       this.#context.leftovers.drop(this.#removalOf(channel.name))
