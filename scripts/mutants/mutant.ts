@@ -12,6 +12,7 @@ export interface Mutant {
     | 'client simulation'
     | 'partition simulation'
     | 'partition scenarios'
+    | 'full disks'
     | 'retransmission'
     | 'ordered checkpoints'
     | 'partition count'

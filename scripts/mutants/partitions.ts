@@ -99,7 +99,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/compaction/disk-pressure.js',
     text: 'topic.past.isNeededForDedupe',
     replacement: 'false',
-    caughtBy: 'partition simulation',
+    caughtBy: 'full disks',
   },
   simulated(
     'times the lease from the response',
