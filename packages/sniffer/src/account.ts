@@ -1,4 +1,4 @@
-// What became of every payload byte on a watched port.
+// Accounts for every payload byte on a watched port: decoded, or not decoded for a stated reason.
 
 /** Why payload bytes were not decoded. */
 export const REASONS = [
@@ -44,7 +44,7 @@ export class CaptureAccount {
     return REASONS.reduce((sum, reason) => sum + this.undecodedBytes[reason], this.decodedBytes)
   }
 
-  /** A command that its sender aborted had no effect, so it is no loss. */
+  /** A command that its sender aborted had no effect, so it does not count as a loss. */
   get isComplete(): boolean {
     const isDecoded = this.decodedBytes + this.undecodedBytes.aborted === this.payloadBytes
     return isDecoded && this.problems.length === 0

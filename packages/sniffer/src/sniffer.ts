@@ -6,29 +6,29 @@ import { NsqDecoder } from './nsq/decoder.ts'
 import type { NsqEvent } from './nsq/event.ts'
 import { type Session, UNKNOWN } from './nsq/session.ts'
 import { KeyLog } from './nsq/tls/key-log.ts'
-import type { Ports } from './tcp/introduction.ts'
+import type { Ports } from './tcp/classifier.ts'
 import { Reassembly } from './tcp/reassembly.ts'
 import type { Connection, OnConnection } from './tcp/stream.ts'
 
-/** Live, packets come up to a second late. In microseconds. */
-const LATEST_PACKETS = 1_000_000
+/** How late packets can arrive in a live capture, in microseconds. */
+const MAX_PACKET_DELAY_US = 1_000_000
 
 export interface SnifferOptions {
   readonly ports: Ports
-  /** How much of a body must be at hand. */
+  /** See `SessionOptions.keptBytes`. */
   readonly keptBytes: number
-  readonly looksIntoTunnels: boolean
-  /** Whether segments with wrong checksums are passed over. */
+  readonly decapsulate: boolean
+  /** Whether to skip segments with a wrong checksum. */
   readonly checksSums?: boolean
   /** Connections with this client id are left out of the account. */
   readonly ownClientId?: string | undefined
   /** Treats the two sides of a NAT as separate connections. */
   readonly keepsNatCopies?: boolean | undefined
-  readonly before?: (connection: Connection) => Before | undefined
+  readonly findClient?: (connection: Connection) => KnownClient | undefined
 }
 
-/** What somebody else knows of a connection that was open before the capture. */
-export interface Before {
+/** What nsqd's `/stats` reports about a connection that was open before the capture. */
+export interface KnownClient {
   readonly topic: string
   readonly channel: string
   readonly readyCount: number
@@ -41,18 +41,18 @@ export interface Before {
 export class Sniffer {
   readonly account = new CaptureAccount()
   readonly packets: CapturedPackets
-  /** The secrets of TLS connections. Captures may bring some along. */
+  /** TLS secrets, including those embedded in captures. */
   readonly keyLog = new KeyLog()
   readonly #decoder: NsqDecoder
   readonly #reassembly: Reassembly
-  readonly #before: SnifferOptions['before']
+  readonly #findClient: SnifferOptions['findClient']
   readonly #checked: CheckedSegments | undefined
 
-  /** @param listener gets the same object each time, changed */
+  /** @param listener gets the same reused object for every event */
   constructor(options: SnifferOptions, listener: (event: NsqEvent) => void) {
-    const { keptBytes, ownClientId, before } = options
+    const { keptBytes, ownClientId, findClient } = options
     const { account } = this
-    this.#before = before
+    this.#findClient = findClient
     this.#decoder = new NsqDecoder(
       listener,
       { keptBytes, ownClientId, secrets: this.keyLog },
@@ -62,42 +62,42 @@ export class Sniffer {
       const session = this.#decoder.onConnection(connection)
       if (connection.isMidStream) {
         session.readyCount = Number.NaN
-        this.#recall(session)
+        this.#applyKnownClient(session)
       }
       return session
     }
     this.#reassembly = new Reassembly(options.ports, onConnection, account, options.keepsNatCopies)
     if (options.checksSums === true) this.#checked = new CheckedSegments(this.#reassembly)
     const segments = this.#checked ?? this.#reassembly
-    const tunnelled = options.looksIntoTunnels ? segments : this.#reassembly.tunnelled
+    const tunnelled = options.decapsulate ? segments : this.#reassembly.tunnelled
     this.packets = new CapturedPackets(segments, tunnelled, (text) => this.keyLog.add(`${text}\n`))
   }
 
-  /** Packets that were passed over since their checksums were wrong. */
-  get wrongSums(): number {
+  /** Packets skipped for a wrong checksum. */
+  get badChecksums(): number {
     return this.#checked?.wrong ?? 0
   }
 
-  /** For connections that were not in a capture, but are heard otherwise. */
+  /** For connections that come from the proxy instead of a capture. */
   get onConnection(): OnConnection {
     return this.#decoder.onConnection
   }
 
-  /** Reads a capture. Those that follow each other need one each: connections go on from one to the next. */
+  /** Returns a reader for one capture file. Connections continue from one file to the next. */
   newReader(): CaptureReader {
     return new CaptureReader(this.packets)
   }
 
-  /** Of several captures that are read at once, the next packets are from this one. */
-  goOnWith(part: number): void {
-    this.#reassembly.goOnWith(part)
+  /** Sets which of several merged captures the next packets come from. */
+  setPart(part: number): void {
+    this.#reassembly.setPart(part)
   }
 
-  /** @param at time has passed up to here, in microseconds since 1970, though perhaps no packet came */
+  /** Advances the clock, even without packets. @param at microseconds since 1970 */
   tick(at: number): void {
     this.#reassembly.tick(at)
-    // An answer in time may still be on its way here.
-    this.#decoder.passTime(at - LATEST_PACKETS)
+    // A FIN that was sent in time may not have been captured yet.
+    this.#decoder.advanceTo(at - MAX_PACKET_DELAY_US)
   }
 
   /** The ports with the most payload among those that are not watched. */
@@ -110,21 +110,21 @@ export class Sniffer {
     return this.#reassembly.overlookedPorts
   }
 
-  /** Asks `before` again about the connections whose subscription is still unknown. */
-  recallNames(): void {
+  /** Repeats the lookup for the connections whose subscription is still unknown. */
+  refreshNames(): void {
     for (const session of this.#decoder.sessions) {
       const isUnnamed = session.topic === '' && session.identity === undefined
-      if (isUnnamed || session.topic === UNKNOWN) this.#recall(session)
+      if (isUnnamed || session.topic === UNKNOWN) this.#applyKnownClient(session)
     }
   }
 
-  #recall(session: Session): void {
-    const before = this.#before?.(session.connection)
-    if (before === undefined) return
-    if (Number.isNaN(session.readyCount)) session.readyCount = before.readyCount
-    session.topic = before.topic
-    session.channel = before.channel
-    const { clientId, hostname, userAgent } = before
+  #applyKnownClient(session: Session): void {
+    const known = this.#findClient?.(session.connection)
+    if (known === undefined) return
+    if (Number.isNaN(session.readyCount)) session.readyCount = known.readyCount
+    session.topic = known.topic
+    session.channel = known.channel
+    const { clientId, hostname, userAgent } = known
     session.identity ??= {
       clientId,
       hostname,

@@ -1,4 +1,4 @@
-// One conversation of 10 KB as packets, cut, repeated and mixed up in every way: the events are always the same.
+// A 10 KB conversation gives the same events however its packets are split, duplicated and reordered.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { type Seen, seen, type Step } from './nsq/support/conversation.ts'
 import { Traffic } from './nsq/support/traffic.ts'
 import { ACK, type Segment } from './support/conversation.ts'
 import { damaged, recut } from './support/damage.ts'
-import { PORTS } from './support/heard.ts'
+import { PORTS } from './support/collected.ts'
 import { ip } from './support/packets.ts'
 import { segmentsOf } from './support/traffic-segments.ts'
 
@@ -21,12 +21,12 @@ const BYTES = 10_000
 const SEEDS = Array.from({ length: 100 }, (_, index) => index + 1)
 
 const conversations = {
-  'a consumer': liveliest((seed) => new Traffic(seed).consume(60)),
-  'a publisher': liveliest((seed) => new Traffic(seed).publish(60, 5)),
+  'a consumer': busiest((seed) => new Traffic(seed).consume(60)),
+  'a publisher': busiest((seed) => new Traffic(seed).publish(60, 5)),
 }
 
-/** Of many conversations, the one in which most is said before it has that many bytes. */
-function liveliest(make: (seed: number) => readonly Step[]): readonly Segment[] {
+/** Among many seeds, the conversation with the most steps in its first `BYTES` bytes. */
+function busiest(make: (seed: number) => readonly Step[]): readonly Segment[] {
   const begins = SEEDS.map((seed) => {
     let bytes = 0
     return make(seed).filter(({ what }) => (bytes += (what as Buffer).length) <= BYTES)
@@ -50,12 +50,12 @@ function eventsOf(segments: readonly Segment[]): Seen[] {
 for (const [name, segments] of Object.entries(conversations)) {
   const expected = eventsOf(segments)
   const text = JSON.stringify(expected)
-  const assertSame = (told: readonly Seen[], how?: string): void => {
-    // Texts are compared much faster.
-    if (JSON.stringify(told) !== text) assert.deepEqual(told, expected, how)
+  const assertSame = (reported: readonly Seen[], how?: string): void => {
+    // Comparing strings is much faster.
+    if (JSON.stringify(reported) !== text) assert.deepEqual(reported, expected, how)
   }
 
-  test(`${name}: cut in two at every byte`, () => {
+  test(`${name}: split at every byte`, () => {
     assert.ok(expected.length > 15, String(expected.length))
     for (const [index, segment] of segments.entries()) {
       const { bytes, sequence } = segment
@@ -67,10 +67,10 @@ for (const [name, segments] of Object.entries(conversations)) {
     }
   })
 
-  test(`${name}: cut, repeated and out of order`, () => {
-    const [begin, said, end] = [segments.slice(0, 3), segments.slice(3, -3), segments.slice(-3)]
+  test(`${name}: split, duplicated and reordered`, () => {
+    const [begin, sent, end] = [segments.slice(0, 3), segments.slice(3, -3), segments.slice(-3)]
     for (let seed = 1; seed <= RUNS; seed++) {
-      const mixed = damaged(recut(said, seed), seed, { twice: 0.2, shuffledWithin: 8 })
+      const mixed = damaged(recut(sent, seed), seed, { twice: 0.2, shuffledWithin: 8 })
       assertSame(eventsOf([...begin, ...mixed, ...end]), `seed ${seed}`)
     }
   })

@@ -11,7 +11,7 @@ import { TempFolder } from '@tsq/testing'
 import { Conversation, START } from './support/conversation.ts'
 import { pcap } from './support/files.ts'
 import { onEthernet, type Packet } from './support/packets.ts'
-import { frame, IDS, message, story } from './support/story.ts'
+import { frame, IDS, message, sampleCapture } from './support/sample-capture.ts'
 import { tsharkMissing } from './support/tshark.ts'
 
 const SCRIPT = path.resolve(import.meta.dirname, '../../../../contrib/wireshark/nsq.lua')
@@ -37,14 +37,14 @@ test('commands and messages have their fields', { skip }, () => {
   const expected =
     `IDENTIFY SUB orders billing RDY ${IDS[0]} 1 ${IDS[1]} 2 TOUCH ${IDS[0]} ` +
     `FIN REQ ${IDS[0]} ${IDS[1]} FIN ${IDS[1]}`
-  assert.equal(valuesIn(story().slice(12), fields).join(' '), expected)
+  assert.equal(valuesIn(sampleCapture().slice(12), fields).join(' '), expected)
 })
 
 test('a filter finds messages by their attempts', { skip }, () => {
-  assert.deepEqual(valuesIn(story(), ['nsq.id'], 'nsq.attempts > 1'), [IDS[1]])
+  assert.deepEqual(valuesIn(sampleCapture(), ['nsq.id'], 'nsq.attempts > 1'), [IDS[1]])
 })
 
-test('what comes in pieces is put together', { skip }, () => {
+test('commands and frames that span segments are reassembled', { skip }, () => {
   const talk = new Conversation().open()
   const say = (by: 'client' | 'nsqd', bytes: Buffer): void => {
     for (let at = 0; at < bytes.length; at += 7) talk.say(by, bytes.subarray(at, at + 7))

@@ -1,4 +1,4 @@
-// Hot. Bytes of a capture come in pieces; whole packets go out.
+// Hot. Splits the bytes of a capture, which arrive in arbitrary chunks, into packets.
 
 import { CaptureError } from './capture-error.ts'
 import { MAX_PACKET_BYTES, type PacketReader, type PacketSink } from './packets.ts'
@@ -9,13 +9,13 @@ const FIRST_WINDOW_BYTES = 1 << 16
 const LARGE_WINDOW_BYTES = 1 << 20
 
 /**
- * Reads pcap and pcapng. Bytes are put into `space()`, then `filled` reads them: a packet is looked at where it lies, and only what is left
- * of the last one is moved.
+ * Reads pcap and pcapng. The caller writes into `space()` and then calls `filled`. Packets are parsed in place; only a
+ * trailing partial packet is moved.
  */
 export class CaptureReader {
   readonly #sink: PacketSink
   #window = Buffer.allocUnsafeSlow(FIRST_WINDOW_BYTES)
-  /** How much of the window is filled; all of it begins a packet that is not whole yet. */
+  /** Bytes of a partial packet at the start of the window. */
   #used = 0
   #reader: PacketReader | undefined
 
@@ -23,12 +23,12 @@ export class CaptureReader {
     this.#sink = sink
   }
 
-  /** Where the next bytes of the capture belong. Never empty. */
+  /** The free part of the window. Never empty. */
   space(): Buffer {
     return this.#window.subarray(this.#used)
   }
 
-  /** Reads the packets that are whole, now that `length` more bytes are there. */
+  /** Parses the complete packets after `length` bytes were written into `space()`. */
   filled(length: number): void {
     const to = this.#used + length
     let from = 0
@@ -39,7 +39,7 @@ export class CaptureReader {
       }
       const header = this.#window.subarray(0, PCAP_HEADER_BYTES)
       const magic = header.readUInt32LE(0)
-      if (magic !== SECTION_HEADER && !isPcap(magic)) throw noCapture(header)
+      if (magic !== SECTION_HEADER && !isPcap(magic)) throw notACapture(header)
       if (magic === SECTION_HEADER) {
         this.#reader = new PcapngReader(this.#sink)
       } else {
@@ -50,12 +50,12 @@ export class CaptureReader {
     const done = this.#reader.read(this.#window, from, to)
     this.#window.copyWithin(0, done, to)
     this.#used = to - done
-    // A long capture is read in large pieces.
+    // A read that fills the window suggests a long capture, which is faster with larger reads.
     const isFast = to === this.#window.length && to < LARGE_WINDOW_BYTES
     if (isFast || this.#used === this.#window.length) this.#grow()
   }
 
-  /** The same for bytes that lie elsewhere. */
+  /** Copies the bytes into the window and parses them. */
   write(bytes: Uint8Array): void {
     let done = 0
     while (done < bytes.length) {
@@ -68,14 +68,13 @@ export class CaptureReader {
   }
 
   /**
-   * Call it when nothing more comes.
-   *
-   * @returns how many bytes at the end are no whole packet: the capture was copied while it was written, or cut off
+   * Call at the end of the input. Returns the size of a trailing partial packet, as in a truncated or still growing
+   * file.
    */
   end(): number {
     if (this.#reader === undefined) {
       if (this.#used === 0) throw new CaptureError('is empty')
-      throw noCapture(this.#window.subarray(0, this.#used))
+      throw notACapture(this.#window.subarray(0, this.#used))
     }
     return this.#used
   }
@@ -90,7 +89,7 @@ export class CaptureReader {
   }
 }
 
-function noCapture(start: Buffer): CaptureError {
+function notACapture(start: Buffer): CaptureError {
   const shown = start.subarray(0, 4).toString('hex')
   return new CaptureError(`not a pcap or pcapng capture (first bytes: ${shown})`)
 }

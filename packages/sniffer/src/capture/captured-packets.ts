@@ -4,14 +4,14 @@ import { IpReader, type SegmentSink } from './ip.ts'
 import { findIp, UNKNOWN_LINK } from './link.ts'
 import type { PacketSink } from './packets.ts'
 
-/** What became of the packets of a capture. */
+/** Counts the packets of a capture and passes them to the IP reader. */
 export class CapturedPackets implements PacketSink {
   readonly secrets: (text: string) => void
   readonly ip: IpReader
   /** Packets so far, and their bytes on the wire. */
   packets = 0
   bytes = 0
-  /** Packets that the capturing program lost. */
+  /** Packets that the capture program dropped. */
   lost = 0
   /** The time of the latest packet. */
   lastAt = 0

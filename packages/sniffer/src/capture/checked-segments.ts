@@ -1,16 +1,16 @@
-// Hot, where it was asked for.
+// Hot when checksum verification is enabled.
 
 import type { SegmentSink } from './ip.ts'
 
 const TCP = 6
 
 /**
- * Passes on the segments whose checksums are right. Those that a machine sends itself are often captured before the network card has
- * written theirs.
+ * Drops segments with a bad TCP checksum. With checksum offload, outgoing segments are often captured before the
+ * network card has filled it in.
  */
 export class CheckedSegments implements SegmentSink {
   readonly #sink: SegmentSink
-  /** Segments whose checksums were wrong. */
+  /** Number of dropped segments. */
   wrong = 0
 
   constructor(sink: SegmentSink) {
@@ -26,14 +26,14 @@ export class CheckedSegments implements SegmentSink {
     missing: number,
     at: number,
   ): void {
-    // What isn't there whole can't be checked.
-    if (missing === 0 && !isRight(buffer, addresses, addressBytes, from, to)) this.wrong++
+    // A truncated segment cannot be verified.
+    if (missing === 0 && !hasValidChecksum(buffer, addresses, addressBytes, from, to)) this.wrong++
     else this.#sink.segment(buffer, addresses, addressBytes, from, to, missing, at)
   }
 }
 
-/** Addresses, protocol, length and segment, with the checksum in it, add up to 0xffff. */
-function isRight(
+/** The ones' complement sum of the pseudo-header and the segment, checksum included, must be 0xffff. */
+function hasValidChecksum(
   buffer: Buffer,
   addresses: number,
   addressBytes: number,

@@ -1,4 +1,4 @@
-// IP packets that came in fragments are put together here. TCP avoids them, so this is rare.
+// IP fragment reassembly. Not hot, since TCP avoids fragmentation.
 
 const MAX_PACKET_BYTES = 64 << 10
 const MAX_AGE_US = 30_000_000
@@ -8,18 +8,18 @@ const MAX_PARTS = 1_000
 interface Packet {
   readonly parts: { readonly offset: number; readonly data: Buffer }[]
   readonly startedAt: number
-  /** Of all parts together. */
+  /** Total size of the parts so far. */
   bytes: number
-  /** Of the whole packet; known when its last part is here. */
+  /** Size of the whole packet; infinite until its last fragment arrives. */
   length: number
 }
 
 export class Fragments {
-  /** Packets given up: too old, too many at once, or too long. */
+  /** Packets discarded for exceeding a limit on age, count or size. */
   lost = 0
   readonly #packets = new Map<string, Packet>()
 
-  /** @returns the addresses and then the data of the whole packet, when this was the last part that was missing */
+  /** Returns the addresses followed by the reassembled payload, if this fragment completes the packet. */
   add(
     key: string,
     addresses: Buffer,

@@ -9,7 +9,7 @@ import { decompressorFor, SIGNATURE_BYTES } from './decompress.ts'
 
 const PEEK_BYTES = 64 << 10
 const READ_BYTES = 4 << 20
-/** A stream is not held beyond this to look at its start. */
+/** The most that `peek` buffers. */
 const MAX_PEEKED_BYTES = 32 << 20
 
 /** Opens lazily, so that thousands of files need only a few descriptors. Read errors do not name the path. */
@@ -20,7 +20,7 @@ export class Input {
   readonly isStream: boolean
   #stream: Readable | undefined
   #pieces: AsyncIterator<Buffer> | undefined
-  /** Pieces that were looked at and not consumed. */
+  /** Peeked but not yet consumed. */
   #peeked: Buffer[] = []
   /** What ended the peeking. It is thrown after the peeked pieces. */
   #failure: Error | undefined

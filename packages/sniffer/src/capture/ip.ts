@@ -1,4 +1,4 @@
-// Hot. IP packets become TCP segments. Nothing is copied but fragments.
+// Hot. Extracts TCP segments from IP packets. Only fragments are copied.
 
 import { Fragments } from './fragments.ts'
 import { findInTunnel } from './tunnels.ts'
@@ -14,19 +14,19 @@ const DESTINATION = 60
 const IPV4_HEADER_BYTES = 20
 const IPV6_HEADER_BYTES = 40
 const FRAGMENT_HEADER_BYTES = 8
-const LEAST_TCP_HEADER_BYTES = 20
+const MIN_TCP_HEADER_BYTES = 20
 
-/** Tunnels in tunnels. */
+/** Maximum nesting of tunnels. */
 const MAX_DEPTH = 4
 
 export interface SegmentSink {
   /**
-   * A TCP segment. The bytes are only good until this returns.
+   * `buffer` is valid only during the call.
    *
-   * @param addresses where the source's address lies, and right behind it the destination's
-   * @param addressBytes of both together: 8 or 32
-   * @param from where the TCP header begins; it is there up to its fixed part
-   * @param missing how many bytes of the end were not captured
+   * @param addresses offset of the source address, which the destination address follows
+   * @param addressBytes size of both addresses together: 8 or 32
+   * @param from offset of the TCP header, of which at least the fixed part is present
+   * @param missing how many bytes after `to` were not captured
    */
   segment(
     buffer: Buffer,
@@ -52,7 +52,7 @@ export class IpReader {
     this.#tunnelled = tunnelled
   }
 
-  /** Fragments whose packet never became whole. */
+  /** Fragmented packets that could not be reassembled. */
   get lostFragments(): number {
     return this.#fragments.lost
   }
@@ -68,7 +68,8 @@ export class IpReader {
     if (to - from < IPV4_HEADER_BYTES) return
     const data = from + (buffer[from]! & 15) * 4
     const length = buffer.readUInt16BE(from + 2)
-    // Short frames are padded. Packets that the kernel has not cut yet may be too long for the field, which is then 0.
+    // Short frames are padded. With segmentation offload a packet can be too long for the length field, which is then
+    // 0.
     const end = length === 0 ? to + missing : from + length
     const protocol = buffer[from + 9]!
     const fragment = buffer.readUInt16BE(from + 6)
@@ -124,13 +125,13 @@ export class IpReader {
   ): void {
     if (end > to) return
     const protocol = buffer[header]!
-    const place = buffer.readUInt16BE(header + 2)
+    const offsetAndFlags = buffer.readUInt16BE(header + 2)
     const whole = this.#fragments.add(
       `${buffer.readUInt32BE(header + 4)} ${buffer.toString('latin1', from + 8, from + 40)}`,
       buffer.subarray(from + 8, from + 40),
       buffer.subarray(header + FRAGMENT_HEADER_BYTES, end),
-      place & 0xfff8,
-      (place & 1) === 0,
+      offsetAndFlags & 0xfff8,
+      (offsetAndFlags & 1) === 0,
       at,
     )
     if (whole !== undefined) {
@@ -138,7 +139,7 @@ export class IpReader {
     }
   }
 
-  /** @param end where the packet ends by its own account: before `to` when it was padded, behind it when it wasn't captured whole */
+  /** @param end where the packet ends according to its header: before `to` if padded, after it if truncated */
   #payload(
     protocol: number,
     buffer: Buffer,
@@ -150,17 +151,17 @@ export class IpReader {
     at: number,
     depth: number,
   ): void {
-    const there = Math.min(to, end)
+    const capturedEnd = Math.min(to, end)
     if (protocol === TCP) {
-      if (there - from < LEAST_TCP_HEADER_BYTES) {
+      if (capturedEnd - from < MIN_TCP_HEADER_BYTES) {
         this.truncatedHeaders++
         return
       }
       const sink = depth === 0 ? this.#sink : this.#tunnelled!
-      sink.segment(buffer, addresses, addressBytes, from, there, end - there, at)
+      sink.segment(buffer, addresses, addressBytes, from, capturedEnd, end - capturedEnd, at)
     } else if (this.#tunnelled !== undefined && depth < MAX_DEPTH) {
-      const inner = findInTunnel(protocol, buffer, from, there)
-      if (inner >= 0) this.packet(buffer, inner, there, end - there, at, depth + 1)
+      const inner = findInTunnel(protocol, buffer, from, capturedEnd)
+      if (inner >= 0) this.packet(buffer, inner, capturedEnd, end - capturedEnd, at, depth + 1)
     }
   }
 }

@@ -1,4 +1,4 @@
-// Hot. What lies before the IP packet, by link type.
+// Hot. Skips the link-layer header.
 
 const NULL = 0
 export const ETHERNET = 1
@@ -25,7 +25,7 @@ export function findIp(linkType: number, buffer: Buffer, from: number, to: numbe
       return afterEthertype(buffer, from, from + 20, to)
     case NULL:
     case LOOP:
-      // The address family differs between systems, and so does its byte order. The first digit of the packet tells as much.
+      // The value and byte order of the address family differ between systems. The IP version field is enough.
       return from + 4
     default:
       return RAW.includes(linkType) ? from : UNKNOWN_LINK
@@ -39,7 +39,7 @@ function afterEthertype(buffer: Buffer, typeAt: number, dataAt: number, to: numb
     const type = buffer.readUInt16BE(at)
     if (type === ETHERTYPE_IPV4 || type === ETHERTYPE_IPV6) return data
     if (type !== ETHERTYPE_VLAN && type !== ETHERTYPE_PROVIDER_VLAN) return -1
-    // A tag has two bytes, then the type of what follows.
+    // A VLAN tag has two bytes, followed by the next EtherType.
     at = data + 2
     data += 4
   }

@@ -1,10 +1,10 @@
-// Live captures. Another program captures, since that needs rights that this one shouldn't have; it writes what it sees to a pipe.
+// Live capture. tcpdump or dumpcap captures into a pipe, so that this process needs no capture privileges.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { networkInterfaces } from 'node:os'
 import type { Readable } from 'node:stream'
 
-/** nsqd on the same machine is most often talked to over this. Linux captures on all interfaces at once. */
+/** A local nsqd is usually reached over loopback. Linux can capture on all interfaces at once. */
 export const DEFAULT_INTERFACE = process.platform === 'linux' ? 'any' : 'lo0'
 
 const WHOLE_PACKETS = 262_144
@@ -12,19 +12,19 @@ const WHOLE_PACKETS = 262_144
 const HEADERS = 128
 /** Larger ones make tcpdump start slowly. */
 const RING_KIB = 64 << 10
-const ASK_FOR_DROPS_MS = 10_000
-const MAX_WORDS = 2_000
+const DROP_POLL_MS = 10_000
+const MAX_STDERR_CHARS = 2_000
 
 export interface LiveOptions {
   readonly interface: string
-  /** What to capture, in the language of tcpdump. */
+  /** A capture filter in pcap-filter syntax. */
   readonly filter: string
   readonly headersOnly: boolean
   /** The command to name in advice, such as `tsq sniff`. */
   readonly command: string
 }
 
-/** Nothing can be captured here. The text says why, and which command mends it. */
+/** The capture could not start. The message says why, and how to fix it. */
 export class LiveCaptureError extends Error {
   override readonly name = 'LiveCaptureError'
 }
@@ -34,10 +34,10 @@ type Child = ChildProcessByStdio<null, Readable, Readable>
 interface Program {
   readonly name: string
   readonly args: (options: LiveOptions) => readonly string[]
-  /** What it says when it captures. */
+  /** Matches its standard error once it is capturing. */
   readonly ready: RegExp
-  /** Whether it says on SIGUSR1 how much it lost. */
-  readonly tellsDrops: boolean
+  /** Whether it prints its drop counts on SIGUSR1. */
+  readonly reportsDrops: boolean
 }
 
 const PROGRAMS: readonly Program[] = [
@@ -51,7 +51,7 @@ const PROGRAMS: readonly Program[] = [
       filter,
     ],
     ready: /listening on /,
-    tellsDrops: process.platform === 'linux',
+    reportsDrops: process.platform === 'linux',
   },
   {
     name: 'dumpcap',
@@ -64,7 +64,7 @@ const PROGRAMS: readonly Program[] = [
       filter,
     ],
     ready: /^File: /m,
-    tellsDrops: false,
+    reportsDrops: false,
   },
 ]
 
@@ -81,25 +81,25 @@ export class LiveCapture {
   readonly program: string
   /** A capture, in pcap or pcapng. */
   readonly output: Readable
-  /** The program has ended, and said all it had to say. */
+  /** Resolves when the program has exited and its output is closed. */
   readonly ended: Promise<void>
   readonly #child: Child
-  #words = ''
+  #stderr = ''
   #timer: NodeJS.Timeout | undefined
 
   private constructor({ name, args }: Program, options: LiveOptions) {
-    // Ctrl-C in a terminal must not reach it: what it has not read by then would be lost.
+    // Detached, so that Ctrl-C does not reach it: packets that it has not read yet would be lost.
     const child = spawn(name, args(options), { stdio: ['ignore', 'pipe', 'pipe'], detached: true })
     this.program = name
     this.output = child.stdout
     this.#child = child
     this.ended = new Promise((resolve) => {
-      // The error of a program that isn't there comes without an end.
+      // A missing program emits only `error`.
       child.once('error', () => resolve())
       child.once('close', () => resolve())
     })
     child.stderr.on('data', (text: Buffer) => {
-      this.#words = (this.#words + text.toString()).slice(-MAX_WORDS)
+      this.#stderr = (this.#stderr + text.toString()).slice(-MAX_STDERR_CHARS)
     })
   }
 
@@ -109,64 +109,67 @@ export class LiveCapture {
    * @throws {LiveCaptureError} when none can
    */
   static async start(options: LiveOptions): Promise<LiveCapture> {
-    const refusals: string[] = []
+    const failures: string[] = []
     for (const program of PROGRAMS) {
       const live = new LiveCapture(program, options)
-      if (await live.#begins(program)) return live
-      if (live.#child.pid !== undefined) refusals.push(`${program.name}: ${live.lastWords}`)
+      if (await live.#waitUntilReady(program)) return live
+      if (live.#child.pid !== undefined) failures.push(`${program.name}: ${live.errorLine}`)
     }
-    throw new LiveCaptureError(advice(options, refusals))
+    throw new LiveCaptureError(advice(options, failures))
   }
 
-  /** Packets that were dropped on the way to the program, as far as it has said so. */
+  /** Packets dropped by the kernel or the interface, as last reported by the program. */
   get lost(): number {
     const last = (by: string): number => {
-      const counts = [...this.#words.matchAll(new RegExp(`(\\d+) packets? dropped by ${by}`, 'g'))]
+      const counts = [...this.#stderr.matchAll(new RegExp(`(\\d+) packets? dropped by ${by}`, 'g'))]
       return Number(counts.at(-1)?.[1] ?? 0)
     }
     return last('kernel') + last('interface')
   }
 
-  /** What went wrong, or what it said at last. */
-  get lastWords(): string {
-    return reasonIn(this.#words)
+  /** The most relevant line of its standard error. */
+  get errorLine(): string {
+    return reasonIn(this.#stderr)
   }
 
-  /** The program ends, and so does its output. */
+  /** Stops the program, which ends `output`. */
   stop(): void {
     clearInterval(this.#timer)
     this.#child.kill('SIGINT')
   }
 
-  async #begins({ ready, tellsDrops }: Program): Promise<boolean> {
+  async #waitUntilReady({ ready, reportsDrops }: Program): Promise<boolean> {
     const isReady = new Promise<boolean>((resolve) => {
-      this.#child.stderr.on('data', () => ready.test(this.#words) && resolve(true))
+      this.#child.stderr.on('data', () => ready.test(this.#stderr) && resolve(true))
     })
-    const begins = await Promise.race([isReady, this.ended.then(() => ready.test(this.#words))])
-    if (begins && tellsDrops) {
-      this.#timer = setInterval(() => this.#child.kill('SIGUSR1'), ASK_FOR_DROPS_MS).unref()
+    const hasStarted = await Promise.race([
+      isReady,
+      this.ended.then(() => ready.test(this.#stderr)),
+    ])
+    if (hasStarted && reportsDrops) {
+      this.#timer = setInterval(() => this.#child.kill('SIGUSR1'), DROP_POLL_MS).unref()
     }
-    return begins
+    return hasStarted
   }
 }
 
-/** The line that says what is wrong. */
-function reasonIn(words: string): string {
-  const lines = words.split('\n').map((line) => line.replace(/^(tcpdump|dumpcap): /, '').trim())
+/** Prefers a line that looks like an error, and falls back to the first one. */
+function reasonIn(stderr: string): string {
+  const lines = stderr.split('\n').map((line) => line.replace(/^(tcpdump|dumpcap): /, '').trim())
   const reason = lines.find((line) => /permi|No such|syntax|error|can't|couldn't/i.test(line))
   return reason ?? lines.find((line) => line !== '') ?? 'no error message'
 }
 
 function advice(
   { interface: name, filter, command }: LiveOptions,
-  refusals: readonly string[],
+  failures: readonly string[],
 ): string {
-  if (refusals.length === 0) {
+  if (failures.length === 0) {
     const install =
       process.platform === 'linux' ? 'apt-get install tcpdump' : 'brew install tcpdump'
     return `live capture needs tcpdump, which is not installed: ${install}`
   }
-  const why = refusals.join('; ')
+  const why = failures.join('; ')
   if (/No such device|no device named/i.test(why)) {
     const known = new Set([...Object.keys(networkInterfaces()), DEFAULT_INTERFACE])
     return `no such interface "${name}"; try -i=${[...known].join(', -i=')}`

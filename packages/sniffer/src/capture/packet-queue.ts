@@ -1,23 +1,23 @@
-// Hot, where several captures are read at once. Packets that wait for their turn.
+// Hot when several captures are merged.
 
 import type { PacketSink } from './packets.ts'
 
 const FIRST_BYTES = 1 << 20
 
-/** Copies packets, and hands them out in the same order. */
+/** A FIFO queue of packet copies. */
 export class PacketQueue implements PacketSink {
   readonly #onSecrets: (text: string) => void
   readonly #onDropped: (packets: number) => void
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES)
   #used = 0
   #next = 0
-  // Of each packet.
+  // One entry per packet.
   readonly #to: number[] = []
   readonly #missing: number[] = []
   readonly #at: number[] = []
   readonly #linkType: number[] = []
 
-  /** @param sink gets at once what is not about a packet */
+  /** @param sink gets drop counts and TLS secrets immediately */
   constructor(sink: PacketSink) {
     this.#onDropped = (packets) => sink.dropped(packets)
     this.#onSecrets = (text) => sink.secrets?.(text)
@@ -62,7 +62,7 @@ export class PacketQueue implements PacketSink {
     this.#onSecrets(text)
   }
 
-  /** Hands out the packets up to that time. @param shift is added to their times */
+  /** Passes the packets up to that time to `sink`. @param shift is added to their timestamps */
   release(until: number, shift: number, sink: PacketSink): void {
     while (!this.isEmpty && this.nextAt <= until) {
       const i = this.#next

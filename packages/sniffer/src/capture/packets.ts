@@ -1,11 +1,11 @@
-/** Where a reader of captures puts the packets. */
+/** Receives the packets of a capture. */
 export interface PacketSink {
   /**
-   * A captured packet: `buffer` from `from` up to `to`. The bytes are only good until this returns.
+   * A captured packet. `buffer` is valid only during the call.
    *
    * @param missing how many bytes of its end were not captured
    * @param at whole microseconds since 1970
-   * @param linkType what its first bytes are, by the numbers of tcpdump
+   * @param linkType the LINKTYPE_ number of its link-layer header
    */
   packet(
     buffer: Buffer,
@@ -15,22 +15,22 @@ export interface PacketSink {
     at: number,
     linkType: number,
   ): void
-  /** The program that captured says that packets were lost on the way to it. */
+  /** The capture program reported dropped packets. */
   dropped(packets: number): void
-  /** The capture brings a part of a key log, by which TLS can be read. */
+  /** TLS key log lines that are embedded in the capture. */
   secrets?(text: string): void
 }
 
-/** Reads one format of captures. */
+/** Parses one capture file format. */
 export interface PacketReader {
   /**
-   * Takes as many whole packets as there are between `from` and `to`.
+   * Parses the complete packets between `from` and `to`.
    *
-   * @returns where the first byte is that must be given again, with more behind it
-   * @throws {CaptureError} when it is damaged
+   * @returns the offset of the first unconsumed byte, which the next call must pass again
+   * @throws {CaptureError} if the capture is damaged
    */
   read(buffer: Buffer, from: number, to: number): number
 }
 
-/** No packet is longer. What claims to be is damage. */
+/** A larger packet length means that the capture is damaged. */
 export const MAX_PACKET_BYTES = 16 << 20

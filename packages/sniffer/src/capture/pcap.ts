@@ -8,7 +8,7 @@ import type { PacketReader, PacketSink } from './packets.ts'
 
 export const PCAP_HEADER_BYTES = 24
 const RECORD_HEADER_BYTES = 16
-const LEAST_SNAP_LENGTH = 256 << 10
+const MIN_SNAP_LENGTH = 256 << 10
 
 const MICROSECONDS = 0xa1b2c3d4
 const NANOSECONDS = 0xa1b23c4d
@@ -28,7 +28,7 @@ export class PcapReader implements PacketReader {
   readonly #isNano: boolean
   readonly #longest: number
   readonly #linkType: number
-  /** How far into the file it has read. */
+  /** File offset, for error messages. */
   #offset = PCAP_HEADER_BYTES
 
   /** @param header the first `PCAP_HEADER_BYTES` of the file */
@@ -43,8 +43,8 @@ export class PcapReader implements PacketReader {
       )
     }
     this.#isNano = kind === NANOSECONDS
-    this.#longest = Math.max(this.#word(header, 16), LEAST_SNAP_LENGTH)
-    // The upper half says whether Ethernet's checksum follows a packet; its length bounds that.
+    this.#longest = Math.max(this.#word(header, 16), MIN_SNAP_LENGTH)
+    // The upper half says whether packets end with an Ethernet checksum. The IP length excludes that anyway.
     this.#linkType = this.#word(header, 20) & 0xffff
   }
 

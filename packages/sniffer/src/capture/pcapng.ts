@@ -17,22 +17,22 @@ const STATISTICS = 5
 const ENHANCED_PACKET = 6
 const SECRETS = 10
 
-/** Of secrets: a key log. */
+/** A secrets type. */
 const TLS_KEY_LOG = 0x544c534b
 
 const OPTION_TIME_RESOLUTION = 9
 const OPTION_TIME_OFFSET = 14
 const OPTION_DROPPED = 5
 
-const LEAST_BLOCK_BYTES = 12
+const MIN_BLOCK_BYTES = 12
 const ENHANCED_HEADER_BYTES = 20
 
 interface Interface {
   readonly linkType: number
   readonly snapLength: number
-  /** Microseconds since 1970 of a time stamp. */
+  /** Converts a timestamp to microseconds since 1970. */
   readonly timeOf: (high: number, low: number) => number
-  /** As the last statistics said. */
+  /** The count in the latest statistics block. */
   dropped: number
 }
 
@@ -50,18 +50,18 @@ export class PcapngReader implements PacketReader {
 
   read(buffer: Buffer, from: number, to: number): number {
     let at = from
-    while (to - at >= LEAST_BLOCK_BYTES) {
+    while (to - at >= MIN_BLOCK_BYTES) {
       const type = this.#word(buffer, at)
-      // Reads the same in either order, and says which one is meant from here on.
+      // This type reads the same in both byte orders. The block sets the byte order for its section.
       if (type === SECTION_HEADER) this.#beginSection(buffer, at, at - from)
       const length = this.#word(buffer, at + 4)
-      if (length < LEAST_BLOCK_BYTES || length > MAX_PACKET_BYTES || length % 4 !== 0) {
-        this.#refuse(at - from, `invalid block length ${length}`)
+      if (length < MIN_BLOCK_BYTES || length > MAX_PACKET_BYTES || length % 4 !== 0) {
+        this.#fail(at - from, `invalid block length ${length}`)
       }
       if (to - at < length) break
       const end = at + length - 4
       if (this.#word(buffer, end) !== length) {
-        this.#refuse(at - from, 'the two lengths of a block differ')
+        this.#fail(at - from, 'the two lengths of a block differ')
       }
       this.#block(type, buffer, at + 8, end, at - from)
       at += length
@@ -73,15 +73,15 @@ export class PcapngReader implements PacketReader {
   #beginSection(buffer: Buffer, at: number, offset: number): void {
     this.#isBigEndian = buffer.readUInt32BE(at + 8) === BYTE_ORDER
     if (!this.#isBigEndian && buffer.readUInt32LE(at + 8) !== BYTE_ORDER) {
-      this.#refuse(offset, 'a section without a byte order')
+      this.#fail(offset, 'a section without a byte order')
     }
     this.#interfaces = []
   }
 
   #block(type: number, buffer: Buffer, from: number, to: number, offset: number): void {
     if (type === ENHANCED_PACKET || type === OLD_PACKET) {
-      if (to - from < ENHANCED_HEADER_BYTES) this.#refuse(offset, 'a packet without a header')
-      // The old one has a count of drops in the upper half of the first word.
+      if (to - from < ENHANCED_HEADER_BYTES) this.#fail(offset, 'a packet without a header')
+      // The obsolete packet block has a 16-bit interface id, followed by a drop count.
       const id = type === OLD_PACKET ? this.#half(buffer, from) : this.#word(buffer, from)
       const source = this.#interface(id, offset)
       const time = source.timeOf(this.#word(buffer, from + 4), this.#word(buffer, from + 8))
@@ -91,13 +91,13 @@ export class PcapngReader implements PacketReader {
       const data = from + ENHANCED_HEADER_BYTES
       this.#packet(buffer, data, to, captured, original, time, source, offset)
     } else if (type === SIMPLE_PACKET) {
-      if (to - from < 4) this.#refuse(offset, 'a packet without a header')
+      if (to - from < 4) this.#fail(offset, 'a packet without a header')
       const source = this.#interface(0, offset)
       const original = this.#word(buffer, from)
       const captured = Math.min(original, source.snapLength || original, to - from - 4)
       this.#packet(buffer, from + 4, to, captured, original, this.#lastTime, source, offset)
     } else if (type === INTERFACE) {
-      if (to - from < 8) this.#refuse(offset, 'an interface without a link type')
+      if (to - from < 8) this.#fail(offset, 'an interface without a link type')
       this.#interfaces.push(this.#describe(buffer, from, to))
     } else if (type === STATISTICS && to - from >= 12) {
       this.#countDrops(this.#interface(this.#word(buffer, from), offset), buffer, from + 12, to)
@@ -118,12 +118,12 @@ export class PcapngReader implements PacketReader {
     offset: number,
   ): void {
     const to = from + captured
-    if (to > end) this.#refuse(offset, 'a packet longer than its block')
+    if (to > end) this.#fail(offset, 'a packet longer than its block')
     this.#sink.packet(buffer, from, to, Math.max(0, original - captured), time, linkType)
   }
 
   #interface(id: number, offset: number): Interface {
-    return this.#interfaces[id] ?? this.#refuse(offset, `unknown interface ${id}`)
+    return this.#interfaces[id] ?? this.#fail(offset, `unknown interface ${id}`)
   }
 
   #describe(buffer: Buffer, from: number, to: number): Interface {
@@ -147,7 +147,7 @@ export class PcapngReader implements PacketReader {
     source.dropped = dropped
   }
 
-  /** Where the value of an option begins; -1 when it isn't there. */
+  /** Returns the offset of an option's value; -1 if it is absent. */
   #option(wanted: number, buffer: Buffer, from: number, to: number): number {
     let at = from
     while (to - at >= 4) {
@@ -171,13 +171,13 @@ export class PcapngReader implements PacketReader {
     return Number(this.#isBigEndian ? buffer.readBigInt64BE(at) : buffer.readBigInt64LE(at))
   }
 
-  #refuse(offset: number, found: string): never {
+  #fail(offset: number, found: string): never {
     throw new CaptureError(`damaged at byte ${this.#offset + offset}: ${found}`)
   }
 }
 
 /**
- * Time stamps have 64 bits, more than a number holds. So the two halves are divided one by one.
+ * A 64-bit timestamp does not fit into a number, so its halves are scaled separately.
  *
  * @param resolution n for units of 10⁻ⁿ s; with the highest bit, 2⁻ⁿ s
  */

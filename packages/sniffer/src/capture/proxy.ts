@@ -1,4 +1,5 @@
-// A relay in front of nsqd that hears what it passes on. It needs no rights and misses nothing, but clients must connect to it.
+// A TCP proxy in front of nsqd that reports the bytes it forwards. It needs no privileges and drops nothing, but
+// clients must connect to it.
 
 import { createServer, connect, type Server, type Socket } from 'node:net'
 
@@ -12,7 +13,7 @@ import type {
 } from '../tcp/stream.ts'
 
 const US = 1_000
-/** A relay doesn't see what the network does. */
+/** A proxy cannot see TCP segments. */
 const UNSEEN: NetworkCounts = {
   missingBytes: 0,
   repeatedSegments: 0,
@@ -27,9 +28,9 @@ export interface ProxyOptions {
   /** The nsqd, host:port. */
   readonly to: string
   readonly onConnection: OnConnection
-  /** Each piece that is passed on. */
+  /** Called with the size of each forwarded chunk. */
   readonly onBytes: (bytes: number) => void
-  /** nsqd can't be reached. */
+  /** Called if nsqd is unreachable. */
   readonly onFailure: (error: Error) => void
 }
 
@@ -90,7 +91,7 @@ function relay(client: Socket, number: number, options: ProxyOptions, sockets: S
   }
 }
 
-/** Tells what `from` says before `to` gets it, so that no answer is heard before its question. */
+/** Reports bytes before forwarding them, so that a response is never seen before its request. */
 function pass(from: Socket, to: Socket, listener: StreamListener, options: ProxyOptions): void {
   let isReset = false
   from.on('data', (bytes: Buffer) => {
@@ -103,7 +104,7 @@ function pass(from: Socket, to: Socket, listener: StreamListener, options: Proxy
   })
   from.once('close', () => {
     listener.end(now(), isReset ? 'rst' : 'fin')
-    // A connection that broke ends on the other side too.
+    // Propagate a reset to the other side.
     if (isReset) to.destroy()
   })
 }

@@ -11,7 +11,7 @@ import { Printer } from './printer.ts'
 import type { Request } from './request.ts'
 import { viewFor } from './views.ts'
 
-/** How much of a body is kept when a filter or `--redact` looks into it. */
+/** How much of a body is kept when a filter or `--redact` inspects it. */
 const SEARCHED_BYTES = 1 << 20
 
 /** Returns false if the command must fail. */

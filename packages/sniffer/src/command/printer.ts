@@ -17,7 +17,7 @@ export class Printer {
     this.#text += text
   }
 
-  /** Returns what to wait for, when the reader is slower. */
+  /** Returns a promise if the stream applies backpressure. */
   flush(): Promise<void> | undefined {
     if (this.#text === '') return undefined
     const text = this.#text

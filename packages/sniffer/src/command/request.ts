@@ -1,4 +1,4 @@
-// What the command line asks for.
+// The parsed command line of `tsq sniff`.
 
 import { existsSync } from 'node:fs'
 
@@ -11,7 +11,7 @@ export interface Request {
   readonly verb: 'lines' | 'summary' | 'top' | 'conn' | 'trace'
   /** The number of a connection for `conn`, the id of a message for `trace`. */
   readonly subject: string
-  /** Captures to read; `-` is standard input. None for a live one. */
+  /** Captures to read; `-` is standard input. Empty for a live capture. */
   readonly files: readonly string[]
   readonly filter: Filter | undefined
   readonly values: SniffOptions
@@ -37,7 +37,7 @@ export function filesAndFilter(words: readonly string[]): Pick<Request, 'files' 
   }
 }
 
-/** Filters have an operator, and a file has the name of one. */
+/** A word is a filter if it contains an operator or a space, and no such file exists. */
 function isFile(word: string): boolean {
   return word === '-' || existsSync(word) || !/[\s=<>!~()]/.test(word)
 }

@@ -1,10 +1,8 @@
-// Which view a command line asks for.
-
 import { painterFor } from '@tsq/daemon/command'
 
 import { EventLines } from '../show/event-line.ts'
-import { ChosenView, LinesView } from '../show/lines-view.ts'
-import { PageView } from '../show/page-view.ts'
+import { FilteredView, LinesView } from '../show/lines-view.ts'
+import { HtmlView } from '../show/html-view.ts'
 import { SummaryView } from '../show/summary/summary-view.ts'
 import { TopView } from '../show/top-view.ts'
 import { MessageId, TraceView } from '../show/trace-view.ts'
@@ -13,7 +11,7 @@ import type { Printer } from './printer.ts'
 import type { Request } from './request.ts'
 
 export function viewFor({ verb, subject, values }: Request, printer: Printer): View {
-  if (verb === 'summary' && values.html) return new PageView(printer.line)
+  if (verb === 'summary' && values.html) return new HtmlView(printer.line)
   if (verb === 'summary') return new SummaryView(printer.line, painterFor(), values.json)
   const bodies = { maxBytes: values.maxShownBytes, redacted: values.redacted }
   if (verb === 'trace' && !values.json) {
@@ -28,13 +26,13 @@ export function viewFor({ verb, subject, values }: Request, printer: Printer): V
     )
   }
   const lines = values.json
-    ? LinesView.forPrograms(printer.line, bodies)
-    : LinesView.forPeople(printer.line, painterFor(), bodies)
+    ? LinesView.asJson(printer.line, bodies)
+    : LinesView.asText(printer.line, painterFor(), bodies)
   if (verb === 'conn') {
     const number = Number(subject.replace('#', ''))
-    return new ChosenView(lines, ({ session }) => session.connection.number === number)
+    return new FilteredView(lines, ({ session }) => session.connection.number === number)
   }
   if (verb !== 'trace') return lines
   const id = new MessageId(subject)
-  return new ChosenView(lines, (event) => id.isOf(event))
+  return new FilteredView(lines, (event) => id.isOf(event))
 }

@@ -1,16 +1,16 @@
 import { parseJson } from '@tsq/daemon/json'
 import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
-/** A body that is read only if a filter asks for it. */
+/** A message body that is decoded lazily, when a filter needs it. */
 export abstract class BodyView {
   #text: string | undefined
   #json: unknown
   #isParsed = false
 
-  /** The body, as far as it is at hand. */
+  /** The available bytes of the body. */
   protected abstract get bytes(): Buffer
 
-  /** There is another body. */
+  /** Call it when the body changes. */
   protected forget(): void {
     this.#text = undefined
     this.#json = undefined
@@ -22,7 +22,7 @@ export abstract class BodyView {
     return this.#text
   }
 
-  /** The body as JSON; undefined where it is none. */
+  /** The parsed body; undefined if it is not JSON. */
   get json(): unknown {
     if (!this.#isParsed) {
       this.#isParsed = true
@@ -32,7 +32,7 @@ export abstract class BodyView {
   }
 }
 
-/** The message in the body of a publish. */
+/** Strips the headers from the body of a PUB_EXT. */
 export function withoutHeaders(command: string, body: Buffer): Buffer {
   if (command !== 'PUB_EXT' || body.length < HEADERS_LENGTH_BYTES) return body
   return body.subarray(HEADERS_LENGTH_BYTES + body.readUInt16BE(0))

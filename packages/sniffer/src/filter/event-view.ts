@@ -1,7 +1,7 @@
 import type { NsqEvent } from '../nsq/event.ts'
 import { BodyView, withoutHeaders } from './body-view.ts'
 
-/** An event with what its body says. */
+/** An event as a filter sees it. */
 export class EventView extends BodyView {
   event!: NsqEvent
 

@@ -7,12 +7,12 @@ import { filterNames } from './names.ts'
 
 const language = languageWith(filterNames)
 
-/** Which events somebody wants to see. */
+/** A compiled event filter. */
 export interface Filter {
   readonly text: string
-  /** Whether it looks into bodies, so that they must be kept whole. */
+  /** Whether it inspects bodies, which must then be kept whole. */
   readonly needsBody: boolean
-  /** For names that can only have some texts in such events: these. */
+  /** For each name that the filter restricts to a set of strings, that set. */
   readonly requires: ReadonlyMap<string, readonly string[]>
   readonly accepts: (event: NsqEvent) => boolean
 }
@@ -20,7 +20,7 @@ export interface Filter {
 /**
  * Compiles a filter such as `topic == "orders" && latency > 50ms`.
  *
- * @throws {ExpressionError} whose message shows the place and what was probably meant.
+ * @throws {ExpressionError} with the position and a suggestion
  */
 export function compileFilter(text: string): Filter {
   const { holds, names, requires } = compile(text, language)

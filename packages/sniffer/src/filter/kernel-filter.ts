@@ -1,4 +1,4 @@
-// What of a filter the system can do by itself while it captures.
+// Pushes the ports, and a filter's address conditions, down into the kernel's capture filter.
 
 import { isIP } from 'node:net'
 
@@ -9,7 +9,7 @@ import type { Filter } from './filter.ts'
 
 const ENDS = ['client', 'nsqd']
 
-/** What tcpdump is told: the ports, and the addresses of which the filter wants only some. */
+/** Returns the pcap-filter expression for tcpdump. */
 export function kernelFilter(
   ports: readonly number[],
   filter: Filter | undefined,
@@ -26,7 +26,7 @@ export function kernelFilter(
   return [nsqds, ...ends].map((part) => (part.includes(' or ') ? `(${part})` : part)).join(' and ')
 }
 
-/** Returns undefined where it isn't an address, so that nothing can match but the filter says so better. */
+/** Returns undefined unless the text is an IP address and port. The condition is then left to the event filter. */
 function hostAndPort(text: string): string | undefined {
   const address = isHostPort(text) ? parseListenAddress(text) : undefined
   const isPlain = address?.kind === 'tcp' && isIP(address.host) !== 0

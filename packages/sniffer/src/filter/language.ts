@@ -3,7 +3,7 @@ import { arithmetic, type Language, type Name, valueAt } from '@tsq/expression'
 
 import type { BodyView } from './body-view.ts'
 
-/** The language of filters, over things that have a body. */
+/** The filter language over the given names, plus `body.json.PATH`. */
 export function languageWith<T extends BodyView>(names: ReadonlyMap<string, Name<T>>): Language<T> {
   return {
     names,
@@ -18,7 +18,7 @@ function valueOf(path: readonly string[]): Name<BodyView> {
   return { type: 'any', read: ({ json }) => valueAt(json, path) }
 }
 
-/** Looks for the pattern anywhere in a text, in time that grows only with their lengths. */
+/** Matches anywhere in a text, without backtracking. */
 function matcher(pattern: string): (text: string) => boolean {
   const compiled = new Pattern(pattern)
   return (text) => compiled.occursIn(text)

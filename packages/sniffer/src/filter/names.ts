@@ -24,7 +24,7 @@ function state(read: (view: EventView) => boolean, doc: string): Described {
   return number((view) => Number(read(view)), doc)
 }
 
-/** What a filter may name, and what that is. */
+/** The names that a filter can use. */
 export const FILTER_NAMES: Readonly<Record<string, Described>> = {
   event: text(
     ({ event }) => event.kind,

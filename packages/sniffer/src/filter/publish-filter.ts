@@ -1,53 +1,53 @@
-// Filters for what was recorded. Names mean the same as for live traffic.
+// Filters for recorded publishes. Names mean the same as for live traffic.
 
 import { compile, type Name } from '@tsq/expression'
 
-import type { Answered } from '../replay/source/ordered.ts'
+import type { PublishOutcome } from '../replay/source/ordered.ts'
 import { BodyView, withoutHeaders } from './body-view.ts'
 import { languageWith } from './language.ts'
 
 class PublishView extends BodyView {
-  answered!: Answered
+  outcome!: PublishOutcome
 
-  of(answered: Answered): this {
-    this.answered = answered
+  of(outcome: PublishOutcome): this {
+    this.outcome = outcome
     this.forget()
     return this
   }
 
   protected get bytes(): Buffer {
-    const { command, body } = this.answered.publish
+    const { command, body } = this.outcome.publish
     return withoutHeaders(command, body)
   }
 }
 
 const names = new Map<string, Name<PublishView>>([
-  ['topic', { type: 'text', read: ({ answered }) => answered.publish.topic }],
-  ['cmd', { type: 'text', read: ({ answered }) => answered.publish.command }],
-  ['error', { type: 'text', read: ({ answered }) => answered.code ?? '' }],
-  ['client', { type: 'text', read: ({ answered }) => answered.publish.connection.client }],
-  ['nsqd', { type: 'text', read: ({ answered }) => answered.publish.connection.nsqd }],
-  ['client_id', { type: 'text', read: ({ answered }) => answered.publish.connection.clientId }],
-  ['conn', { type: 'number', read: ({ answered }) => answered.publish.connection.number }],
-  ['bytes', { type: 'number', read: ({ answered }) => answered.publish.body.length }],
+  ['topic', { type: 'text', read: ({ outcome }) => outcome.publish.topic }],
+  ['cmd', { type: 'text', read: ({ outcome }) => outcome.publish.command }],
+  ['error', { type: 'text', read: ({ outcome }) => outcome.code ?? '' }],
+  ['client', { type: 'text', read: ({ outcome }) => outcome.publish.connection.client }],
+  ['nsqd', { type: 'text', read: ({ outcome }) => outcome.publish.connection.nsqd }],
+  ['client_id', { type: 'text', read: ({ outcome }) => outcome.publish.connection.clientId }],
+  ['conn', { type: 'number', read: ({ outcome }) => outcome.publish.connection.number }],
+  ['bytes', { type: 'number', read: ({ outcome }) => outcome.publish.body.length }],
   [
     'defer',
-    { type: 'number', read: ({ answered }) => (answered.publish.delayMs ?? Number.NaN) / 1_000 },
+    { type: 'number', read: ({ outcome }) => (outcome.publish.delayMs ?? Number.NaN) / 1_000 },
   ],
   ['body', { type: 'text', read: (view) => view.text }],
 ])
 
 const language = languageWith(names)
 
-export type PublishFilter = (answered: Answered) => boolean
+export type PublishFilter = (outcome: PublishOutcome) => boolean
 
 /**
  * Compiles a filter such as `topic == "orders" && bytes < 1MB`.
  *
- * @throws {ExpressionError} whose message shows the place and what was probably meant.
+ * @throws {ExpressionError} with the position and a suggestion
  */
 export function compilePublishFilter(text: string): PublishFilter {
   const { holds } = compile(text, language)
   const view = new PublishView()
-  return (answered) => holds(view.of(answered))
+  return (outcome) => holds(view.of(outcome))
 }

@@ -2,7 +2,7 @@
 
 import { Histogram } from '@tsq/protocol'
 
-/** A cell's upper bound is at most this many times its middle. */
+/** A bucket's upper bound is at most this many times its midpoint. */
 const CELL_MARGIN = 1.008
 
 /** A histogram in microseconds, the unit of captures, that also keeps the exact maximum. */

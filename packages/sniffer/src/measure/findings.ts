@@ -1,11 +1,11 @@
-// What the figures say, in sentences. Only what they prove: a finding that is a guess would send people the wrong way.
+// Diagnoses derived from the statistics. Only what they prove is reported, since a guess would mislead.
 
-import type { ChannelFigures } from './figures.ts'
+import type { ChannelStats } from './stats.ts'
 import type { Traffic } from './traffic.ts'
 
-const MOSTLY = 0.8
-const FEW = 0.01
-const ENOUGH = 100
+const HIGH_SHARE = 0.8
+const LOW_SHARE = 0.01
+const MIN_SAMPLES = 100
 
 export interface Finding {
   readonly subject: string
@@ -19,25 +19,25 @@ export function findingsIn(traffic: Traffic): Finding[] {
   })
 }
 
-function reasonsFor(channel: ChannelFigures): string[] {
+function reasonsFor(channel: ChannelStats): string[] {
   const { delivered, timedOut, requeued } = channel
   const { full, closed } = channel.ready.shares()
   const reasons: string[] = []
-  if (full > MOSTLY && delivered >= ENOUGH) {
+  if (full > HIGH_SHARE && delivered >= MIN_SAMPLES) {
     reasons.push(
       'consumers were at their RDY limit most of the time, so the handlers are the bottleneck. Make them faster, add ' +
         'consumers, or raise the RDY count if they wait on I/O',
     )
   }
-  if (closed > MOSTLY) {
+  if (closed > HIGH_SHARE) {
     reasons.push('consumers were at RDY 0 most of the time: they are backing off or paused')
   }
-  if (timedOut > FEW * delivered && timedOut > 0) {
+  if (timedOut > LOW_SHARE * delivered && timedOut > 0) {
     reasons.push(
       'messages timed out: handlers exceed msg_timeout without a TOUCH, or never respond',
     )
   }
-  if (requeued > MOSTLY * delivered && requeued >= ENOUGH) {
+  if (requeued > HIGH_SHARE * delivered && requeued >= MIN_SAMPLES) {
     reasons.push('most messages were requeued: the handlers are failing')
   }
   return reasons

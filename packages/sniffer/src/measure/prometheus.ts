@@ -1,14 +1,12 @@
-// What is counted of the traffic, for Prometheus.
-
 import { HttpServer, Metrics, silentLogger } from '@tsq/daemon'
 
 import { safe } from '../show/safe-text.ts'
 import type { Totals } from '../show/view.ts'
-import type { ChannelFigures, TopicFigures } from './figures.ts'
+import type { ChannelStats, TopicStats } from './stats.ts'
 import type { Traffic } from './traffic.ts'
 
 /**
- * Answers `GET /metrics` with what happened since it began.
+ * Serves `GET /metrics` with the totals since the capture began.
  *
  * @throws {ListenError}
  */
@@ -26,11 +24,11 @@ function metricsOf({ topics, channels }: Traffic, totals: () => Totals): Metrics
   const ofTopics = { labelNames: ['topic'] }
   const ofChannels = { labelNames: ['topic', 'channel'] }
   const byTopic =
-    <T>(read: (figures: TopicFigures) => T) =>
+    <T>(read: (stats: TopicStats) => T) =>
     () =>
       [...topics.values()].map((one) => [[safe(one.topic)], read(one)] as const)
   const byChannel =
-    <T>(read: (figures: ChannelFigures) => T) =>
+    <T>(read: (stats: ChannelStats) => T) =>
     () =>
       [...channels.values()].map(
         (one) => [[safe(one.topic), safe(one.channel)], read(one)] as const,
@@ -51,7 +49,7 @@ function metricsOf({ topics, channels }: Traffic, totals: () => Totals): Metrics
     name: 'nsq_sniffed_publish_seconds',
     help: 'time from a publish to its OK',
     ...ofTopics,
-    read: byTopic(({ answer }) => answer),
+    read: byTopic(({ okLatency }) => okLatency),
   })
   metrics.counter({
     name: 'nsq_sniffed_delivered_total',

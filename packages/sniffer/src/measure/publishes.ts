@@ -1,23 +1,23 @@
-// Hot. The latest publishes, so that a delivery can be tied to the one it came from: nsqd stamps a message between its publish and the answer.
+// Hot. A ring buffer of recent publishes, for matching a delivery to its publish. nsqd's timestamp on a message lies
+// between the publish and its response.
 
-import type { NsqEvent } from '../nsq/event.ts'
-import type { Session } from '../nsq/session.ts'
+import type { NsqEvent, SessionState } from '../nsq/event.ts'
 
-/** So many are remembered; older ones are overwritten. */
+/** Older entries are overwritten. */
 const CAPACITY = 1 << 17
 
 export interface Publish {
-  readonly session: Session
+  readonly session: SessionState
   readonly command: string
   readonly beganAt: number
-  /** When its answer came; NaN when it wasn't seen. */
+  /** The time of its response; NaN if none was seen. */
   readonly answeredAt: number
   readonly bytes: number
   readonly count: number
 }
 
 export class Publishes {
-  readonly #sessions: Session[] = []
+  readonly #sessions: SessionState[] = []
   readonly #topics: string[] = []
   readonly #commands: string[] = []
   readonly #beganAt = new Float64Array(CAPACITY)
@@ -26,10 +26,10 @@ export class Publishes {
   readonly #counts = new Float64Array(CAPACITY)
   #next = 0
 
-  /** Call it for each publish, and for each answer. */
+  /** Call it for each `pub` and `ok` event. */
   add(event: NsqEvent): void {
     if (event.kind === 'ok') {
-      // The number of the publish, from 1; one that was overwritten since is gone.
+      // The tag is the publish's sequence number, from 1. Its entry may have been overwritten since.
       if (event.tag > this.#next - CAPACITY && event.tag > 0) {
         this.#answeredAt[(event.tag - 1) % CAPACITY] = event.at
       }
@@ -48,10 +48,10 @@ export class Publishes {
   }
 
   /**
-   * The publishes that a message may have come with: usually one.
+   * Returns the publishes that could have carried a message: usually one.
    *
-   * @param bytes of its body
-   * @param stamp when nsqd stored it
+   * @param bytes the size of its body
+   * @param stamp nsqd's timestamp on it
    */
   of(topic: string, bytes: number, stamp: number): Publish[] {
     const found: Publish[] = []

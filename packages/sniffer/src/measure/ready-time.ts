@@ -1,19 +1,19 @@
-// Hot. What a consumer's RDY count allowed, and for how long: that tells who waits for whom.
+// Hot. Measures how long consumers spend in each RDY state, which shows whether they or the queue are the bottleneck.
 
-/** Shares of the time in which it is known what consumers wanted; NaN where it never is. */
+/** Fractions of the time during which the RDY count was known; NaN if it never was. */
 export interface ReadyShares {
-  /** RDY 0: they wanted nothing. */
+  /** RDY 0. */
   readonly closed: number
-  /** They had as many messages as they wanted: their handlers are the limit. */
+  /** At the RDY limit: the handlers are the bottleneck. */
   readonly full: number
-  /** They had room: the queue was empty, or nsqd held messages back. */
+  /** Below the limit: the queue was empty, or nsqd held messages back. */
   readonly open: number
 }
 
 const CLOSED = 0
 const FULL = 1
 const OPEN = 2
-/** The RDY count was said before the capture began. */
+/** RDY was sent before the capture began. */
 export const UNKNOWN = 3
 
 /** Microseconds in each state. */
@@ -35,7 +35,7 @@ export class ReadyTime {
   }
 }
 
-/** @returns which cell the time counts for from now on */
+/** Returns the state to pass to `ReadyTime.add`. */
 export function readyState(readyCount: number, inFlight: number): number {
   if (Number.isNaN(readyCount)) return UNKNOWN
   if (readyCount === 0) return CLOSED

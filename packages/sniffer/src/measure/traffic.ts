@@ -1,26 +1,25 @@
-// Hot. Adds events up by topic, channel and client.
+// Hot. Aggregates events by topic, channel and client.
 
-import type { EventKind, NsqEvent } from '../nsq/event.ts'
-import type { Session } from '../nsq/session.ts'
-import { ChannelFigures, ClientFigures, TopicFigures } from './figures.ts'
-import { MostAttempts } from './most-attempts.ts'
+import type { EventKind, NsqEvent, SessionState } from '../nsq/event.ts'
+import { ChannelStats, ClientStats, TopicStats } from './stats.ts'
+import { TopRedeliveries } from './top-redeliveries.ts'
 import { readyState, UNKNOWN } from './ready-time.ts'
 
 /** Clients beyond this many are counted as one. */
 const MAX_CLIENTS = 10_000
 const MAX_ERROR_CODES = 100
 
-/** What a connection counts for. */
-interface Place {
-  client: ClientFigures
-  channel: ChannelFigures | undefined
+/** The statistics that a connection contributes to, and its state at its latest event. */
+interface ConnectionStats {
+  client: ClientStats
+  channel: ChannelStats | undefined
   inFlight: number
-  /** Which state of its RDY count the time since `since` belongs to. */
+  /** Its RDY state since `since`. */
   ready: number
   since: number
 }
 
-export interface ErrorFigures {
+export interface ErrorStats {
   readonly code: string
   count: number
   /** The text of the latest. */
@@ -28,37 +27,39 @@ export interface ErrorFigures {
 }
 
 export class Traffic {
-  readonly topics = new Map<string, TopicFigures>()
-  readonly channels = new Map<string, ChannelFigures>()
-  readonly clients = new Map<string, ClientFigures>()
-  readonly errors = new Map<string, ErrorFigures>()
-  readonly mostAttempts = new MostAttempts()
-  /** Bytes that were not captured, and bytes that nobody could make sense of. */
+  readonly topics = new Map<string, TopicStats>()
+  readonly channels = new Map<string, ChannelStats>()
+  readonly clients = new Map<string, ClientStats>()
+  readonly errors = new Map<string, ErrorStats>()
+  readonly topRedeliveries = new TopRedeliveries()
+  /** Bytes that were not captured, and bytes that could not be decoded. */
   missingBytes = 0
   skippedBytes = 0
   firstAt = Number.NaN
   lastAt = Number.NaN
   connections = 0
 
-  /** Weak, since a filter may keep the end of a connection from here. */
-  readonly #places = new WeakMap<Session, Place>()
-  #session: Session | undefined
-  #place!: Place
-  #topic: TopicFigures | undefined
-  /** What doesn't happen for every message. */
-  readonly #rare: Readonly<Partial<Record<EventKind, (event: NsqEvent, place: Place) => void>>> = {
-    identify: ({ session }, place) => {
-      place.client.connections--
-      place.client = this.#clientOf(session)
-      place.client.connections++
+  /** Weak, because a filter may hide a connection's `close` event. */
+  readonly #states = new WeakMap<SessionState, ConnectionStats>()
+  #session: SessionState | undefined
+  #state!: ConnectionStats
+  #topic: TopicStats | undefined
+  /** Handlers for the events that do not occur with every message. */
+  readonly #rare: Readonly<
+    Partial<Record<EventKind, (event: NsqEvent, state: ConnectionStats) => void>>
+  > = {
+    identify: ({ session }, state) => {
+      state.client.connections--
+      state.client = this.#clientOf(session)
+      state.client.connections++
     },
-    sub: (event, place) => {
-      place.channel ??= this.#join(event)
-      place.since = event.at
+    sub: (event, state) => {
+      state.channel ??= this.#join(event)
+      state.since = event.at
     },
-    req: ({ isLate }, place) => {
-      if (isLate) doubt(place, 1)
-      if (place.channel !== undefined) place.channel.requeued++
+    req: ({ isLate }, state) => {
+      if (isLate) retractTimeout(state, 1)
+      if (state.channel !== undefined) state.channel.requeued++
     },
     touch: (_event, { channel }) => {
       if (channel !== undefined) channel.touched++
@@ -70,10 +71,10 @@ export class Traffic {
     nop: ({ latency }, { client }) => {
       if (latency > client.slowestHeartbeat) client.slowestHeartbeat = latency
     },
-    error: (event, place) => {
-      place.client.errors++
+    error: (event, state) => {
+      state.client.errors++
       const isProof = event.reason === 'E_FIN_FAILED' || event.reason === 'E_REQ_FAILED'
-      if (isProof && (place.channel?.doubtful ?? 0) > 0) doubt(place, -1)
+      if (isProof && (state.channel?.retractedTimeouts ?? 0) > 0) retractTimeout(state, -1)
       if (event.command.includes('PUB')) this.#topicOf(event.topic).refused++
       this.#failed(event)
     },
@@ -88,7 +89,7 @@ export class Traffic {
         channel.consumers--
         channel.inFlight -= inFlight
       }
-      this.#places.delete(session)
+      this.#states.delete(session)
       this.#session = undefined
     },
   }
@@ -96,22 +97,22 @@ export class Traffic {
   event(event: NsqEvent): void {
     const { kind, session, at } = event
     if (Number.isNaN(this.firstAt)) this.firstAt = at
-    // A timeout is told later than it happened.
+    // A timeout is reported after later events.
     if (!(at < this.lastAt)) this.lastAt = at
-    // Who was there before the capture is known after this.
+    // A mid-stream connection is named only after its `open` event.
     if (kind === 'open' && session.connection.isMidStream) return
-    if (session !== this.#session) this.#turnTo(session, at)
-    const place = this.#place
-    const { channel, client } = place
-    if (channel !== undefined) this.#passTime(place, channel, session, at)
-    if (kind === 'deliver') this.#delivered(event, place)
-    else if (kind === 'fin') this.#finished(event, place)
+    if (session !== this.#session) this.#switchTo(session, at)
+    const state = this.#state
+    const { channel, client } = state
+    if (channel !== undefined) this.#updateGauges(state, channel, session, at)
+    if (kind === 'deliver') this.#delivered(event, state)
+    else if (kind === 'fin') this.#finished(event, state)
     else if (kind === 'pub') this.#published(event, client)
-    else if (kind !== 'ok') this.#rare[kind]?.(event, place)
-    else if (event.count > 0) this.#topicOf(event.topic).answer.recordUs(event.latency)
+    else if (kind !== 'ok') this.#rare[kind]?.(event, state)
+    else if (event.count > 0) this.#topicOf(event.topic).okLatency.recordUs(event.latency)
   }
 
-  /** Forgets what has happened, but not how things are. */
+  /** Resets the counters and keeps the gauges. */
   reset(): void {
     for (const topic of this.topics.values()) topic.reset()
     for (const channel of this.channels.values()) channel.reset()
@@ -120,35 +121,35 @@ export class Traffic {
     this.firstAt = Number.NaN
   }
 
-  #delivered(event: NsqEvent, place: Place): void {
-    place.client.delivered++
+  #delivered(event: NsqEvent, state: ConnectionStats): void {
+    state.client.delivered++
     // Its subscription may have been looked up since.
-    if (place.channel !== undefined && place.channel.topic !== event.topic)
-      this.#rejoin(event, place)
+    if (state.channel !== undefined && state.channel.topic !== event.topic)
+      this.#rejoin(event, state)
     // The SUB of a connection that was open before the capture was not seen.
-    const channel = (place.channel ??= this.#join(event))
+    const channel = (state.channel ??= this.#join(event))
     channel.delivered++
     channel.bytes += event.bytes
     channel.age.recordUs(event.age)
     if (event.attempts === 1) return
-    channel.again++
-    this.mostAttempts.add(event)
+    channel.redelivered++
+    this.topRedeliveries.add(event)
   }
 
-  #rejoin(event: NsqEvent, place: Place): void {
-    const earlier = place.channel!
+  #rejoin(event: NsqEvent, state: ConnectionStats): void {
+    const earlier = state.channel!
     earlier.consumers--
-    earlier.inFlight -= place.inFlight
-    place.channel = this.#join(event)
-    place.channel.inFlight += place.inFlight
+    earlier.inFlight -= state.inFlight
+    state.channel = this.#join(event)
+    state.channel.inFlight += state.inFlight
   }
 
-  #finished(event: NsqEvent, place: Place): void {
+  #finished(event: NsqEvent, state: ConnectionStats): void {
     const { latency } = event
-    const { client } = place
-    // A filter may have kept from here how it began.
-    const channel = (place.channel ??= event.channel === '' ? undefined : this.#join(event))
-    if (event.isLate) doubt(place, 1)
+    const { client } = state
+    // A filter may have hidden the SUB and the delivery.
+    const channel = (state.channel ??= event.channel === '' ? undefined : this.#join(event))
+    if (event.isLate) retractTimeout(state, 1)
     if (!Number.isNaN(latency)) {
       client.finishes++
       client.finishSum += latency
@@ -159,7 +160,7 @@ export class Traffic {
     channel.finish.recordUs(latency)
   }
 
-  #published(event: NsqEvent, client: ClientFigures): void {
+  #published(event: NsqEvent, client: ClientStats): void {
     const topic = this.#topicOf(event.topic)
     topic.publishes++
     topic.messages += event.count
@@ -167,50 +168,55 @@ export class Traffic {
     client.published += event.count
   }
 
-  #turnTo(session: Session, at: number): void {
+  #switchTo(session: SessionState, at: number): void {
     this.#session = session
-    const known = this.#places.get(session)
+    const known = this.#states.get(session)
     if (known !== undefined) {
-      this.#place = known
+      this.#state = known
       return
     }
     this.connections++
     const client = this.#clientOf(session)
     client.connections++
-    this.#place = { client, channel: undefined, inFlight: 0, ready: UNKNOWN, since: at }
-    this.#places.set(session, this.#place)
+    this.#state = { client, channel: undefined, inFlight: 0, ready: UNKNOWN, since: at }
+    this.#states.set(session, this.#state)
   }
 
-  /** Counts the time since the last event for what the connection was like then. */
-  #passTime(place: Place, channel: ChannelFigures, session: Session, at: number): void {
-    channel.ready.add(place.ready, at - place.since)
-    if (at > place.since) place.since = at
+  /** Attributes the time since the previous event to the RDY state at that event, and updates the in-flight count. */
+  #updateGauges(
+    state: ConnectionStats,
+    channel: ChannelStats,
+    session: SessionState,
+    at: number,
+  ): void {
+    channel.ready.add(state.ready, at - state.since)
+    if (at > state.since) state.since = at
     const { inFlight, readyCount } = session
-    place.ready = readyState(readyCount, inFlight)
-    channel.inFlight += inFlight - place.inFlight
-    place.inFlight = inFlight
-    if (channel.inFlight > channel.mostInFlight) channel.mostInFlight = channel.inFlight
+    state.ready = readyState(readyCount, inFlight)
+    channel.inFlight += inFlight - state.inFlight
+    state.inFlight = inFlight
+    if (channel.inFlight > channel.maxInFlight) channel.maxInFlight = channel.inFlight
   }
 
-  #topicOf(name: string): TopicFigures {
+  #topicOf(name: string): TopicStats {
     if (this.#topic?.topic === name) return this.#topic
     this.#topic = this.topics.get(name)
     if (this.#topic === undefined) {
-      this.#topic = new TopicFigures(name)
+      this.#topic = new TopicStats(name)
       this.topics.set(name, this.#topic)
     }
     return this.#topic
   }
 
-  #join({ topic, channel }: NsqEvent): ChannelFigures {
+  #join({ topic, channel }: NsqEvent): ChannelStats {
     const key = `${topic}/${channel}`
-    const figures = this.channels.get(key) ?? new ChannelFigures(topic, channel)
-    this.channels.set(key, figures)
-    figures.consumers++
-    return figures
+    const stats = this.channels.get(key) ?? new ChannelStats(topic, channel)
+    this.channels.set(key, stats)
+    stats.consumers++
+    return stats
   }
 
-  #clientOf({ connection, identity }: Session): ClientFigures {
+  #clientOf({ connection, identity }: SessionState): ClientStats {
     const isFull = this.clients.size >= MAX_CLIENTS
     const name = identity?.clientId ?? ''
     const { host } = connection.client
@@ -218,7 +224,7 @@ export class Traffic {
     if (known !== undefined) return known
     const key = isFull ? 'others' : `${name} ${host}`
     const client =
-      this.clients.get(key) ?? new ClientFigures(isFull ? 'others' : name, isFull ? '' : host)
+      this.clients.get(key) ?? new ClientStats(isFull ? 'others' : name, isFull ? '' : host)
     this.clients.set(key, client)
     return client
   }
@@ -232,10 +238,13 @@ export class Traffic {
   }
 }
 
-/** nsqd takes an answer that is a little late, when it hasn't looked for timeouts yet. If it doesn't, it says so. */
-function doubt({ channel, client }: Place, more: 1 | -1): void {
-  client.timedOut -= more
+/**
+ * Retracts a timeout (1) or restores it (-1). nsqd accepts a late FIN or REQ until its next timeout scan, and responds
+ * with an error after that.
+ */
+function retractTimeout({ channel, client }: ConnectionStats, change: 1 | -1): void {
+  client.timedOut -= change
   if (channel === undefined) return
-  channel.timedOut -= more
-  channel.doubtful += more
+  channel.timedOut -= change
+  channel.retractedTimeouts += change
 }

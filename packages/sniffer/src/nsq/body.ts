@@ -1,29 +1,29 @@
-// Hot: every body and every answer goes through here.
+// Hot: every body and every response goes through here.
 
 const NO_BYTES = new Uint8Array(0)
-const SMALLEST_OWN_BYTES = 256
+const MIN_BUFFER_BYTES = 256
 
 /**
- * Bytes of a known number as they come in. What lies in one read is left where it is. The rest is copied, up to a limit, since
- * most of those who look on want only sizes and times.
+ * Collects a body of known size. A body that arrives in one read is not copied. Otherwise only a prefix is kept, since
+ * most listeners need just sizes and times.
  */
 export class Body {
-  /** What is at hand: the beginning, up to the limit or to the first missing byte. Borrowed until the next body. */
+  /** Holds the available prefix, which ends at the limit or at the first missing byte. Borrowed until the next body. */
   source: Uint8Array = NO_BYTES
   start = 0
   end = 0
-  /** All of its bytes, whether they are at hand or not. */
+  /** The full size, including bytes that are not available. */
   size = 0
-  /** How many are still to come. */
+  /** Bytes still to come. */
   left = 0
   /** Whether the capture has all bytes so far. */
   isWhole = true
-  /** Whether it is known when its last byte passed. */
+  /** Whether the time of its last byte is known. */
   isTimed = true
   #own = NO_BYTES
   #kept = 0
 
-  /** @param kept how many bytes are kept if they don't come in one read. */
+  /** @param kept how many bytes to keep if the body spans several reads */
   begin(size: number, kept: number): void {
     this.source = NO_BYTES
     this.start = 0
@@ -35,8 +35,8 @@ export class Body {
     this.#kept = Math.min(size, kept)
   }
 
-  /** All of it is here. `source` is borrowed until the next body. */
-  place(source: Uint8Array, start: number, size: number): void {
+  /** Sets a complete body without copying. `source` is borrowed until the next body. */
+  set(source: Uint8Array, start: number, size: number): void {
     this.source = source
     this.start = start
     this.end = start + size
@@ -46,10 +46,10 @@ export class Body {
     this.isTimed = true
   }
 
-  /** Takes what belongs to it. Returns how many bytes those are. */
+  /** Consumes the bytes that belong to this body, and returns their number. */
   take(view: Uint8Array, at: number): number {
     const taken = Math.min(this.left, view.length - at)
-    if (taken === this.size) this.place(view, at, taken)
+    if (taken === this.size) this.set(view, at, taken)
     else {
       this.left -= taken
       this.isTimed = true
@@ -58,7 +58,7 @@ export class Body {
     return taken
   }
 
-  /** Bytes are missing. There can't be more of them than are left. @param isTimed whether it is known when they passed. */
+  /** Skips a hole of at most `left` bytes. @param isTimed whether the time of those bytes is known */
   miss(length: number, isTimed: boolean): void {
     this.left -= length
     this.isWhole = false
@@ -81,7 +81,7 @@ export class Body {
     const added = Math.min(taken, this.#kept - this.end)
     const needed = this.end + added
     if (needed > this.#own.length) {
-      const grown = new Uint8Array(Math.max(SMALLEST_OWN_BYTES, Math.min(2 * needed, this.#kept)))
+      const grown = new Uint8Array(Math.max(MIN_BUFFER_BYTES, Math.min(2 * needed, this.#kept)))
       grown.set(this.#own.subarray(0, this.end))
       this.#own = grown
     }

@@ -1,4 +1,4 @@
-// Hot: everything a client sends is cut into commands here.
+// Hot. Parses the client's stream into commands.
 //
 // command => NAME[SP param]*LF[ size(int32) body ]
 
@@ -14,12 +14,12 @@ import {
 import { Body } from './body.ts'
 import { type ClientCommandName, commandAt } from './command-names.ts'
 import { Cursor } from './cursor.ts'
-import type { Reader } from './direction.ts'
-import { containsPublish, findCommand, MAX_SOUND_LINE_BYTES } from './joining/command-search.ts'
-import { isHex } from './joining/frame-search.ts'
+import type { Reader } from './reader.ts'
+import { containsPublish, findCommand, MAX_VALID_LINE_BYTES } from './resync/command-search.ts'
+import { isHex } from './resync/frame-search.ts'
 import { HTTP, LOOKUP } from './others/other-protocols.ts'
 import type { SessionOptions } from './session-options.ts'
-import type { Session } from './session.ts'
+import type { ProtocolHandler } from './protocol-handler.ts'
 
 const LF = 0x0a
 const CR = 0x0d
@@ -33,11 +33,11 @@ const MAX_IDENTIFY_BYTES = 64 * 1024
 const MAX_PARAMETERS = 3
 /** Longer lines are not compared with the one before. */
 const MAX_SAME_BYTES = 128
-/** Enough for the number of messages in front of an MPUB. */
-const LEAST_KEPT_BYTES = 16
+/** Enough for the message count at the start of an MPUB. */
+const MIN_KEPT_BYTES = 16
 
-/** A guessed body with so many bytes left may be none. */
-const UNLIKELY_BYTES = 64 * 1024
+/** A guessed body with this many bytes left may come from a false size. */
+const SUSPECT_BODY_BYTES = 64 * 1024
 
 const MAGIC = 0
 const LINE = 1
@@ -45,36 +45,35 @@ const SIZE = 2
 const BODY = 3
 const SEARCHING = 4
 
-/** What one client sends. */
 export class ClientSide implements Reader {
   isStopped = false
   isSure: boolean
   readonly cursor: Cursor
-  readonly #session: Session
+  readonly #session: ProtocolHandler
   readonly #options: SessionOptions
   readonly #body = new Body()
   #state = MAGIC
   /** An incomplete line or size. */
   #held: Buffer = Buffer.alloc(0)
   #heldLength = 0
-  /** The command that is being read. */
+  /** The command being parsed. */
   #command: ClientCommandName = 'NOP'
   #topic = ''
   #delay = Number.NaN
   #beganAt = 0
-  /** The line of the command that is being read, if it publishes. Most often the next one has the same. */
+  /** The line of the current publish. The next one is usually identical, and is then not parsed again. */
   readonly #line = new Uint8Array(MAX_SAME_BYTES)
   #lineLength = 0
   /** Where the parameters of the current line begin and end. */
   readonly #from = new Int32Array(MAX_PARAMETERS)
   readonly #to = new Int32Array(MAX_PARAMETERS)
   #parameters = 0
-  /** The end of what was searched in vain: it may begin a line that the next read completes. */
+  /** The tail of an unsuccessful search. It may begin a line that the next read completes. */
   #unsearched: Buffer | undefined
   /** Where the latest search found a command. */
   #foundAt = -1
 
-  constructor(session: Session, options: SessionOptions, isMidStream: boolean) {
+  constructor(session: ProtocolHandler, options: SessionOptions, isMidStream: boolean) {
     this.#session = session
     this.#options = options
     this.isSure = !isMidStream
@@ -82,9 +81,8 @@ export class ClientSide implements Reader {
     if (isMidStream) this.#state = SEARCHING
   }
 
-  /** @param view borrowed for the call. Returns how many bytes were read: all, unless it was stopped. */
   read(view: Buffer, at: number): number {
-    if (this.#session.isJoining) this.#beginGuess(view, at)
+    if (this.#session.isResyncing) this.#checkGuess(view, at)
     const earlier = this.#unsearched
     if (earlier === undefined) return this.#read(view, 0, at)
     this.#unsearched = undefined
@@ -119,11 +117,10 @@ export class ClientSide implements Reader {
     }
     this.cursor.offset += from
     if (this.#isBetween) this.cursor.start = this.cursor.offset
-    else if (this.#session.isJoining) this.#session.joining.stumbles()
+    else if (this.#session.isResyncing) this.#session.confidence.onPartialRead()
     return from
   }
 
-  /** Bytes are missing. @param length infinite where it is not known. */
   skip(length: number, at: number, isTimed = true): void {
     if (this.#state === BODY && length <= this.#body.left) {
       this.#body.miss(length, isTimed)
@@ -133,7 +130,6 @@ export class ClientSide implements Reader {
     } else this.lose(at)
   }
 
-  /** It is not known any more where commands begin. */
   lose(at: number): void {
     this.#heldLength = 0
     this.#unsearched = undefined
@@ -142,7 +138,7 @@ export class ClientSide implements Reader {
     this.#state = SEARCHING
     this.isSure = false
     this.cursor.lose()
-    this.#session.lost('client', wasSure, at)
+    this.#session.onDesync('client', wasSure, at)
   }
 
   /** Whether the next byte begins a command. */
@@ -152,14 +148,14 @@ export class ClientSide implements Reader {
 
   #readMagic(view: Buffer, from: number, at: number): number {
     if (this.#heldLength === 0 && HTTP.isRequest(view)) {
-      this.#session.speaks(HTTP, at)
+      this.#session.switchProtocol(HTTP, at)
       return from
     }
     const next = this.#hold(view, from, MAGIC_BYTES)
     if (this.#heldLength < MAGIC_BYTES) return next
     this.#heldLength = 0
     this.#state = LINE
-    if (beginsWith(this.#held, MAGIC_V1)) this.#session.speaks(LOOKUP, at)
+    if (beginsWith(this.#held, MAGIC_V1)) this.#session.switchProtocol(LOOKUP, at)
     else if (!beginsWith(this.#held, MAGIC_V2)) this.lose(at)
     return next
   }
@@ -184,13 +180,13 @@ export class ClientSide implements Reader {
       const { cursor } = this
       this.#beganAt = at
       cursor.start = cursor.offset + from
-      // Most of what a consumer sends.
+      // Fast path: a consumer sends mostly FINs.
       while (
         from + FIN_BYTES <= view.length &&
         view[from + FIN_BYTES - 1] === LF &&
         readUint32(view, from) === FIN_AND_SPACE
       ) {
-        this.#session.settled('FIN', view, from + 4, Number.NaN, at)
+        this.#session.onFinOrReq('FIN', view, from + 4, Number.NaN, at)
         from += FIN_BYTES
         cursor.start += FIN_BYTES
       }
@@ -228,7 +224,7 @@ export class ClientSide implements Reader {
   #runLine(source: Buffer, start: number, end: number, at: number): void {
     this.#lineLength = 0
     const command = this.#split(source, start, end)
-    if (command === undefined || !(this.isSure || this.#isSound(command, source))) {
+    if (command === undefined || !(this.isSure || this.#isValid(command, source))) {
       this.lose(at)
       return
     }
@@ -240,14 +236,14 @@ export class ClientSide implements Reader {
       case 'REQ':
       case 'TOUCH':
         if (this.#parameters === 0 || this.#to[0]! - first !== MESSAGE_ID_BYTES) this.lose(at)
-        else if (command === 'TOUCH') session.touched(source, first, at)
-        else session.settled(command, source, first, this.#delayOf(command, source), at)
+        else if (command === 'TOUCH') session.onTouch(source, first, at)
+        else session.onFinOrReq(command, source, first, this.#delayOf(command, source), at)
         break
       case 'RDY':
-        session.ready(this.#number(source, 0), at)
+        session.onRdy(this.#number(source, 0), at)
         break
       case 'SUB':
-        session.subscribes(
+        session.onSub(
           session.names.find(source, first, this.#to[0]!),
           session.names.find(source, second, this.#to[1]!),
           at,
@@ -255,7 +251,7 @@ export class ClientSide implements Reader {
         break
       case 'NOP':
       case 'CLS':
-        session.plainCommand(command, at)
+        session.onNopOrCls(command, at)
         break
       case 'IDENTIFY':
       case 'AUTH':
@@ -273,7 +269,7 @@ export class ClientSide implements Reader {
     }
   }
 
-  /** Finds the parameters of a line. Returns its command; undefined where it has none. */
+  /** Finds the parameters of a line. Returns its command; undefined if that is unknown. */
   #split(source: Buffer, start: number, lineEnd: number): ClientCommandName | undefined {
     const end = lineEnd > start && source[lineEnd - 1] === CR ? lineEnd - 1 : lineEnd
     let nameEnd = start
@@ -298,7 +294,7 @@ export class ClientSide implements Reader {
     return command === 'REQ' || command === 'DPUB' ? this.#number(source, 1) * 1_000 : Number.NaN
   }
 
-  /** A parameter's digits; NaN where it has others. As for nsqd, none are 0. */
+  /** Parses a decimal parameter; NaN if it is invalid. An empty one is 0, as in nsqd. */
   #number(source: Buffer, index: number): number {
     let value = 0
     for (let i = this.#from[index]!; i < this.#to[index]!; i++) {
@@ -324,7 +320,7 @@ export class ClientSide implements Reader {
       return next
     }
     const isShort = this.#command === 'IDENTIFY'
-    const kept = isShort ? MAX_IDENTIFY_BYTES : Math.max(LEAST_KEPT_BYTES, this.#options.keptBytes)
+    const kept = isShort ? MAX_IDENTIFY_BYTES : Math.max(MIN_KEPT_BYTES, this.#options.keptBytes)
     this.#body.begin(size, kept)
     this.#state = BODY
     if (size === 0) this.#finishBody(at)
@@ -339,23 +335,26 @@ export class ClientSide implements Reader {
       this.#command = 'PUB'
       this.#lineLength = 0
     }
-    if (this.#command === 'IDENTIFY') this.#session.identifies(body, at)
-    else if (this.#command === 'AUTH') this.#session.authenticates(at)
-    else this.#session.published(this.#command, this.#topic, this.#delay, body, this.#beganAt, at)
+    if (this.#command === 'IDENTIFY') this.#session.onIdentify(body, at)
+    else if (this.#command === 'AUTH') this.#session.onAuth(at)
+    else this.#session.onPublish(this.#command, this.#topic, this.#delay, body, this.#beganAt, at)
   }
 
-  /** A forged size would have us skip much. Most reads begin with a command, so there is a way out. */
-  #beginGuess(view: Buffer, at: number): void {
+  /**
+   * Runs before each read during a resync. A false size could swallow much of the stream, so a long guessed body is
+   * abandoned when a read begins with a valid command.
+   */
+  #checkGuess(view: Buffer, at: number): void {
     const session = this.#session
     const isFirst = view.length === session.fromClient.bytesSeen
     if (isFirst && (beginsWith(view, MAGIC_V2) || beginsWith(view, MAGIC_V1))) {
-      session.greets()
+      session.onMagic()
       if (this.isSure) this.#state = MAGIC
       return
     }
-    session.clientSpeaks(view, at)
+    session.beforeClientRead(view, at)
     if (this.isSure || this.#state !== BODY) return
-    if (this.#body.left < UNLIKELY_BYTES || !this.#isCommand(view, 0)) return
+    if (this.#body.left < SUSPECT_BODY_BYTES || !this.#isCommand(view, 0)) return
     this.lose(at)
     this.#state = LINE
   }
@@ -363,7 +362,7 @@ export class ClientSide implements Reader {
   #search(view: Buffer, from: number, readStart: number): number {
     const found = findCommand(view, from, readStart, (start) => this.#isCommand(view, start))
     if (found === -1) {
-      const line = Math.max(from, view.lastIndexOf(LF) + 1, view.length - MAX_SOUND_LINE_BYTES)
+      const line = Math.max(from, view.lastIndexOf(LF) + 1, view.length - MAX_VALID_LINE_BYTES)
       if (line < view.length) this.#unsearched = Buffer.from(view.subarray(line))
       return view.length
     }
@@ -372,15 +371,15 @@ export class ClientSide implements Reader {
     return found
   }
 
-  /** Whether a whole line stands there that nsqd would accept. */
+  /** Whether a complete line that nsqd would accept begins at `from`. */
   #isCommand(view: Buffer, from: number): boolean {
     const end = view.subarray(from, from + MAX_COMMAND_LINE_BYTES).indexOf(LF)
     if (end === -1) return false
     const command = this.#split(view, from, from + end)
-    return command !== undefined && this.#isSound(command, view)
+    return command !== undefined && this.#isValid(command, view)
   }
 
-  #isSound(command: ClientCommandName, source: Buffer): boolean {
+  #isValid(command: ClientCommandName, source: Buffer): boolean {
     const count = this.#parameters
     switch (command) {
       case 'NOP':

@@ -16,26 +16,26 @@ export const COMMAND_NAMES = [
   'AUTH',
 ] as const
 
-/** Those of V1, which nsqd says to nsqlookupd, beside IDENTIFY. */
+/** The commands of protocol V1 (nsqd to nsqlookupd), other than IDENTIFY. */
 export type LookupCommandName = 'REGISTER' | 'UNREGISTER' | 'PING'
 export type ClientCommandName = (typeof COMMAND_NAMES)[number]
 export type CommandName = ClientCommandName | LookupCommandName
 
 const BYTES = COMMAND_NAMES.map((name) => Buffer.from(name, 'latin1'))
 
-/** The command whose name stands there; undefined where there is none. `source` is borrowed for the call. */
+/** Returns the command with that name, if there is one. `source` is borrowed for the call. */
 export function commandAt(
   source: Uint8Array,
   start: number,
   end: number,
 ): ClientCommandName | undefined {
   for (let i = 0; i < BYTES.length; i++) {
-    if (isThere(BYTES[i]!, source, start, end)) return COMMAND_NAMES[i]
+    if (matchesAt(BYTES[i]!, source, start, end)) return COMMAND_NAMES[i]
   }
   return undefined
 }
 
-function isThere(name: Uint8Array, source: Uint8Array, start: number, end: number): boolean {
+function matchesAt(name: Uint8Array, source: Uint8Array, start: number, end: number): boolean {
   if (name.length !== end - start) return false
   for (let i = 0; i < name.length; i++) if (name[i] !== source[start + i]) return false
   return true

@@ -5,8 +5,8 @@ import { Names } from './names.ts'
 import { DEFAULT_SESSION_OPTIONS, type SessionOptions } from './session-options.ts'
 import { Session, type SessionContext } from './session.ts'
 
-/** How often messages that timed out are looked for, in capture time. */
-const LOOK_EVERY = 250_000
+/** The interval between checks for timed-out messages, in microseconds of capture time. */
+const TIMEOUT_CHECK_US = 250_000
 
 /**
  * Turns the bytes of connections into events.
@@ -19,9 +19,9 @@ const LOOK_EVERY = 250_000
 export class NsqDecoder {
   readonly #sessions = new Set<Session>()
   readonly #context: SessionContext
-  #nextLookAt = 0
+  #nextCheckAt = 0
 
-  /** @param listener gets the same object each time, changed. */
+  /** @param listener gets the same reused object for every event */
   constructor(
     listener: (event: NsqEvent) => void,
     options: Partial<SessionOptions> = {},
@@ -33,11 +33,11 @@ export class NsqDecoder {
       names: new Names(),
       event: new NsqEvent(),
       listener: (event) => {
-        if (event.kind === 'close') this.#sessions.delete(event.session)
+        if (event.kind === 'close') this.#sessions.delete(event.session as Session)
         listener(event)
       },
       onTime: (at) => {
-        if (at >= this.#nextLookAt) this.passTime(at)
+        if (at >= this.#nextCheckAt) this.advanceTo(at)
       },
       options: { ...DEFAULT_SESSION_OPTIONS, ...options },
     }
@@ -53,9 +53,9 @@ export class NsqDecoder {
     return this.#sessions
   }
 
-  /** Time has passed: messages may have timed out. Bytes do this by themselves. */
-  passTime(now: number): void {
-    this.#nextLookAt = now + LOOK_EVERY
-    for (const session of this.#sessions) session.passTime(now)
+  /** Advances the clock and reports timed-out messages. Incoming bytes do this automatically. */
+  advanceTo(now: number): void {
+    this.#nextCheckAt = now + TIMEOUT_CHECK_US
+    for (const session of this.#sessions) session.advanceTo(now)
   }
 }

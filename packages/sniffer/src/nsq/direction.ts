@@ -1,36 +1,8 @@
 import type { CaptureAccount, OpaqueEncoding } from '../account.ts'
 import type { StreamEnd, StreamListener } from '../tcp/stream.ts'
-import type { Cursor } from './cursor.ts'
-import { EncodingProbe } from './joining/encoding-probe.ts'
+import { EncodingProbe } from './resync/encoding-probe.ts'
 import { SnappyLayer } from './layers/snappy-layer.ts'
-
-/** Reads the protocol from plain bytes. */
-export interface Reader {
-  /** Set while it must not read on: compression may begin behind the current command. */
-  isStopped: boolean
-  /** Whether it is known where commands or frames begin, or only guessed. */
-  readonly isSure: boolean
-  readonly cursor: Cursor
-  /** Returns how many bytes were read. `view` is borrowed for the call. */
-  read(view: Buffer, at: number): number
-  /** Bytes are missing. @param length infinite where it is not known. @param isTimed whether they passed at that time. */
-  skip(length: number, at: number, isTimed?: boolean): void
-  /** It is not known any more where things begin. */
-  lose(at: number): void
-}
-
-/** What lies between the connection and the protocol: compression, or TLS. */
-export interface Layer {
-  /** Bytes that it could not decode, and the reason to count them under. */
-  readonly skippedBytes?: number
-  readonly encoding?: OpaqueEncoding
-  /** The bytes of an unfinished chunk, record or request. */
-  readonly pendingBytes?: number
-  read(bytes: Buffer, at: number): void
-  skip(length: number, at: number): void
-  /** Nothing more comes. */
-  close?(): void
-}
+import type { Layer, Reader } from './reader.ts'
 
 export interface DirectionWatcher {
   /** Called before bytes are read. */
@@ -41,10 +13,10 @@ export interface DirectionWatcher {
   onEnd(at: number, how: StreamEnd): void
 }
 
-/** What a client sends while it waits for an answer is very little. */
+/** A client sends very little while it waits for the response to IDENTIFY. */
 const MAX_HELD_BYTES = 1024 * 1024
 
-/** One direction of a connection, with the layers that it got on its way. */
+/** One direction of a connection. Passes bytes through its TLS and compression layers to the reader. */
 export class Direction implements StreamListener {
   /** Bytes so far, missing ones included. */
   bytesSeen = 0
@@ -58,7 +30,7 @@ export class Direction implements StreamListener {
   /** TLS, below everything else. */
   #tls: Layer | undefined
   #layer: Layer | undefined
-  /** What came while the reader was stopped. */
+  /** Bytes that arrived while the reader was stopped. */
   readonly #held: Buffer[] = []
   #heldBytes = 0
 
@@ -118,7 +90,7 @@ export class Direction implements StreamListener {
     account.decodedBytes += left
   }
 
-  /** Where TLS puts what was in it. */
+  /** The sink for decrypted bytes. */
   get inside(): Layer {
     return {
       read: (bytes, at) => this.#pass(bytes, at),
@@ -126,20 +98,20 @@ export class Direction implements StreamListener {
     }
   }
 
-  /** What follows, and what is held, is in TLS. */
+  /** Passes held and future bytes through the TLS layer. */
   encrypt(tls: Layer, at: number): void {
     this.#tls = tls
     this.#heldBytes = 0
     for (const bytes of this.#held.splice(0)) tls.read(bytes, at)
   }
 
-  /** For the reader that is reading, and has been stopped: what follows goes through the layer. */
+  /** Passes future bytes through the layer. Call it during a read, after stopping the reader. */
   begin(layer: Layer): void {
     this.#layer = layer
   }
 
-  /** For a reader that was stopped before: it may read on, through a layer if there is one. */
-  goOn(layer: Layer | undefined, at: number): void {
+  /** Resumes a reader that was stopped in an earlier read, through a layer if one is given. */
+  resume(layer: Layer | undefined, at: number): void {
     this.#reader.isStopped = false
     this.#layer = layer
     for (const bytes of this.#held.splice(0)) this.#pass(bytes, at)
@@ -153,7 +125,7 @@ export class Direction implements StreamListener {
 
   #miss(length: number, at: number, isTimed: boolean): void {
     if (this.#layer !== undefined) this.#layer.skip(length, at)
-    else if (this.#reader.isStopped) this.goOn(undefined, at)
+    else if (this.#reader.isStopped) this.resume(undefined, at)
     else this.#reader.skip(length, at, isTimed)
   }
 
@@ -174,7 +146,7 @@ export class Direction implements StreamListener {
     else this.#pass(bytes.subarray(read), at)
   }
 
-  /** A connection that is joined in the middle may have negotiated compression or TLS before. */
+  /** A connection captured mid-stream may have negotiated compression or TLS before. */
   #beginsSnappy(bytes: Buffer, at: number): boolean {
     const probe = (this.#probe ??= new EncodingProbe())
     const { matches } = probe
@@ -197,6 +169,6 @@ export class Direction implements StreamListener {
     this.#held.length = 0
     this.#droppedBytes += this.#heldBytes
     this.#reader.lose(at)
-    this.goOn(undefined, at)
+    this.resume(undefined, at)
   }
 }

@@ -1,5 +1,6 @@
+import type { Connection } from '../tcp/stream.ts'
 import type { CommandName } from './command-names.ts'
-import type { Session } from './session.ts'
+import type { Identity } from './identity.ts'
 
 export type EventKind =
   | 'open'
@@ -9,7 +10,7 @@ export type EventKind =
   | 'sub'
   /** One command that publishes, with one message or many. */
   | 'pub'
-  /** nsqd's answer to a command, if it is no error. */
+  /** A successful response to a command. */
   | 'ok'
   | 'deliver'
   | 'fin'
@@ -19,27 +20,45 @@ export type EventKind =
   | 'heartbeat'
   | 'nop'
   | 'cls'
-  /** What nsqd tells nsqlookupd: that it has a topic or a channel, or no more, and that it is there. */
+  /** Commands from nsqd to nsqlookupd. */
   | 'register'
   | 'unregister'
   | 'ping'
   | 'error'
-  /** A message has been in flight for longer than `msg_timeout`. Inferred: nsqd says nothing. */
+  /** A message has been in flight for longer than `msg_timeout`. Inferred, since nsqd sends nothing. */
   | 'timeout'
   /** Bytes that the capture lacks. */
   | 'hole'
-  /** It is not known any more where commands or frames begin. Nothing is told of this direction until `resync`. */
+  /** Command or frame boundaries were lost. This direction has no events until `resync`. */
   | 'desync'
   | 'resync'
   /** From here on the connection is TLS. */
   | 'encrypted'
 
+/** The state of a connection, as listeners see it. */
+export interface SessionState {
+  readonly connection: Connection
+  readonly identity: Identity | undefined
+  /** Its subscription: empty if it has none, and `?` if the SUB was not captured. */
+  readonly topic: string
+  readonly channel: string
+  readonly readyCount: number
+  /** Delivered messages that are not finished, requeued or timed out. */
+  readonly inFlight: number
+  readonly isHttp: boolean
+  /**
+   * The tags of publishes that nsqd never read, because it closed the connection after an earlier error. Only valid
+   * during the `close` event.
+   */
+  takeUnreadTags(): number[]
+}
+
 const ID_BYTES = 16
 const NO_BYTES = new Uint8Array(0)
 
 /**
- * What happened on a connection. There is one such object, and its fields are only good during the call that hands it over. Numbers
- * that don't apply are NaN, texts are empty. Times and durations are microseconds.
+ * An event on a connection. One object is reused, so its fields are valid only during the listener call. Numbers that
+ * do not apply are NaN, and strings are empty. Times and durations are in microseconds.
  */
 export class NsqEvent {
   kind: EventKind = 'open'
@@ -47,26 +66,26 @@ export class NsqEvent {
   at = 0
   /** Capture time of the first byte of a publish. */
   beganAt = 0
-  session!: Session
-  /** The command, or the one that is answered. */
+  session!: SessionState
+  /** The command, or the one being responded to. */
   command: CommandName | '' = ''
   topic = ''
   channel = ''
   /** Messages in a publish; messages in flight at the end of a connection; the number of a RDY. */
   count = 0
-  /** Of the body of a message or a publish, of a hole, of what was skipped. */
+  /** The size of a message body, a publish body, a hole or the skipped bytes. */
   bytes = 0
-  /** From a delivery to FIN or REQ, from a command to its answer, from a heartbeat to its NOP. */
+  /** From a delivery to FIN or REQ, from a command to its response, or from a heartbeat to its NOP. */
   latency = Number.NaN
   /** From the publish, as nsqd stamped it, to this delivery. */
   age = Number.NaN
-  /** What DPUB and REQ ask for. */
+  /** The delay requested by DPUB or REQ. */
   delay = Number.NaN
   attempts = Number.NaN
   touches = Number.NaN
-  /** FIN or REQ of a message that should have timed out before. nsqd may not have looked yet; else an error follows. */
+  /** A FIN or REQ after the inferred timeout. If nsqd has already timed the message out, an error follows. */
   isLate = false
-  /** Whether `id` counts. */
+  /** Whether `id` is set. */
   hasId = false
   /** The 16 bytes of a message's id, as four numbers. */
   readonly id = new Uint32Array(4)
@@ -74,17 +93,17 @@ export class NsqEvent {
   reason = ''
   /** The rest of an error's text. */
   text = ''
-  /** What a listener writes here at a `pub` it finds here again at the answer. */
+  /** A value that a listener sets on a `pub` event is returned in the event of its response. */
   tag = 0
-  /** Whether the capture has all of the body. Even then not all of it need be at hand. */
+  /** Whether the whole body was captured. Even then, only a prefix may be available. */
   isWhole = true
-  /** What is at hand of the body: from `start` to `end` in `source`. */
+  /** The available bytes of the body are `source` from `start` to `end`. */
   source: Uint8Array = NO_BYTES
   start = 0
   end = 0
 
-  /** Forgets what was there before. */
-  begin(kind: EventKind, session: Session, at: number): void {
+  /** Resets the object for a new event. */
+  begin(kind: EventKind, session: SessionState, at: number): void {
     this.kind = kind
     this.session = session
     this.at = at
@@ -110,7 +129,7 @@ export class NsqEvent {
     this.end = 0
   }
 
-  /** The message's id as NSQ writes it; empty where there is none. Makes a text. */
+  /** The message id as NSQ prints it; empty if there is none. Allocates a string. */
   get idText(): string {
     if (!this.hasId) return ''
     const bytes = Buffer.allocUnsafe(ID_BYTES)
@@ -118,7 +137,7 @@ export class NsqEvent {
     return bytes.toString('latin1')
   }
 
-  /** What is at hand of the body. Makes a view, which is only good during the call. */
+  /** The available bytes of the body. Allocates a view, which is valid only during the listener call. */
   get body(): Uint8Array {
     return this.source.subarray(this.start, this.end)
   }

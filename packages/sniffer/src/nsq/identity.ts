@@ -1,19 +1,19 @@
-/** What a client said of itself in IDENTIFY, and what nsqd granted. */
+/** The fields of a client's IDENTIFY. */
 export interface Identity {
   readonly clientId: string
   readonly hostname: string
   readonly userAgent: string
   readonly heartbeatMs: number | undefined
-  /** Whether the client waits for the answer, since the connection may change behind it. */
+  /** Whether the client asks for TLS or compression, which would begin after the response. */
   readonly asksForLayer: boolean
 }
 
-export interface Granted {
+export interface Negotiated {
   readonly msgTimeoutMs: number | undefined
   readonly maxMsgTimeoutMs: number | undefined
   readonly hasTls: boolean
   readonly compression: 'snappy' | 'deflate' | undefined
-  /** Messages come with their headers. */
+  /** Whether messages are delivered with headers. */
   readonly isExtended: boolean
 }
 
@@ -36,7 +36,7 @@ function numberOf(value: unknown): number | undefined {
   return typeof value === 'number' ? value : undefined
 }
 
-/** Takes what it understands, and leaves out the rest. */
+/** Ignores invalid JSON and fields of the wrong type. */
 export function readIdentity(json: Uint8Array): Identity {
   const fields = fieldsIn(json)
   const wantsLayer = [fields['tls_v1'], fields['snappy'], fields['deflate']].includes(true)
@@ -49,7 +49,7 @@ export function readIdentity(json: Uint8Array): Identity {
   }
 }
 
-/** Reads what an nsqd tells nsqlookupd of itself. It has no name but its address. */
+/** Parses the IDENTIFY that nsqd sends to nsqlookupd. Its address serves as the client id. */
 export function readNode(json: Uint8Array): Identity {
   const fields = fieldsIn(json)
   const host = textOf(fields['broadcast_address'])
@@ -64,8 +64,8 @@ export function readNode(json: Uint8Array): Identity {
   }
 }
 
-/** Reads nsqd's answer to IDENTIFY, which is only `OK` where nothing was negotiated. */
-export function readGranted(json: Uint8Array): Granted {
+/** Parses nsqd's response to IDENTIFY, which is a plain `OK` without feature negotiation. */
+export function readNegotiated(json: Uint8Array): Negotiated {
   const fields = fieldsIn(json)
   return {
     msgTimeoutMs: numberOf(fields['msg_timeout']),

@@ -1,4 +1,4 @@
-// Hot: every publish names its topic. Names become text only once.
+// Hot: every publish names its topic, so names are interned instead of decoded each time.
 
 const MAX_NAMES = 100_000
 const MAX_SHOWN_BYTES = 64
@@ -6,13 +6,13 @@ const FIRST_SLOTS = 64
 /** Stands for every name beyond the limit. */
 const TOO_MANY = '?'
 
-/** The names seen so far, found by their bytes. */
+/** An open-addressing hash table of the names seen so far, keyed by their bytes. */
 export class Names {
-  /** Positions in `#texts`, less one; 0 is free. */
+  /** Indexes into `#texts`, plus one; 0 marks a free slot. */
   #slots = new Int32Array(FIRST_SLOTS)
   readonly #texts: string[] = []
 
-  /** @param source borrowed for the call. Only the first 64 bytes of a name count; right ones have no more. */
+  /** @param source borrowed for the call. Names are cut at 64 bytes, the maximum for a valid one. */
   find(source: Uint8Array, start: number, end: number): string {
     const stop = Math.min(end, start + MAX_SHOWN_BYTES)
     const mask = this.#slots.length - 1

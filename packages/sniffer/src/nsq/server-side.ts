@@ -1,4 +1,4 @@
-// Hot: everything nsqd sends is cut into frames here.
+// Hot. Parses nsqd's stream into frames.
 //
 // frame => size(int32, counts what follows)  type(int32)  data
 // message => timestamp(int64, ns)  attempts(uint16)  id(16 bytes)  body
@@ -15,18 +15,18 @@ import {
 
 import { Body } from './body.ts'
 import { Cursor } from './cursor.ts'
-import type { Reader } from './direction.ts'
-import { findFrame, isFrame, looksLikeMessage } from './joining/frame-search.ts'
+import type { Reader } from './reader.ts'
+import { findFrame, isFrame, looksLikeMessage } from './resync/frame-search.ts'
 import type { SessionOptions } from './session-options.ts'
-import type { Session } from './session.ts'
+import type { ProtocolHandler } from './protocol-handler.ts'
 
-/** Answers are short, but for the JSON of IDENTIFY. What is longer is not read. */
-const MAX_ANSWER_BYTES = 64 * 1024
-/** Enough for what stands between an extended message's id and its headers. */
-const LEAST_KEPT_BYTES = 16
+/** Responses are short, except for the JSON of IDENTIFY. Longer ones are truncated. */
+const MAX_RESPONSE_BYTES = 64 * 1024
+/** Enough for the fields between an extended message's id and its headers. */
+const MIN_KEPT_BYTES = 16
 
-/** A guessed body with so many bytes left may be none. */
-const UNLIKELY_BYTES = 64 * 1024
+/** A guessed body with this many bytes left may come from a false size. */
+const SUSPECT_BODY_BYTES = 64 * 1024
 
 const HEARTBEAT = Buffer.from(RESPONSE_HEARTBEAT)
 
@@ -34,21 +34,20 @@ const HEADER = 0
 const DATA = 1
 const SEARCHING = 2
 
-/** What nsqd sends to one client. */
 export class ServerSide implements Reader {
   isStopped = false
   isSure: boolean
   readonly cursor: Cursor
-  readonly #session: Session
+  readonly #session: ProtocolHandler
   readonly #options: SessionOptions
   readonly #data = new Body()
   #state = HEADER
-  /** The header of a frame that comes in pieces. */
+  /** Buffers a frame header that spans reads. */
   readonly #header = Buffer.alloc(MESSAGE_FRAME_HEADER_BYTES)
   #headerLength = 0
   #type = 0
 
-  constructor(session: Session, options: SessionOptions, isMidStream: boolean) {
+  constructor(session: ProtocolHandler, options: SessionOptions, isMidStream: boolean) {
     this.#session = session
     this.#options = options
     this.isSure = !isMidStream
@@ -56,9 +55,8 @@ export class ServerSide implements Reader {
     if (isMidStream) this.#state = SEARCHING
   }
 
-  /** @param view borrowed for the call. Returns how many bytes were read: all, unless it was stopped. */
   read(view: Buffer, at: number): number {
-    if (!this.isSure) this.#beginGuess(view, at)
+    if (!this.isSure) this.#checkGuess(view, at)
     let from = 0
     while (from < view.length && !this.isStopped) {
       if (this.#state === HEADER) from = this.#readHeader(view, from, at)
@@ -69,11 +67,10 @@ export class ServerSide implements Reader {
     }
     this.cursor.offset += from
     if (this.isBetween) this.cursor.start = this.cursor.offset
-    else if (this.#session.isJoining) this.#session.joining.stumbles()
+    else if (this.#session.isResyncing) this.#session.confidence.onPartialRead()
     return from
   }
 
-  /** Bytes are missing. @param length infinite where it is not known. */
   skip(length: number, at: number, isTimed = true): void {
     if (this.#state === DATA && length <= this.#data.left) {
       this.#data.miss(length, isTimed)
@@ -83,7 +80,6 @@ export class ServerSide implements Reader {
     } else this.lose(at)
   }
 
-  /** It is not known any more where frames begin. */
   lose(at: number): void {
     this.#headerLength = 0
     if (this.#state === SEARCHING) return
@@ -91,7 +87,7 @@ export class ServerSide implements Reader {
     this.#state = SEARCHING
     this.isSure = false
     this.cursor.lose()
-    this.#session.lost('nsqd', wasSure, at)
+    this.#session.onDesync('nsqd', wasSure, at)
   }
 
   /** Whether the next byte begins a frame. */
@@ -99,11 +95,14 @@ export class ServerSide implements Reader {
     return this.#state === HEADER && this.#headerLength === 0
   }
 
-  /** A forged size would have us skip much. Most reads begin with a frame, so there is a way out. */
-  #beginGuess(view: Buffer, at: number): void {
+  /**
+   * Runs before each guessed read. A false size could swallow much of the stream, so a long guessed body is abandoned
+   * when a read begins with a plausible frame.
+   */
+  #checkGuess(view: Buffer, at: number): void {
     if (this.#session.isOtherResponse(view, at)) return
     if (this.#state !== DATA) return
-    if (this.#data.left < UNLIKELY_BYTES || !isFrame(view, 0, at, this.#options.maxBodyBytes))
+    if (this.#data.left < SUSPECT_BODY_BYTES || !isFrame(view, 0, at, this.#options.maxBodyBytes))
       return
     this.lose(at)
     this.#state = HEADER
@@ -112,7 +111,7 @@ export class ServerSide implements Reader {
   #readHeader(view: Buffer, start: number, at: number): number {
     let from = start
     if (this.#headerLength === 0) {
-      // Most of what a consumer gets: whole messages.
+      // Fast path: a consumer receives mostly complete messages.
       const { cursor } = this
       for (;;) {
         cursor.start = cursor.offset + from
@@ -121,8 +120,8 @@ export class ServerSide implements Reader {
           break
         const end = from + FRAME_SIZE_BYTES + readUint32(view, from)
         if (end > view.length || end < body || !this.#isLikely(view, from, at)) break
-        this.#data.place(view, body, end - body)
-        this.#session.delivered(view, from, this.#data, at)
+        this.#data.set(view, body, end - body)
+        this.#session.onMessage(view, from, this.#data, at)
         from = end
       }
       if (from === view.length) return from
@@ -145,15 +144,15 @@ export class ServerSide implements Reader {
       this.lose(at)
       return from
     }
-    const kept = Math.max(LEAST_KEPT_BYTES, this.#options.keptBytes)
-    this.#data.begin(dataBytes, isMessage ? kept : MAX_ANSWER_BYTES)
+    const kept = Math.max(MIN_KEPT_BYTES, this.#options.keptBytes)
+    this.#data.begin(dataBytes, isMessage ? kept : MAX_RESPONSE_BYTES)
     this.#headerLength = 0
     this.#state = DATA
     if (dataBytes === 0) this.#finish(at)
     return from
   }
 
-  /** A guess must hold for each message. */
+  /** While the position is guessed, every message header must be plausible. */
   #isLikely(source: Buffer, frameAt: number, at: number): boolean {
     return this.isSure || looksLikeMessage(source, frameAt, at)
   }
@@ -162,7 +161,7 @@ export class ServerSide implements Reader {
   #hold(view: Buffer, from: number, wanted: number): number {
     const taken = Math.min(wanted - this.#headerLength, view.length - from)
     if (taken <= 0) return from
-    // So few bytes are copied faster without a call.
+    // For so few bytes a loop is faster than a native copy.
     for (let i = 0; i < taken; i++) this.#header[this.#headerLength + i] = view[from + i]!
     this.#headerLength += taken
     return from + taken
@@ -170,10 +169,10 @@ export class ServerSide implements Reader {
 
   #finish(at: number): void {
     this.#state = HEADER
-    if (this.#type === FRAME_TYPE_MESSAGE) this.#session.delivered(this.#header, 0, this.#data, at)
-    else if (this.#type === FRAME_TYPE_ERROR) this.#session.refused(this.#data, at)
-    else if (isHeartbeat(this.#data)) this.#session.heartbeat(at)
-    else this.#session.answered(this.#data, at)
+    if (this.#type === FRAME_TYPE_MESSAGE) this.#session.onMessage(this.#header, 0, this.#data, at)
+    else if (this.#type === FRAME_TYPE_ERROR) this.#session.onError(this.#data, at)
+    else if (isHeartbeat(this.#data)) this.#session.onHeartbeat(at)
+    else this.#session.onResponse(this.#data, at)
   }
 
   #search(view: Buffer, from: number, at: number): number {

@@ -1,14 +1,11 @@
 import type { TlsSecrets } from './tls/key-log.ts'
 
 export interface SessionOptions {
-  /** Bodies longer than this are none: nsqd's own limits are 1 and 5 MiB. */
+  /** A larger size is treated as a loss of framing. nsqd's default limits are 1 and 5 MiB. */
   readonly maxBodyBytes: number
-  /**
-   * How much of a body must be at hand. Bodies that come in one segment always are; the rest is copied, up to this many
-   * bytes.
-   */
+  /** How many bytes of a body to keep if it spans segments. A body in one segment is always available in full. */
   readonly keptBytes: number
-  /** With these what is said inside of TLS can be read. */
+  /** Secrets for decrypting TLS. */
   readonly secrets: TlsSecrets | undefined
   /** Connections with this client id are this program's own, and are left out of the account. */
   readonly ownClientId?: string | undefined

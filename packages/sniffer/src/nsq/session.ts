@@ -16,18 +16,19 @@ import type { Body } from './body.ts'
 import { ClientSide } from './client-side.ts'
 import type { CommandName, LookupCommandName } from './command-names.ts'
 import { Direction } from './direction.ts'
-import type { EventKind, NsqEvent } from './event.ts'
-import { type Identity, readGranted, readIdentity } from './identity.ts'
-import { InFlight } from './waiting/in-flight.ts'
-import type { BacklogMemory, Side } from './joining/backlog.ts'
-import { Holder } from './joining/holder.ts'
-import type { Joining } from './joining/joining.ts'
-import type { OtherRequest } from './joining/other-request.ts'
-import { Resync } from './joining/resync.ts'
+import type { EventKind, NsqEvent, SessionState } from './event.ts'
+import { type Identity, readNegotiated, readIdentity } from './identity.ts'
+import { InFlight } from './pending/in-flight.ts'
+import type { BacklogMemory, Side } from './resync/backlog.ts'
+import { SpeculativeEvents } from './resync/speculative-events.ts'
+import type { ResyncConfidence } from './resync/confidence.ts'
+import type { OtherRequest } from './resync/other-request.ts'
+import { Resync } from './resync/resync.ts'
 import { Layers } from './layers/layers.ts'
 import type { Names } from './names.ts'
 import { HTTP, type OtherProtocol } from './others/other-protocols.ts'
-import { Questions } from './waiting/questions.ts'
+import type { ProtocolHandler } from './protocol-handler.ts'
+import { ResponseMatcher } from './pending/response-matcher.ts'
 import { ServerSide } from './server-side.ts'
 import type { SessionOptions } from './session-options.ts'
 
@@ -36,7 +37,7 @@ const NS = 1_000
 const WORD = 2 ** 32
 const ID_WORDS = MESSAGE_ID_BYTES / 4
 const SIDES = 2
-/** What a consumer is subscribed to where that was not seen. */
+/** The topic and channel of a consumer whose SUB was not captured. */
 export const UNKNOWN = '?'
 
 const LOOKUP_EVENTS = { REGISTER: 'register', UNREGISTER: 'unregister', PING: 'ping' } as const
@@ -54,31 +55,30 @@ export interface SessionContext {
 }
 
 /**
- * One connection to nsqd: what both sides said so far, and what follows from it. While it is only guessed where a side's commands or
- * frames begin, its events are held: see `joining/`.
+ * The protocol state of one connection to nsqd. The two readers call it with commands and frames, and it emits events.
+ * While a side's position is only guessed, its events are held: see `resync/`.
  */
-export class Session implements ConnectionListener {
+export class Session implements ConnectionListener, ProtocolHandler, SessionState {
   readonly connection: Connection
   readonly names: Names
   identity: Identity | undefined
-  /** What it is subscribed to; empty if it is not, and `?` if that was not seen. */
   topic = ''
   channel = ''
   readyCount = 0
   readonly fromClient: Direction
   readonly fromNsqd: Direction
-  readonly joining: Joining
+  readonly confidence: ResyncConfidence
   isHttp = false
   readonly #resync: Resync
-  readonly #holder: Holder
+  readonly #speculative: SpeculativeEvents
   readonly #client: ClientSide
   readonly #server: ServerSide
   readonly #context: SessionContext
   readonly #event: NsqEvent
   readonly #inFlight = new InFlight((position, at) => this.#timeOut(position, at))
-  readonly #questions: Questions
+  readonly #responses: ResponseMatcher
   readonly #layers: Layers
-  /** Messages come with their headers. */
+  /** Whether messages are delivered with headers. */
   #isExtended = false
   #heartbeatAt = Number.NaN
   /** Whether nsqd's last response was an error after which it closes the connection. */
@@ -91,7 +91,7 @@ export class Session implements ConnectionListener {
     this.names = names
     this.#context = context
     this.#event = event
-    this.#questions = new Questions(!connection.isMidStream)
+    this.#responses = new ResponseMatcher(!connection.isMidStream)
     this.#client = new ClientSide(this, options, connection.isMidStream)
     this.#server = new ServerSide(this, options, connection.isMidStream)
     const readers = { client: this.#client, nsqd: this.#server }
@@ -99,19 +99,19 @@ export class Session implements ConnectionListener {
       const resync = this.#begin('resync', at)
       resync.reason = side
       resync.bytes = skippedBytes
-      this.#tell()
+      this.#emit()
     })
-    this.joining = this.#resync.joining
-    this.#holder = new Holder(this, this.#resync, options.keptBytes)
+    this.confidence = this.#resync.confidence
+    this.#speculative = new SpeculativeEvents(this, this.#resync, options.keptBytes)
     const onOpaque = (encoding: OpaqueEncoding, matches: number): void => {
       this.suspect()
       // One match can be a coincidence.
       if (matches === 2) context.account.onOpaque(encoding)
     }
     const onHole = (length: number, at: number): void => {
-      if (this.isJoining) this.#resync.beforeHole(at)
+      if (this.isResyncing) this.#resync.beforeHole(at)
       this.#begin('hole', at).bytes = length
-      this.#tell()
+      this.#emit()
     }
     const onEnd = (at: number, how: StreamEnd): void => this.#end(at, how)
     this.fromClient = new Direction(this.#client, { onTime, onHole, onOpaque, onEnd })
@@ -123,16 +123,15 @@ export class Session implements ConnectionListener {
       (version, text, at, isReadable) => this.#encrypted(version, text, at, isReadable),
     )
     this.#begin('open', connection.openedAt)
-    this.#tell()
+    this.#emit()
   }
 
-  /** Messages that the client has and that have not timed out. */
   get inFlight(): number {
     return this.#inFlight.count
   }
 
-  /** Whether it is only guessed what one of the sides says. */
-  get isJoining(): boolean {
+  /** Whether the position of either side is only guessed. */
+  get isResyncing(): boolean {
     return !(this.#client.isSure && this.#server.isSure)
   }
 
@@ -140,24 +139,20 @@ export class Session implements ConnectionListener {
     return this.#context.account
   }
 
-  /**
-   * The tags of publishes that nsqd never read, because it closed the connection after an earlier error. Only valid
-   * during the `close` event.
-   */
   takeUnreadTags(): number[] {
-    const { awaited } = this.#questions
+    const { pending } = this.#responses
     const tags: number[] = []
-    while (this.#hasFailed && awaited.size > 0) tags.push(awaited.tag[awaited.shift()]!)
+    while (this.#hasFailed && pending.size > 0) tags.push(pending.tag[pending.shift()]!)
     return tags
   }
 
   /**
-   * It is another kind of connection.
+   * Switches the connection to HTTP or to nsqlookupd's protocol.
    *
-   * @param request what was held of the client, if nsqd's side is being read. Otherwise the client's side is
+   * @param request the client's held bytes, if this is called during a read of nsqd's side
    */
-  speaks(protocol: OtherProtocol, at: number, request?: OtherRequest): void {
-    const { requests, answers } = protocol.layers(this, this.#context.options.maxBodyBytes)
+  switchProtocol(protocol: OtherProtocol, at: number, request?: OtherRequest): void {
+    const { requests, responses } = protocol.layers(this, this.#context.options.maxBodyBytes)
     this.isHttp = protocol === HTTP
     this.#resync.drop()
     for (const reader of [this.#client, this.#server]) {
@@ -166,16 +161,16 @@ export class Session implements ConnectionListener {
       cursor.start = cursor.offset
       reader.isSure = true
     }
-    // There clients ask one thing at a time.
-    this.#questions.settle()
+    // These protocols have one request at a time, so none is outstanding.
+    this.#responses.settle()
     if (request === undefined) {
       this.#client.isStopped = true
       this.fromClient.begin(requests)
-      this.fromNsqd.goOn(answers, at)
+      this.fromNsqd.resume(responses, at)
     } else {
       this.#server.isStopped = true
-      this.fromNsqd.begin(answers)
-      this.fromClient.goOn(requests, at)
+      this.fromNsqd.begin(responses)
+      this.fromClient.resume(requests, at)
       request.release(requests)
     }
   }
@@ -183,19 +178,19 @@ export class Session implements ConnectionListener {
   /** Whether a guessed read from the server shows that this is another kind of connection. */
   isOtherResponse(view: Buffer, at: number): boolean {
     const request = this.#resync.takeRequest(view, at)
-    if (request !== undefined) this.speaks(request.protocol, at, request)
+    if (request !== undefined) this.switchProtocol(request.protocol, at, request)
     return request !== undefined
   }
 
-  /** Guessed publishes may be part of a body. */
+  /** Notes that guessed publishes may be part of a message body. */
   suspect(): void {
     this.#resync.backlog.isSuspect = true
   }
 
-  // What the client says.
+  // Commands from the client.
 
-  /** It begins with the magic: the capture has all that was said. */
-  greets(): void {
+  /** The client's first bytes are the magic. If nsqd has sent nothing yet, only the TCP handshake was missed. */
+  onMagic(): void {
     if (this.fromNsqd.bytesSeen > 0) return
     for (const reader of [this.#client, this.#server]) {
       reader.isSure = true
@@ -203,56 +198,56 @@ export class Session implements ConnectionListener {
     }
   }
 
-  /** Its bytes are about to be read. Only called while joining. */
-  clientSpeaks(view: Buffer, at: number): void {
-    this.#resync.clientSpeaks(view, at)
+  /** Called before each of the client's reads during a resync. */
+  beforeClientRead(view: Buffer, at: number): void {
+    this.#resync.beforeClientRead(view, at)
   }
 
-  /** @param body borrowed for the call, as all that is handed to a session. */
-  identifies(body: Body, at: number): void {
-    this.#ask('IDENTIFY', '', at)
+  /** @param body borrowed for the call, like all bytes passed to a session */
+  onIdentify(body: Body, at: number): void {
+    this.#addCommand('IDENTIFY', '', at)
     if (!this.#client.isSure) return this.suspect()
     this.identity = readIdentity(body.source.subarray(body.start, body.end))
     this.#client.isStopped = this.identity.asksForLayer && !this.fromClient.hasLayer
     this.#begin('identify', at).command = 'IDENTIFY'
-    this.#tell()
+    this.#emit()
   }
 
-  /** An nsqd does so to nsqlookupd. */
-  introduces(identity: Identity, at: number): void {
-    this.#ask('IDENTIFY', '', at)
+  /** An IDENTIFY from nsqd to nsqlookupd. */
+  onNodeIdentify(identity: Identity, at: number): void {
+    this.#addCommand('IDENTIFY', '', at)
     this.identity = identity
     this.#begin('identify', at).command = 'IDENTIFY'
-    this.#tell()
+    this.#emit()
   }
 
-  asksLookupd(command: LookupCommandName, topic: string, channel: string, at: number): void {
-    this.#ask(command, topic, at)
+  onLookupCommand(command: LookupCommandName, topic: string, channel: string, at: number): void {
+    this.#addCommand(command, topic, at)
     const event = this.#begin(LOOKUP_EVENTS[command], at)
     event.command = command
     event.topic = topic
     event.channel = channel
-    this.#tell()
+    this.#emit()
   }
 
-  /** The secret goes nowhere. */
-  authenticates(at: number): void {
-    this.#ask('AUTH', '', at)
+  /** The secret is never exposed. */
+  onAuth(at: number): void {
+    this.#addCommand('AUTH', '', at)
     if (!this.#client.isSure) return this.suspect()
     this.#begin('auth', at).command = 'AUTH'
-    this.#tell()
+    this.#emit()
   }
 
-  subscribes(topic: string, channel: string, at: number): void {
-    this.#ask('SUB', '', at)
-    if (!this.#client.isSure) return this.#holder.subscribe(topic, channel, at)
+  onSub(topic: string, channel: string, at: number): void {
+    this.#addCommand('SUB', '', at)
+    if (!this.#client.isSure) return this.#speculative.subscribe(topic, channel, at)
     this.topic = topic
     this.channel = channel
     this.#begin('sub', at).command = 'SUB'
-    this.#tell()
+    this.#emit()
   }
 
-  published(
+  onPublish(
     command: CommandName,
     topic: string,
     delay: number,
@@ -260,8 +255,9 @@ export class Session implements ConnectionListener {
     beganAt: number,
     at: number,
   ): void {
-    const position = this.#ask(command, topic, body.isTimed ? at : Number.NaN)
-    if (!this.#client.isSure) return this.#holder.publish(command, topic, delay, body, beganAt, at)
+    const position = this.#addCommand(command, topic, body.isTimed ? at : Number.NaN)
+    if (!this.#client.isSure)
+      return this.#speculative.publish(command, topic, delay, body, beganAt, at)
     const isBatch = command === 'MPUB' || command === 'MPUB_EXT'
     const event = this.#begin('pub', at)
     event.command = command
@@ -273,64 +269,69 @@ export class Session implements ConnectionListener {
     event.count = 1
     if (isBatch) event.count = body.end - body.start < 4 ? 0 : readUint32(body.source, body.start)
     this.#context.account.messages += event.count
-    this.#show(body, 0)
-    this.#tell()
+    this.#setBody(body, 0)
+    this.#emit()
     if (position === -1) return
-    const { awaited } = this.#questions
-    awaited.count[position] = event.count
-    awaited.bytes[position] = body.size
-    awaited.tag[position] = event.tag
+    const { pending } = this.#responses
+    pending.count[position] = event.count
+    pending.bytes[position] = body.size
+    pending.tag[position] = event.tag
   }
 
-  /** RDY */
-  ready(count: number, at: number): void {
-    if (!this.#client.isSure) return this.#holder.ready(count, at)
+  onRdy(count: number, at: number): void {
+    if (!this.#client.isSure) return this.#speculative.rdy(count, at)
     this.readyCount = count
     const event = this.#begin('rdy', at)
     event.command = 'RDY'
     event.count = count
-    this.#tell()
+    this.#emit()
   }
 
   /** FIN and REQ. @param delay NaN for FIN. */
-  settled(command: 'FIN' | 'REQ', source: Buffer, idAt: number, delay: number, at: number): void {
+  onFinOrReq(
+    command: 'FIN' | 'REQ',
+    source: Buffer,
+    idAt: number,
+    delay: number,
+    at: number,
+  ): void {
     const position = this.#inFlight.table.find(source, idAt)
-    if (this.isJoining && !this.#joinBy(position, at)) {
-      return this.#holder.settled(command, source, idAt, delay, at)
+    if (this.isResyncing && !this.#confirmBy(position, at)) {
+      return this.#speculative.settle(command, source, idAt, delay, at)
     }
     const event = this.#begin(command === 'FIN' ? 'fin' : 'req', at)
     event.command = command
     event.delay = delay
-    this.#identify(source, idAt)
+    this.#setId(source, idAt)
     this.#describeFlight(position, at)
     if (position !== -1) {
       event.isLate = this.#inFlight.hasTimedOut(position)
       this.#inFlight.settle(position)
     }
-    this.#tell()
+    this.#emit()
   }
 
-  touched(source: Buffer, idAt: number, at: number): void {
+  onTouch(source: Buffer, idAt: number, at: number): void {
     const position = this.#inFlight.table.find(source, idAt)
-    if (this.isJoining && !this.#joinBy(position, at)) {
-      return this.#holder.settled('TOUCH', source, idAt, Number.NaN, at)
+    if (this.isResyncing && !this.#confirmBy(position, at)) {
+      return this.#speculative.settle('TOUCH', source, idAt, Number.NaN, at)
     }
     const event = this.#begin('touch', at)
     event.command = 'TOUCH'
-    this.#identify(source, idAt)
+    this.#setId(source, idAt)
     if (position !== -1) this.#inFlight.touch(position, at)
     this.#describeFlight(position, at)
-    this.#tell()
+    this.#emit()
   }
 
   /** NOP and CLS. */
-  plainCommand(command: 'NOP' | 'CLS', at: number): void {
-    if (command === 'CLS') this.#ask(command, '', at)
-    else if (this.isJoining && this.#awaitsNop) {
+  onNopOrCls(command: 'NOP' | 'CLS', at: number): void {
+    if (command === 'CLS') this.#addCommand(command, '', at)
+    else if (this.isResyncing && this.#awaitsNop) {
       this.#resync.confirm(at, ({ kind }) => kind === 'heartbeat')
     }
     if (!this.#client.isSure) {
-      return this.#resync.hold('client', 'other', at, () => this.plainCommand(command, at))
+      return this.#resync.hold('client', 'other', at, () => this.onNopOrCls(command, at))
     }
     const event = this.#begin(command === 'CLS' ? 'cls' : 'nop', at)
     event.command = command
@@ -338,13 +339,13 @@ export class Session implements ConnectionListener {
       event.latency = at - this.#heartbeatAt
       this.#heartbeatAt = Number.NaN
     }
-    this.#tell()
+    this.#emit()
   }
 
-  // What nsqd says.
+  // Frames from nsqd.
 
-  /** A message whose frame begins at `frameAt`. The body need not lie behind the header. */
-  delivered(header: Buffer, frameAt: number, body: Body, at: number): void {
+  /** A message whose frame begins at `frameAt`. The body may be in another buffer than the header. */
+  onMessage(header: Buffer, frameAt: number, body: Body, at: number): void {
     const { isSure } = this.#server
     const idAt = frameAt + MESSAGE_ID_OFFSET
     const attemptsAt = frameAt + ATTEMPTS_OFFSET
@@ -352,12 +353,12 @@ export class Session implements ConnectionListener {
     const headerBytes =
       this.#isExtended && body.start < body.end ? extensionBytesAt(body.source, body.start) : 0
     const bytes = body.size - headerBytes
-    // Without the client's side a message that is never finished says nothing.
-    const isHeld = isSure && this.#client.isSure
-    this.#inFlight.deliver(header, idAt, at, body.isTimed, attempts, bytes, isHeld)
+    // A missing FIN proves a timeout only if both sides are in sync.
+    const isCertain = isSure && this.#client.isSure
+    this.#inFlight.deliver(header, idAt, at, body.isTimed, attempts, bytes, isCertain)
     if (!isSure) {
       const flight = this.#inFlight.table.find(header, idAt)
-      return this.#holder.delivery(header, frameAt, body, flight, at)
+      return this.#speculative.delivery(header, frameAt, body, flight, at)
     }
     this.#context.account.messages += 1
     if (this.topic === '') this.topic = this.channel = UNKNOWN
@@ -367,89 +368,87 @@ export class Session implements ConnectionListener {
     event.attempts = attempts
     if (body.isTimed) event.age = at - stampNs / NS
     event.bytes = bytes
-    this.#identify(header, idAt)
-    this.#show(body, headerBytes)
-    this.#tell()
+    this.#setId(header, idAt)
+    this.#setBody(body, headerBytes)
+    this.#emit()
   }
 
-  heartbeat(at: number): void {
+  onHeartbeat(at: number): void {
     if (!this.#server.isSure) {
-      return this.#resync.hold('nsqd', 'heartbeat', at, () => this.heartbeat(at))
+      return this.#resync.hold('nsqd', 'heartbeat', at, () => this.onHeartbeat(at))
     }
     this.#heartbeatAt = at
     this.#begin('heartbeat', at)
-    this.#tell()
+    this.#emit()
   }
 
-  /** A response. */
-  answered(data: Body, at: number): void {
-    if (!data.isWhole) return this.#loseAnswer(at)
-    if (this.isJoining) {
-      this.joining.answers()
-      if (this.#holder.response('answered', data, at)) return
+  onResponse(data: Body, at: number): void {
+    if (!data.isWhole) return this.#loseResponse(at)
+    if (this.isResyncing) {
+      this.confidence.countResponse()
+      if (this.#speculative.response('onResponse', data, at)) return
     }
     this.#hasFailed = false
-    if (!this.#layers.takeAnswer(at)) {
+    if (!this.#layers.takeResponse(at)) {
       const event = this.#begin('ok', at)
-      this.#describeAnswered(at)
+      this.#describeResponse(at)
       const isIdentified = event.command === 'IDENTIFY'
-      this.#tell()
-      if (isIdentified) this.#grant(data, at)
+      this.#emit()
+      if (isIdentified) this.#negotiate(data, at)
     }
   }
 
-  /** An error. */
-  refused(data: Body, at: number): void {
-    if (!data.isWhole) return this.#loseAnswer(at)
-    if (this.isJoining && this.#holder.response('refused', data, at)) return
+  onError(data: Body, at: number): void {
+    if (!data.isWhole) return this.#loseResponse(at)
+    if (this.isResyncing && this.#speculative.response('onError', data, at)) return
     const text = Buffer.from(data.source.subarray(data.start, data.end)).toString('utf8')
     const codeEnd = text.includes(' ') ? text.indexOf(' ') : text.length
     const code = text.slice(0, codeEnd)
     const event = this.#begin('error', at)
     if (isFatalErrorCode(code)) {
-      if (this.#questions.isInDoubt && text.includes('PUB')) this.account.unmatchedErrors += 1
+      if (this.#responses.isUncertain && text.includes('PUB')) this.account.unmatchedErrors += 1
       this.#hasFailed = true
-      this.#describeAnswered(at)
+      this.#describeResponse(at)
     } else this.#describeSettled(text)
     event.reason = code
     event.text = text.slice(codeEnd + 1)
-    this.#tell()
-    if (this.#client.isStopped) this.fromClient.goOn(undefined, at)
+    this.#emit()
+    if (this.#client.isStopped) this.fromClient.resume(undefined, at)
   }
 
-  /** An answer over HTTP, or of nsqlookupd. @param reason empty where all is well */
-  answeredPlainly(reason: string, text: string, at: number): void {
+  /** A response over HTTP or from nsqlookupd. @param reason empty on success */
+  onOtherResponse(reason: string, text: string, at: number): void {
     const event = this.#begin(reason === '' ? 'ok' : 'error', at)
-    this.#describeAnswered(at)
+    this.#describeResponse(at)
     event.reason = reason
     event.text = text
-    this.#tell()
+    this.#emit()
   }
 
-  // What is missing.
+  // Holes and timeouts.
 
-  /** Over HTTP a client asks one thing at a time, so none is open when some are missing. */
-  forgetQuestions(): void {
-    this.#questions.settle()
+  /** An HTTP client has one request at a time, so none is outstanding after a hole. */
+  clearPending(): void {
+    this.#responses.settle()
   }
 
-  /** It is not known any more where things begin in one direction. @param wasSure false if that was only a guess. */
-  lost(side: Side, wasSure: boolean, at: number): void {
+  /** One side has lost its command or frame boundaries. @param wasSure false if its position was only guessed */
+  onDesync(side: Side, wasSure: boolean, at: number): void {
     this.#resync.drop(side)
-    this.#loseAnswer(at)
-    if (side === 'client') this.#inFlight.doubt()
+    this.#loseResponse(at)
+    if (side === 'client') this.#inFlight.markUncertain()
     else if (wasSure) this.#inFlight.keepGuesses()
     else this.#inFlight.dropGuesses()
     if (!wasSure) return
     this.#begin('desync', at).reason = side
-    this.#tell()
+    this.#emit()
   }
 
-  /** Finds messages that have timed out by then. */
-  passTime(now: number): void {
-    this.#layers.look()
-    if (this.isJoining) this.#resync.passTime(now)
-    this.#inFlight.passTime(now)
+  /** Advances the clock and reports timed-out messages. */
+  advanceTo(now: number): void {
+    this.#layers.retryDeferred()
+    if (this.isResyncing) this.#resync.advanceTo(now)
+    this.#inFlight.advanceTo(now)
   }
 
   #timeOut(position: number, at: number): void {
@@ -457,18 +456,18 @@ export class Session implements ConnectionListener {
     this.#inFlight.table.copyId(position, event.id)
     event.hasId = true
     this.#describeFlight(position, at)
-    this.#tell()
+    this.#emit()
   }
 
-  /** It is not known what nsqd answered, or whether it did. */
-  #loseAnswer(at: number): void {
-    this.#questions.lose()
+  /** A response may be missing from the capture. */
+  #loseResponse(at: number): void {
+    this.#responses.lose()
     this.#heartbeatAt = Number.NaN
-    this.#layers.loseAnswer(at)
+    this.#layers.loseResponse(at)
   }
 
-  /** The client names a message. Returns whether that shows that both sides were guessed right. */
-  #joinBy(position: number, at: number): boolean {
+  /** Confirms the guess if the client refers to a known delivery. Returns whether the client's side is now in sync. */
+  #confirmBy(position: number, at: number): boolean {
     const isProof = position !== -1 && (this.#server.isSure || this.#inFlight.isGuessed(position))
     if (isProof) this.#resync.confirm(at, ({ flight }) => flight === position)
     return this.#client.isSure
@@ -493,18 +492,18 @@ export class Session implements ConnectionListener {
     return event
   }
 
-  #tell(): void {
+  #emit(): void {
     this.#context.listener(this.#event)
   }
 
-  #identify(source: Buffer, idAt: number): void {
+  #setId(source: Buffer, idAt: number): void {
     const { id } = this.#event
     for (let word = 0; word < ID_WORDS; word++) id[word] = readUint32(source, idAt + 4 * word)
     this.#event.hasId = true
   }
 
   /** @param skipped bytes at the beginning that are not shown. */
-  #show(body: Body, skipped: number): void {
+  #setBody(body: Body, skipped: number): void {
     const event = this.#event
     event.source = body.source
     event.start = Math.min(body.start + skipped, body.end)
@@ -512,9 +511,9 @@ export class Session implements ConnectionListener {
     event.isWhole = body.isWhole
   }
 
-  #ask(command: CommandName, topic: string, at: number): number {
-    if (!this.isJoining) return this.#questions.ask(command, topic, at)
-    this.joining.asks()
+  #addCommand(command: CommandName, topic: string, at: number): number {
+    if (!this.isResyncing) return this.#responses.addCommand(command, topic, at)
+    this.confidence.countRequest()
     return -1
   }
 
@@ -528,41 +527,42 @@ export class Session implements ConnectionListener {
     event.bytes = table.bytes[position]!
   }
 
-  /** Says which command is answered. */
-  #describeAnswered(at: number): void {
-    const position = this.#questions.answer(at)
+  /** Matches a response to its command, and copies the command's details into the event. */
+  #describeResponse(at: number): void {
+    const position = this.#responses.matchResponse(at)
     if (position === -1) return
-    const { awaited } = this.#questions
+    const { pending } = this.#responses
     const event = this.#event
-    event.command = awaited.command[position]!
-    event.latency = at - awaited.sentAt[position]!
-    event.count = awaited.count[position]!
-    event.bytes = awaited.bytes[position]!
-    event.tag = awaited.tag[position]!
-    const topic = awaited.topic[position]!
+    event.command = pending.command[position]!
+    event.latency = at - pending.sentAt[position]!
+    event.count = pending.count[position]!
+    event.bytes = pending.bytes[position]!
+    event.tag = pending.tag[position]!
+    const topic = pending.topic[position]!
     if (topic === '') return
     event.topic = topic
     event.channel = ''
   }
 
-  /** Errors such as `E_FIN_FAILED FIN 0000000000000000 failed ID not in flight` answer no command that waits. */
+  /** Takes the command and id from an error such as `E_FIN_FAILED FIN 0000000000000000 failed ID not in flight`. */
   #describeSettled(text: string): void {
     const [, command, id = ''] = text.split(' ', 3)
     const bytes = Buffer.from(id, 'latin1')
     if (bytes.length !== MESSAGE_ID_BYTES) return
     this.#event.command = command as CommandName
-    this.#identify(bytes, 0)
+    this.#setId(bytes, 0)
   }
 
-  /** nsqd's answer to IDENTIFY. */
-  #grant(data: Body, at: number): void {
-    const granted = readGranted(data.source.subarray(data.start, data.end))
-    if (granted.msgTimeoutMs !== undefined) this.#inFlight.msgTimeout = granted.msgTimeoutMs * MS
-    if (granted.maxMsgTimeoutMs !== undefined) {
-      this.#inFlight.maxMsgTimeout = granted.maxMsgTimeoutMs * MS
+  /** Applies nsqd's response to IDENTIFY. */
+  #negotiate(data: Body, at: number): void {
+    const negotiated = readNegotiated(data.source.subarray(data.start, data.end))
+    if (negotiated.msgTimeoutMs !== undefined)
+      this.#inFlight.msgTimeout = negotiated.msgTimeoutMs * MS
+    if (negotiated.maxMsgTimeoutMs !== undefined) {
+      this.#inFlight.maxMsgTimeout = negotiated.maxMsgTimeoutMs * MS
     }
-    this.#isExtended = granted.isExtended
-    this.#layers.grant(granted, at)
+    this.#isExtended = negotiated.isExtended
+    this.#layers.negotiate(negotiated, at)
   }
 
   #encrypted(version: string, text: string, at: number, isReadable: boolean): void {
@@ -570,14 +570,14 @@ export class Session implements ConnectionListener {
     const event = this.#begin('encrypted', at)
     event.reason = version
     event.text = text
-    this.#tell()
+    this.#emit()
   }
 
   #end(at: number, how: StreamEnd): void {
     this.#ends += 1
     if (this.#ends < SIDES) return
-    if (this.isJoining) this.#resync.settle(at)
-    this.passTime(at)
+    if (this.isResyncing) this.#resync.settle(at)
+    this.advanceTo(at)
     const isClosed = how === 'fin' || how === 'rst'
     if (!this.#isOwn) {
       this.fromClient.addTo(this.account, isClosed)
@@ -586,6 +586,6 @@ export class Session implements ConnectionListener {
     const event = this.#begin('close', at)
     event.reason = how
     event.count = this.inFlight
-    this.#tell()
+    this.#emit()
   }
 }

@@ -49,19 +49,19 @@ export function accountJson(account: CaptureAccount): object {
   }
 }
 
-export interface Circumstances {
+export interface CaptureSetup {
   readonly ports: readonly number[]
   readonly source: 'files' | 'live' | 'proxy'
 }
 
 /** The likely reason why a capture showed no messages, with the flag that helps. */
-export function whyNoMessages(sniffer: Sniffer, { ports, source }: Circumstances): string {
-  const { account, packets, wrongSums } = sniffer
+export function whyNoMessages(sniffer: Sniffer, { ports, source }: CaptureSetup): string {
+  const { account, packets, badChecksums } = sniffer
   const watched = `${ports.length === 1 ? 'port' : 'ports'} ${ports.join(', ')}`
   const largest = REASONS.reduce((most, reason) =>
     account.undecodedBytes[reason] > account.undecodedBytes[most] ? reason : most,
   )
-  if (wrongSums > 0)
+  if (badChecksums > 0)
     return 'checksums are wrong, as is usual with offloading; omit --check-checksums'
   if (account.undecodedBytes[largest] > 0) {
     const advice = largest === 'missing' ? '; capture whole packets in both directions (--bpf)' : ''

@@ -5,10 +5,10 @@ import type { KeyLog } from '../nsq/tls/key-log.ts'
 const PIECE_BYTES = 1 << 16
 
 /**
- * Takes secrets from a file.
+ * Loads the secrets in a key log file.
  *
- * @param isLive whether the file is still being written, or isn't there yet
- * @throws {Error} when it can't be read, or has no secrets though it should have all
+ * @param isLive whether the file may still grow, or not exist yet
+ * @throws {Error} if it cannot be read, or is complete and has no secrets
  */
 export function readKeyLog(keyLog: KeyLog, path: string, isLive: boolean): void {
   let offset = 0
@@ -19,7 +19,7 @@ export function readKeyLog(keyLog: KeyLog, path: string, isLive: boolean): void 
   }
   keyLog.add(readMore())
   if (isLive) {
-    keyLog.growBy(readMore)
+    keyLog.follow(readMore)
     return
   }
   keyLog.end()

@@ -1,11 +1,11 @@
 // The names of clients that connected before the capture began, from nsqd's `/stats`.
 
-import type { Before } from '../sniffer.ts'
+import type { KnownClient } from '../sniffer.ts'
 import { addressOf } from '../tcp/address.ts'
 import type { Connection } from '../tcp/stream.ts'
 
 const EVERY_MS = 10_000
-/** How long an nsqd may take: one that the user named, and one that is only likely to be there. */
+/** Request timeouts for an nsqd that the user named, and for a guessed local one. */
 const NAMED_TIMEOUT_MS = 5_000
 const GUESSED_TIMEOUT_MS = 1_000
 /** The clients seen longest ago are forgotten beyond this. */
@@ -24,7 +24,7 @@ export interface LookupOptions {
 
 export class KnownClients implements Disposable {
   /** Clients that have left stay, because their packets may still be on the way. */
-  readonly #byAddress = new Map<string, Before>()
+  readonly #byAddress = new Map<string, KnownClient>()
   readonly #failing = new Set<string>()
   readonly #stop = new AbortController()
   #timer: NodeJS.Timeout | undefined
@@ -38,7 +38,7 @@ export class KnownClients implements Disposable {
     this.#timer = setTimeout(() => void this.start(options), EVERY_MS).unref()
   }
 
-  find({ client }: Connection): Before | undefined {
+  find({ client }: Connection): KnownClient | undefined {
     return this.#byAddress.get(addressOf(client))
   }
 

@@ -13,7 +13,7 @@ import {
 } from '@tsq/daemon'
 import { parseDuration } from '@tsq/protocol'
 
-import type { Ports } from '../tcp/introduction.ts'
+import type { Ports } from '../tcp/classifier.ts'
 
 export const NSQD_TCP_PORT = 4150
 export const NSQD_HTTP_PORT = 4151

@@ -15,7 +15,7 @@ import type { NsqEvent } from '../nsq/event.ts'
 import { counted } from '../show/units.ts'
 import type { Totals } from '../show/view.ts'
 import { Sniffer } from '../sniffer.ts'
-import { accountLines, type Circumstances, EXPLANATIONS, whyNoMessages } from './account-report.ts'
+import { accountLines, type CaptureSetup, EXPLANATIONS, whyNoMessages } from './account-report.ts'
 import { readKeyLog } from './key-log-file.ts'
 import { KnownClients } from './known-clients.ts'
 import { clocksAhead, type DecodingValues, type LiveValues, portsOf } from './options.ts'
@@ -64,7 +64,7 @@ export class Pipeline {
   readonly #sniffer: Sniffer
   readonly #known = new KnownClients()
   readonly #stop = new AbortController()
-  #source: Circumstances['source'] = 'files'
+  #source: CaptureSetup['source'] = 'files'
   #live: LiveCapture | undefined
   #isStream = false
   /** Whether part of the input could not be read, or the capture program exited by itself. */
@@ -82,9 +82,9 @@ export class Pipeline {
         keptBytes,
         ownClientId,
         keepsNatCopies,
-        looksIntoTunnels: values.decapsulate,
+        decapsulate: values.decapsulate,
         checksSums: values.checksSums,
-        before: (connection) => this.#known.find(connection),
+        findClient: (connection) => this.#known.find(connection),
       },
       listener,
     )
@@ -151,9 +151,9 @@ export class Pipeline {
   /** Prints the account. Returns false if the command must fail. */
   report(): boolean {
     const { warn, values } = this.#options
-    const { wrongSums } = this.#sniffer
+    const { badChecksums } = this.#sniffer
     // Their bytes were retransmitted, or count as missing.
-    if (wrongSums > 0) warn(`${counted(wrongSums, 'packet')} with a wrong checksum skipped`)
+    if (badChecksums > 0) warn(`${counted(badChecksums, 'packet')} with a wrong checksum skipped`)
     for (const line of accountLines(this.account, this.totals.packets)) warn(line)
     return !this.#hasFailed && (this.account.isComplete || !values.isStrict)
   }
@@ -163,7 +163,7 @@ export class Pipeline {
     using _ = this.#known
     if (values.tlsKeyLog !== '') readKeyLog(this.#sniffer.keyLog, values.tlsKeyLog, isOpenEnded)
     const warned = new Set<string>()
-    // An hour of recording should not pass before the user hears of it.
+    // Warn at once, instead of after an hour of recording.
     this.account.onOpaque = (encoding) => {
       if (isOpenEnded && !warned.has(encoding)) warn(`a connection is ${EXPLANATIONS[encoding]}`)
       warned.add(encoding)
@@ -210,7 +210,7 @@ export class Pipeline {
   #read(parts: readonly Part[], signal: AbortSignal): Promise<void> {
     return readMerged(parts, {
       sink: this.#sniffer.packets,
-      onPart: (index) => this.#sniffer.goOnWith(index),
+      onPart: (index) => this.#sniffer.setPart(index),
       onDamage: ({ input }, reason) =>
         this.#fail(`${input.path}: ${reason}; read up to that point`),
       onCutOff: ({ input }) =>
@@ -251,7 +251,7 @@ export class Pipeline {
     } finally {
       live.stop()
     }
-    if (!signal.aborted) this.#fail(`${live.program} exited early: ${live.lastWords}`)
+    if (!signal.aborted) this.#fail(`${live.program} exited early: ${live.errorLine}`)
   }
 
   /** Adds a problem that fails the command even without `--strict`. */
@@ -285,7 +285,7 @@ export class Pipeline {
     const ports = portsOf(values).nsqd.filter((port, _, all) => !all.includes(port - 1))
     const local = isLive && needsNames ? ports.map((port) => `127.0.0.1:${port + 1}`) : []
     const addresses = isGuessed ? local : values.nsqdHttpAddresses
-    const onUpdate = (): void => this.#sniffer.recallNames()
+    const onUpdate = (): void => this.#sniffer.refreshNames()
     return this.#known.start({ addresses, isGuessed, onUpdate, warn })
   }
 

@@ -1,4 +1,5 @@
-// Finds what a valid line of JSON says but a replay does not do. Programs add fields of their own, so these are warnings.
+// Finds fields in a valid JSON line that a replay ignores. Programs add fields of their own, so these are only
+// warnings.
 
 import { nearest } from '@tsq/daemon'
 

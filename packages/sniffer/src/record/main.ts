@@ -14,7 +14,7 @@ import { safely, withSafeErrors } from '../show/safe-text.ts'
 import { counted, size, whole } from '../show/units.ts'
 import { whyNoPublishes } from './no-publishes.ts'
 import { recordOptions } from './options.ts'
-import { LONGEST_BODY_BYTES, Recorder } from './recorder.ts'
+import { MAX_BODY_BYTES, Recorder } from './recorder.ts'
 import { RecordingFile } from './recording-file.ts'
 import { externalAddresses } from './this-machine.ts'
 
@@ -78,7 +78,7 @@ async function runRecord(
     command: 'tsq record',
     values,
     forMs: values.forMs,
-    keptBytes: LONGEST_BODY_BYTES,
+    keptBytes: MAX_BODY_BYTES,
     listener: recorder.event,
     onProgress: (now) => {
       recorder.tick(now)

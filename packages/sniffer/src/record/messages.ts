@@ -14,24 +14,24 @@ interface Publish {
 /** One message of a publish. */
 export interface RecordedMessage {
   readonly body: Buffer
-  /** Undefined where it has none, and where the publish can't have any. */
+  /** Undefined if the command carries no headers. */
   readonly headers?: Readonly<Record<string, unknown>> | undefined
 }
 
-/** The messages of a publish, as they lie in it; undefined where its body is broken, which nsqd refused too. */
+/** The messages of a publish, without copying. Undefined if the body is malformed, in which case nsqd refused it. */
 export function messagesIn(publish: Publish): readonly RecordedMessage[] | undefined {
   const { command, body } = publish
-  // Most are such, and have all that a message has.
+  // The common case: the publish itself has the shape of a message.
   if (command === 'PUB') return [publish]
-  const bodies = isBatch(command) ? batched(body) : [body]
+  const bodies = isBatch(command) ? splitBatch(body) : [body]
   if (bodies === undefined || !hasHeaders(command)) {
     return bodies?.map((one) => ({ body: one, headers: undefined }))
   }
-  const messages = bodies.map(headed)
+  const messages = bodies.map(parseWithHeaders)
   return messages.includes(undefined) ? undefined : (messages as RecordedMessage[])
 }
 
-/** Puts messages together as they go over the wire. */
+/** Encodes messages as the body of that command. */
 export function bodyOf(command: CommandName, messages: readonly RecordedMessage[]): Buffer {
   const parts = messages.map(({ body, headers }) =>
     hasHeaders(command) ? withHeaders(Buffer.from(stringifyJson(headers ?? {})), body) : body,
@@ -62,7 +62,7 @@ function int32(value: number): Buffer {
 }
 
 /** batch => count(int32) (size(int32) body)* */
-function batched(batch: Buffer): Buffer[] | undefined {
+function splitBatch(batch: Buffer): Buffer[] | undefined {
   if (batch.length < 4) return undefined
   const bodies: Buffer[] = []
   let at = 4
@@ -76,7 +76,7 @@ function batched(batch: Buffer): Buffer[] | undefined {
 }
 
 /** length(uint16) headers(JSON) body */
-function headed(bytes: Buffer): RecordedMessage | undefined {
+function parseWithHeaders(bytes: Buffer): RecordedMessage | undefined {
   if (bytes.length < HEADERS_LENGTH_BYTES) return undefined
   const bodyAt = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
   if (bodyAt > bytes.length) return undefined

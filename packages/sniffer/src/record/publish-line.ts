@@ -2,18 +2,18 @@ import { stringifyJson } from '@tsq/daemon/json'
 
 import { safeJson } from '../show/safe-text.ts'
 import { messagesIn } from './messages.ts'
-import type { Answered } from '../replay/source/ordered.ts'
+import type { PublishOutcome } from '../replay/source/ordered.ts'
 
 /** A byte order mark is part of the body. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** A publish as a line of JSON. Bodies that are no text are base64. */
-export function publishLine({ publish, code }: Answered): string {
+/** A publish as a line of JSON. Bodies that are not UTF-8 are written as base64. */
+export function publishLine({ publish, code }: PublishOutcome): string {
   const { at, connection, topic, command, delayMs, body } = publish
   const messages = messagesIn(publish)
   const { isHttp = false, aliases = [] } = connection.server ?? {}
   const json = stringifyJson({
-    // A number of JSON doesn't keep as many digits.
+    // A JSON number would lose digits.
     t: `${at}000`,
     conn: connection.number,
     client: connection.client,
@@ -26,7 +26,7 @@ export function publishLine({ publish, code }: Answered): string {
     defer_ms: delayMs,
     answer: code === '' ? 'OK' : code,
     messages: messages?.map((message) => ({ headers: message.headers, ...shown(message.body) })),
-    // A batch that is none, which nsqd refused.
+    // A malformed batch, which nsqd refused.
     raw: messages === undefined ? body.toString('base64') : undefined,
   })
   return safeJson(json)

@@ -4,7 +4,7 @@ import { parseJson } from '@tsq/daemon/json'
 
 import type { CommandName } from '../nsq/command-names.ts'
 import { ignoredFields } from './ignored-fields.ts'
-import { PUBLISHING } from './format/format.ts'
+import { PUBLISH_COMMANDS } from './format/format.ts'
 import { bodyOf, type RecordedMessage } from './messages.ts'
 import { type Recorded, type RecordedServer, type Records, recordsOf } from './format/recorded.ts'
 
@@ -20,14 +20,14 @@ const decoder = new TextDecoder('utf-8', { fatal: true })
 type Fields = Readonly<Record<string, unknown>>
 
 /** Whether a file with this start has lines of JSON. */
-export function isLines(start: Buffer): boolean {
+export function isJsonLines(start: Buffer): boolean {
   return /^\s*\{/.test(start.toString())
 }
 
 /**
  * Yields the complete lines of each piece at once, so that a quiet pipe delays none.
  *
- * @param warn is told of fields that have no effect
+ * @param warn called for fields that have no effect
  * @throws {Error} which names the invalid line
  */
 export async function* readLines(
@@ -80,12 +80,12 @@ function recordsIn(fields: Fields, sequence: number): Recorded[] {
     return typeof value === 'string' ? value : ''
   }
   const topic = textOf('topic')
-  const command = PUBLISHING.find((name) => name === fields['cmd'])
-  // Microseconds will do, which a double can hold.
+  const command = PUBLISH_COMMANDS.find((name) => name === fields['cmd'])
+  // A double can hold microseconds but not nanoseconds.
   const at = typeof t === 'string' && /^\d{4,}$/.test(t) ? Number(t.slice(0, -3)) : Number.NaN
   if (topic === '') throw new Error('"topic" is missing')
   if (Number.isNaN(at)) throw new Error('"t" must be a string of nanoseconds since 1970')
-  if (command === undefined) throw new Error(`"cmd" must be one of ${PUBLISHING.join(', ')}`)
+  if (command === undefined) throw new Error(`"cmd" must be one of ${PUBLISH_COMMANDS.join(', ')}`)
   if (!Number.isInteger(number)) throw new Error('"conn" must be a number')
   const isDelay = typeof delayMs === 'number' && Number.isInteger(delayMs) && delayMs >= 0
   if (!isDelay && (delayMs ?? undefined) !== undefined) {

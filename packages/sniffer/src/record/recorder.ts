@@ -12,7 +12,7 @@ import { bodyOf, messagesIn } from './messages.ts'
 import { isOwnHost } from './this-machine.ts'
 
 /** How much of a body the decoder must keep. nsqd's own limit is 5 MiB by default. */
-export const LONGEST_BODY_BYTES = 64 << 20
+export const MAX_BODY_BYTES = 64 << 20
 /** The outcome of a publish that nsqd never read, because it closed the connection after an earlier error. */
 const NOT_READ = 'CONNECTION_CLOSED'
 
@@ -92,7 +92,7 @@ export class Recorder {
     }
   }
 
-  /** Writes a loss into the recording, for whoever reads it. */
+  /** Records a loss, which readers of the recording report. */
   note(text: string): void {
     if (this.#fits(Buffer.byteLength(text))) this.#blocks.note(this.#lastAt, text)
   }

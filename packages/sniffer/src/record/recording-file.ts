@@ -6,22 +6,22 @@ import { strftime } from '@tsq/daemon'
 import { encodeFileHeader, type RecordingHeader } from './format/format.ts'
 
 export interface RecordingFileOptions {
-  /** Where to write. `%Y %m %d %H %M %S` stand for the time at which a file begins; `.gz` at the end packs it. */
+  /** `%Y %m %d %H %M %S` are replaced by the file's start time. A name ending in `.gz` is compressed. */
   readonly path: string
   readonly source: string
   readonly filter?: string | undefined
   readonly redacted?: readonly string[]
-  /** A new file begins after so many bytes or milliseconds; 0 for one file. */
+  /** The file is rotated at this size or age; 0 for never. */
   readonly maxBytes: number
   readonly maxAgeMs: number
   /** Called instead of throwing when nothing more can be written, such as on a full disk. */
   readonly onFailure?: (error: Error) => void
 }
 
-/** Where a recording goes. Every block is in the file when `write` returns, so only the last one can be cut off. */
+/** Writes and rotates recording files. Writes are synchronous, so only the last block can be truncated. */
 export class RecordingFile {
   readonly paths: string[] = []
-  /** Why nothing is written any more. */
+  /** The error that stopped the writing. */
   failure: Error | undefined
   /** The size of all its files, and of the header that each begins with. */
   totalBytes = 0
@@ -31,7 +31,7 @@ export class RecordingFile {
   #bytes = 0
   #beganMs = 0
 
-  /** @throws when the file can't be made, or is there already */
+  /** @throws if the file cannot be created, or already exists */
   constructor(options: RecordingFileOptions) {
     this.#options = options
     this.#open()
@@ -74,7 +74,7 @@ export class RecordingFile {
     const started = new Date()
     const named = nameFor(path, started)
     const wanted = this.paths.length === 0 ? named : this.#freeName(named)
-    // Bodies are nobody else's business.
+    // Owner only: the file contains message bodies.
     this.#file = openSync(wanted, 'wx', 0o600)
     this.paths.push(wanted)
     this.#bytes = 0
@@ -89,7 +89,7 @@ export class RecordingFile {
     this.headerBytes = this.#bytes
   }
 
-  /** The same name may have been given before, such as yesterday. */
+  /** A time pattern can repeat, as one without a date does daily. */
   #freeName(named: string): string {
     const isTaken = (name: string): boolean => this.paths.includes(name) || existsSync(name)
     let name = named
@@ -98,7 +98,7 @@ export class RecordingFile {
   }
 
   #append(bytes: Buffer): void {
-    // Packed files may be put together from packed pieces.
+    // Concatenated gzip members are a valid gzip file.
     const written = this.#options.path.endsWith('.gz') ? gzipSync(bytes) : bytes
     for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
     this.#bytes += written.length

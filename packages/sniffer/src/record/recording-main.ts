@@ -1,4 +1,4 @@
-// `tsq recording`: says what is in recordings, and makes new ones of them.
+// `tsq recording`: inspects, prints, cuts and merges recordings.
 
 import { defineOptions, duration as durationOption, text as textOption } from '@tsq/daemon'
 import {
@@ -108,15 +108,15 @@ function withSource(action: Action): (input: Input) => Promise<boolean> {
 async function cat(publishes: Publishes): Promise<void> {
   const printer = new Printer(process.stdout)
   for await (const run of publishes) {
-    for (const [index, answered] of run.entries()) {
-      printer.line(publishLine(answered))
+    for (const [index, outcome] of run.entries()) {
+      printer.line(publishLine(outcome))
       if (index % 256 === 255) await printer.flush()
     }
     await printer.flush()
   }
 }
 
-interface Sums {
+interface TopicTotals {
   readonly topic: string
   messages: number
   bytes: number
@@ -130,7 +130,7 @@ async function info(
   isVerify: boolean,
 ): Promise<boolean> {
   const { damages, notes } = source
-  const topics = new Map<string, Sums>()
+  const topics = new Map<string, TopicTotals>()
   const connections = new Set<number>()
   let first = Number.NaN
   let last = 0
@@ -150,10 +150,10 @@ async function info(
     }
   }
   const columns = [
-    { name: 'topic', of: ({ topic }: Sums) => safe(topic), isText: true },
-    { name: 'messages', of: ({ messages }: Sums) => whole(messages) },
-    { name: 'size', of: ({ bytes }: Sums) => size(bytes) },
-    { name: 'refused', of: ({ refused }: Sums) => whole(refused) },
+    { name: 'topic', of: ({ topic }: TopicTotals) => safe(topic), isText: true },
+    { name: 'messages', of: ({ messages }: TopicTotals) => whole(messages) },
+    { name: 'size', of: ({ bytes }: TopicTotals) => size(bytes) },
+    { name: 'refused', of: ({ refused }: TopicTotals) => whole(refused) },
   ]
   const rows = [...topics.values()].toSorted((one, other) => other.bytes - one.bytes)
   const table = isVerify ? [] : tableLines(columns, rows)

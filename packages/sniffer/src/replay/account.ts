@@ -1,17 +1,17 @@
 import { Durations } from '../measure/durations.ts'
 
-/** What became of the publishes to one topic of one target. Batches count as one. */
+/** The counts for one topic on one target. A batch counts as one publish. */
 export interface Tally {
   readonly target: string
   readonly topic: string
-  /** Those that should have been sent by now. In the end each was acked, refused or given up. */
+  /** Publishes sent so far. Each ends up acked, refused or given up. */
   due: number
   acked: number
   refused: number
   givenUp: number
-  /** Not sent at all, since they were later than `--late` allows. Not among those due. */
+  /** Not sent, because they were later than `--late` allows. Not included in `due`. */
   dropped: number
-  /** Messages that were sent again, since a connection was lost before its answer came. */
+  /** Messages that were resent because the connection was lost before the response. */
   maybeTwice: number
   messages: number
   bytes: number
@@ -32,35 +32,35 @@ const NOTHING = {
 export class Account {
   /** How much later than planned publishes were sent, in microseconds. */
   readonly lateness = new Durations()
-  /** By the code of nsqd's answer, or of the error that kept it from being sent. */
+  /** Counts by nsqd's error code, or by the client error that prevented sending. */
   readonly refusals = new Map<string, number>()
   /** The text of the first error with each of these codes. */
   readonly refusalTexts = new Map<string, string>()
   /** Among those left out: publishes with an invalid body, and those whose nsqd no `--to` is mapped to. */
   malformed = 0
   withoutTarget = 0
-  /** Publishes that the recording has, and those that were not wanted. */
+  /** Publishes in the input, and those that were not selected. */
   recorded = 0
   leftOut = 0
-  /** Publishes whose time was over already when they were read. They were sent at once. */
+  /** Publishes with an earlier timestamp than a previous one. They were sent at once. */
   outOfOrder = 0
-  /** Messages whose headers the target doesn't take, so that they were published without. */
+  /** Messages published without their headers, because the target does not support them. */
   withoutHeaders = 0
-  /** From the first publish to the last answer. */
+  /** From the first publish to the last response. */
   tookMs = 0
   /** How late the last publish was, in microseconds. */
   lateNow = 0
   readonly #tallies = new Map<string, Tally>()
   #lastTally: Tally | undefined
 
-  /** @param us how late */
+  /** @param us how late the publish was sent */
   sent(us: number): void {
     this.lateNow = us
     this.lateness.recordUs(us)
   }
 
   tally(target: string, topic: string): Tally {
-    // Most often it is the one of before.
+    // Consecutive publishes usually share a tally.
     const last = this.#lastTally
     if (last?.topic === topic && last.target === target) return last
     const key = `${target} ${topic}`

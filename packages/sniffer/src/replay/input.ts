@@ -5,7 +5,7 @@ import { whole } from '../show/units.ts'
 import { Middleware } from './middleware.ts'
 import type { ReplayValues } from './options.ts'
 import { KeySampler } from './sampling.ts'
-import type { Answered, Publishes } from './source/ordered.ts'
+import type { PublishOutcome, Publishes } from './source/ordered.ts'
 import { Source } from './source/source.ts'
 import type { Guard } from './target/guard.ts'
 import { OWN_CLIENT_ID } from './target/lane.ts'
@@ -108,7 +108,7 @@ export class ReplayInput implements AsyncDisposable {
 
   async *#check(publishes: Publishes, guard: Guard): Publishes {
     const sources = new WeakMap<RecordedConnection, string | undefined>()
-    const isAllowed = ({ publish }: Answered): boolean =>
+    const isAllowed = ({ publish }: PublishOutcome): boolean =>
       sources.get(publish.connection) === undefined
     for await (const run of publishes) {
       let last: RecordedConnection | undefined

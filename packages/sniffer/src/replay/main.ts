@@ -1,4 +1,4 @@
-// `tsq replay`: publishes again what was recorded.
+// `tsq replay`: republishes recorded traffic.
 
 import path from 'node:path'
 
@@ -7,7 +7,7 @@ import { argument, defineVerb, repeated, UsageError, type Verb } from '@tsq/daem
 
 import { ignoreOtherSources } from '../pipeline/options.ts'
 import { safely, withSafeErrors } from '../show/safe-text.ts'
-import { chooser } from './choice.ts'
+import { topicSelector } from './selection.ts'
 import { ReplayInput } from './input.ts'
 import { replayOptions, type ReplayValues } from './options.ts'
 import { Replayer } from './replayer.ts'
@@ -17,9 +17,9 @@ import { StateFile } from './state-file.ts'
 import { Guard } from './target/guard.ts'
 import { type ClientOptions, nsqdsOf, reach } from './target/reach.ts'
 import { parseTarget, type Target } from './target/targets.ts'
-import type { TimePlanOptions } from './time-plan.ts'
+import type { ScheduleOptions } from './schedule.ts'
 import { loadTransform } from './transform.ts'
-import { ThreadWaiting, TimerWaiting } from './waiting.ts'
+import { ThreadSleeper, TimerSleeper } from './sleeper.ts'
 
 const PROGRESS_EVERY_MS = 5_000
 /** Packets arrive up to a second late, and publishes wait up to a second in a block. */
@@ -92,17 +92,22 @@ function problemOf(values: ReplayValues, words: readonly string[]): string | und
   if (values.middleware !== '' && state !== '') {
     return '--state cannot be used with --middleware, whose output may differ between runs'
   }
-  const places = Number(targets.length > 0) + Number(lookupdHttpAddresses.length > 0)
-  if (places === 0 && !isDryRun) {
+  const targetKinds = Number(targets.length > 0) + Number(lookupdHttpAddresses.length > 0)
+  if (targetKinds === 0 && !isDryRun) {
     return 'missing target: give --to=host:port, or --lookupd-http-address=host:port'
   }
-  return places > 1 ? 'give --to or --lookupd-http-address, not both' : undefined
+  return targetKinds > 1 ? 'give --to or --lookupd-http-address, not both' : undefined
 }
 
 async function dryRun({ values, input }: Replay): Promise<boolean> {
   // Without a handler, Ctrl-C would leave the middleware running.
   using _ = onSignals(() => input.abort())
-  const result = await forecast(input.open(), chooser(values), timesOf(values), input.sampler)
+  const result = await forecast(
+    input.open(),
+    topicSelector(values),
+    scheduleOptionsOf(values),
+    input.sampler,
+  )
   process.stdout.write(result.text)
   return input.report(result.recorded, result.messages)
 }
@@ -116,13 +121,13 @@ async function play({ values, files, client, input, warn }: Replay): Promise<boo
   const transform = values.transform === '' ? undefined : await loadTransform(values.transform)
   using state = values.state === '' ? undefined : await openState(values, files, targets)
   if (state?.isOld === true) input.useOldNumbering()
-  const waiting = values.isPrecise ? new ThreadWaiting() : new TimerWaiting()
+  const sleeper = values.isPrecise ? new ThreadSleeper() : new TimerSleeper()
   let fatal: string | undefined
   const replayer = new Replayer({
-    ...timesOf(values),
+    ...scheduleOptionsOf(values),
     targets,
     client,
-    // The nsqds of one cluster share what is published to it.
+    // Each publish goes to only one nsqd of a cluster.
     isMirrored: values.dealt === 'mirror' && lookupds.length === 0,
     maxConnections: values.maxConnections,
     giveUpAfterMs: values.giveUpAfterMs,
@@ -131,9 +136,9 @@ async function play({ values, files, client, input, warn }: Replay): Promise<boo
     rounds: values.rounds,
     transform,
     sampler: input.sampler,
-    topicFor: chooser(values),
-    behindMs: isLive ? LIVE_DELAY_MS : undefined,
-    waiting,
+    topicFor: topicSelector(values),
+    liveDelayMs: isLive ? LIVE_DELAY_MS : undefined,
+    sleeper,
     state,
     onFatal: (reason) => {
       fatal ??= reason
@@ -162,7 +167,7 @@ async function play({ values, files, client, input, warn }: Replay): Promise<boo
     throw error
   } finally {
     clearInterval(timer)
-    await waiting.close()
+    await sleeper.close()
   }
   process.stdout.write(report(account, isTimed))
   if (fatal !== undefined) throw new Error(fatal)
@@ -185,7 +190,7 @@ function onSignals(handler: (count: number) => void): Disposable {
   }
 }
 
-function timesOf({ speed, maxGapMs, rate }: ReplayValues): TimePlanOptions {
+function scheduleOptionsOf({ speed, maxGapMs, rate }: ReplayValues): ScheduleOptions {
   return {
     speed,
     maxGapMs: maxGapMs === 0 ? Infinity : maxGapMs,

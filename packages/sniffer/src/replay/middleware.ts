@@ -93,7 +93,7 @@ export class Middleware implements Disposable {
       if (run.length === 0) continue
       this.sent += run.length
       this.#watch({ hasWork: true })
-      const text = run.map((answered) => `${publishLine(answered)}\n`).join('')
+      const text = run.map((outcome) => `${publishLine(outcome)}\n`).join('')
       await new Promise((resolve) => stdin.write(text, resolve))
       this.#watch({ hasWork: stdin.destroyed })
     }

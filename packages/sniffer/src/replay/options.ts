@@ -17,7 +17,7 @@ import { isValidName, parseCount, parseDuration, parseSize } from '@tsq/protocol
 
 import { compilePublishFilter, type PublishFilter } from '../filter/publish-filter.ts'
 import { captureOptions } from '../pipeline/options.ts'
-import { parseRename } from './choice.ts'
+import { parseRename } from './rename-rule.ts'
 import { keyReaderFor, SAMPLE_KEYS } from './sampling.ts'
 import { parseTarget } from './target/targets.ts'
 
@@ -27,27 +27,27 @@ export interface Rate {
 }
 
 const NO_LIMIT: Rate = { publishes: Infinity, bytes: Infinity }
-const WHAT = 'Selection and changes'
+const SELECTION = 'Selection and changes'
 const TIME = 'Timing'
 
-/** Which answers of nsqd a publish may have had to be played. */
-export type Answer = 'ok' | 'unknown' | 'refused'
-const ANSWERS: readonly Answer[] = ['ok', 'unknown', 'refused']
+/** The values of `--include`. */
+export type ResponseKind = 'ok' | 'unknown' | 'refused'
+const RESPONSE_KINDS: readonly ResponseKind[] = ['ok', 'unknown', 'refused']
 
-/** Something made from a text. As JSON it is that text, so that two replays can be compared. */
-export interface Given {
+/** A value compiled from text. It serializes as that text, so that `--state` can compare two replays. */
+export interface Compiled {
   readonly text: string
 }
 
-interface NamePattern extends Given {
+interface NamePattern extends Compiled {
   readonly matches: (name: string) => boolean
 }
 
-export interface GivenFilter extends Given {
+export interface CompiledFilter extends Compiled {
   readonly accepts: PublishFilter
 }
 
-/** Says as the mistake of a flag what a parser throws. */
+/** Reports a parser's error as an invalid flag value. */
 function parsed<T>(parse: () => T): T {
   try {
     return parse()
@@ -56,7 +56,7 @@ function parsed<T>(parse: () => T): T {
   }
 }
 
-function isGiven(value: unknown): value is Given | undefined {
+function isCompiled(value: unknown): value is Compiled | undefined {
   return value === undefined || (typeof value === 'object' && value !== null && 'text' in value)
 }
 
@@ -65,14 +65,14 @@ function pattern(flag: string, doc: string) {
     flag,
     default: undefined,
     typeName: 'pattern',
-    group: WHAT,
+    group: SELECTION,
     doc,
     parse: (given) => {
       const compiled = parsed(() => new Pattern(given))
       return { text: given, matches: (name) => compiled.matches(name) }
     },
     format: (value) => value?.text ?? '',
-    accepts: (value): value is NamePattern | undefined => isGiven(value),
+    accepts: (value): value is NamePattern | undefined => isCompiled(value),
   })
 }
 
@@ -218,13 +218,13 @@ export const replayOptions = defineOptions({
   excluded: pattern('exclude', 'skip topics whose whole name matches this regular expression'),
   renamed: textList({
     flag: 'map',
-    group: WHAT,
+    group: SELECTION,
     doc: 'rename a topic, such as orders=orders_test. A rule for * applies to all other topics',
     check: (given) => given.map(problemOfRename).find((problem) => problem !== undefined),
   }),
   renamedBy: textList({
     flag: 'map-re',
-    group: WHAT,
+    group: SELECTION,
     doc: 'rename topics by regular expression, such as s/^(.*)$/replay_$1/; --map takes precedence',
     check: (given) => {
       try {
@@ -235,21 +235,21 @@ export const replayOptions = defineOptions({
       }
     },
   }),
-  filter: custom<GivenFilter | undefined>({
+  filter: custom<CompiledFilter | undefined>({
     flag: 'filter',
     default: undefined,
     typeName: 'expression',
-    group: WHAT,
+    group: SELECTION,
     doc: "use only publishes that match, such as 'bytes < 1MB && body.json.user == 7'. The names are topic, cmd, error, client, nsqd, client_id, conn, bytes, defer, body and body.json.PATH",
     parse: (given) => ({ text: given, accepts: parsed(() => compilePublishFilter(given)) }),
     format: (value) => value?.text ?? '',
-    accepts: (value): value is GivenFilter | undefined => isGiven(value),
+    accepts: (value): value is CompiledFilter | undefined => isCompiled(value),
   }),
   sample: custom<number>({
     flag: 'sample',
     default: 1,
     typeName: 'percent',
-    group: WHAT,
+    group: SELECTION,
     doc: 'share of the publishes to replay, such as 10%; the sample is the same in every run',
     parse: (given) => {
       const share = Number(given.replace(/%$/, '')) / 100
@@ -262,7 +262,7 @@ export const replayOptions = defineOptions({
   sampleKey: text({
     flag: 'sample-key',
     default: '',
-    group: WHAT,
+    group: SELECTION,
     doc: `make --sample keep all messages of some keys, such as body.json.user. One of ${SAMPLE_KEYS}. Messages without the key are skipped and counted`,
     check: (name) =>
       name === '' || keyReaderFor(name) !== undefined ? undefined : `must be one of ${SAMPLE_KEYS}`,
@@ -270,35 +270,35 @@ export const replayOptions = defineOptions({
   middleware: text({
     flag: 'middleware',
     default: '',
-    group: WHAT,
+    group: SELECTION,
     doc: 'shell command that reads publishes as JSON Lines, in the format of "tsq recording cat", and prints those to replay. It runs before the other selection flags',
   }),
   transform: text({
     flag: 'transform',
     default: '',
-    group: WHAT,
+    group: SELECTION,
     doc: 'JavaScript module whose default export takes { topic, bodies, client, clientId } and returns it changed, or null to skip the publish',
   }),
   deferred: choice({
     flag: 'defer',
     choices: ['keep', 'scale', 'now'],
     default: 'keep',
-    group: WHAT,
+    group: SELECTION,
     doc: 'DPUB delays: as recorded, divided by the speed, or none',
   }),
-  included: custom<readonly Answer[]>({
+  included: custom<readonly ResponseKind[]>({
     flag: 'include',
     default: ['ok', 'unknown'],
     typeName: 'response,...',
-    group: WHAT,
+    group: SELECTION,
     doc: "which publishes to replay, by nsqd's recorded response: ok, refused, or unknown if it was not captured",
     parse: (given) => {
-      const answers = given.split(',').map((word) => ANSWERS.find((answer) => answer === word))
-      if (!answers.includes(undefined)) return answers as Answer[]
-      throw new OptionValueError(`must be a comma-separated list of ${ANSWERS.join(', ')}`)
+      const kinds = given.split(',').map((word) => RESPONSE_KINDS.find((kind) => kind === word))
+      if (!kinds.includes(undefined)) return kinds as ResponseKind[]
+      throw new OptionValueError(`must be a comma-separated list of ${RESPONSE_KINDS.join(', ')}`)
     },
-    format: (answers) => answers.join(','),
-    accepts: (value): value is readonly Answer[] => Array.isArray(value),
+    format: (kinds) => kinds.join(','),
+    accepts: (value): value is readonly ResponseKind[] => Array.isArray(value),
   }),
   ...captureOptions,
 })

@@ -1,4 +1,4 @@
-// Hot with --speed=max: every publish comes by here.
+// Hot with --speed=max: every publish passes through here.
 
 import { setTimeout as sleep, setImmediate as nextTurn } from 'node:timers/promises'
 
@@ -8,21 +8,21 @@ import { bytesIn, messagesIn } from '../record/messages.ts'
 import type { KeySampler } from './sampling.ts'
 import { Lane } from './target/lane.ts'
 import type { ClientOptions } from './target/reach.ts'
-import type { Answered, Publishes } from './source/ordered.ts'
+import type { PublishOutcome, Publishes } from './source/ordered.ts'
 import type { StateFile } from './state-file.ts'
 import { type Target, targetsFor } from './target/targets.ts'
-import { type Changed, type Transform, transformed } from './transform.ts'
-import { TimePlan, type TimePlanOptions } from './time-plan.ts'
-import { TimerWaiting, type Waiting } from './waiting.ts'
+import { type Selection, type Transform, transformed } from './transform.ts'
+import { Schedule, type ScheduleOptions } from './schedule.ts'
+import { TimerSleeper, type Sleeper } from './sleeper.ts'
 
-/** How many publishes are sent before answers are looked at. */
+/** Publishes sent before yielding to the event loop, so that responses are read. */
 const BURST = 1_000
 
-export interface ReplayOptions extends TimePlanOptions {
+export interface ReplayOptions extends ScheduleOptions {
   readonly targets: readonly Target[]
-  /** Each publish goes to every target, or to one, by its connection. */
+  /** Whether each publish goes to every target, or to one that its connection determines. */
   readonly isMirrored: boolean
-  /** To how many connections a target's publishes are dealt at most; infinite for one for each that was recorded. */
+  /** The limit per target; infinite for one per recorded connection. */
   readonly maxConnections: number
   readonly giveUpAfterMs: number
   readonly client?: ClientOptions
@@ -31,55 +31,54 @@ export interface ReplayOptions extends TimePlanOptions {
   readonly sampler?: KeySampler | undefined
   /** What DPUB's delays are divided by; infinite to publish at once. */
   readonly delayDivisor: number
-  /** What would be sent later than that is dropped; infinite to drop nothing. */
+  /** Publishes that are later than this are dropped; infinite to drop none. */
   readonly dropAfterMs?: number
   /** The topic to publish to; undefined for publishes that are left out. */
-  readonly topicFor: (answered: Answered) => string | undefined
-  /** Changes what is published, if it is given. */
+  readonly topicFor: (outcome: PublishOutcome) => string | undefined
   readonly transform?: Transform | undefined
   /** How often the recording is played. */
   readonly rounds: number
-  /** What happens now is published so much later. Undefined for a recording, whose time begins with the replay. */
-  readonly behindMs?: number | undefined
-  readonly waiting?: Waiting
+  /** The delay of a live replay. Undefined for a recording, which is timed from the start of the replay. */
+  readonly liveDelayMs?: number | undefined
+  readonly sleeper?: Sleeper
   readonly state?: StateFile | undefined
 }
 
-/** Publishes again what was recorded. */
+/** Publishes recorded traffic to the targets, on its recorded schedule. */
 export class Replayer {
   readonly account = new Account()
   readonly #options: ReplayOptions
-  readonly #waiting: Waiting
+  readonly #sleeper: Sleeper
   readonly #stop = new AbortController()
   readonly #giveUp = new AbortController()
   readonly #lanes = new Map<string, Lane>()
   readonly #lanesByConnection = new WeakMap<RecordedConnection, readonly Lane[]>()
   #round = 0
-  #plan: TimePlan | undefined
+  #plan: Schedule | undefined
   #burst = 0
-  /** What the clock said in this burst. */
+  /** The clock reading that this burst reuses. */
   #burstMs = 0
   #beganMs = 0
 
   constructor(options: ReplayOptions) {
     this.#options = options
-    this.#waiting = options.waiting ?? new TimerWaiting()
+    this.#sleeper = options.sleeper ?? new TimerSleeper()
   }
 
-  /** Sends no more, and waits for answers. */
+  /** Stops sending, and waits for outstanding responses. */
   stop(): void {
     this.#stop.abort()
     for (const lane of this.#lanes.values()) lane.wake()
   }
 
-  /** Waits no longer. */
+  /** Stops sending, and abandons outstanding responses. */
   giveUp(): void {
     this.stop()
     this.#giveUp.abort()
     for (const lane of this.#lanes.values()) void lane.close()
   }
 
-  /** @param open begins the recording anew for each round. Resolves when every publish is accounted for. */
+  /** Resolves when every publish is accounted for. @param open restarts the input for each round */
   async run(open: () => Publishes): Promise<void> {
     try {
       for (; this.#round < this.#options.rounds && !this.#isStopped; this.#round++) {
@@ -101,78 +100,82 @@ export class Replayer {
   async #play(publishes: Publishes): Promise<void> {
     for await (const run of publishes) {
       if (this.#isStopped) return
-      for (const answered of run) {
+      for (const outcome of run) {
         this.account.recorded += 1
-        const changed = this.#chosen(answered)
-        const lanes = this.#lanesWithout(answered)
-        if (changed === undefined || lanes.length === 0) {
-          this.#leaveOut(answered, lanes, changed !== undefined)
+        const selection = this.#select(outcome)
+        const lanes = this.#lanesWithout(outcome)
+        if (selection === undefined || lanes.length === 0) {
+          this.#leaveOut(outcome, lanes, selection !== undefined)
         } else {
-          const waiting = this.#publishNow(answered, changed, lanes)
-          if (waiting !== undefined) await waiting
+          const pending = this.#publishNow(outcome, selection, lanes)
+          if (pending !== undefined) await pending
         }
         if (this.#isStopped) return
       }
     }
   }
 
-  /** The lanes whose target doesn't have it already. */
-  #lanesWithout({ publish, source }: Answered): readonly Lane[] {
+  /** The lanes to the targets that have not acknowledged it in an earlier run. */
+  #lanesWithout({ publish, source }: PublishOutcome): readonly Lane[] {
     const lanes = this.#lanesOf(publish.connection)
     const { state } = this.#options
     if (state === undefined) return lanes
     return lanes.filter(
-      ({ target }) => !state.settledOf(target, this.#round, source).has(publish.sequence),
+      ({ target }) => !state.doneOf(target, this.#round, source).has(publish.sequence),
     )
   }
 
-  #leaveOut({ publish, source }: Answered, lanes: readonly Lane[], isWanted: boolean): void {
+  #leaveOut({ publish, source }: PublishOutcome, lanes: readonly Lane[], isWanted: boolean): void {
     this.account.leftOut += 1
     if (isWanted && this.#lanesOf(publish.connection).length === 0) this.account.withoutTarget += 1
-    // So that what is done is a few long ranges.
+    // Marking it as done keeps the state file to a few long ranges.
     for (const { target } of lanes) {
-      this.#options.state?.settledOf(target, this.#round, source).add(publish.sequence)
+      this.#options.state?.doneOf(target, this.#round, source).add(publish.sequence)
     }
   }
 
-  /** With nothing to wait for, all is done when it returns, without a promise. */
+  /** The fast path: returns no promise if there is nothing to wait for. */
   #publishNow(
-    answered: Answered,
-    changed: Changed,
+    outcome: PublishOutcome,
+    selection: Selection,
     lanes: readonly Lane[],
   ): Promise<void> | undefined {
     const [lane] = lanes
     const isFree = this.#plan !== undefined && lanes.length === 1 && lane!.room() === undefined
     if (this.#options.speed !== Infinity || !isFree || (this.#burst + 1) % BURST === 0) {
-      return this.#publish(answered, changed, lanes)
+      return this.#publish(outcome, selection, lanes)
     }
-    const dueMs = this.#dueMs(this.#plan!, answered)
-    if (dueMs > this.#burstMs) return this.#publishAt(answered, changed, lanes, dueMs)
+    const dueMs = this.#dueMs(this.#plan!, outcome)
+    if (dueMs > this.#burstMs) return this.#publishAt(outcome, selection, lanes, dueMs)
     this.#burst += 1
-    this.#send(answered, changed, lane!, dueMs, this.#burstMs)
+    this.#send(outcome, selection, lane!, dueMs, this.#burstMs)
     return undefined
   }
 
-  async #publish(answered: Answered, changed: Changed, lanes: readonly Lane[]): Promise<void> {
-    this.#plan ??= await this.#begin(answered.publish.at, lanes)
-    await this.#publishAt(answered, changed, lanes, this.#dueMs(this.#plan, answered))
+  async #publish(
+    outcome: PublishOutcome,
+    selection: Selection,
+    lanes: readonly Lane[],
+  ): Promise<void> {
+    this.#plan ??= await this.#begin(outcome.publish.at, lanes)
+    await this.#publishAt(outcome, selection, lanes, this.#dueMs(this.#plan, outcome))
   }
 
-  #dueMs(plan: TimePlan, { publish: { at, body } }: Answered): number {
+  #dueMs(plan: Schedule, { publish: { at, body } }: PublishOutcome): number {
     const dueMs = plan.dueMs(at, body.length)
     if (plan.isOutOfOrder) this.account.outOfOrder += 1
     return dueMs
   }
 
   async #publishAt(
-    answered: Answered,
-    changed: Changed,
+    outcome: PublishOutcome,
+    selection: Selection,
     lanes: readonly Lane[],
     dueMs: number,
   ): Promise<void> {
     const { dropAfterMs = Infinity } = this.#options
-    if (dueMs - performance.now() > this.#waiting.leastMs) {
-      await this.#waiting.until(dueMs, this.#stop.signal)
+    if (dueMs - performance.now() > this.#sleeper.minMs) {
+      await this.#sleeper.until(dueMs, this.#stop.signal)
       this.#burst = 0
     } else if (++this.#burst % BURST === 0) await nextTurn()
     const latestMs = dueMs + dropAfterMs
@@ -183,20 +186,20 @@ export class Replayer {
       }
       if (this.#isStopped) return
       this.#burstMs = performance.now()
-      this.#send(answered, changed, lane, dueMs, this.#burstMs)
+      this.#send(outcome, selection, lane, dueMs, this.#burstMs)
     }
   }
 
   #send(
-    { publish, source }: Answered,
-    changed: Changed,
+    { publish, source }: PublishOutcome,
+    selection: Selection,
     lane: Lane,
     dueMs: number,
     nowMs: number,
   ): void {
     const { delayDivisor, state, dropAfterMs = Infinity } = this.#options
     const { sequence, command, connection } = publish
-    const { topic, messages, bytes = publish.body.length } = changed
+    const { topic, messages, bytes = publish.body.length } = selection
     // Older recordings have the `defer` of an HTTP batch, which nsqd ignored.
     const recordedMs = command === 'MPUB' ? undefined : publish.delayMs
     const lateMs = nowMs - dueMs
@@ -210,20 +213,22 @@ export class Replayer {
     tally.messages += messages.length
     tally.bytes += bytes
     const delayMs = recordedMs === undefined ? undefined : Math.round(recordedMs / delayDivisor)
-    const settled = state?.settledOf(lane.target, this.#round, source)
+    const settled = state?.doneOf(lane.target, this.#round, source)
     const onAcked = settled && ((): void => settled.add(sequence))
     const isHttp = connection.server?.isHttp === true
     lane.send({ tally, topic, messages, bytes, delayMs, isHttp, onAcked }, nowMs)
   }
 
-  /** Connecting is no part of the recording. */
-  async #begin(at: number, lanes: readonly Lane[]): Promise<TimePlan> {
+  /** Connects before starting the clock, so that the first publishes are not late. */
+  async #begin(at: number, lanes: readonly Lane[]): Promise<Schedule> {
     await Promise.all(lanes.map((lane) => lane.connect()))
     if (this.#round === 0) this.#beganMs = performance.now()
-    const { behindMs } = this.#options
+    const { liveDelayMs } = this.#options
     const startMs =
-      behindMs === undefined ? performance.now() : at / 1_000 - performance.timeOrigin + behindMs
-    return new TimePlan(this.#options, startMs)
+      liveDelayMs === undefined
+        ? performance.now()
+        : at / 1_000 - performance.timeOrigin + liveDelayMs
+    return new Schedule(this.#options, startMs)
   }
 
   async #waitFor(room: Promise<void>, latestMs: number): Promise<void> {
@@ -239,10 +244,10 @@ export class Replayer {
   }
 
   /** What to publish; undefined for nothing. */
-  #chosen(answered: Answered): Changed | undefined {
+  #select(outcome: PublishOutcome): Selection | undefined {
     const { topicFor, transform, sampler } = this.#options
-    const { publish } = answered
-    const topic = topicFor(answered)
+    const { publish } = outcome
+    const topic = topicFor(outcome)
     if (topic === undefined) return undefined
     const all = messagesIn(publish)
     if (all === undefined) this.account.malformed += 1

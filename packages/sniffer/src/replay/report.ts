@@ -1,4 +1,4 @@
-// What a replay says of itself.
+// The progress line, final report and dry-run output of a replay.
 
 import { tableLines } from '@tsq/daemon/command'
 import { isValidName } from '@tsq/protocol'
@@ -8,14 +8,10 @@ import { counted, duration, size, whole } from '../show/units.ts'
 import type { Account, Tally } from './account.ts'
 import { bytesIn, messagesIn } from '../record/messages.ts'
 import type { KeySampler } from './sampling.ts'
-import type { Answered, Publishes } from './source/ordered.ts'
-import { TimePlan, type TimePlanOptions } from './time-plan.ts'
+import type { PublishOutcome, Publishes } from './source/ordered.ts'
+import { Schedule, type ScheduleOptions } from './schedule.ts'
 
-/**
- * How it goes, in a line.
- *
- * @param isTimed whether publishes have a time at all
- */
+/** A one-line progress report. @param isTimed false with --speed=max, where nothing is late */
 export function progress({ total, lateness, lateNow }: Account, isTimed: boolean): string {
   const { due, acked, refused, givenUp } = total
   const open = due - acked - refused - givenUp
@@ -67,7 +63,7 @@ export function report(account: Account, isTimed: boolean): string {
   return `${lines.join('\n')}\n`
 }
 
-interface Sums {
+interface TopicTotals {
   readonly topic: string
   messages: number
   bytes: number
@@ -82,19 +78,19 @@ export interface Forecast {
 /** What a replay would do. */
 export async function forecast(
   publishes: Publishes,
-  choose: (answered: Answered) => string | undefined,
-  times: TimePlanOptions,
+  choose: (outcome: PublishOutcome) => string | undefined,
+  times: ScheduleOptions,
   sampler?: KeySampler,
 ): Promise<Forecast> {
-  const plan = new TimePlan(times, 0)
-  const topics = new Map<string, Sums>()
+  const plan = new Schedule(times, 0)
+  const topics = new Map<string, TopicTotals>()
   let endMs = 0
   let recorded = 0
   for await (const run of publishes) {
     recorded += run.length
-    for (const answered of run) {
-      const { publish } = answered
-      const topic = choose(answered)
+    for (const outcome of run) {
+      const { publish } = outcome
+      const topic = choose(outcome)
       const batch = topic === undefined ? [] : (messagesIn(publish) ?? [])
       const messages = sampler?.select(publish, batch) ?? batch
       if (topic === undefined || messages.length === 0) continue
@@ -106,9 +102,9 @@ export async function forecast(
     }
   }
   const columns = [
-    { name: 'topic', of: ({ topic }: Sums) => safe(topic), isText: true },
-    { name: 'messages', of: ({ messages }: Sums) => whole(messages) },
-    { name: 'size', of: ({ bytes }: Sums) => size(bytes) },
+    { name: 'topic', of: ({ topic }: TopicTotals) => safe(topic), isText: true },
+    { name: 'messages', of: ({ messages }: TopicTotals) => whole(messages) },
+    { name: 'size', of: ({ bytes }: TopicTotals) => size(bytes) },
   ]
   const rows = [...topics.values()]
   const all = rows.reduce((sum, { messages }) => sum + messages, 0)

@@ -1,26 +1,26 @@
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
 
-import { type Range, Settled } from './settled.ts'
+import { type Range, RangeSet } from './range-set.ts'
 
 const EVERY_MS = 1_000
 
 interface Content {
-  /** What is played, and to where. */
+  /** The identity of the replay: its input, selection and targets. */
   readonly replay: string
   readonly done: Readonly<Record<string, readonly Range[]>>
 }
 
-/** Remembers which publishes a target has, so that a replay that was interrupted can go on. */
+/** Tracks the publishes that each target has acknowledged, so that an interrupted replay can resume. */
 export class StateFile implements Disposable {
   /** Whether the file has the old identity. It keeps that identity, since its numbers stay the old ones. */
   readonly isOld: boolean
   readonly #path: string
   readonly #replay: string
-  readonly #done = new Map<string, Settled>()
+  readonly #done = new Map<string, RangeSet>()
   readonly #timer: NodeJS.Timeout
 
   /**
-   * @param replay tells this replay from others. Numbers of publishes mean nothing in another.
+   * @param replay the identity of this replay. Sequence numbers are meaningless in any other.
    * @param oldReplay the identity that earlier versions gave this replay, if it differs
    * @throws {Error} when the file can't be used
    */
@@ -35,17 +35,17 @@ export class StateFile implements Disposable {
       )
     }
     for (const [key, ranges] of Object.entries(content?.done ?? {})) {
-      this.#done.set(key, new Settled(ranges))
+      this.#done.set(key, new RangeSet(ranges))
     }
     this.save()
     this.#timer = setInterval(() => this.#trySaving(), EVERY_MS)
     this.#timer.unref()
   }
 
-  /** Of one target, in one round, from one recording. */
-  settledOf(target: string, round: number, source: number): Settled {
+  /** The finished publishes for one target, round and recording. */
+  doneOf(target: string, round: number, source: number): RangeSet {
     const key = `${target} ${round} ${source}`
-    const settled = this.#done.get(key) ?? new Settled()
+    const settled = this.#done.get(key) ?? new RangeSet()
     this.#done.set(key, settled)
     return settled
   }
@@ -64,12 +64,11 @@ export class StateFile implements Disposable {
     renameSync(next, this.#path)
   }
 
-  /** If the disk is full now, it may not be in a second. The last time counts. */
   #trySaving(): void {
     try {
       this.save()
     } catch {
-      // See above.
+      // The next periodic save may succeed. Only the final one reports an error.
     }
   }
 
@@ -93,7 +92,7 @@ function read(path: string): Content | undefined {
       return content as Content
     }
   } catch {
-    // It says below what is wrong.
+    // Reported below.
   }
   throw new Error(`${path} is not a --state file`)
 }

@@ -1,22 +1,21 @@
-// Events as lines for people.
+// Formats events as human-readable lines.
 
 import type { Colour, Painter } from '@tsq/daemon/command'
 
-import type { EventKind, NsqEvent } from '../nsq/event.ts'
-import type { Session } from '../nsq/session.ts'
-import { address } from './json-line.ts'
+import type { EventKind, NsqEvent, SessionState } from '../nsq/event.ts'
+import { addressOf } from '../tcp/address.ts'
 import { safe } from './safe-text.ts'
 import { type BodyOptions, shownBodies } from './shown-body.ts'
 import { counted, duration, size } from './units.ts'
 
 const VERB_WIDTH = 8
-const MOST_WIDE = 48
+const MAX_COLUMN_WIDTH = 48
 
-/** Writes lines whose columns stay below each other. */
+/** Keeps columns aligned by widening them as longer values appear. */
 export class EventLines {
   readonly #paint: Painter
   readonly #bodies: BodyOptions
-  #whoWidth = 0
+  #labelWidth = 0
   #whereWidth = 0
 
   constructor(paint: Painter, bodies: BodyOptions) {
@@ -25,18 +24,18 @@ export class EventLines {
   }
 
   line(event: NsqEvent): string {
-    const who = whoOf(event.session)
+    const label = connectionLabel(event.session)
     const channel = event.channel === '' ? '' : `/${event.channel}`
     const where = safe(`${event.topic}${channel}`)
-    this.#whoWidth = Math.min(MOST_WIDE, Math.max(this.#whoWidth, who.length))
-    this.#whereWidth = Math.min(MOST_WIDE, Math.max(this.#whereWidth, where.length))
+    this.#labelWidth = Math.min(MAX_COLUMN_WIDTH, Math.max(this.#labelWidth, label.length))
+    this.#whereWidth = Math.min(MAX_COLUMN_WIDTH, Math.max(this.#whereWidth, where.length))
     const [verb = event.command, colour] = VERBS[event.kind]
     const details = [safe(event.idText), DETAILS[event.kind](event), this.#body(event)].filter(
       Boolean,
     )
     const columns = [
       this.#paint(timeOfDay(event.at), 'dim'),
-      who.padEnd(this.#whoWidth),
+      label.padEnd(this.#labelWidth),
       ...(this.#whereWidth === 0 ? [] : [where.padEnd(this.#whereWidth)]),
       this.#paint(details.length === 0 ? verb : verb.padEnd(VERB_WIDTH), colour),
       ...details,
@@ -54,9 +53,9 @@ export class EventLines {
 }
 
 /** Such as `#2 billing 10.0.0.7:40001`. */
-export function whoOf({ connection, identity }: Session): string {
+export function connectionLabel({ connection, identity }: SessionState): string {
   const name = identity?.clientId ? `${safe(identity.clientId)} ` : ''
-  return `#${connection.number} ${name}${address(connection.client)}`
+  return `#${connection.number} ${name}${addressOf(connection.client)}`
 }
 
 /** Local time with milliseconds. */
@@ -65,7 +64,7 @@ export function timeOfDay(at: number): string {
   return `${date.toTimeString().slice(0, 8)}.${String(date.getMilliseconds()).padStart(3, '0')}`
 }
 
-/** The word for an event, and its colour. Commands stand for themselves. */
+/** The label and colour of each event. An undefined label means the command's name. */
 const VERBS: Readonly<Record<EventKind, readonly [word: string | undefined, Colour]>> = {
   open: ['open', 'dim'],
   close: ['close', 'dim'],
@@ -133,7 +132,7 @@ const DETAILS: Readonly<Record<EventKind, (event: NsqEvent) => string>> = {
   encrypted: ({ reason, text }) => safe(joined(reason, text)),
 }
 
-/** How a connection ended, where it didn't just close. */
+/** Labels for the ends of a connection other than a normal close. */
 const ENDS: Readonly<Record<string, string>> = {
   rst: 'reset',
   idle: 'no end seen',

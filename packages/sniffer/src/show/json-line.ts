@@ -1,11 +1,12 @@
-// Events as lines of JSON. Names stay as they are: programs read them.
+// Formats events as JSON Lines. The field names are a public interface.
 
 import type { NsqEvent } from '../nsq/event.ts'
-import { addressOf as address } from '../tcp/address.ts'
+import { addressOf } from '../tcp/address.ts'
 import { safeJson } from './safe-text.ts'
 import { type BodyOptions, shownBodies } from './shown-body.ts'
+import { nanoseconds } from './units.ts'
 
-/** One line, without its end. Fields that don't apply are left out. Times and durations are nanoseconds. */
+/** Returns one line without a line break. Fields that do not apply are omitted. Times are in nanoseconds. */
 export function jsonLine(event: NsqEvent, bodies: BodyOptions): string {
   const { kind, session } = event
   const { connection, identity } = session
@@ -14,12 +15,12 @@ export function jsonLine(event: NsqEvent, bodies: BodyOptions): string {
   const isBatch = event.command === 'MPUB'
   const bodyName = `${isBatch ? 'bodies' : 'body'}${shown.isHex ? '_hex' : ''}`
   const json = JSON.stringify({
-    // More than a number of JSON can hold.
+    // A JSON number would lose digits.
     t: `${event.at}000`,
     ev: kind,
     conn: connection.number,
-    client: address(connection.client),
-    nsqd: address(connection.nsqd),
+    client: addressOf(connection.client),
+    nsqd: addressOf(connection.nsqd),
     client_id: identity?.clientId || undefined,
     cmd: event.command || undefined,
     topic: event.topic || undefined,
@@ -45,12 +46,6 @@ export function jsonLine(event: NsqEvent, bodies: BodyOptions): string {
   return safeJson(json)
 }
 
-function nanoseconds(us: number): number | undefined {
-  return Number.isNaN(us) ? undefined : Math.round(us * 1_000)
-}
-
 function known(value: number): number | undefined {
   return Number.isNaN(value) ? undefined : value
 }
-
-export { address }

@@ -16,12 +16,12 @@ export class LinesView implements View {
     this.#line = line
   }
 
-  static forPeople(write: (line: string) => void, paint: Painter, bodies: BodyOptions): LinesView {
+  static asText(write: (line: string) => void, paint: Painter, bodies: BodyOptions): LinesView {
     const lines = new EventLines(paint, bodies)
     return new LinesView(write, (event) => lines.line(event))
   }
 
-  static forPrograms(write: (line: string) => void, bodies: BodyOptions): LinesView {
+  static asJson(write: (line: string) => void, bodies: BodyOptions): LinesView {
     return new LinesView(write, (event) => jsonLine(event, bodies))
   }
 
@@ -31,16 +31,16 @@ export class LinesView implements View {
 }
 
 /** Shows some events only. */
-export class ChosenView implements View {
+export class FilteredView implements View {
   readonly #view: View
-  readonly #isChosen: (event: NsqEvent) => boolean
+  readonly #accepts: (event: NsqEvent) => boolean
 
-  constructor(view: View, isChosen: (event: NsqEvent) => boolean) {
+  constructor(view: View, accepts: (event: NsqEvent) => boolean) {
     this.#view = view
-    this.#isChosen = isChosen
+    this.#accepts = accepts
   }
 
   event(event: NsqEvent): void {
-    if (this.#isChosen(event)) this.#view.event(event)
+    if (this.#accepts(event)) this.#view.event(event)
   }
 }

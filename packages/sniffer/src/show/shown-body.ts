@@ -1,4 +1,4 @@
-// What of a message's body may be seen.
+// Truncates, decodes and redacts message bodies for display.
 
 import { readUint32 } from '@tsq/protocol'
 import { isJsonObject, parseJson, stringifyJson } from '@tsq/daemon/json'
@@ -17,9 +17,9 @@ export interface BodyOptions {
 export interface ShownBodies {
   /** One, or those of a batch. */
   readonly bodies: readonly string[]
-  /** Whether they are hexadecimal, since they are no text. */
+  /** Whether they are hex-encoded because they are not UTF-8. */
   readonly isHex: boolean
-  /** Whether there is more. */
+  /** Whether anything was truncated. */
   readonly isCut: boolean
 }
 
@@ -33,7 +33,7 @@ export function shownBodies(event: NsqEvent, options: BodyOptions): ShownBodies 
   const isBatch = event.command === 'MPUB'
   const all = isBatch ? bodiesIn(event.body) : [event.body]
   if (redacted.length > 0) {
-    // What is not whole can't be searched for what must not be seen.
+    // An incomplete body cannot be redacted, so it is not shown.
     const masked = isAllThere ? all.map((body) => redact(body, redacted)) : []
     if (masked.includes(undefined)) return NONE
     return cut(masked as string[], maxBytes, !isAllThere)
@@ -47,7 +47,7 @@ export function shownBodies(event: NsqEvent, options: BodyOptions): ShownBodies 
   return { ...cut(hex, 2 * maxBytes, isCut), isHex: true }
 }
 
-/** The first of them, as many as fit. */
+/** Keeps as many of the texts as fit into `maxLength`. */
 function cut(texts: readonly string[], maxLength: number, isCut: boolean): ShownBodies {
   const bodies: string[] = []
   let left = maxLength
@@ -77,13 +77,13 @@ function textIn(bytes: Uint8Array, isCut: boolean): string | undefined {
     try {
       return decoder.decode(bytes.subarray(0, bytes.length - less))
     } catch {
-      // Perhaps without the last byte.
+      // Retry without the last byte.
     }
   }
   return undefined
 }
 
-/** @returns undefined when it is no JSON: then nobody knows where the fields are */
+/** Returns undefined if the body is not JSON, since the fields cannot be located then. */
 export function redact(body: Uint8Array, paths: readonly string[]): string | undefined {
   try {
     const value = parseJson(decoder.decode(body))
@@ -94,7 +94,7 @@ export function redact(body: Uint8Array, paths: readonly string[]): string | und
   }
 }
 
-/** Masks a field, in every element of the lists on its way. */
+/** Masks a field, descending into every element of the arrays on its path. */
 function mask(value: unknown, [field = '', ...rest]: readonly string[]): void {
   if (Array.isArray(value)) {
     for (const one of value) mask(one, [field, ...rest])

@@ -7,7 +7,7 @@ import {
   channelsOf,
   topicColumns,
   topicsOf,
-  wrongWith,
+  describeLosses,
 } from './summary/traffic-tables.ts'
 import type { Totals, View } from './view.ts'
 
@@ -16,13 +16,13 @@ const EVERY_US = 1_000_000
 const FRAME_LINES = 6
 
 export interface Terminal {
-  /** Undefined where the table is not redrawn, but written again. */
+  /** Undefined if tables are appended instead of redrawn. */
   readonly rows: number | undefined
   readonly paint: Painter
   write(text: string): void
 }
 
-/** What happens a second, by topic and channel. Time is that of the capture, so a file is shown as it was. */
+/** Per-second rates by topic and channel, redrawn every second. */
 export class TopView implements View {
   readonly #traffic = new Traffic()
   readonly #terminal: Terminal
@@ -30,7 +30,7 @@ export class TopView implements View {
   #nextAt = Number.NaN
   #lines = 0
 
-  /** @param now the time in microseconds since 1970: without traffic, the table shows that there is none */
+  /** @param now returns the time in microseconds since 1970, so that the table refreshes without traffic too */
   constructor(terminal: Terminal, now: () => number) {
     this.#terminal = terminal
     this.#now = now
@@ -54,12 +54,12 @@ export class TopView implements View {
     const room = rows === undefined ? Infinity : Math.max(2, rows - FRAME_LINES)
     const channels = channelsOf(this.#traffic).slice(0, Math.ceil(room / 2))
     const topics = topicsOf(this.#traffic).slice(0, room - channels.length)
-    const wrong = wrongWith(this.#traffic, lost)
+    const losses = describeLosses(this.#traffic, lost)
     this.#replace([
       ...tableLines(topicColumns(seconds), topics, paint),
       '',
       ...tableLines(channelColumns(seconds), channels, paint),
-      wrong === '' ? '' : paint(wrong, 'red'),
+      losses === '' ? '' : paint(losses, 'red'),
     ])
   }
 

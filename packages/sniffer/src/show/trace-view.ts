@@ -1,13 +1,13 @@
 import { type Publish, Publishes } from '../measure/publishes.ts'
 import type { NsqEvent } from '../nsq/event.ts'
-import { type EventLines, timeOfDay, whoOf } from './event-line.ts'
+import { type EventLines, timeOfDay, connectionLabel } from './event-line.ts'
 import { safe } from './safe-text.ts'
 import { counted, duration, size } from './units.ts'
 import type { View } from './view.ts'
 
-const MOST_PUBLISHES = 5
+const MAX_PUBLISHES = 5
 
-/** An id that many are compared with. */
+/** A message id that is compared with events without allocating. */
 export class MessageId {
   readonly text: string
   readonly #words: readonly number[]
@@ -31,7 +31,7 @@ export class MessageId {
   }
 }
 
-/** The way of one message: its publish, every delivery, and what became of each. */
+/** Follows one message: its publish, every delivery, and the outcome of each. */
 export class TraceView implements View {
   readonly #id: MessageId
   readonly #write: (line: string) => void
@@ -67,7 +67,7 @@ export class TraceView implements View {
       const found = publishes.length === 0 ? 'not seen' : `one of ${publishes.length}`
       this.#write(`${indent}${timeOfDay(stamp)}  stored by nsqd; its publish: ${found}`)
     }
-    for (const publish of publishes.slice(0, MOST_PUBLISHES)) {
+    for (const publish of publishes.slice(0, MAX_PUBLISHES)) {
       this.#write(`${indent}${describe(publish)}`)
     }
     this.#lastAt = stamp
@@ -79,5 +79,5 @@ function describe({ session, command, beganAt, answeredAt, count, bytes }: Publi
   const answer = Number.isNaN(answeredAt)
     ? 'no response captured'
     : `OK after ${duration(answeredAt - beganAt)}`
-  return `${timeOfDay(beganAt)}  ${whoOf(session)}  ${command}  ${what}  ${answer}`
+  return `${timeOfDay(beganAt)}  ${connectionLabel(session)}  ${command}  ${what}  ${answer}`
 }

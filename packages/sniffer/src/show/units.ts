@@ -31,7 +31,12 @@ export function counted(count: number, what: string): string {
   return `${whole(count)} ${what}${count === 1 ? '' : 's'}`
 }
 
-/** Three digits that say something. */
+/** For JSON output, which omits the undefined that NaN becomes. */
+export function nanoseconds(us: number): number | undefined {
+  return Number.isNaN(us) ? undefined : Math.round(us * 1_000)
+}
+
+/** Rounds to three significant digits. */
 function short(value: number): string {
   if (value >= 99.95) return String(Math.round(value))
   return value.toFixed(value >= 9.995 ? 1 : 2).replace(/\.?0+$/, '')

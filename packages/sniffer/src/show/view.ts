@@ -1,7 +1,7 @@
 import type { CaptureAccount } from '../account.ts'
 import type { NsqEvent } from '../nsq/event.ts'
 
-/** What was captured, whatever it was. */
+/** Totals over all packets, including those that are not NSQ. */
 export interface Totals {
   readonly packets: number
   readonly bytes: number
@@ -10,10 +10,10 @@ export interface Totals {
   readonly account?: CaptureAccount
 }
 
-/** What is shown of the events. */
+/** Renders events. */
 export interface View {
   event(event: NsqEvent): void
-  /** Called now and then, between events. */
+  /** Called periodically, between events. */
   refresh?(totals: Totals): void
   /** There are no more events. */
   end?(totals: Totals): void

@@ -1,10 +1,10 @@
-// Hot. Finds the connection of a packet by its addresses and ports, without making an object.
+// Hot. A hash table that finds a packet's connection by its addresses and ports, without allocating.
 
 import type { Side, TrackedConnection } from './tracked-connection.ts'
 
 const FIRST_BUCKETS = 1 << 6
 
-/** A direction of a connection, found by the bytes that its packets have in common. */
+/** A table entry for one direction of a connection. */
 export interface Route {
   /** The addresses of source and destination, then their ports. */
   readonly key: Buffer
@@ -18,7 +18,7 @@ export class ConnectionTable {
   #buckets: (Route | undefined)[] = Array.from({ length: FIRST_BUCKETS }, () => undefined)
   #last: Route | undefined
   size = 0
-  /** All connections by their last packet. */
+  /** The ends of a list of all connections, ordered by their latest packet. */
   oldest: TrackedConnection | undefined
   newest: TrackedConnection | undefined
 
@@ -70,7 +70,7 @@ export class ConnectionTable {
     this.#last = undefined
   }
 
-  /** Says that a packet of the connection came. */
+  /** Marks the connection as the most recently active. */
   touch(connection: TrackedConnection): void {
     if (connection === this.newest) return
     this.#detach(connection)

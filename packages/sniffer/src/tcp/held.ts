@@ -1,6 +1,6 @@
-// Segments that came before those they follow. Rare: objects are fine here.
+// Buffers out-of-order segments. These are rare, so allocation is fine here.
 
-/** What a segment costs beside its bytes. */
+/** The memory overhead of a segment. */
 const PART_BYTES = 200
 
 export interface HeldPart {
@@ -9,11 +9,11 @@ export interface HeldPart {
   /** Undefined for bytes that the capture cut off. */
   readonly bytes: Uint8Array | undefined
   readonly at: number
-  /** How much of the other direction its sender had received. All of that is told first. */
+  /** The position in the other direction that its sender had acknowledged. Those bytes are delivered first. */
   readonly after: number
 }
 
-/** What all connections hold together. */
+/** The total for all connections. */
 export interface HeldMemory {
   bytes: number
 }
@@ -32,7 +32,7 @@ export class HeldParts {
     return this.#parts[0]
   }
 
-  /** @returns whether it repeats bytes as others than before. What came first is kept */
+  /** Returns whether it overlaps held bytes with different content. The earlier bytes are kept. */
   add(part: HeldPart): boolean {
     const parts = this.#parts
     let index = parts.length

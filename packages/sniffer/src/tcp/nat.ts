@@ -1,9 +1,9 @@
 // Recognises a connection that is captured on both sides of a NAT. Translation changes addresses and ports, but not
 // sequence numbers, which both ends choose at random.
 
-import type { Half } from './half.ts'
-import { portOf } from './introduction.ts'
-import type { Marks } from './marks.ts'
+import type { HalfStream } from './half-stream.ts'
+import { portOf } from './classifier.ts'
+import type { Fingerprint } from './fingerprint.ts'
 import type { Side, TrackedConnection } from './tracked-connection.ts'
 
 /** How many of the most recently active connections are compared. Clocks of several files differ, so they need more. */
@@ -24,7 +24,7 @@ export interface FirstSegment {
   /** Undefined without the ACK flag. */
   readonly acknowledged: number | undefined
   readonly isSyn: boolean
-  readonly marks: Marks
+  readonly fingerprint: Fingerprint
   /** Which of several captures it is from. */
   readonly part: number
 }
@@ -65,14 +65,19 @@ function isSame(connection: TrackedConnection, side: Side, segment: FirstSegment
   const isSamePort = portOf(connection.key, client) === portOf(key, clientInSegment)
   // Some stacks and traffic generators use the same sequence numbers for every client.
   const isSameClient = isSamePort && isSameHost(connection.key, client, key, clientInSegment)
-  if (!isSameClient && !hasSameSender(connection.marks, side, segment.marks)) return false
+  if (!isSameClient && !hasSameSender(connection.fingerprint, side, segment.fingerprint))
+    return false
   if (isSyn) return true
   const limit = isSamePort ? FAR_BYTES : NEAR_BYTES
   return distance(half, sequence) <= limit && distance(other, acknowledged!) <= limit
 }
 
 /** @param first of the connection's first packet, which side 0 sent */
-function hasSameSender(first: Marks, side: Side, { clocks: [clock], id }: Marks): boolean {
+function hasSameSender(
+  first: Fingerprint,
+  side: Side,
+  { clocks: [clock], id }: Fingerprint,
+): boolean {
   const known = first.clocks[side]
   if (clock !== 0 && known !== 0) return Math.abs((clock - known) | 0) <= MAX_CLOCK_TICKS
   return side === 0 && id !== 0 && id === first.id
@@ -84,7 +89,7 @@ function clientSideOf({ opener, nsqd, key }: TrackedConnection): Side {
   return opener ?? (portOf(key, 0) > portOf(key, 1) ? 0 : 1)
 }
 
-function distance(half: Half, sequence: number): number {
+function distance(half: HalfStream, sequence: number): number {
   return Math.abs(half.positionOf(sequence) - half.position)
 }
 

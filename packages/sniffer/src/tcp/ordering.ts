@@ -1,16 +1,16 @@
-// Puts the segments of a connection back into the order in which its ends saw them, and says which bytes will never come.
+// Restores the order in which the endpoints saw a connection's segments, and decides which bytes are lost.
 //
-// A segment waits while bytes before it are missing, or bytes of the other direction that its sender had already received. Bytes that were
-// acknowledged but are not in the capture were lost by the capture: nobody sends them again.
+// A segment is held while earlier bytes are missing, or bytes of the other direction that its sender had already
+// received. Bytes that were acknowledged but not captured were lost by the capture, and will not be retransmitted.
 
-import type { Half } from './half.ts'
+import type { HalfStream } from './half-stream.ts'
 import { type HeldMemory, type HeldPart, HeldParts } from './held.ts'
 
-/** Captures mix up packets a little. Missing bytes may still come within so many packets, and so many microseconds. */
+/** Captures reorder packets slightly. Acknowledged bytes may still appear within this many packets and microseconds. */
 const GRACE_PACKETS = 64
 const GRACE_US = 20_000
-/** Bytes that nobody acknowledged are waited for so long. */
-const PATIENCE_US = 60_000_000
+/** How long to wait for the retransmission of unacknowledged bytes. */
+const RETRANSMIT_TIMEOUT_US = 60_000_000
 const MAX_HELD_BYTES = 4 << 20
 const MAX_ALL_HELD_BYTES = 64 << 20
 
@@ -21,18 +21,23 @@ export interface Progress extends HeldMemory {
 }
 
 /** Whether a direction waits for bytes. */
-export function isWaiting({ isEnded, held, acknowledged, finAt, position }: Half): boolean {
+export function isWaiting({ isEnded, held, acknowledged, finAt, position }: HalfStream): boolean {
   return !isEnded && (held !== undefined || (acknowledged > position && finAt > position))
 }
 
-/** Keeps a segment that can't be told yet, or is one that was told already. */
-export function hold(half: Half, segment: HeldPart, missing: number, progress: Progress): void {
+/** Buffers a segment that cannot be delivered yet, or counts it as a retransmission. */
+export function hold(
+  half: HalfStream,
+  segment: HeldPart,
+  missing: number,
+  progress: Progress,
+): void {
   const { from, to, bytes, at, after } = segment
   const { position } = half
   const end = to + missing
   if (!half.isFinSeen && end > half.finAt) half.finAt = Infinity
   if (end <= position) {
-    // A probe that asks whether the other side is alive repeats the last byte.
+    // A keep-alive probe repeats the last byte.
     if (end - from > 1) half.repeatedSegments++
     return
   }
@@ -46,16 +51,22 @@ export function hold(half: Half, segment: HeldPart, missing: number, progress: P
   if (missing > 0) held.add({ from: Math.max(start, to), to: end, bytes: undefined, at, after })
 }
 
-export function holdsTooMuch({ held }: Half, progress: Progress): boolean {
+export function holdsTooMuch({ held }: HalfStream, progress: Progress): boolean {
   return held !== undefined && (held.bytes > MAX_HELD_BYTES || progress.bytes > MAX_ALL_HELD_BYTES)
 }
 
 /**
- * Tells what can be told by now.
+ * Delivers the held segments that have become deliverable.
  *
- * @param isOver nothing more will come: everything is told, with holes
+ * @param isOver whether no more segments will come, so that everything is delivered, with holes
  */
-export function settle(a: Half, b: Half, at: number, progress: Progress, isOver = false): void {
+export function settle(
+  a: HalfStream,
+  b: HalfStream,
+  at: number,
+  progress: Progress,
+  isOver = false,
+): void {
   for (;;) {
     while (release(a, b) || release(b, a));
     if (giveUp(a, at, progress, isOver) || giveUp(b, at, progress, isOver)) continue
@@ -64,35 +75,35 @@ export function settle(a: Half, b: Half, at: number, progress: Progress, isOver 
   }
 }
 
-/** Tells the held segments whose turn it is. */
-function release(half: Half, other: Half): boolean {
+/** Delivers the held segments that are next in order. */
+function release(half: HalfStream, other: HalfStream): boolean {
   const { held } = half
   if (held === undefined) return false
   let part = held.first
   if (part === undefined || !isNext(part, half, other)) return false
-  for (; part !== undefined && isNext(part, half, other); part = held.first) tell(half, part)
+  for (; part !== undefined && isNext(part, half, other); part = held.first) deliver(half, part)
   return true
 }
 
-function isNext({ from, after }: HeldPart, half: Half, other: Half): boolean {
+function isNext({ from, after }: HeldPart, half: HalfStream, other: HalfStream): boolean {
   return from === half.position && (after <= other.position || other.position >= other.finAt)
 }
 
-function tell(half: Half, { to, bytes, at }: HeldPart): void {
+function deliver(half: HalfStream, { to, bytes, at }: HeldPart): void {
   half.held?.removeFirst()
   if (half.held?.first === undefined) half.held = undefined
   if (bytes === undefined) half.skipTo(to, at, true)
   else half.take(bytes, at)
 }
 
-function force(half: Half): boolean {
+function force(half: HalfStream): boolean {
   const part = half.held?.first
-  if (part !== undefined) tell(half, part)
+  if (part !== undefined) deliver(half, part)
   return part !== undefined
 }
 
 /** Declares a hole, if the bytes that are missing next won't come. */
-function giveUp(half: Half, at: number, progress: Progress, isOver: boolean): boolean {
+function giveUp(half: HalfStream, at: number, progress: Progress, isOver: boolean): boolean {
   if (half.isEnded) return false
   const first = half.held?.first
   const known = Math.min(half.finAt, first?.from ?? Infinity)
@@ -106,7 +117,7 @@ function giveUp(half: Half, at: number, progress: Progress, isOver: boolean): bo
       progress.packets - half.lossPacket >= GRACE_PACKETS || at - half.lossTime >= GRACE_US
     if (!isGraceOver && !isOver) return false
     if (lostTo - half.position === 1 && known === Infinity) {
-      // A single byte, and nothing after it: most likely a FIN that isn't in the capture.
+      // A single missing byte at the very end is most likely a FIN that was not captured.
       half.finAt = half.position
     } else {
       half.skipTo(lostTo, first?.at ?? at, false)
@@ -114,7 +125,7 @@ function giveUp(half: Half, at: number, progress: Progress, isOver: boolean): bo
     return true
   }
   if (first === undefined || first.from <= half.position) return false
-  if (!isOver && at - first.at < PATIENCE_US) return false
+  if (!isOver && at - first.at < RETRANSMIT_TIMEOUT_US) return false
   half.skipTo(first.from, first.at, false)
   return true
 }

@@ -1,18 +1,18 @@
-// Hot. Segments become the two streams of each connection.
+// Hot. Reassembles TCP segments into the two byte streams of each connection.
 
 import { CaptureAccount } from '../account.ts'
 import type { SegmentSink } from '../capture/ip.ts'
 import { ConnectionTable, keyOf, reversed, type Route } from './connection-table.ts'
-import type { Half } from './half.ts'
-import { Introductions, type Ports } from './introduction.ts'
-import { type Marks, marksOf } from './marks.ts'
+import type { HalfStream } from './half-stream.ts'
+import { ConnectionClassifier, type Ports } from './classifier.ts'
+import { type Fingerprint, fingerprintOf } from './fingerprint.ts'
 import { findOriginal } from './nat.ts'
 import { hold, holdsTooMuch, type Progress } from './ordering.ts'
 import { OtherPorts } from './other-ports.ts'
 import type { OnConnection, StreamEnd } from './stream.ts'
 import { type Side, TrackedConnection } from './tracked-connection.ts'
 
-const LEAST_HEADER_BYTES = 20
+const MIN_HEADER_BYTES = 20
 const FIN = 1
 const SYN = 2
 const RST = 4
@@ -20,7 +20,7 @@ const ACK = 16
 
 const MAX_CONNECTIONS = 100_000
 const IDLE_US = 600_000_000
-/** How often connections that wait for bytes are looked at though nothing comes for them. */
+/** The number of packets between sweeps for stalled and idle connections. */
 const SWEEP_PACKETS = 64
 
 export class Reassembly implements SegmentSink {
@@ -28,7 +28,7 @@ export class Reassembly implements SegmentSink {
   readonly #ports: Ports
   readonly #account: CaptureAccount
   readonly #keepsNatCopies: boolean
-  readonly #introductions: Introductions
+  readonly #classifier: ConnectionClassifier
   readonly #table = new ConnectionTable()
   readonly #waiting = new Set<TrackedConnection>()
   readonly #progress: Progress = { packets: 0, bytes: 0 }
@@ -46,11 +46,11 @@ export class Reassembly implements SegmentSink {
     this.#keepsNatCopies = keepsNatCopies
     this.#account = account
     this.#ports = ports
-    this.#introductions = new Introductions(ports, onConnection)
+    this.#classifier = new ConnectionClassifier(ports, onConnection)
   }
 
   /** The next segments are from another capture. */
-  goOnWith(part: number): void {
+  setPart(part: number): void {
     this.#hasSeveralParts ||= part !== this.#part
     this.#part = part
   }
@@ -60,7 +60,7 @@ export class Reassembly implements SegmentSink {
    * port or the next, where its HTTP API usually is. Otherwise empty.
    */
   get overlookedPorts(): number[] {
-    const detected = [...this.#introductions.detectedPorts]
+    const detected = [...this.#classifier.detectedPorts]
     const ignored = detected
       .flatMap((port) => [port, port + 1])
       .filter((port) => this.otherPorts.has(port))
@@ -85,7 +85,7 @@ export class Reassembly implements SegmentSink {
     this.#now = at
     if (this.#progress.packets % SWEEP_PACKETS === 0) this.tick(at)
     const headerBytes = (buffer[from + 12]! >> 4) * 4
-    if (headerBytes < LEAST_HEADER_BYTES) return
+    if (headerBytes < MIN_HEADER_BYTES) return
     const length = to + missing - from - headerBytes
     if (length < 0) return
 
@@ -100,7 +100,13 @@ export class Reassembly implements SegmentSink {
       }
       if (found !== undefined) this.#replace(found, at)
       const key = keyOf(buffer, addresses, addressBytes, from)
-      route = this.#open(key, marksOf(buffer, addresses, addressBytes, from, to), buffer, from, at)
+      route = this.#open(
+        key,
+        fingerprintOf(buffer, addresses, addressBytes, from, to),
+        buffer,
+        from,
+        at,
+      )
     }
     const { connection, side } = route!
     connection.lastAt = at
@@ -122,11 +128,7 @@ export class Reassembly implements SegmentSink {
     },
   }
 
-  /**
-   * Looks after connections for which nothing comes. In a live capture, call it now and then.
-   *
-   * @param at the time by the clock of the capture
-   */
+  /** Sweeps stalled and idle connections. In a live capture, call it periodically. @param at capture time */
   tick(at: number): void {
     for (const connection of this.#waiting) {
       connection.settle(at, this.#progress)
@@ -141,7 +143,7 @@ export class Reassembly implements SegmentSink {
     }
   }
 
-  /** The capture is over: tells what is left. */
+  /** Flushes and ends all connections, at the end of the capture. */
   end(): void {
     for (let { oldest } = this.#table; oldest !== undefined; { oldest } = this.#table) {
       this.#forget(oldest, this.#now, 'capture-end')
@@ -155,22 +157,22 @@ export class Reassembly implements SegmentSink {
     )
   }
 
-  #open(key: Buffer, marks: Marks, buffer: Buffer, header: number, at: number): Route {
+  #open(key: Buffer, fingerprint: Fingerprint, buffer: Buffer, header: number, at: number): Route {
     const flags = buffer[header + 13]!
     const isSyn = (flags & SYN) !== 0
     const sequence = buffer.readUInt32BE(header + 4) + Number(isSyn)
     const acknowledged = flags & ACK ? buffer.readUInt32BE(header + 8) : undefined
-    const segment = { key, sequence, acknowledged, isSyn, marks, part: this.#part }
+    const segment = { key, sequence, acknowledged, isSyn, fingerprint, part: this.#part }
     const original = this.#keepsNatCopies
       ? undefined
       : findOriginal(this.#table.newest, segment, this.#hasSeveralParts)
     if (original !== undefined) {
       const { connection, side } = original
-      this.#introductions.addAlias(connection, side === 0 ? key : reversed(key))
+      this.#classifier.addAlias(connection, side === 0 ? key : reversed(key))
       return this.#table.addRoutes(connection, key, side)
     }
-    const connection = new TrackedConnection(key, marks, this.#part, at)
-    this.#introductions.prepare(connection)
+    const connection = new TrackedConnection(key, fingerprint, this.#part, at)
+    this.#classifier.prepare(connection)
     return this.#table.add(connection, key)
   }
 
@@ -209,7 +211,7 @@ export class Reassembly implements SegmentSink {
     const half = connection.halves[side]
     const other = connection.halves[side === 0 ? 1 : 0]
     if (flags & SYN) connection.opened(flags & ACK ? (side === 0 ? 1 : 0) : side)
-    // A SYN takes a number of its own.
+    // A SYN takes one sequence number.
     const sequence = buffer.readUInt32BE(header + 4) + (flags & SYN ? 1 : 0)
     if (!half.isStarted) half.start(sequence)
     const start = half.positionOf(sequence)
@@ -218,7 +220,7 @@ export class Reassembly implements SegmentSink {
       const acknowledged = buffer.readUInt32BE(header + 8)
       if (!other.isStarted) {
         other.start(acknowledged)
-        // It may have said something that was acknowledged before.
+        // The other side may have sent bytes before this acknowledgement.
         if (start > 0) connection.isMidStream = true
       }
       after = other.acknowledge(acknowledged)
@@ -227,7 +229,7 @@ export class Reassembly implements SegmentSink {
     const end = start + to - from + missing
     connection.segmentBytes += to - from
     if (start < 0 || half.isEnded) this.#countLate(connection, half, start, end - missing)
-    // Where several captures have a segment, the first one counts. The others repeat nothing.
+    // A copy of a segment from another capture is not a retransmission.
     const isCopy = connection.part !== this.#part && end <= half.position
     if (end > start && !half.isEnded && !isCopy) {
       connection.part = this.#part
@@ -248,7 +250,7 @@ export class Reassembly implements SegmentSink {
   }
 
   /** Counts bytes that precede the first captured ones, or follow the end of their direction. */
-  #countLate(connection: TrackedConnection, half: Half, start: number, end: number): void {
+  #countLate(connection: TrackedConnection, half: HalfStream, start: number, end: number): void {
     // A keep-alive probe repeats one byte.
     if (end - start <= 1) return
     const before = Math.max(0, Math.min(end, 0) - start)

@@ -1,19 +1,19 @@
-// What the reassembly of TCP hands to whoever decodes it. All calls are synchronous and in the order of the capture.
+// The interface between TCP reassembly and the decoder. All calls are synchronous and in capture order.
 
 /** How a direction of a connection ended. `idle` and `capture-end` mean that no end was seen. */
 export type StreamEnd = 'fin' | 'rst' | 'idle' | 'capture-end'
 
 /**
- * One direction of a connection, as the capture saw it: bytes in order, and holes where bytes are missing for good. Times are capture
- * times, whole microseconds since 1970.
+ * Receives one direction of a connection: bytes in order, and holes where bytes are lost. Times are capture times, in
+ * whole microseconds since 1970.
  */
 export interface StreamListener {
-  /** The next bytes. The view is only good until this returns. `at` is the time of the packet that brought them. */
+  /** The next bytes. The view is valid only during the call. `at` is the time of their packet. */
   bytes(view: Uint8Array, at: number): void
   /**
    * The next `length` bytes were not captured and never will be.
    *
-   * @param isTimed whether they passed at that time: the capture cut them off. Else they passed at some time before
+   * @param isTimed true if the packet was captured at `at` but truncated; false if it was sent at some earlier time
    */
   hole(length: number, at: number, isTimed: boolean): void
   /** Called once, after everything else. */
@@ -26,17 +26,17 @@ export interface Endpoint {
   readonly port: number
 }
 
-/** What the network did to one direction. It goes on counting while the connection lives. */
+/** TCP statistics of one direction, updated for as long as the connection lives. */
 export interface NetworkCounts {
   /** Bytes in holes. */
   readonly missingBytes: number
-  /** Segments that brought nothing new. */
+  /** Retransmitted segments. */
   readonly repeatedSegments: number
-  /** Segments that came before those they follow. */
+  /** Out-of-order segments. */
   readonly earlySegments: number
-  /** Segments that repeated bytes as others than before. */
+  /** Segments that overlapped earlier ones with different content. */
   readonly conflicts: number
-  /** How often its sender could receive nothing more: it doesn't read. */
+  /** How often its sender advertised a zero window. */
   readonly stalls: number
 }
 
@@ -48,7 +48,7 @@ export interface Connection {
   /** nsqd's addresses on the other side of a NAT. Grows when the capture shows one. */
   readonly nsqdAliases?: readonly Endpoint[]
   readonly openedAt: number
-  /** The capture began when the connection was already open: the first bytes are somewhere inside the conversation. */
+  /** Whether the connection was already open when the capture began. */
   readonly isMidStream: boolean
   readonly network: { readonly fromClient: NetworkCounts; readonly fromNsqd: NetworkCounts }
 }
@@ -58,5 +58,5 @@ export interface ConnectionListener {
   readonly fromNsqd: StreamListener
 }
 
-/** Told of each connection before its first byte. */
+/** Called for each connection before its first byte. */
 export type OnConnection = (connection: Connection) => ConnectionListener

@@ -1,7 +1,5 @@
-// A connection in the capture, as reassembly keeps it.
-
-import { Half } from './half.ts'
-import type { Marks } from './marks.ts'
+import { HalfStream } from './half-stream.ts'
+import type { Fingerprint } from './fingerprint.ts'
 import { isWaiting, type Progress, settle } from './ordering.ts'
 import type { Endpoint, StreamEnd } from './stream.ts'
 
@@ -12,30 +10,30 @@ export class TrackedConnection {
   key: Buffer
   /** The same for each other side of a NAT on which the connection was captured. */
   readonly aliases: Buffer[] = []
-  /** Set once the connection has been introduced. */
+  /** Set once the connection has been classified. */
   nsqd: { readonly side: Side; readonly aliases: Endpoint[] } | undefined
   /** Payload bytes in its segments, with duplicates. */
   segmentBytes = 0
-  readonly halves: readonly [Half, Half] = [new Half(), new Half()]
+  readonly halves: readonly [HalfStream, HalfStream] = [new HalfStream(), new HalfStream()]
   readonly openedAt: number
   /** Of its first packet. */
-  readonly marks: Marks
+  readonly fingerprint: Fingerprint
   /** Which of several captures brought the last new bytes. */
   part: number
   lastAt: number
-  /** Who sent the first SYN; undefined while none was seen. */
+  /** The side that sent the first SYN; undefined until one is seen. */
   opener: Side | undefined
-  /** Whether it may have said something before the first bytes that are known. */
+  /** Whether bytes may have been sent before the first captured ones. */
   isMidStream = true
-  /** It isn't NSQ: nobody listens. */
+  /** Set if it is not NSQ. */
   isIgnored = false
 
-  // Its neighbours among all connections, by their last packets.
+  // Links in the table's list of connections by their latest packet.
   older: TrackedConnection | undefined
   newer: TrackedConnection | undefined
 
-  constructor(key: Buffer, marks: Marks, part: number, at: number) {
-    this.marks = marks
+  constructor(key: Buffer, fingerprint: Fingerprint, part: number, at: number) {
+    this.fingerprint = fingerprint
     this.key = key
     this.part = part
     this.openedAt = at
@@ -46,13 +44,13 @@ export class TrackedConnection {
     return isWaiting(this.halves[0]) || isWaiting(this.halves[1])
   }
 
-  /** A SYN of this side's connection, or the answer to it, was seen. */
+  /** Records a SYN or SYN-ACK. @param by the side that opened the connection */
   opened(by: Side): void {
     this.opener = by
     this.isMidStream = false
   }
 
-  /** Tells what can be told by now, and the end of a direction that has nothing more to say. */
+  /** Delivers what has become deliverable, and ends each direction that has reached its FIN. */
   settle(at: number, progress: Progress): void {
     const [a, b] = this.halves
     if (this.isWaiting) settle(a, b, at, progress)
@@ -60,18 +58,18 @@ export class TrackedConnection {
     this.#endIfDone(b, a, at)
   }
 
-  /** Tells all that is held, with holes for what is missing. */
+  /** Delivers all held segments, with holes for what is missing. */
   giveUp(at: number, progress: Progress): void {
     settle(this.halves[0], this.halves[1], at, progress, true)
   }
 
-  /** Tells all that is left, and the end of both directions. */
+  /** Delivers all held segments, and ends both directions. */
   end(at: number, how: StreamEnd, progress: Progress): void {
     this.giveUp(at, progress)
     for (const half of this.halves) half.end(at, half.position >= half.finAt ? 'fin' : how)
   }
 
-  #endIfDone(half: Half, other: Half, at: number): void {
+  #endIfDone(half: HalfStream, other: HalfStream, at: number): void {
     // A FIN that was only guessed waits for the other side: there may be more to come.
     const isSure = half.isFinSeen || other.isEnded
     if (half.position >= half.finAt && isSure) half.end(at, 'fin')

@@ -6,8 +6,8 @@ import { test } from 'node:test'
 import { sized, until } from '@tsq/testing'
 
 import { Proxy } from '../../src/capture/proxy.ts'
-import { HeardStream } from '../support/heard.ts'
-import { frame } from '../support/story.ts'
+import { CollectedStream } from '../support/collected.ts'
+import { frame } from '../support/sample-capture.ts'
 
 async function listening(onConnection: (socket: Socket) => void) {
   const server = createServer(onConnection).listen(0, '127.0.0.1')
@@ -16,15 +16,15 @@ async function listening(onConnection: (socket: Socket) => void) {
   return { server, address: `127.0.0.1:${port}` }
 }
 
-function heard() {
-  const connections: { client: HeardStream; nsqd: HeardStream }[] = []
+function collected() {
+  const connections: { client: CollectedStream; nsqd: CollectedStream }[] = []
   const failures: Error[] = []
   const options = {
     listen: '127.0.0.1:0',
     onBytes: () => {},
     onFailure: (error: Error) => void failures.push(error),
     onConnection: () => {
-      const one = { client: new HeardStream(), nsqd: new HeardStream() }
+      const one = { client: new CollectedStream(), nsqd: new CollectedStream() }
       connections.push(one)
       return { fromClient: one.client, fromNsqd: one.nsqd }
     },
@@ -37,32 +37,32 @@ function connectTo(address: string): Socket {
   return connect(Number(port), host)
 }
 
-test('a proxy passes on what it hears, and hears all', async () => {
+test('the proxy forwards and reports every byte', async () => {
   const ok = frame(0, 'OK')
   const nsqd = await listening((socket) => {
     socket.on('error', () => {})
     socket.on('data', () => socket.write(ok))
   })
-  const { connections, options } = heard()
+  const { connections, options } = collected()
   const proxy = await Proxy.start({ ...options, to: nsqd.address })
   const client = connectTo(proxy.address)
-  const said = Buffer.concat([Buffer.from('  V2PUB a\n'), sized('x'.repeat(100_000))])
-  client.write(said)
+  const sent = Buffer.concat([Buffer.from('  V2PUB a\n'), sized('x'.repeat(100_000))])
+  client.write(sent)
   const [answer] = (await once(client, 'data')) as [Buffer]
   assert.ok(answer.subarray(0, ok.length).equals(ok))
-  await until('all is heard', () => connections[0]!.client.all.length === said.length)
-  assert.ok(connections[0]!.client.all.equals(said))
+  await until('all bytes are reported', () => connections[0]!.client.all.length === sent.length)
+  assert.ok(connections[0]!.client.all.equals(sent))
   client.end()
-  await until('the end is heard', () => connections[0]!.client.ended === 'fin')
+  await until('the end is reported', () => connections[0]!.client.ended === 'fin')
   await proxy[Symbol.asyncDispose]()
   await until('nsqd is gone too', () => connections[0]!.nsqd.ended !== undefined)
   nsqd.server.close()
 })
 
-test('where no nsqd is, that is said and the client is let go', async () => {
+test('if nsqd is unreachable, the proxy reports it and closes the client', async () => {
   const gone = await listening(() => {})
   gone.server.close()
-  const { failures, options } = heard()
+  const { failures, options } = collected()
   const proxy = await Proxy.start({ ...options, to: gone.address })
   const client = connectTo(proxy.address)
   client.on('error', () => {})

@@ -1,4 +1,4 @@
-// Live captures, with programs in place of tcpdump and dumpcap that do what those do; and with tcpdump itself, where it may capture.
+// Live captures with scripts that imitate tcpdump and dumpcap, and with the real tcpdump where capturing is permitted.
 
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
@@ -12,15 +12,15 @@ import { test } from 'node:test'
 import { sized, TempFolder, whyNoCapture } from '@tsq/testing'
 
 import { pcap, pcapng } from '../support/files.ts'
-import { story } from '../support/story.ts'
+import { sampleCapture } from '../support/sample-capture.ts'
 
 const SNIFF = path.resolve(import.meta.dirname, '../support/sniff.js')
 
-/** Runs `tsq sniff` where only these programs are. */
+/** Runs `tsq sniff` with only these programs on the PATH. */
 function sniffWith(programs: Readonly<Record<string, string>>, words: readonly string[] = []) {
   using folder = new TempFolder('programs')
-  writeFileSync(folder.at('story.pcap'), pcap(story()))
-  writeFileSync(folder.at('story.pcapng'), pcapng(story(), { dropped: 3 }))
+  writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
+  writeFileSync(folder.at('sample.pcapng'), pcapng(sampleCapture(), { dropped: 3 }))
   for (const [name, script] of Object.entries(programs)) {
     writeFileSync(folder.at(name), `#!/bin/sh\ncd ${folder.path}\n${script}\n`)
     chmodSync(folder.at(name), 0o755)
@@ -35,7 +35,7 @@ function sniffWith(programs: Readonly<Record<string, string>>, words: readonly s
 
 const TCPDUMP = `
 echo 'tcpdump: listening on any, link-type EN10MB' >&2
-$CAT story.pcap
+$CAT sample.pcap
 echo '29 packets captured
 31 packets received by filter
 2 packets dropped by kernel' >&2`
@@ -45,9 +45,9 @@ exit 1`
 const DUMPCAP = `
 echo "Capturing on 'any'
 File: -" >&2
-$CAT story.pcapng`
+$CAT sample.pcapng`
 
-test('what tcpdump captures is shown, and what it lost', () => {
+test("tcpdump's packets and drop count are reported", () => {
   const { lines, stderr, status } = sniffWith({ tcpdump: TCPDUMP })
   assert.equal(lines.length, 22)
   assert.match(stderr, /^tsq sniff: tcpdump captures "tcp port 4150 or tcp port 4151" on /)
@@ -57,7 +57,7 @@ test('what tcpdump captures is shown, and what it lost', () => {
   assert.equal(status, 1)
 })
 
-test('nsqd is asked who was subscribed before', async () => {
+test('subscriptions made before the capture are looked up in /stats', async () => {
   const client = {
     remote_address: '10.0.0.7:40002',
     client_id: 'bill',
@@ -72,8 +72,8 @@ test('nsqd is asked who was subscribed before', async () => {
   await once(server, 'listening')
   const { port } = server.address() as { port: number }
   using folder = new TempFolder('programs')
-  // From the first message on: what came before was not captured.
-  writeFileSync(folder.at('story.pcap'), pcap(story().slice(-12)))
+  // The capture starts at the first delivery.
+  writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture().slice(-12)))
   writeFileSync(folder.at('tcpdump'), `#!/bin/sh\ncd ${folder.path}\n${TCPDUMP}\n`, { mode: 0o755 })
   const env = { ...process.env, PATH: folder.path, CAT: '/bin/cat' }
   const words = [SNIFF, `--nsqd-http-address=127.0.0.1:${port}`, 'event == "fin"']
@@ -85,7 +85,7 @@ test('nsqd is asked who was subscribed before', async () => {
   assert.match(output, /#1 bill 10\.0\.0\.7:40002 {2}orders\/billing {2}FIN +18a423ccc1669000/)
 })
 
-test('dumpcap captures where tcpdump may not', () => {
+test('dumpcap is used if tcpdump lacks permission', () => {
   const { lines, stderr } = sniffWith({ tcpdump: FORBIDDEN, dumpcap: DUMPCAP })
   assert.equal(lines.length, 22)
   assert.match(stderr, /dumpcap captures/)
@@ -121,7 +121,7 @@ const wrong: readonly (readonly [string, Record<string, string>, string[], RegEx
   ],
 ]
 for (const [name, programs, words, expected] of wrong) {
-  test(`${name}: one sentence says what to do`, () => {
+  test(`${name}: a one-line error gives the fix`, () => {
     const { stderr, status } = sniffWith(programs, words)
     assert.match(stderr, expected)
     assert.equal(stderr.trim().split('\n').length, 1)

@@ -1,4 +1,4 @@
-// What must stay secret is searched for in everything that is written.
+// Searches every kind of output for secrets.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -11,25 +11,25 @@ import { batch, sized, TempFolder } from '@tsq/testing'
 import { Conversation, START } from '../support/conversation.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet, type Packet } from '../support/packets.ts'
-import { frame, IDS, message } from '../support/story.ts'
+import { frame, IDS, message } from '../support/sample-capture.ts'
 
 const SUPPORT = path.resolve(import.meta.dirname, '../support')
 const PASSWORD = 'correct-horse-battery'
 const CARD = '4111222233334444'
 const BODY = JSON.stringify({ name: 'ann', card: { number: CARD } })
 
-function said(command: string, body: string | Uint8Array): Buffer {
+function withBody(command: string, body: string | Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(`${command}\n`), sized(body)])
 }
 
-/** A client says who it is, publishes and consumes. Bodies that aren't JSON have the number too. */
+/** A client authenticates, publishes and consumes. The card number also appears in a body that is not JSON. */
 function conversation(): readonly Packet[] {
   const talk = new Conversation({ stepUs: 200 }).open()
-  talk.say('client', Buffer.concat([Buffer.from('  V2'), said('AUTH', PASSWORD)]))
+  talk.say('client', Buffer.concat([Buffer.from('  V2'), withBody('AUTH', PASSWORD)]))
   talk.say('nsqd', frame(0, '{"identity":"ann"}'))
-  talk.say('client', said('PUB orders', BODY)).say('nsqd', frame(0, 'OK'))
-  talk.say('client', said('PUB orders', `card ${CARD}`)).say('nsqd', frame(0, 'OK'))
-  talk.say('client', said('MPUB orders', batch([BODY, BODY]))).say('nsqd', frame(0, 'OK'))
+  talk.say('client', withBody('PUB orders', BODY)).say('nsqd', frame(0, 'OK'))
+  talk.say('client', withBody('PUB orders', `card ${CARD}`)).say('nsqd', frame(0, 'OK'))
+  talk.say('client', withBody('MPUB orders', batch([BODY, BODY]))).say('nsqd', frame(0, 'OK'))
   talk.say('client', 'SUB orders billing\nRDY 1\n').say('nsqd', frame(0, 'OK'))
   talk.say('nsqd', message(IDS[0], BODY, 1, START)).say('client', `FIN ${IDS[0]}\n`)
   return onEthernet(talk.close().segments)
@@ -50,7 +50,7 @@ function written(program: string, words: readonly string[]): string {
   return stdout + stderr
 }
 
-test('secrets of AUTH and hidden fields are in no output', () => {
+test('AUTH secrets and redacted fields appear in no output', () => {
   using folder = new TempFolder('masking')
   const file = folder.at('talk.pcap')
   writeFileSync(file, pcap(conversation()))
@@ -71,11 +71,11 @@ test('secrets of AUTH and hidden fields are in no output', () => {
     assert.ok(output.includes('orders'))
     for (const secret of [...forms(PASSWORD), ...forms(CARD)]) assert.ok(!output.includes(secret))
   }
-  // The search finds what is there.
+  // Control: without --redact the search finds it.
   assert.ok(written('sniff.js', [file]).includes(CARD))
 })
 
-test('secrets of AUTH are in no recording, which only its owner can read', () => {
+test('a recording omits AUTH secrets and is readable only by its owner', () => {
   using folder = new TempFolder('masking')
   const [file, recording] = [folder.at('talk.pcap'), folder.at('talk.tsqrec')]
   writeFileSync(file, pcap(conversation()))

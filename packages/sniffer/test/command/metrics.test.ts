@@ -7,7 +7,7 @@ import { Client, findFreePort, until } from '@tsq/testing'
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import { Command } from '../support/command.ts'
 
-test('Prometheus is told how long consumers work on a message', async () => {
+test('--metrics-address serves counts and handler latencies', async () => {
   await using nsqd = await TestNsqd.start()
   const proxy = `127.0.0.1:${await findFreePort()}`
   using sniff = new Command(
@@ -16,12 +16,12 @@ test('Prometheus is told how long consumers work on a message', async () => {
     `--proxy-to=${nsqd.process.tcpAddress}`,
     `--metrics-address=127.0.0.1:${await findFreePort()}`,
   )
-  await sniff.saying('clients may connect to')
+  await sniff.waitForStderr('clients may connect to')
   using client = await Client.open(proxy)
   for (let i = 0; i < 3; i++) await client.publish('orders', `order ${i}`)
   const consumer = new Consumer({ topic: 'orders', channel: 'billing', nsqd: proxy })
   consumer.run(() => {})
-  const [url] = /http:\S+/.exec(sniff.said)!
+  const [url] = /http:\S+/.exec(sniff.stderr)!
   const of = '{topic="orders",channel="billing"}'
   await until('three messages are finished', async () => {
     const text = await (await fetch(url)).text()
@@ -35,5 +35,5 @@ test('Prometheus is told how long consumers work on a message', async () => {
   })
   await consumer.close()
   sniff.signal('SIGINT')
-  assert.equal(await sniff.end(), 0, sniff.said)
+  assert.equal(await sniff.end(), 0, sniff.stderr)
 })

@@ -9,7 +9,7 @@ import { TempFolder } from '@tsq/testing'
 
 import { pcap, pcapng } from '../support/files.ts'
 import { withChecksum } from '../support/packets.ts'
-import { story } from '../support/story.ts'
+import { sampleCapture } from '../support/sample-capture.ts'
 
 const SNIFF = path.resolve(import.meta.dirname, '../support/sniff.js')
 
@@ -23,49 +23,52 @@ function sniff(words: readonly string[], input?: Buffer) {
   return { lines: stdout.split('\n').slice(0, -1), stderr, status }
 }
 
-test('a capture is read from a file, a packed file, several files and standard input', () => {
+test('a capture is read from a file, a gzip file, several files and standard input', () => {
   using folder = new TempFolder('sniff')
-  const file = folder.at('story.pcap')
-  writeFileSync(file, pcap(story()))
-  writeFileSync(folder.at('story.pcap.gz'), gzipSync(pcap(story())))
+  const file = folder.at('sample.pcap')
+  writeFileSync(file, pcap(sampleCapture()))
+  writeFileSync(folder.at('sample.pcap.gz'), gzipSync(pcap(sampleCapture())))
   const expected = sniff([file])
   assert.deepEqual([expected.status, expected.stderr, expected.lines.length], [0, ACCOUNT, 22])
-  assert.deepEqual(sniff([folder.at('story.pcap.gz')]), expected)
-  assert.deepEqual(sniff(['-'], pcapng(story(), { resolution: 9 })), expected)
+  assert.deepEqual(sniff([folder.at('sample.pcap.gz')]), expected)
+  assert.deepEqual(sniff(['-'], pcapng(sampleCapture(), { resolution: 9 })), expected)
 
   const [first, second] = [folder.at('1.pcap'), folder.at('2.pcap')]
-  writeFileSync(first, pcap(story().slice(0, 7)))
-  writeFileSync(second, pcap(story().slice(7)))
+  writeFileSync(first, pcap(sampleCapture().slice(0, 7)))
+  writeFileSync(second, pcap(sampleCapture().slice(7)))
   assert.deepEqual(sniff([first, second]), expected)
 })
 
-test('a summary of slow answers alone names their channel', () => {
-  const { lines } = sniff(['summary', '-', 'latency > 50ms'], pcap(story()))
+test('a summary filtered by latency still names the channel', () => {
+  const { lines } = sniff(['summary', '-', 'latency > 50ms'], pcap(sampleCapture()))
   assert.ok(lines.some((line) => line.startsWith('orders/billing ')))
 })
 
 test('captures are merged by time, in whatever order they are given', () => {
   using folder = new TempFolder('merged')
   const whole = folder.at('whole.pcap')
-  writeFileSync(whole, pcap(story()))
+  writeFileSync(whole, pcap(sampleCapture()))
   const expected = sniff([whole])
   const [even, odd, late, empty] = ['even', 'odd', 'late', 'empty'].map((name) => folder.at(name))
-  const begin = story().slice(0, 20)
+  const begin = sampleCapture().slice(0, 20)
   writeFileSync(even!, pcap(begin.filter((_, index) => index % 2 === 0)))
   writeFileSync(odd!, gzipSync(pcapng(begin.filter((_, index) => index % 2 === 1))))
   renameSync(odd!, `${odd}.gz`)
-  writeFileSync(late!, pcap(story().slice(20)))
+  writeFileSync(late!, pcap(sampleCapture().slice(20)))
   writeFileSync(empty!, pcap([]))
   assert.deepEqual(sniff([late!, `${odd}.gz`, empty!, even!]), expected)
 })
 
-test('what several machines captured is told once', () => {
+test('packets captured on several machines are reported once', () => {
   using folder = new TempFolder('machines')
   const [one, other] = [folder.at('one.pcap'), folder.at('other.pcap')]
-  writeFileSync(one, pcap(story()))
+  writeFileSync(one, pcap(sampleCapture()))
   const expected = sniff([one])
   for (const late of [3_000, -3_000]) {
-    writeFileSync(other, pcap(story().map((packet) => ({ ...packet, at: packet.at + late }))))
+    writeFileSync(
+      other,
+      pcap(sampleCapture().map((packet) => ({ ...packet, at: packet.at + late }))),
+    )
     const clock = `--clock-ahead=${other}=${late / 1_000}ms`
     assert.deepEqual(sniff([clock, other, one]).lines, expected.lines)
     const latencies = ({ lines }: ReturnType<typeof sniff>): unknown[] =>
@@ -76,14 +79,14 @@ test('what several machines captured is told once', () => {
   assert.match(wrong.stderr, /names third\.pcap, which is not one of the captures/)
 })
 
-test('packets with wrong checksums are passed over, when that is asked for', () => {
-  const packets = story().map(({ at, bytes }) => ({ at, bytes: withChecksum(bytes) }))
+test('--check-checksums skips packets with a wrong checksum', () => {
+  const packets = sampleCapture().map(({ at, bytes }) => ({ at, bytes: withChecksum(bytes) }))
   const expected = sniff(['-'], pcap(packets))
   assert.deepEqual(sniff(['--check-checksums', '-'], pcap(packets)), expected)
   const { bytes, at } = packets[7]!
   const broken = Buffer.from(bytes)
   broken[broken.length - 1]! ^= 1
-  // The network repeated it.
+  // The intact packet follows as a retransmission.
   const { lines, stderr } = sniff(
     ['--check-checksums', '-'],
     pcap(packets.toSpliced(7, 0, { at, bytes: broken })),
@@ -92,13 +95,13 @@ test('packets with wrong checksums are passed over, when that is asked for', () 
   assert.match(stderr, /1 packet with a wrong checksum skipped/)
 })
 
-test('a filter chooses events', () => {
-  const { lines } = sniff(['--json', '-', 'latency > 50ms && cmd == "FIN"'], pcap(story()))
+test('a filter selects events', () => {
+  const { lines } = sniff(['--json', '-', 'latency > 50ms && cmd == "FIN"'], pcap(sampleCapture()))
   assert.equal(lines.length, 1)
 })
 
-test('a capture that is cut off is read up to there, and that is said', () => {
-  const { status, stderr, lines } = sniff(['-'], pcap(story()).subarray(0, -1))
+test('a truncated capture is read up to the cut, with a warning', () => {
+  const { status, stderr, lines } = sniff(['-'], pcap(sampleCapture()).subarray(0, -1))
   assert.deepEqual([status, lines.length], [0, 22])
   assert.match(stderr, /ends in the middle of a packet/)
 })
@@ -123,7 +126,7 @@ for (const [words, expected, text] of wrong) {
   })
 }
 
-test('what is no capture is refused', () => {
+test('input that is not a capture is refused', () => {
   const { status, stderr } = sniff(['-'], Buffer.from('GET / HTTP/1.1 and so on'))
   assert.match(stderr, /^tsq sniff: -: not a pcap or pcapng capture/)
   assert.equal(status, 1)

@@ -11,7 +11,7 @@ import { connectionOf } from '../nsq/support/conversation.ts'
 const ID = '18a423ccc1669000'
 const START = 1_795_337_300_000_000
 
-/** A publish of JSON, then a consumer that gets the same body 3 ms old for the second time, and answers after 50 ms. */
+/** A JSON publish, then a second delivery of the same body at an age of 3 ms, which is finished after 50 ms. */
 function accepted(text: string): string[] {
   const { accepts } = compileFilter(text)
   const kinds: string[] = []
@@ -38,7 +38,7 @@ function accepted(text: string): string[] {
   return kinds
 }
 
-test('a filter looks at everything an event says', () => {
+test('a filter can use every field of an event', () => {
   const expected: Readonly<Record<string, readonly string[]>> = {
     'event == "fin"': ['fin'],
     'cmd in ("PUB", "FIN")': ['pub', 'ok', 'fin'],
@@ -68,7 +68,7 @@ test('a filter knows whether it needs bodies', () => {
   assert.equal(compileFilter('body.json.a == 1').needsBody, true)
 })
 
-test('a mistake in a filter is shown as it was written', () => {
+test('a filter error points at the source text and suggests a name', () => {
   assert.throws(
     () => compileFilter('topic ~ "a(" && 1'),
     (error) =>

@@ -24,12 +24,12 @@ const cases: readonly (readonly [filter: string, expected: string])[] = [
   ['client ~ "^10[.]"', NSQD],
 ]
 for (const [filter, expected] of cases) {
-  test(`the system captures for ${filter}`, () => {
+  test(`the capture filter for ${filter}`, () => {
     assert.equal(kernelFilter([4150], compileFilter(filter)), expected)
   })
 }
 
-test('several ports of nsqd stay together', () => {
+test('several nsqd ports are grouped in parentheses', () => {
   const filter = compileFilter('client == "10.0.0.7:1"')
   const ports = '(tcp port 4150 or tcp port 4160)'
   assert.equal(kernelFilter([4150, 4160], filter), `${ports} and host 10.0.0.7 and port 1`)

@@ -1,4 +1,4 @@
-// Captures with random damage: whatever they hold, they are read to their end or refused with a reason. By command:
+// Fuzzes capture files: each must be read to its end or refused with a reason. For a long run:
 // node packages/sniffer/dist/test/fuzz/captures.js
 
 import assert from 'node:assert/strict'
@@ -15,17 +15,17 @@ import { Traffic } from '../nsq/support/traffic.ts'
 import { pcap, pcapng } from '../support/files.ts'
 import { onEthernet, type Packet, V6 } from '../support/packets.ts'
 import { BODIES, show } from '../support/shown.ts'
-import { story } from '../support/story.ts'
+import { sampleCapture } from '../support/sample-capture.ts'
 import { segmentsOf } from '../support/traffic-segments.ts'
 
-/** Captures of one seed. */
+/** Captures per seed. */
 const TIMES = 1_000
-/** Showing everything costs far more than reading it. */
+/** The share of captures that is rendered, which costs far more than decoding. */
 const SHOWN = 0.02
 const MAX_PACKETS = 12
 
-const TALKS: readonly (readonly Packet[])[] = [
-  story(),
+const CONVERSATIONS: readonly (readonly Packet[])[] = [
+  sampleCapture(),
   onEthernet(segmentsOf(new Traffic(1).consume(20)), V6),
   onEthernet(segmentsOf(new Traffic(2).publish(20, 5))),
 ]
@@ -43,12 +43,12 @@ function mutated(random: Random, bytes: Buffer, most: number): Buffer {
 
 /** Part of a conversation, or all of it. */
 function packetsOf(random: Random, isShort: boolean): readonly Packet[] {
-  const talk = random.pick(TALKS)
+  const talk = random.pick(CONVERSATIONS)
   const from = random.chance(0.5) ? 0 : random.below(talk.length - 1)
   return isShort ? talk.slice(from, from + random.between(1, MAX_PACKETS)) : talk
 }
 
-/** What comes before TCP is damaged too, but most often it is what was said. */
+/** Mostly damages the TCP segment, and sometimes the headers before it too. */
 function damagedIn(random: Random, packet: Packet): Packet {
   if (!random.chance(0.2)) return packet
   const from = random.chance(0.2) ? 12 : 34
@@ -69,8 +69,8 @@ function anyView(random: Random): View {
   return random.pick([
     () => new SummaryView(write, plain),
     () => new SummaryView(write, plain, true),
-    () => LinesView.forPeople(write, plain, BODIES),
-    () => LinesView.forPrograms(write, { maxBytes: 50, redacted: ['name'] }),
+    () => LinesView.asText(write, plain, BODIES),
+    () => LinesView.asJson(write, { maxBytes: 50, redacted: ['name'] }),
   ])()
 }
 
@@ -89,7 +89,7 @@ export interface Outcome {
   readonly refused: number
 }
 
-/** Half are files with damage anywhere, half are well but for their packets. */
+/** Half of the files are damaged anywhere, and half only inside their packets. */
 export function fuzzCaptures(seed: number, times = TIMES): Outcome {
   const random = new Random(seed)
   const outcome = { read: 0, refused: 0 }

@@ -4,6 +4,6 @@ import { fuzz } from './fuzz.ts'
 
 const SEEDS = 15
 
-test('whatever a capture or a recording holds, it is read without an error', async () => {
+test('damaged conversations and recordings are read without an unexpected error', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) await fuzz(seed)
 })

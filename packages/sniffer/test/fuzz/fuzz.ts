@@ -1,4 +1,4 @@
-// Feeds damaged conversations and recordings to all that reads them. By command:
+// Fuzzes the decoder, the recorder and the recording reader. For a long run:
 // node packages/sniffer/dist/test/fuzz/fuzz.js
 
 import assert from 'node:assert/strict'
@@ -50,7 +50,7 @@ function conversation(random: Random): readonly Step[] {
   return layer === 'none' ? steps : compressed(steps, layer)
 }
 
-/** Bytes are wrong, missing, doubled, or in another order. */
+/** Corrupts, drops, duplicates or misdirects some steps. */
 function worsen(random: Random, steps: readonly Step[]): Step[] {
   return steps.flatMap((step): Step[] => {
     if (!Buffer.isBuffer(step.what) || !random.chance(0.1)) return [step]

@@ -5,7 +5,7 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { Durations } from '../../src/measure/durations.ts'
 
-test('quantiles are at most a sixteenth above those of the values', () => {
+test('quantiles exceed the exact ones by at most 1/16', () => {
   const duration = fc.double({ min: 0, max: 1e11, noNaN: true }).map(Math.floor)
   fc.assert(
     fc.property(
@@ -26,7 +26,7 @@ test('quantiles are at most a sixteenth above those of the values', () => {
   )
 })
 
-test('what was not measured does not count', () => {
+test('NaN is ignored, and a negative duration counts as 0', () => {
   const histogram = new Durations()
   histogram.recordUs(NaN)
   assert.equal(histogram.count, 0)

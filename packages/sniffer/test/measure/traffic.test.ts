@@ -6,15 +6,15 @@ import { runInNewContext } from 'node:vm'
 
 import { Traffic } from '../../src/measure/traffic.ts'
 import { NsqDecoder } from '../../src/nsq/decoder.ts'
-import type { Session } from '../../src/nsq/session.ts'
+import type { SessionState } from '../../src/nsq/event.ts'
 import { connectionOf } from '../nsq/support/conversation.ts'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 
-test('a connection that has ended is forgotten, though a filter keeps its end from what is counted', async () => {
+test('a closed connection is garbage-collected even if a filter hides its close event', async () => {
   const traffic = new Traffic()
-  const sessions: WeakRef<Session>[] = []
+  const sessions: WeakRef<SessionState>[] = []
   const decoder = new NsqDecoder(
     (event) => {
       if (event.kind === 'open') sessions.push(new WeakRef(event.session))
@@ -31,6 +31,6 @@ test('a connection that has ended is forgotten, though a filter keeps its end fr
   collectGarbage()
   const left = sessions.filter((session) => session.deref() !== undefined)
   assert.equal(traffic.topics.get('orders')!.messages, 10)
-  // The last one is at hand.
+  // The last one is still cached.
   assert.ok(left.length <= 1, `${left.length} sessions are left`)
 })

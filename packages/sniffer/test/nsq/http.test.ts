@@ -13,7 +13,7 @@ import { Relay } from './support/relay.ts'
 const nsqd = await TestNsqd.start()
 after(() => nsqd[Symbol.asyncDispose]())
 
-/** Several requests, one after the other, over as few connections as HTTP makes of it. */
+/** Sends several requests in turn, each on its own connection. */
 async function conversation(): Promise<readonly Step[]> {
   await using relay = await Relay.open(nsqd.process.httpPort)
   const ask = async (method: string, path: string, body: readonly (string | Buffer)[] = []) => {
@@ -44,13 +44,13 @@ function publishOf(body: string): Buffer {
 }
 
 const steps = await conversation()
-const told = eventsOf(steps).filter(({ kind }) =>
+const reported = eventsOf(steps).filter(({ kind }) =>
   ['pub', 'ok', 'error', 'desync'].includes(String(kind)),
 )
 
-test('publishes over HTTP are told as those over TCP, with their answers', () => {
+test('HTTP publishes and their responses give the same events as TCP ones', () => {
   const lines = '\0\0\0\x03\0\0\0\x03one\0\0\0\x03two\0\0\0\x05three'
-  assert.deepEqual(told.map(of), [
+  assert.deepEqual(reported.map(of), [
     ['pub', 'PUB', 't', 1, 'hello'],
     ['ok', 'PUB', 't', 1, undefined],
     ['pub', 'DPUB', 't', 1, 'later'],
@@ -62,10 +62,10 @@ test('publishes over HTTP are told as those over TCP, with their answers', () =>
     ['pub', 'PUB', 'no!topic', 1, 'x'],
     ['error', 'PUB', 'no!topic', 1, undefined],
   ])
-  assert.equal(told.at(-1)!.reason, 'HTTP_400')
+  assert.equal(reported.at(-1)!.reason, 'HTTP_400')
 })
 
-test('however the bytes behind the first line are split, the events are the same', () => {
+test('however the bytes after the first line are split, the events are the same', () => {
   for (const size of [1, 7, 100]) {
     const split = steps.flatMap((step): Step[] => {
       const { what } = step
@@ -78,14 +78,14 @@ test('however the bytes behind the first line are split, the events are the same
     const again = eventsOf(split).filter(({ kind }) =>
       ['pub', 'ok', 'error', 'desync'].includes(String(kind)),
     )
-    assert.deepEqual(again, told)
+    assert.deepEqual(again, reported)
   }
 })
 
-test('an answer that is missing is not taken for that to the next publish', () => {
+test('a missing response does not shift later responses to the wrong publish', () => {
   const second = 1_000_000
   const refusal = Buffer.from('HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n')
-  const said: readonly (readonly [Step['side'], number, Step['what']])[] = [
+  const sent: readonly (readonly [Step['side'], number, Step['what']])[] = [
     ['client', 0, publishOf('a')],
     ['nsqd', 10, refusal],
     ['client', 2 * second, publishOf('b')],
@@ -93,7 +93,7 @@ test('an answer that is missing is not taken for that to the next publish', () =
     ['client', 4 * second, publishOf('c')],
     ['nsqd', 4 * second + 30, refusal],
   ]
-  const events = eventsOf(said.map(([side, at, what]) => ({ connection: 1, side, at, what })))
+  const events = eventsOf(sent.map(([side, at, what]) => ({ connection: 1, side, at, what })))
   const errors = events.filter(({ kind }) => kind === 'error')
   assert.deepEqual(
     errors.map(({ at, latency }) => [at, latency]),
@@ -104,7 +104,7 @@ test('an answer that is missing is not taken for that to the next publish', () =
   )
 })
 
-test('a connection that was open before loses no request', () => {
+test('a connection captured mid-stream loses no request', () => {
   const first = steps.filter(({ connection }) => connection === 1)
   const second = steps.filter(({ connection }) => connection === 2)
   const kept = [...first, ...second.map((step) => ({ ...step, connection: 1 }))]

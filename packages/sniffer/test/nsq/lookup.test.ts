@@ -1,4 +1,4 @@
-// What an nsqd says to nsqlookupd, both of them real.
+// Decodes the traffic between a real nsqd and a real nsqlookupd.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -23,7 +23,7 @@ const lookupd = new DaemonProcess([
 after(() => lookupd[Symbol.asyncDispose]())
 await lookupd.listening()
 
-/** What is said from the start of an nsqd to its end. */
+/** The traffic from an nsqd's start to its shutdown. */
 async function conversation(): Promise<readonly Step[]> {
   await using relay = await Relay.open(lookupd.tcpPort)
   {
@@ -39,7 +39,7 @@ async function conversation(): Promise<readonly Step[]> {
     await answered(2)
     await post('channel/create?topic=orders&channel=billing')
     await answered(3)
-    // The channel's end is told, too.
+    // This unregisters the channel too.
     await post('topic/delete?topic=orders')
     await answered(5)
   }
@@ -52,9 +52,9 @@ function lineOf({ kind, command, topic, channel, reason }: Seen): string {
   return [kind, command, topic, channel, reason].filter((value) => value !== undefined).join(' ')
 }
 
-test('registrations are told, with their answers', () => {
-  const told = eventsOf(steps)
-  assert.deepEqual(told.filter(({ kind }) => kind !== 'ok').map(lineOf), [
+test('registrations are reported with their responses', () => {
+  const reported = eventsOf(steps)
+  assert.deepEqual(reported.filter(({ kind }) => kind !== 'ok').map(lineOf), [
     'open',
     'identify IDENTIFY',
     'register REGISTER orders',
@@ -63,7 +63,7 @@ test('registrations are told, with their answers', () => {
     'unregister UNREGISTER orders',
     'close fin',
   ])
-  assert.deepEqual(told.filter(({ kind }) => kind === 'ok').map(lineOf), [
+  assert.deepEqual(reported.filter(({ kind }) => kind === 'ok').map(lineOf), [
     'ok IDENTIFY',
     ...Array.from({ length: 2 }, () => 'ok REGISTER orders'),
     ...Array.from({ length: 2 }, () => 'ok UNREGISTER orders'),
@@ -79,15 +79,15 @@ test('however the bytes are split, the events are the same', () => {
   assert.deepEqual(eventsOf(single), eventsOf(steps))
 })
 
-test('a connection that was open before is joined', () => {
+test('a connection captured mid-stream is decoded', () => {
   const first = steps.findIndex(({ what }) => Buffer.isBuffer(what) && what.includes('orders\n'))
-  const told = eventsOf(steps.slice(first), { isMidStream: true }).map(lineOf)
+  const reported = eventsOf(steps.slice(first), { isMidStream: true }).map(lineOf)
   for (const line of ['register REGISTER orders billing', 'unregister UNREGISTER orders']) {
-    assert.ok(told.includes(line), told.join(', '))
+    assert.ok(reported.includes(line), reported.join(', '))
   }
 })
 
-test('what nsqlookupd refuses is told', async () => {
+test("nsqlookupd's errors are reported", async () => {
   await using relay = await Relay.open(lookupd.tcpPort)
   const socket = connect(relay.port, '127.0.0.1')
   socket.write('  V1PING\n')
@@ -96,12 +96,12 @@ test('what nsqlookupd refuses is told', async () => {
   await once(socket, 'data')
   socket.end()
   await relay[Symbol.asyncDispose]()
-  const told = eventsOf(relay.steps).map(lineOf)
-  assert.deepEqual(told.slice(0, 4), [
+  const reported = eventsOf(relay.steps).map(lineOf)
+  assert.deepEqual(reported.slice(0, 4), [
     'open',
     'ping PING',
     'ok PING',
     'register REGISTER bad!topic',
   ])
-  assert.match(told[4]!, /^error REGISTER bad!topic E_/)
+  assert.match(reported[4]!, /^error REGISTER bad!topic E_/)
 })

@@ -1,4 +1,4 @@
-// TLS connections to a real nsqd, read with the secrets that it wrote down.
+// Decrypts TLS connections to a real nsqd with its key log.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -10,18 +10,18 @@ import { Consumer, Producer } from '@tsq/client'
 import { damage, makeCertificates, Random, TempFolder } from '@tsq/testing'
 
 import { KeyLog } from '../../src/nsq/tls/key-log.ts'
-import { RECORD_HEADER_BYTES } from '../../src/nsq/tls/opener.ts'
+import { RECORD_HEADER_BYTES } from '../../src/nsq/tls/decryptor.ts'
 import { pcap, pcapng } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
 import { segmentsOf } from '../support/traffic-segments.ts'
 import { eventsOf, type Seen, type Step } from './support/conversation.ts'
 import { TestNsqd } from './support/nsqd.ts'
 import { Relay } from './support/relay.ts'
-import { assertTrue, truthIn } from './support/truth.ts'
+import { assertNoFalseEvents, truthIn } from './support/truth.ts'
 
 const RUN = path.resolve(import.meta.dirname, '../support/run.js')
 const SNIFF = path.resolve(import.meta.dirname, '../support/sniff.js')
-/** Published at once; the others one by one. */
+/** This many bodies are published as one batch, and the rest singly. */
 const SHORT = 200
 const CIPHERS = {
   'TLS 1.3 with AES 128': ['TLSv1.3', 'TLS_AES_128_GCM_SHA256'],
@@ -33,7 +33,7 @@ const CIPHERS = {
 } as const
 type Cipher = keyof typeof CIPHERS
 
-interface Talk {
+interface Exchange {
   readonly steps: readonly Step[]
   readonly secrets: KeyLog
   readonly bodies: readonly string[]
@@ -54,11 +54,11 @@ void suite('TLS', async () => {
   })
   let topics = 0
 
-  /** What a producer and a consumer say. */
+  /** Records the traffic of a producer and a consumer. */
   async function talk(
     cipher: Cipher,
     settings: { readonly [name: string]: boolean } = {},
-  ): Promise<Talk> {
+  ): Promise<Exchange> {
     await using relay = await Relay.open(nsqd.process.tcpPort)
     const [version, ciphers] = CIPHERS[cipher]
     const tls = { rejectUnauthorized: false, minVersion: version, maxVersion: version, ciphers }
@@ -85,10 +85,10 @@ void suite('TLS', async () => {
   }
 
   for (const cipher of Object.keys(CIPHERS) as Cipher[]) {
-    await test(`${cipher} is read`, async () => {
-      const said = await talk(cipher)
-      const events = eventsOf(said.steps, { secrets: said.secrets })
-      assertAll(events, said)
+    await test(`${cipher} is decrypted`, async () => {
+      const sent = await talk(cipher)
+      const events = eventsOf(sent.steps, { secrets: sent.secrets })
+      assertAll(events, sent)
       const [first] = events.filter(({ kind }) => kind === 'encrypted')
       assert.deepEqual([first!.reason, first!.text], [cipher.slice(0, 7), 'decrypted'])
     })
@@ -96,14 +96,14 @@ void suite('TLS', async () => {
 
   for (const compression of ['snappy', 'deflate']) {
     for (const cipher of ['TLS 1.3 with AES 256', 'TLS 1.2 with AES 128'] as const) {
-      await test(`${compression} in ${cipher} is read`, async () => {
-        const said = await talk(cipher, { [compression]: true })
-        assertAll(eventsOf(said.steps, { secrets: said.secrets }), said)
+      await test(`${compression} inside ${cipher} is decoded`, async () => {
+        const sent = await talk(cipher, { [compression]: true })
+        assertAll(eventsOf(sent.steps, { secrets: sent.secrets }), sent)
       })
     }
   }
 
-  await test('without its secrets a connection is only said to be encrypted', async () => {
+  await test('without its secrets, a connection is only reported as encrypted', async () => {
     const { steps } = await talk('TLS 1.3 with AES 256')
     const kinds = (secrets?: KeyLog): string[] =>
       eventsOf(steps, { secrets })
@@ -116,13 +116,13 @@ void suite('TLS', async () => {
     assert.match(kinds(others)[3]!, /no matching key in the key log$/)
   })
 
-  await test('secrets may come later than what they are for', async () => {
-    const said = await talk('TLS 1.3 with AES 256')
+  await test('secrets may reach the key log after the records that need them', async () => {
+    const sent = await talk('TLS 1.3 with AES 256')
     const lines = readFileSync(file, 'latin1').split(/(?<=\n)/)
     const late = new KeyLog()
     let asked = 0
-    late.growBy(() => (++asked % 5 === 0 ? lines.splice(0, 3).join('') : ''))
-    assertAll(eventsOf(said.steps, { secrets: late }), said)
+    late.follow(() => (++asked % 5 === 0 ? lines.splice(0, 3).join('') : ''))
+    assertAll(eventsOf(sent.steps, { secrets: late }), sent)
   })
 
   await test('however the bytes are split, the events are the same', async () => {
@@ -137,8 +137,8 @@ void suite('TLS', async () => {
 
   await test('tsq sniff and tsq record take the secrets from a file, or from the capture', async () => {
     const { steps } = await talk('TLS 1.3 with AES 256')
-    const said = steps.filter(({ connection, what }) => connection === 1 && Buffer.isBuffer(what))
-    const packets = onEthernet(segmentsOf(said.flatMap((step) => split(step, () => 1_448))))
+    const sent = steps.filter(({ connection, what }) => connection === 1 && Buffer.isBuffer(what))
+    const packets = onEthernet(segmentsOf(sent.flatMap((step) => split(step, () => 1_448))))
     const lines = sniff([`--tls-keylog=${file}`], pcap(packets))
     assert.equal(lines.length, 1 + 300 - SHORT)
     const secrets = readFileSync(file, 'latin1')
@@ -159,7 +159,7 @@ void suite('TLS', async () => {
     assert.match(record(file, output), /^tsq record: 300 messages/)
   })
 
-  await test('damage anywhere brings no error', async () => {
+  await test('random corruption causes no exception', async () => {
     const { steps, secrets } = await talk('TLS 1.3 with AES 256', { snappy: true })
     const random = new Random(4)
     for (let run = 0; run < 30; run++) {
@@ -171,10 +171,10 @@ void suite('TLS', async () => {
     }
   })
 
-  await test('nothing waits for what only looks like a record', async () => {
+  await test('a false record header does not stall the resync', async () => {
     const { steps, secrets } = await talk('TLS 1.2 with AES 128')
     const mine = steps.filter(({ connection, side }) => connection === 1 && side === 'client')
-    /** What is left of the hundredth command from behind. */
+    /** Replaces the 100th command from the end with a hole, followed by `rest`. */
     const pubsWith = (rest: Buffer): Seen[] => {
       const damaged = steps.flatMap((step): Step[] => {
         const { what } = step
@@ -192,11 +192,11 @@ void suite('TLS', async () => {
   })
 
   for (const cipher of ['TLS 1.3 with AES 256', 'TLS 1.2 with AES 128'] as const) {
-    await test(`${cipher} with holes: what is told is true, and most is`, async () => {
+    await test(`${cipher} with holes reports no false event, and most real ones`, async () => {
       const { steps, secrets } = await talk(cipher)
       const truth = truthIn(eventsOf(steps, { secrets }))
       const random = new Random(2)
-      let told = 0
+      let reported = 0
       const RUNS = 20
       for (let run = 0; run < RUNS; run++) {
         const damaged = steps
@@ -208,14 +208,14 @@ void suite('TLS', async () => {
               : step
           })
         const events = eventsOf(damaged, { secrets })
-        // A key can't be found when the connection's first bytes are missing.
+        // The key cannot be found if the handshake is missing.
         const whole = events.filter(
           ({ kind, isWhole }) => kind !== 'encrypted' && isWhole !== false,
         )
-        assertTrue(whole, truth, `run ${run}`)
-        told += events.filter(({ kind }) => kind === 'deliver').length
+        assertNoFalseEvents(whole, truth, `run ${run}`)
+        reported += events.filter(({ kind }) => kind === 'deliver').length
       }
-      assert.ok(told > RUNS * 150, `only ${told / RUNS} of 300 deliveries are told`)
+      assert.ok(reported > RUNS * 150, `only ${reported / RUNS} of 300 deliveries were reported`)
     })
   }
 })
@@ -232,7 +232,7 @@ function split(step: Step, size: () => number): Step[] {
   return parts
 }
 
-function assertAll(events: readonly Seen[], { bodies }: Talk): void {
+function assertAll(events: readonly Seen[], { bodies }: Exchange): void {
   const of = (kind: string): Seen[] => events.filter((event) => event.kind === kind)
   assert.deepEqual([of('desync'), of('error')], [[], []])
   assert.deepEqual(

@@ -11,7 +11,7 @@ import { START } from '../support/conversation.ts'
 import { recut } from '../support/damage.ts'
 import { decode, OK, orders, producer, pub } from '../support/decoded.ts'
 import { pcap } from '../support/files.ts'
-import { PORTS } from '../support/heard.ts'
+import { PORTS } from '../support/collected.ts'
 import { ethernet, ip, ipv4, onEthernet, V4 } from '../support/packets.ts'
 import { segmentsOf } from '../support/traffic-segments.ts'
 
@@ -57,7 +57,7 @@ test('every payload byte is accounted for, and a complete account means that no 
         .slice(from)
         .filter((_, i, { length }) => i < 3 || i >= length - 3 || !random.chance(lost))
       const found: string[] = []
-      const options = { ports: PORTS, keptBytes: 1 << 20, looksIntoTunnels: false }
+      const options = { ports: PORTS, keptBytes: 1 << 20, decapsulate: false }
       const sniffer = new Sniffer(options, ({ kind, command, isWhole, source, start, end }) => {
         const body = Buffer.from(source.subarray(start, end))
         if (kind === 'pub' && isWhole) found.push(`${command} ${body.toString('hex')}`)
@@ -108,14 +108,14 @@ const EMPTY: readonly (readonly [string, Buffer, RegExp])[] = [
   ['no publishes', pcap(onEthernet(segments.slice(0, 4))), /carried none; check that --port/],
 ]
 for (const [name, capture, cause] of EMPTY) {
-  test(`zero messages because of ${name} name the cause and a flag`, async () => {
+  test(`no messages because of ${name}: the report names the cause and a flag`, async () => {
     const { bodies, report } = await decode([capture])
     assert.deepEqual(bodies, [])
     assert.match(report.split('\n')[0]!, cause)
   })
 }
 
-test('the flags that the report names help', async () => {
+test('the flags that the report suggests recover the messages', async () => {
   assert.deepEqual((await decode([pcap(tunnelled)], { decapsulate: true })).bodies, orders(3))
   assert.deepEqual((await decode([EMPTY[1]![1]], { ports: [5150] })).bodies, orders(3))
 })

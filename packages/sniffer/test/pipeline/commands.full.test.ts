@@ -13,13 +13,13 @@ import { Command } from '../support/command.ts'
 import { decode, OK, orders, producer, pub } from '../support/decoded.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
-import { story } from '../support/story.ts'
+import { sampleCapture } from '../support/sample-capture.ts'
 
 const PACKETS = onEthernet(producer(orders(5)).segments)
 
 async function run(...words: readonly string[]): Promise<{ code: number | null; all: string }> {
   using command = new Command(...words)
-  return { code: await command.end(), all: command.printed + command.said }
+  return { code: await command.end(), all: command.stdout + command.stderr }
 }
 
 describe('commands', { concurrency: 2 }, () => {
@@ -37,7 +37,7 @@ describe('commands', { concurrency: 2 }, () => {
     assert.deepEqual([bodies, codes], [['order 4'], ['']])
   })
 
-  test('--for ends a pipe that stays open, with everything that came', async () => {
+  test('--for stops an open pipe and records everything received', async () => {
     using folder = new TempFolder('pipe')
     using record = new Command(
       'record',
@@ -47,8 +47,8 @@ describe('commands', { concurrency: 2 }, () => {
       '-',
     )
     record.stdin.write(pcap(PACKETS))
-    assert.equal(await record.end(), 0, record.said)
-    assert.match(record.said, /5 messages/)
+    assert.equal(await record.end(), 0, record.stderr)
+    assert.match(record.stderr, /5 messages/)
   })
 
   test('a summary of a pipe names the channels of earlier subscribers', async () => {
@@ -61,13 +61,13 @@ describe('commands', { concurrency: 2 }, () => {
     await once(server, 'listening')
     const nsqd = `--nsqd-http-address=127.0.0.1:${(server.address() as AddressInfo).port}`
     using summary = new Command('sniff', 'summary', nsqd, '-')
-    summary.stdin.end(pcap(story().slice(-9)))
-    assert.equal(await summary.end(), 0, summary.said)
-    assert.match(summary.printed, /^orders\/billing +2 /m)
-    assert.doesNotMatch(summary.printed + summary.said, /\?\/\?|no effect/)
+    summary.stdin.end(pcap(sampleCapture().slice(-9)))
+    assert.equal(await summary.end(), 0, summary.stderr)
+    assert.match(summary.stdout, /^orders\/billing +2 /m)
+    assert.doesNotMatch(summary.stdout + summary.stderr, /\?\/\?|no effect/)
   })
 
-  test('--strict fails on a loss in every command, also after recording', async () => {
+  test('--strict fails on a loss in every command, also when replaying its recording', async () => {
     using folder = new TempFolder('strict')
     const [capture, recording] = [folder.at('a.pcap'), folder.at('a.tsqrec')]
     writeFileSync(capture, pcap(PACKETS.toSpliced(6, 1)))
@@ -101,7 +101,7 @@ describe('commands', { concurrency: 2 }, () => {
     }
   })
 
-  test('--max-total-size is never exceeded, and what is counted is in the files', async () => {
+  test('--max-total-size is never exceeded, and the files hold every counted message', async () => {
     using folder = new TempFolder('limit')
     const random = new Random(SEED)
     const bodies = Array.from({ length: 100 }, () => random.bytes(500).toString('hex'))

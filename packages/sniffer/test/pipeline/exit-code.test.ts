@@ -35,18 +35,18 @@ test('a damaged capture fails every command, which keeps what it read', async ()
   using replay = new Command('replay', '--dry-run', capture)
   assert.deepEqual([await record.end(), await sniff.end(), await replay.end()], [1, 1, 1])
   assert.deepEqual((await decode([readFileSync(output)])).bodies, orders(5))
-  assert.match(sniff.printed, /order 4/)
-  assert.match(replay.printed, /orders +5 /)
+  assert.match(sniff.stdout, /order 4/)
+  assert.match(replay.stdout, /orders +5 /)
 })
 
-test('a file that cannot be read to its end fails, also among others', async () => {
+test('an unreadable or damaged file fails the command, even among good ones', async () => {
   const unknownLink = pcapng(PACKETS.slice(0, 2), { linkType: 147 })
   const log = Buffer.from('tcpdump: listening on any, link-type LINUX_SLL2')
   for (const file of [DAMAGED, withoutEnd(CAPTURE), Buffer.alloc(0), log, unknownLink])
     assert.equal(await succeeds(file, CAPTURE), false)
 })
 
-test('what a killed writer or a lost packet leaves does not fail', async () => {
+test('a truncated file or a lost packet does not fail the command', async () => {
   using folder = new TempFolder('killed')
   const recording = readFileSync(writeRecording(folder.at('a'), [publish(1, 0)]))
   assert.ok(await succeeds(CAPTURE.subarray(0, -1)))

@@ -85,7 +85,7 @@ test('any request is translated without an error, and text always into a valid b
   fc.assert(
     fc.property(path, fc.string(), fc.uint8Array(), (start, query, bytes) => {
       const body = new Body()
-      body.place(bytes, 0, bytes.length)
+      body.set(bytes, 0, bytes.length)
       const head = { method: 'POST', url: start + query, status: 0, headers: [], beganAt: 0 }
       const publish = translatePublish(head, body)
       assert.ok(!((publish?.delay ?? 0) < 0))

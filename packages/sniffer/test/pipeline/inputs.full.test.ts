@@ -10,7 +10,7 @@ import { compressed } from '../nsq/support/compressed.ts'
 import { Conversation, START } from '../support/conversation.ts'
 import { decode, OK, orders, producer, pub } from '../support/decoded.ts'
 import { pcap, pcapng } from '../support/files.ts'
-import { PORTS } from '../support/heard.ts'
+import { PORTS } from '../support/collected.ts'
 import { onEthernet } from '../support/packets.ts'
 import { segmentsOf } from '../support/traffic-segments.ts'
 
@@ -60,7 +60,7 @@ for (const [name, file, warning] of UNREADABLE) {
   })
 }
 
-test('input of which nothing can be read is an error', async () => {
+test('it is an error if no input can be read', async () => {
   await assert.rejects(decode([Buffer.alloc(0)]), /cap0: is empty/)
   await assert.rejects(decode([pcap(PACKETS, { linkType: 147 })]), /unsupported link type 147/)
 })
@@ -93,12 +93,9 @@ test('a segment that waits for an earlier one survives the reuse of the read buf
   conversation.say('client', command.subarray(0, 20)).say('client', command.subarray(20))
   const [first, second] = conversation.segments.slice(-2)
   const bodies: string[] = []
-  const sniffer = new Sniffer(
-    { ports: PORTS, keptBytes: 100, looksIntoTunnels: false },
-    (event) => {
-      if (event.kind === 'pub') bodies.push(Buffer.from(event.body).toString())
-    },
-  )
+  const sniffer = new Sniffer({ ports: PORTS, keptBytes: 100, decapsulate: false }, (event) => {
+    if (event.kind === 'pub') bodies.push(Buffer.from(event.body).toString())
+  })
   const reader = sniffer.newReader()
   reader.write(pcap(onEthernet(conversation.segments.slice(0, -2))))
   for (const packet of onEthernet([second!, first!])) reader.write(pcap([packet]).subarray(24))

@@ -6,9 +6,9 @@ import { KnownClients } from '../../src/pipeline/known-clients.ts'
 import { Sniffer } from '../../src/sniffer.ts'
 import { Conversation, START } from '../support/conversation.ts'
 import { pcap } from '../support/files.ts'
-import { PORTS } from '../support/heard.ts'
+import { PORTS } from '../support/collected.ts'
 import { onEthernet } from '../support/packets.ts'
-import { IDS, message } from '../support/story.ts'
+import { IDS, message } from '../support/sample-capture.ts'
 
 test('names are looked up again, and apply to connections that are already being decoded', async (t) => {
   const channels = [{ channel_name: 'billing', clients: [{ remote_address: '10.0.0.7:40001' }] }]
@@ -20,8 +20,8 @@ test('names are looked up again, and apply to connections that are already being
   t.mock.timers.enable({ apis: ['setTimeout'] })
   using known = new KnownClients()
   const traffic = new Traffic()
-  const options = { ports: PORTS, keptBytes: 0, looksIntoTunnels: false }
-  const sniffer = new Sniffer({ ...options, before: (one) => known.find(one) }, (event) =>
+  const options = { ports: PORTS, keptBytes: 0, decapsulate: false }
+  const sniffer = new Sniffer({ ...options, findClient: (one) => known.find(one) }, (event) =>
     traffic.event(event),
   )
   const conversation = new Conversation()
@@ -42,7 +42,7 @@ test('names are looked up again, and apply to connections that are already being
     onUpdate = resolve
     t.mock.timers.tick(10_000)
   })
-  sniffer.recallNames()
+  sniffer.refreshNames()
   sniffer.newReader().write(pcap(packets.slice(2)))
 
   assert.deepEqual(warnings, ['cannot look up client names at nsqd.invalid:1: HTTP status 503'])

@@ -13,7 +13,7 @@ import { decode, type Decoded, OK, orders, pub } from '../support/decoded.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
 import { jsonOf } from '../support/shown.ts'
-import { frame, IDS, message } from '../support/story.ts'
+import { frame, IDS, message } from '../support/sample-capture.ts'
 
 const MSS = 1_448
 
@@ -94,7 +94,7 @@ test('a publish inside a body is not recorded', async () => {
   }
 })
 
-test('a refusal goes to its publish, and nsqd never read those after it', async () => {
+test('an error is matched to its publish, and later publishes are marked as unread', async () => {
   const error = frame(1, 'E_BAD_TOPIC PUB topic name "a!" is not valid')
   const conversation = new Conversation().open().say('client', '  V2')
   conversation.say('client', Buffer.concat([pub('a'), pub('b', 'a!'), pub('c')]))

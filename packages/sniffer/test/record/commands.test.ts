@@ -8,7 +8,7 @@ import { Client, TempFolder } from '@tsq/testing'
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import { pcap } from '../support/files.ts'
-import { story } from '../support/story.ts'
+import { sampleCapture } from '../support/sample-capture.ts'
 
 const RUN = path.resolve(import.meta.dirname, '../support/run.js')
 
@@ -19,11 +19,11 @@ function run(...words: readonly string[]) {
   return { lines: stdout.split('\n').slice(0, -1), stderr, status }
 }
 
-/** A recording of the story: a message, then a batch of two. */
+/** Records the sample capture: one message, and then a batch of two. */
 function recorded(folder: TempFolder): string {
-  writeFileSync(folder.at('story.pcap'), pcap(story()))
-  const output = folder.at('story.tsqrec')
-  const { status, stderr } = run('record', `--output=${output}`, folder.at('story.pcap'))
+  writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
+  const output = folder.at('sample.tsqrec')
+  const { status, stderr } = run('record', `--output=${output}`, folder.at('sample.pcap'))
   assert.deepEqual(stderr.split('\n'), [
     `tsq record: 3 messages, 29 B, in ${output}`,
     'tsq record: capture complete: 29 packets, 498 of 498 payload bytes decoded',
@@ -33,7 +33,7 @@ function recorded(folder: TempFolder): string {
   return output
 }
 
-test('a capture becomes a recording, which says what it has', () => {
+test('a capture is recorded, and info and cat show its contents', () => {
   using folder = new TempFolder('record')
   const file = recorded(folder)
   const info = run('recording', 'info', file)
@@ -63,16 +63,16 @@ test('a capture becomes a recording, which says what it has', () => {
   )
 })
 
-test('what a filter leaves out is not recorded', () => {
+test('publishes that the filter rejects are not recorded', () => {
   using folder = new TempFolder('record')
-  writeFileSync(folder.at('story.pcap'), pcap(story()))
+  writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
   const output = `--output=${folder.at('part.tsqrec')}`
-  const { stderr } = run('record', output, folder.at('story.pcap'), 'body.json.name == "ann"')
+  const { stderr } = run('record', output, folder.at('sample.pcap'), 'body.json.name == "ann"')
   assert.match(stderr, /1 message, 14 B/)
   assert.ok(!readFileSync(folder.at('part.tsqrec')).includes('cc'))
 })
 
-test('a damaged recording is told, and a part of it can be kept', () => {
+test('cut keeps part of a recording, and verify detects truncation', () => {
   using folder = new TempFolder('record')
   const file = recorded(folder)
   assert.equal(run('recording', 'verify', file).status, 0)
@@ -85,7 +85,7 @@ test('a damaged recording is told, and a part of it can be kept', () => {
   assert.match(stderr, /the end is cut off/)
 })
 
-test('a recording and a capture are played into an nsqd', async () => {
+test('a recording and a capture are replayed to an nsqd', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('record')
   const to = `--to=${nsqd.process.tcpAddress}`
@@ -93,7 +93,7 @@ test('a recording and a capture are played into an nsqd', async () => {
   assert.equal(played.status, 0, played.stderr)
   assert.match(played.lines.join('\n'), /copies +3 +29 B +2 +2 +0 +0 +0\n\n2 recorded, 0 left out/)
   assert.equal(
-    run('replay', to, '--topics=ord.*', '--map=*=copies', folder.at('story.pcap')).status,
+    run('replay', to, '--topics=ord.*', '--map=*=copies', folder.at('sample.pcap')).status,
     0,
   )
   using client = await Client.open(nsqd.process.tcpAddress)
@@ -102,7 +102,7 @@ test('a recording and a capture are played into an nsqd', async () => {
   assert.deepEqual(bodies.toSorted(), ['b', 'b', 'cc', 'cc', '{"name":"ann"}', '{"name":"ann"}'])
 })
 
-test('a module of the user changes what is played', async () => {
+test('a --transform module changes or skips publishes', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('record')
   const module = folder.at('hide.mjs')
@@ -119,14 +119,18 @@ test('a module of the user changes what is played', async () => {
   assert.equal((await client.take(1))[0]!.text, '{"name":"***"}')
 })
 
-test('a dry run says what would be published and how long it would take', () => {
+test('--dry-run prints what would be published and how long it would take', () => {
   using folder = new TempFolder('record')
   const { lines, status } = run('replay', '--dry-run', '--speed=0.5', recorded(folder))
   assert.equal(status, 0)
   assert.match(lines.join('\n'), /^topic +messages +size\norders +3 +29 B\n\n3 messages, 800 µs$/)
 })
 
-const MISTAKES: readonly (readonly [words: readonly string[], status: number, text: RegExp])[] = [
+const INVALID_COMMANDS: readonly (readonly [
+  words: readonly string[],
+  status: number,
+  text: RegExp,
+])[] = [
   [['replay'], 2, /give a recording.*tsq channel seek/],
   [['replay', 'a'], 2, /missing target: give --to=host:port/],
   [['replay', '--to=127.0.0.1:1', 'a'], 1, /cannot connect to nsqd at 127.0.0.1:1: .*ECONNREFUSED/],
@@ -135,7 +139,7 @@ const MISTAKES: readonly (readonly [words: readonly string[], status: number, te
   [['recording'], 2, /missing or unknown command[^]*verify/],
   [['record', '--output=/nowhere/a', '-'], 1, /ENOENT/],
 ]
-for (const [words, expected, text] of MISTAKES) {
+for (const [words, expected, text] of INVALID_COMMANDS) {
   test(`tsq ${words.join(' ')}`, () => {
     const { status, stderr } = run(...words)
     assert.match(stderr, text)
@@ -143,11 +147,11 @@ for (const [words, expected, text] of MISTAKES) {
   })
 }
 
-test('what is to be hidden is nowhere in a recording', () => {
+test('redacted fields appear nowhere in a recording', () => {
   using folder = new TempFolder('record')
-  writeFileSync(folder.at('story.pcap'), pcap(story()))
+  writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
   const output = folder.at('redacted.tsqrec')
-  const made = run('record', '--redact=name', `--output=${output}`, folder.at('story.pcap'))
+  const made = run('record', '--redact=name', `--output=${output}`, folder.at('sample.pcap'))
   assert.equal(made.status, 0, made.stderr)
   const bytes = readFileSync(output)
   assert.ok(!bytes.includes('ann') && !bytes.includes('cc'))
@@ -157,7 +161,7 @@ test('what is to be hidden is nowhere in a recording', () => {
   assert.deepEqual(bodies, ['{"name":"***"}', '***', '***'])
 })
 
-test('lines of cat are read back, changed or not', () => {
+test('the output of cat is accepted as input, also after editing', () => {
   using folder = new TempFolder('record')
   const file = recorded(folder)
   const { lines } = run('recording', 'cat', file)
@@ -174,7 +178,7 @@ test('lines of cat are read back, changed or not', () => {
   assert.match(run('recording', 'info', changed).stderr, /changed.json: line 2: "t" must be/)
 })
 
-test('an empty file is no recording', () => {
+test('verify rejects an empty file', () => {
   using folder = new TempFolder('record')
   const empty = folder.at('empty.tsqrec')
   writeFileSync(empty, '')
@@ -182,21 +186,21 @@ test('an empty file is no recording', () => {
   assert.deepEqual([status, stderr], [1, `tsq recording verify: ${empty}: is empty\n`])
 })
 
-test('a packed recording whose end is missing is read as far as it goes', () => {
+test('a truncated gzip recording is read up to the cut', () => {
   using folder = new TempFolder('record')
   const packed = folder.at('packed.tsqrec.gz')
   const { lines } = run('recording', 'cat', recorded(folder))
-  run('recording', 'cut', `--output=${packed}`, folder.at('story.tsqrec'))
+  run('recording', 'cut', `--output=${packed}`, folder.at('sample.tsqrec'))
   truncateSync(packed, statSync(packed).size - 4)
   assert.deepEqual(run('recording', 'cat', packed).lines, lines)
 })
 
-test('recordings become one, with only what a filter wants', () => {
+test('merge combines recordings and applies --filter', () => {
   using folder = new TempFolder('record')
   const file = recorded(folder)
   const both = folder.at('both.tsqrec')
   const flags = [`--output=${both}`, '--filter=cmd == "PUB"']
-  const merged = run('recording', 'merge', ...flags, file, folder.at('story.pcap'))
+  const merged = run('recording', 'merge', ...flags, file, folder.at('sample.pcap'))
   assert.match(merged.stderr, /wrote 2 publishes to/)
   assert.equal(run('recording', 'cat', both).lines.length, 2)
 })

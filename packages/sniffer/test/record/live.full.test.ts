@@ -10,23 +10,23 @@ import { TestNsqd } from '../nsq/support/nsqd.ts'
 
 const RUN = path.resolve(import.meta.dirname, '../support/run.js')
 
-test('Ctrl-C ends a recording behind the last publish', { skip: whyNoCapture() }, async () => {
+test('Ctrl-C ends a recording after the last publish', { skip: whyNoCapture() }, async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('record')
   const { tcpPort, tcpAddress } = nsqd.process
   const words = ['record', `--port=${tcpPort}`, `--output=${folder.at('live.tsqrec')}`]
-  // A group of its own, to which a terminal would send the signal.
+  // In its own process group, which is signalled as a terminal would.
   const recorder = spawn(process.execPath, [RUN, ...words], {
     stdio: ['ignore', 'ignore', 'pipe'],
     detached: true,
   })
-  let said = ''
-  recorder.stderr.on('data', (bytes: Buffer) => (said += bytes.toString()))
-  while (!said.includes('captures')) await once(recorder.stderr, 'data')
+  let stderr = ''
+  recorder.stderr.on('data', (bytes: Buffer) => (stderr += bytes.toString()))
+  while (!stderr.includes('captures')) await once(recorder.stderr, 'data')
   using client = await Client.open(tcpAddress)
   for (let i = 0; i < 50; i++) await client.publish('orders', `order ${i}`)
   process.kill(-recorder.pid!, 'SIGINT')
   const [code] = (await once(recorder, 'close')) as [number | null]
-  assert.match(said, /50 messages, 390 B/)
+  assert.match(stderr, /50 messages, 390 B/)
   assert.equal(code, 0)
 })

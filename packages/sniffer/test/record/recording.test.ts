@@ -16,12 +16,12 @@ import { Traffic } from '../nsq/support/traffic.ts'
 
 const HEADER = { source: 'test', maxBytes: 0, maxAgeMs: 0 }
 
-/** Records a conversation. Returns what its publishes are, as the decoder told them. */
+/** Records a conversation. Returns its publishes as the decoder reported them. */
 function record(
   steps: readonly Step[],
   onBlock: (block: Buffer) => void,
 ): Partial<RecordedPublish>[] {
-  const told: Partial<RecordedPublish>[] = []
+  const reported: Partial<RecordedPublish>[] = []
   const recorder = new Recorder(onBlock)
   const decoder = new NsqDecoder(
     (event) => {
@@ -29,7 +29,7 @@ function record(
       if (event.kind !== 'pub' || event.tag === 0) return
       const { beganAt, topic, command, tag } = event
       if (command === '') return
-      told.push({ sequence: tag, at: beganAt, topic, command, body: Buffer.from(event.body) })
+      reported.push({ sequence: tag, at: beganAt, topic, command, body: Buffer.from(event.body) })
     },
     { keptBytes: Infinity },
   )
@@ -40,7 +40,7 @@ function record(
     else if ('hole' in what) direction.hole(what.hole, at, true)
   }
   recorder.end()
-  return told
+  return reported
 }
 
 async function* piecesOf(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
@@ -65,11 +65,11 @@ function publishesIn(records: readonly Recorded[]): Partial<RecordedPublish>[] {
 }
 
 for (const name of ['plain.tsqrec', 'packed.tsqrec.gz']) {
-  test(`${name}: what was published is read back, with its answers`, async () => {
+  test(`${name}: publishes and their responses are read back`, async () => {
     using folder = new TempFolder('recording')
     const file = new RecordingFile({ path: folder.at(name), ...HEADER })
     const steps = new Traffic(4).publish(2_000, 50)
-    const told = record(steps, file.write)
+    const reported = record(steps, file.write)
     file.close()
     const [path = ''] = file.paths
     assert.equal(statSync(path).mode & 0o777, 0o600)
@@ -79,16 +79,16 @@ for (const name of ['plain.tsqrec', 'packed.tsqrec.gz']) {
       name.endsWith('.gz') ? stream.pipe(createGunzip()) : stream,
       (header) => void headers.push(header),
     )
-    assert.deepEqual(publishesIn(records), told)
+    assert.deepEqual(publishesIn(records), reported)
     const outcomes = records.filter((one) => one.kind === 'outcome')
     assert.deepEqual(
       outcomes.flatMap(({ sequence, count }) =>
         Array.from({ length: count }, (_, i) => sequence + i),
       ),
-      told.map(({ sequence }) => sequence),
+      reported.map(({ sequence }) => sequence),
     )
     assert.ok(outcomes.every(({ code }) => code === ''))
-    assert.ok(outcomes.length < told.length / 10)
+    assert.ok(outcomes.length < reported.length / 10)
     assert.equal(headers[0]?.source, 'test')
     const [first] = records.filter((one) => one.kind === 'publish')
     const addresses = { client: '127.0.0.1:40003', nsqd: '127.0.0.1:4150' }
@@ -97,7 +97,7 @@ for (const name of ['plain.tsqrec', 'packed.tsqrec.gz']) {
   })
 }
 
-test('publishes that are not whole are left out, and a note says so', async () => {
+test('incomplete publishes are omitted, with a note', async () => {
   const blocks: Buffer[] = []
   const steps = new Traffic(5).publish(40, 1).flatMap((step, index): Step[] => {
     if (index !== 20 || !Buffer.isBuffer(step.what)) return [step]
@@ -106,9 +106,9 @@ test('publishes that are not whole are left out, and a note says so', async () =
       { ...step, what: { hole: step.what.length - 30 } },
     ]
   })
-  const told = record(steps, (block) => void blocks.push(Buffer.from(block)))
+  const reported = record(steps, (block) => void blocks.push(Buffer.from(block)))
   const records = await readAll(piecesOf(Buffer.concat([start(), ...blocks]), 1_000))
-  assert.deepEqual(publishesIn(records), told)
+  assert.deepEqual(publishesIn(records), reported)
   const notes = records.filter((one) => one.kind === 'note').map(({ text }) => text)
   assert.match(notes.join('\n'), /bytes are missing in connection 3/)
 })
@@ -121,7 +121,7 @@ function start(): Buffer {
   return readFileSync(file.paths[0]!)
 }
 
-test('of a damaged recording all other blocks are read', async () => {
+test('a damaged block does not affect the other blocks', async () => {
   const blocks: Buffer[] = []
   record(new Traffic(6).publish(4_000, 50), (block) => void blocks.push(Buffer.from(block)))
   assert.ok(blocks.length >= 4, `${blocks.length} blocks`)
@@ -134,7 +134,7 @@ test('of a damaged recording all other blocks are read', async () => {
     const damaged = Buffer.from(whole)
     const byte = random.chance(0.3) ? random.below(24) : random.below(blocks[hit]!.length)
     damaged[before + byte]! ^= 1 << random.below(8)
-    // The time in a block's header is there for whoever looks for a place, and not checked.
+    // The checksum does not cover the header's record count and time.
     if (byte >= 12 && byte < 24) continue
     const rest = blocks.filter((_, index) => index !== hit)
     const records = await readAll(piecesOf(damaged, random.between(10_000, 300_000)))
@@ -155,7 +155,7 @@ test('of a damaged recording all other blocks are read', async () => {
   }
 })
 
-test('a recording that was cut off is read up to its last whole block', async () => {
+test('a truncated recording is read up to its last complete block', async () => {
   const blocks: Buffer[] = []
   record(new Traffic(7).publish(1_000, 50), (block) => void blocks.push(Buffer.from(block)))
   const head = start()
@@ -173,20 +173,20 @@ test('a recording that was cut off is read up to its last whole block', async ()
   await assert.rejects(readAll(piecesOf(Buffer.alloc(100), 100)), /not a recording/)
 })
 
-test('a new file begins when one is full', async () => {
+test('the file is rotated at its maximum size', async () => {
   using folder = new TempFolder('recording')
   const path = folder.at('%Y-part.tsqrec')
   const file = new RecordingFile({ path, ...HEADER, maxBytes: 1_500_000 })
-  const told = record(new Traffic(8).publish(4_000, 50), file.write)
+  const reported = record(new Traffic(8).publish(4_000, 50), file.write)
   file.close()
   assert.ok(file.paths.length > 1)
   assert.match(file.paths[1]!, /\d{4}-part-2\.tsqrec$/)
   const records: Recorded[] = []
   for (const one of file.paths) records.push(...(await readAll(createReadStream(one))))
-  assert.deepEqual(publishesIn(records), told)
+  assert.deepEqual(publishesIn(records), reported)
 })
 
-test('a new file takes the place of none from before', () => {
+test('rotation never overwrites an existing file', () => {
   using folder = new TempFolder('recording')
   const file = new RecordingFile({ path: folder.at('a.tsqrec'), ...HEADER, maxBytes: 1 })
   writeFileSync(folder.at('a-2.tsqrec'), 'of yesterday')
@@ -195,7 +195,7 @@ test('a new file takes the place of none from before', () => {
   assert.deepEqual(file.paths, [folder.at('a.tsqrec'), folder.at('a-3.tsqrec')])
 })
 
-test('a new file begins when one is old', (t) => {
+test('the file is rotated at its maximum age', (t) => {
   using folder = new TempFolder('recording')
   t.mock.timers.enable({ apis: ['Date'], now: 1_795_337_300_000 })
   const file = new RecordingFile({ path: folder.at('a.tsqrec'), ...HEADER, maxAgeMs: 60_000 })

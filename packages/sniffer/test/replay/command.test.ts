@@ -14,7 +14,7 @@ import { publish } from './support/recorded.ts'
 
 const LOOKUPD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqlookupd.js')
 
-/** A recording of so many publishes, a millisecond apart. */
+/** A recording of `count` publishes, a millisecond apart. */
 function recordingOf(folder: TempFolder, count: number): string {
   const publishes = Array.from({ length: count }, (_, index) => publish(index + 1, index))
   return writeRecording(folder.at('orders.tsqrec'), publishes)
@@ -26,7 +26,7 @@ async function countOf(nsqd: TestNsqd, topic = 'orders'): Promise<number> {
   return topics?.[0]?.message_count ?? 0
 }
 
-test('Ctrl-C waits for the answers, and the same command goes on from there', async () => {
+test('Ctrl-C waits for responses, and --state resumes from there', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const file = recordingOf(folder, 3_000)
@@ -34,19 +34,16 @@ test('Ctrl-C waits for the answers, and the same command goes on from there', as
   using first = new Command('replay', ...words)
   await until('some are published', async () => (await countOf(nsqd)) > 100)
   first.signal('SIGINT')
-  assert.equal(await first.end(), 0, first.said)
+  assert.equal(await first.end(), 0, first.stderr)
   const before = await countOf(nsqd)
   assert.ok(before < 3_000, `${before}`)
   using second = new Command('replay', '--speed=max', ...words)
-  assert.equal(await second.end(), 0, second.said)
-  assert.match(
-    second.printed,
-    new RegExp(`3,000 recorded, ${before.toLocaleString('en')} left out`),
-  )
+  assert.equal(await second.end(), 0, second.stderr)
+  assert.match(second.stdout, new RegExp(`3,000 recorded, ${before.toLocaleString('en')} left out`))
   assert.equal(await countOf(nsqd), 3_000)
   using other = new Command('replay', '--map=orders=copies', ...words)
   assert.equal(await other.end(), 1)
-  assert.match(other.said, /belongs to another replay/)
+  assert.match(other.stderr, /belongs to another replay/)
 })
 
 test('a replay keeps the digits of a 64-bit id in a header', async () => {
@@ -56,11 +53,11 @@ test('a replay keeps the digits of a 64-bit id in a header', async () => {
   const line = `{"t":"1000","cmd":"PUB_EXT","topic":"orders","answer":"OK","messages":[${message}]}`
   writeFileSync(folder.at('lines'), line)
   using replay = new Command('replay', `--to=${nsqd.process.tcpAddress}`, folder.at('lines'))
-  assert.equal(await replay.end(), 0, replay.said)
+  assert.equal(await replay.end(), 0, replay.stderr)
   assert.match(await nsqd.process.get('/peek?topic=orders'), /"order":9007199254740993/)
 })
 
-test('a second Ctrl-C waits for no answers', async () => {
+test('a second Ctrl-C abandons outstanding responses', async () => {
   using folder = new TempFolder('replay')
   const published = new AbortController()
   // It answers IDENTIFY, and nothing else.
@@ -77,18 +74,18 @@ test('a second Ctrl-C waits for no answers', async () => {
     using replay = new Command('replay', `--to=127.0.0.1:${port}`, recordingOf(folder, 60_000))
     if (!published.signal.aborted) await once(published.signal, 'abort')
     replay.signal('SIGINT')
-    await replay.saying('waiting for outstanding responses')
+    await replay.waitForStderr('waiting for outstanding responses')
     replay.signal('SIGINT')
-    assert.equal(await replay.end(), 1, replay.said)
+    assert.equal(await replay.end(), 1, replay.stderr)
     const [, due, acked, refused, givenUp] =
-      / ([\d,]+) +([\d,]+) +([\d,]+) +([\d,]+) +[\d,]+\n/.exec(replay.printed) ?? []
-    assert.deepEqual([acked, refused, givenUp], ['0', '0', due], replay.printed)
+      / ([\d,]+) +([\d,]+) +([\d,]+) +([\d,]+) +[\d,]+\n/.exec(replay.stdout) ?? []
+    assert.deepEqual([acked, refused, givenUp], ['0', '0', due], replay.stdout)
   } finally {
     silent.close()
   }
 })
 
-test('a replay that was killed misses nothing when it goes on', async () => {
+test('a killed replay misses nothing when it resumes', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const file = recordingOf(folder, 4_000)
@@ -102,7 +99,7 @@ test('a replay that was killed misses nothing when it goes on', async () => {
   first.signal('SIGKILL')
   await first.end()
   using second = new Command('replay', '--speed=max', ...words)
-  assert.equal(await second.end(), 0, second.said)
+  assert.equal(await second.end(), 0, second.stderr)
   using client = await Client.open(nsqd.process.tcpAddress)
   await client.subscribe('orders', 'all', 2_500)
   const bodies = new Set<string>()
@@ -114,43 +111,43 @@ test('a replay that was killed misses nothing when it goes on', async () => {
   }
 })
 
-test('the nsqds of a directory share what is published', async () => {
+test('publishes are split among the nsqds that nsqlookupd lists', async () => {
   using folder = new TempFolder('replay')
   const flags = ['--tcp-address=127.0.0.1:0', '--http-address=127.0.0.1:0']
-  const directory = new DaemonProcess([process.execPath, LOOKUPD, ...flags])
+  const lookupd = new DaemonProcess([process.execPath, LOOKUPD, ...flags])
   try {
-    await directory.listening()
+    await lookupd.listening()
     const registered = [
-      `--lookupd-tcp-address=${directory.tcpAddress}`,
+      `--lookupd-tcp-address=${lookupd.tcpAddress}`,
       '--broadcast-address=127.0.0.1',
     ]
     await using one = await TestNsqd.start(...registered)
     await using other = await TestNsqd.start(...registered)
     await until('both are registered', async () => {
-      const { producers } = JSON.parse(await directory.get('/nodes')) as { producers: unknown[] }
+      const { producers } = JSON.parse(await lookupd.get('/nodes')) as { producers: unknown[] }
       return producers.length === 2
     })
-    const words = [`--lookupd-http-address=${directory.httpAddress}`, '--speed=max']
+    const words = [`--lookupd-http-address=${lookupd.httpAddress}`, '--speed=max']
     using replay = new Command('replay', ...words, recordingOf(folder, 300))
-    assert.equal(await replay.end(), 0, replay.said)
+    assert.equal(await replay.end(), 0, replay.stderr)
     const counts = [await countOf(one), await countOf(other)]
     assert.deepEqual(
       counts.toSorted((a, b) => a - b),
       [100, 200],
     )
   } finally {
-    await directory.stop()
+    await lookupd.stop()
   }
 })
 
-test('what is published now is published elsewhere too', { skip: whyNoCapture() }, async () => {
+test('--live mirrors publishes to the target', { skip: whyNoCapture() }, async () => {
   await using production = await TestNsqd.start()
   await using staging = await TestNsqd.start()
   const to = staging.process.tcpAddress
-  // It hears itself as well, and must not repeat that.
+  // It captures its own publishes too, and must not replay them.
   const ports = `--port=${production.process.tcpPort},${staging.process.tcpPort}`
   using live = new Command('replay', '--live', ports, `--to=${to}`)
-  await live.saying('captures')
+  await live.waitForStderr('captures')
   using producer = await Client.open(production.process.tcpAddress)
   using other = await Client.open(to)
   for (let i = 0; i < 50; i++) await producer.publish('orders', `order ${i}`)
@@ -158,7 +155,7 @@ test('what is published now is published elsewhere too', { skip: whyNoCapture() 
   await until('staging has it', async () => (await countOf(staging)) >= 51)
   await producer.publish('orders', 'the last one')
   live.signal('SIGINT')
-  assert.equal(await live.end(), 0, live.said)
-  assert.match(live.printed, /51 +51 +0 +0 +0\n/)
+  assert.equal(await live.end(), 0, live.stderr)
+  assert.match(live.stdout, /51 +51 +0 +0 +0\n/)
   assert.equal(await countOf(staging), 52)
 })

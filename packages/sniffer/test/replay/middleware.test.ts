@@ -47,7 +47,7 @@ async function* failing(): Publishes {
   throw new Error('refused by the guard')
 }
 
-test('an error of the input is not blamed on the program', async () => {
+test('an input error is not blamed on the program', async () => {
   await assert.rejects(through('cat', failing()), { message: 'refused by the guard' })
 })
 

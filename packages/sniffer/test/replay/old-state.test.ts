@@ -30,7 +30,7 @@ test("an earlier version's state file for captures resumes where it stopped", as
   // The second run has nothing left to publish.
   for (let run = 0; run < 2; run++) {
     using command = new Command('replay', `--to=${address}`, `--state=${state}`, ...files)
-    assert.equal(await command.end(), 0, command.said)
+    assert.equal(await command.end(), 0, command.stderr)
     const { messages } = JSON.parse(await nsqd.process.get('/peek?topic=orders')) as {
       messages: readonly { body_base64: string }[]
     }

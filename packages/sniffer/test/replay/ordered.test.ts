@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { recordsOf } from '../../src/record/format/recorded.ts'
-import { inOrder, together } from '../../src/replay/source/ordered.ts'
+import { inOrder, mergeByTime } from '../../src/replay/source/ordered.ts'
 import { each, MS, publish, START } from './support/recorded.ts'
 
 async function* blocks() {
@@ -19,7 +19,7 @@ async function* blocks() {
   ])
 }
 
-test('a recording is read in the order of its times, with the answers', async () => {
+test('a recording is read in time order, with its responses', async () => {
   const notes: unknown[] = []
   const read: unknown[] = []
   const onOther = (other: { readonly kind: string }): void => void notes.push(other.kind)
@@ -36,10 +36,10 @@ test('a recording is read in the order of its times, with the answers', async ()
   assert.deepEqual(notes, ['note'])
 })
 
-test('several recordings are one, and their connections stay apart', async () => {
+test('recordings are merged by time, and their connections stay distinct', async () => {
   const read: unknown[] = []
   const sources = [each([publish(3, 1), publish(6, 9)]), each([publish(3, 2), publish(4, 3)])]
-  for await (const run of together(sources)) {
+  for await (const run of mergeByTime(sources)) {
     for (const { publish: one } of run) {
       read.push([one.sequence, (one.at - START) / MS, one.connection.number])
     }

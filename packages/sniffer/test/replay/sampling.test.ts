@@ -14,7 +14,7 @@ function sampled(share: number, bodyOf: (user: number) => string): number[] {
   )
 }
 
-test('a key is kept whatever else its message says, and a larger sample contains a smaller one', () => {
+test('sampling depends only on the key, and a larger sample contains a smaller one', () => {
   const tenth = sampled(0.1, (user) => `{"user":${user}}`)
   assert.ok(tenth.length > 160 && tenth.length < 240, `${tenth.length}`)
   assert.deepEqual(

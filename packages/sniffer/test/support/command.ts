@@ -5,21 +5,21 @@ import type { Readable, Writable } from 'node:stream'
 
 const RUN = path.resolve(import.meta.dirname, 'run.js')
 
-/** One of our commands, while it runs. */
+/** A running sniffer command. */
 export class Command implements Disposable {
-  /** What it wrote so far. */
-  printed = ''
-  said = ''
+  /** Its output so far. */
+  stdout = ''
+  stderr = ''
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>
   readonly #closed: Promise<unknown[]>
 
   constructor(...words: readonly string[]) {
-    // A group of its own, to which a terminal would send its signals.
+    // In its own process group, which is signalled as a terminal would.
     const stdio = ['pipe', 'pipe', 'pipe'] as const
     const child = spawn(process.execPath, [RUN, ...words], { stdio: [...stdio], detached: true })
     this.#child = child
-    child.stdout.on('data', (bytes: Buffer) => (this.printed += bytes.toString()))
-    child.stderr.on('data', (bytes: Buffer) => (this.said += bytes.toString()))
+    child.stdout.on('data', (bytes: Buffer) => (this.stdout += bytes.toString()))
+    child.stderr.on('data', (bytes: Buffer) => (this.stderr += bytes.toString()))
     child.stdin.on('error', () => {})
     this.#closed = once(child, 'close')
   }
@@ -29,9 +29,9 @@ export class Command implements Disposable {
     return this.#child.stdin
   }
 
-  async saying(text: string): Promise<void> {
-    while (!this.said.includes(text)) {
-      if (this.#child.exitCode !== null) throw new Error(`it ended: ${this.said}`)
+  async waitForStderr(text: string): Promise<void> {
+    while (!this.stderr.includes(text)) {
+      if (this.#child.exitCode !== null) throw new Error(`it ended: ${this.stderr}`)
       await Promise.race([once(this.#child.stderr, 'data'), this.#closed])
     }
   }
@@ -40,12 +40,12 @@ export class Command implements Disposable {
     process.kill(-this.#child.pid!, name)
   }
 
-  /** A test that fails leaves nothing behind. */
+  /** Kills the command, so that a failed test leaves no process behind. */
   [Symbol.dispose](): void {
     if (this.#child.exitCode === null && this.#child.signalCode === null) this.signal('SIGKILL')
   }
 
-  /** Resolves with the exit code; null after a deadly signal. */
+  /** Resolves with the exit code; null if a signal killed it. */
   async end(): Promise<number | null> {
     const [code] = (await this.#closed) as [number | null]
     return code

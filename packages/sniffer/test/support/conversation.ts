@@ -1,6 +1,6 @@
 // A TCP connection as a capture would see it, segment by segment.
 
-export type Speaker = 'client' | 'nsqd'
+export type Sender = 'client' | 'nsqd'
 
 export const FIN = 1
 export const SYN = 2
@@ -8,7 +8,7 @@ export const RST = 4
 export const ACK = 16
 
 export interface Segment {
-  readonly by: Speaker
+  readonly by: Sender
   readonly flags: number
   readonly sequence: number
   readonly acknowledged: number
@@ -28,10 +28,10 @@ export interface Start {
   readonly at?: number
 }
 
-/** Each call adds segments; the clock goes on by a step for each. */
+/** Builds a connection's segments. The clock advances by one step for each. */
 export class Conversation {
   readonly segments: Segment[] = []
-  readonly #next: Record<Speaker, number>
+  readonly #next: Record<Sender, number>
   readonly #stepUs: number
   #at: number
 
@@ -47,7 +47,7 @@ export class Conversation {
       .send('client', ACK)
   }
 
-  say(by: Speaker, bytes: Uint8Array | string): this {
+  say(by: Sender, bytes: Uint8Array | string): this {
     return this.send(by, ACK, typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes)
   }
 
@@ -58,7 +58,7 @@ export class Conversation {
       .send('client', ACK)
   }
 
-  send(by: Speaker, flags: number, bytes: Uint8Array = new Uint8Array(), window = 512): this {
+  send(by: Sender, flags: number, bytes: Uint8Array = new Uint8Array(), window = 512): this {
     const other = by === 'client' ? 'nsqd' : 'client'
     const sequence = this.#next[by]
     const acknowledged = flags & ACK ? this.#next[other] : 0
@@ -68,7 +68,7 @@ export class Conversation {
     return this
   }
 
-  /** What follows happens from then on. */
+  /** Sets the clock. */
   goTo(at: number): this {
     this.#at = at
     return this

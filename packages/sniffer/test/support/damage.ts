@@ -1,4 +1,4 @@
-// What networks and captures do to packets, repeated by a seed.
+// Seeded packet loss, duplication, reordering and resegmentation.
 
 import { Random } from '@tsq/testing'
 
@@ -8,7 +8,7 @@ export interface Damage {
   /** Shares of all packets. */
   readonly lost?: number
   readonly twice?: number
-  /** How far a packet may be from its place. */
+  /** The maximum reordering distance, in packets. */
   readonly shuffledWithin?: number
 }
 
@@ -20,12 +20,12 @@ export function damaged<T>(packets: readonly T[], seed: number, damage: Damage):
       if (random.chance(lost)) return []
       return random.chance(twice) ? [packet, packet] : [packet]
     })
-    .map((packet, place) => ({ packet, place: place + random.next() * shuffledWithin }))
-    .toSorted((a, b) => a.place - b.place)
+    .map((packet, position) => ({ packet, position: position + random.next() * shuffledWithin }))
+    .toSorted((a, b) => a.position - b.position)
     .map(({ packet }) => packet)
 }
 
-/** Cuts the bytes of segments anew, with overlaps, as a sender that repeats them may. */
+/** Splits segments at random points, with overlaps, as retransmissions may. */
 export function recut(segments: readonly Segment[], seed: number): Segment[] {
   const random = new Random(seed)
   return segments.flatMap((segment) => {

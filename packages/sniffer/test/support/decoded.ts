@@ -7,10 +7,10 @@ import { sized, TempFolder } from '@tsq/testing'
 
 import { decodingOptions, type DecodingValues } from '../../src/pipeline/options.ts'
 import { messagesIn } from '../../src/record/messages.ts'
-import type { Answered } from '../../src/replay/source/ordered.ts'
+import type { PublishOutcome } from '../../src/replay/source/ordered.ts'
 import { Source } from '../../src/replay/source/source.ts'
 import { Conversation, type Start } from './conversation.ts'
-import { frame } from './story.ts'
+import { frame } from './sample-capture.ts'
 
 export const OK = frame(0, 'OK')
 
@@ -30,7 +30,7 @@ export function producer(bodies: readonly string[], start?: Start): Conversation
 }
 
 export interface Decoded {
-  readonly publishes: readonly Answered[]
+  readonly publishes: readonly PublishOutcome[]
   /** Of all messages, as Latin-1. */
   readonly bodies: readonly string[]
   /** nsqd's responses: empty for OK, undefined where none was captured. */
@@ -52,7 +52,7 @@ export async function decode(
   const lines: string[] = []
   const values = withDefaults(decodingOptions, { isStrict: true, ...given })
   await using source = new Source({ command: 'tsq', values, warn: (line) => void lines.push(line) })
-  const publishes: Answered[] = []
+  const publishes: PublishOutcome[] = []
   for await (const run of source.read(paths)) publishes.push(...run)
   if (publishes.length === 0) lines.push(source.whyEmpty())
   const isComplete = await source.report()

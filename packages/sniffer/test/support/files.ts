@@ -1,4 +1,4 @@
-// Captures as files.
+// Encodes pcap and pcapng files.
 
 import type { Packet } from './packets.ts'
 
@@ -32,7 +32,7 @@ export interface SectionOptions extends FileOptions {
   readonly secrets?: string
 }
 
-/** One section; several make a file, too. */
+/** One section. Sections can be concatenated. */
 export function pcapng(packets: readonly Packet[], options: SectionOptions = {}): Buffer {
   const { linkType = ETHERNET, isBigEndian = false, resolution = 6 } = options
   const { offsetSeconds = 0, dropped, secrets } = options

@@ -1,6 +1,6 @@
-// Segments as packets, with whatever stands before them on each kind of network.
+// Wraps segments in TCP, IP and Ethernet headers.
 
-import type { Segment, Speaker } from './conversation.ts'
+import type { Segment, Sender } from './conversation.ts'
 
 export interface Hosts {
   readonly client: readonly number[]
@@ -44,11 +44,11 @@ export function tcp({ by, flags, sequence, acknowledged, bytes, window }: Segmen
   return Buffer.concat([header, bytes])
 }
 
-function portsOf(by: Speaker, { clientPort, nsqdPort }: Hosts): [number, number] {
+function portsOf(by: Sender, { clientPort, nsqdPort }: Hosts): [number, number] {
   return by === 'client' ? [clientPort, nsqdPort] : [nsqdPort, clientPort]
 }
 
-export function addressesOf(by: Speaker, { client, nsqd }: Hosts): Buffer {
+export function addressesOf(by: Sender, { client, nsqd }: Hosts): Buffer {
   return Buffer.from(by === 'client' ? [...client, ...nsqd] : [...nsqd, ...client])
 }
 
@@ -94,7 +94,7 @@ export function onEthernet(segments: readonly Segment[], hosts: Hosts = V4): Pac
 
 const TCP_AT = 34
 
-/** The same packet with a right checksum, for IPv4 on Ethernet. */
+/** A copy with a correct TCP checksum, for IPv4 on Ethernet. */
 export function withChecksum(packet: Buffer): Buffer {
   const copy = Buffer.from(packet)
   copy.writeUInt16BE(0, TCP_AT + 16)

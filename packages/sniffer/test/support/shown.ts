@@ -4,13 +4,13 @@ import { LinesView } from '../../src/show/lines-view.ts'
 import type { BodyOptions } from '../../src/show/shown-body.ts'
 import type { View } from '../../src/show/view.ts'
 import { Sniffer } from '../../src/sniffer.ts'
-import { PORTS } from './heard.ts'
+import { PORTS } from './collected.ts'
 
 export const BODIES: BodyOptions = { maxBytes: 256, redacted: [] }
 
 /** Shows a capture. */
 export function show(file: Buffer, view: View): void {
-  const options = { ports: PORTS, keptBytes: 1 << 20, looksIntoTunnels: false }
+  const options = { ports: PORTS, keptBytes: 1 << 20, decapsulate: false }
   const sniffer = new Sniffer(options, (event) => view.event(event))
   sniffer.newReader().write(file)
   sniffer.end()
@@ -21,7 +21,7 @@ export function linesOf(file: Buffer, bodies = BODIES): string[] {
   const lines: string[] = []
   show(
     file,
-    LinesView.forPeople((line) => void lines.push(line), plain, bodies),
+    LinesView.asText((line) => void lines.push(line), plain, bodies),
   )
   return lines
 }
@@ -30,7 +30,7 @@ export function jsonOf(file: Buffer, bodies = BODIES): Record<string, unknown>[]
   const lines: string[] = []
   show(
     file,
-    LinesView.forPrograms((line) => void lines.push(line), bodies),
+    LinesView.asJson((line) => void lines.push(line), bodies),
   )
   return lines.map((line) => JSON.parse(line) as Record<string, unknown>)
 }

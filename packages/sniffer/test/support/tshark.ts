@@ -1,15 +1,15 @@
-// tshark as the second opinion about what was said on a connection.
+// tshark as an independent reference for TCP reassembly.
 
 import { execFileSync } from 'node:child_process'
 
 import { commandMissing } from '@tsq/testing'
 
-/** Returns why there is no second opinion, or false when there must be one. */
+/** Returns the reason to skip a test, or false if it must run. */
 export function tsharkMissing(): string | false {
   return commandMissing('tshark', 'apt-get install tshark')
 }
 
-/** What was said on a connection, by the port of who said it. Where bytes are missing, tshark says so among the others. */
+/** A connection's bytes by source port. tshark inserts a note where bytes are missing. */
 export type Followed = ReadonlyMap<number, Buffer>
 
 export function follow(file: string, streams: number): Followed[] {

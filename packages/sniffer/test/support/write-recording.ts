@@ -1,10 +1,10 @@
 import { BlockWriter } from '../../src/record/format/block-writer.ts'
 import type { RecordedConnection } from '../../src/record/format/recorded.ts'
 import { RecordingFile } from '../../src/record/recording-file.ts'
-import type { Answered } from '../../src/replay/source/ordered.ts'
+import type { PublishOutcome } from '../../src/replay/source/ordered.ts'
 
 /** Makes a recording of publishes. */
-export function writeRecording(path: string, publishes: readonly Answered[]): string {
+export function writeRecording(path: string, publishes: readonly PublishOutcome[]): string {
   const file = new RecordingFile({ path, source: 'test', maxBytes: 0, maxAgeMs: 0 })
   let current!: RecordedConnection
   const blocks = new BlockWriter(file.write, () => current)

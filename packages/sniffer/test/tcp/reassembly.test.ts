@@ -7,14 +7,14 @@ import { CapturedPackets } from '../../src/capture/captured-packets.ts'
 import { Reassembly } from '../../src/tcp/reassembly.ts'
 import { ACK, Conversation, RST, type Segment, START, SYN } from '../support/conversation.ts'
 import { damaged, recut } from '../support/damage.ts'
-import { type HeardStream, listen, PORTS } from '../support/heard.ts'
+import { type CollectedStream, listen, PORTS } from '../support/collected.ts'
 import { type Hosts, ip, V4 } from '../support/packets.ts'
-import { randomTalk } from '../support/talk.ts'
+import { randomExchange } from '../support/random-exchange.ts'
 
 const RAW = 101
 
 /** @param snapLength how much of each packet is captured */
-function hear(segments: readonly Segment[], snapLength = Infinity, ports = PORTS) {
+function reassemble(segments: readonly Segment[], snapLength = Infinity, ports = PORTS) {
   const { connections, reassembly } = listen(ports)
   const packets = new CapturedPackets(reassembly)
   for (const segment of segments) put(packets, segment, snapLength)
@@ -28,8 +28,8 @@ function put(packets: CapturedPackets, segment: Segment, snapLength = Infinity, 
   packets.packet(packet, 0, captured, packet.length - captured, segment.at, RAW)
 }
 
-/** The bytes of a stream at their places, with zeros in the holes. */
-function laidOut({ all, holes }: HeardStream): Buffer {
+/** The bytes of a stream at their positions, with zeros in the holes. */
+function laidOut({ all, holes }: CollectedStream): Buffer {
   const parts: Buffer[] = []
   let done = 0
   for (const { at, length } of holes) {
@@ -39,7 +39,7 @@ function laidOut({ all, holes }: HeardStream): Buffer {
   return Buffer.concat([...parts, all.subarray(done)])
 }
 
-/** What of `whole` was in the segments that are left; zeros elsewhere. */
+/** The bytes of `whole` that the remaining segments carry, with zeros elsewhere. */
 function remaining(whole: Buffer, by: 'client' | 'nsqd', first: number, left: readonly Segment[]) {
   const known = Buffer.alloc(whole.length)
   for (const segment of left) {
@@ -51,15 +51,15 @@ function remaining(whole: Buffer, by: 'client' | 'nsqd', first: number, left: re
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 
-test('any order within 50 packets, any repetition and any cut give the same streams', () => {
+test('reordering within 50 packets, duplication and resegmentation give the same streams', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 0, max: 50 }), (seed, shuffledWithin) => {
-      const talk = randomTalk(seed, 60, { client: seed, nsqd: -seed, stepUs: 50 })
+      const talk = randomExchange(seed, 60, { client: seed, nsqd: -seed, stepUs: 50 })
       // The handshake stays in place: without it the start of a stream would be a guess.
       const handshake = talk.segments.slice(0, 3)
       const rest = recut(talk.segments.slice(3), seed)
       const shuffled = damaged(rest, seed, { shuffledWithin, twice: 0.1 })
-      const connections = hear([...handshake, ...shuffled])
+      const connections = reassemble([...handshake, ...shuffled])
       assert.equal(connections.length, 1)
       const { client, nsqd } = connections[0]!
       assert.ok(client.all.equals(talk.client))
@@ -71,36 +71,36 @@ test('any order within 50 packets, any repetition and any cut give the same stre
   )
 })
 
-test('holes stand exactly where packets are missing', () => {
+test('holes are reported exactly where packets are missing', () => {
   fc.assert(
     fc.property(seeds, fc.constantFrom(0.001, 0.01, 0.1, 0.5), (seed, lost) => {
-      const talk = randomTalk(seed, 200)
+      const talk = randomExchange(seed, 200)
       const handshake = talk.segments.slice(0, 3)
       const left = damaged(talk.segments.slice(3, -3), seed, { lost })
-      const [connection] = hear([...handshake, ...left, ...talk.segments.slice(-3)])
+      const [connection] = reassemble([...handshake, ...left, ...talk.segments.slice(-3)])
       for (const by of ['client', 'nsqd'] as const) {
         const first = by === 'client' ? 1_001 : 5_000_001
         const expected = remaining(talk[by], by, first, left)
-        const heard = connection![by]
-        assert.equal(heard.all.length + heard.missing, talk[by].length)
-        assert.ok(laidOut(heard).equals(expected))
-        assert.equal(heard.ended, 'fin')
+        const collected = connection![by]
+        assert.equal(collected.all.length + collected.missing, talk[by].length)
+        assert.ok(laidOut(collected).equals(expected))
+        assert.equal(collected.ended, 'fin')
       }
     }),
     { numRuns: 100 },
   )
 })
 
-test('nothing is told before what its sender had received', () => {
+test('a segment is delivered only after the bytes that it acknowledges', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const conversation = new Conversation({ stepUs: 50 }).open().say('client', '  V2')
       for (let n = 0; n < 50; n++) conversation.say(n % 2 ? 'client' : 'nsqd', `${n} `)
       const [a, b, c, ...rest] = conversation.segments
       const shuffled = damaged(rest, seed, { shuffledWithin: 20 })
-      const told: string[] = []
+      const reported: string[] = []
       const stream = {
-        bytes: (view: Uint8Array) => void told.push(Buffer.from(view).toString()),
+        bytes: (view: Uint8Array) => void reported.push(Buffer.from(view).toString()),
         hole: () => assert.fail('a hole'),
         end: () => {},
       }
@@ -108,26 +108,26 @@ test('nothing is told before what its sender had received', () => {
       const packets = new CapturedPackets(new Reassembly(PORTS, () => both))
       for (const segment of [a!, b!, c!, ...shuffled]) put(packets, segment)
       const expected = Array.from({ length: 50 }, (_, n) => `${n} `).join('')
-      assert.equal(told.join(''), `  V2${expected}`)
+      assert.equal(reported.join(''), `  V2${expected}`)
     }),
   )
 })
 
-test('times are those of the packets, also when these are out of order', () => {
+test('reordered segments keep their own timestamps', () => {
   const { segments } = new Conversation()
     .open()
     .say('client', 'aa')
     .say('client', 'bb')
     .say('client', 'cc')
   const [a, b, c] = segments.slice(3)
-  const [connection] = hear([...segments.slice(0, 3), a!, c!, b!])
+  const [connection] = reassemble([...segments.slice(0, 3), a!, c!, b!])
   assert.deepEqual(
     connection!.client.times.map(({ at }) => at - START),
     [300, 400, 500],
   )
 })
 
-test('what waited for a repeated segment was received when that came', () => {
+test('a segment that waited for a retransmission gets the time of that retransmission', () => {
   const { segments } = new Conversation()
     .open()
     .say('client', 'aa')
@@ -135,7 +135,7 @@ test('what waited for a repeated segment was received when that came', () => {
     .say('client', 'cc')
   const [a, b, c] = segments.slice(3)
   const late = { ...b!, at: START + 200_000 }
-  const [connection] = hear([...segments.slice(0, 3), a!, c!, late])
+  const [connection] = reassemble([...segments.slice(0, 3), a!, c!, late])
   assert.equal(connection!.client.text, 'aabbcc')
   assert.deepEqual(
     connection!.client.times.map(({ at }) => at - START),
@@ -143,7 +143,7 @@ test('what waited for a repeated segment was received when that came', () => {
   )
 })
 
-test('what was acknowledged but not captured is given up while the connection lives', () => {
+test('acknowledged bytes that were not captured become a hole before the connection ends', () => {
   const conversation = new Conversation().open().say('client', 'aa').say('client', 'lost')
   conversation.send('nsqd', ACK).say('client', 'bb').pause(20_000).send('nsqd', ACK)
   const { connections, reassembly } = listen()
@@ -155,7 +155,7 @@ test('what was acknowledged but not captured is given up while the connection li
   assert.equal(client.ended, undefined)
 })
 
-test('what nobody acknowledged is waited for, a minute at most', () => {
+test('unacknowledged missing bytes are awaited for at most a minute', () => {
   const conversation = new Conversation().open().say('client', 'aa').say('client', 'lost')
   const { segments } = conversation.say('client', 'bb')
   const { connections, reassembly } = listen()
@@ -167,35 +167,35 @@ test('what nobody acknowledged is waited for, a minute at most', () => {
   assert.equal(connections[0]!.client.text, 'aabb')
 })
 
-test('bytes that the capture cut off are a hole at once', () => {
+test('the truncated part of a packet becomes a hole at once', () => {
   const { segments } = new Conversation()
     .open()
     .say('client', 'PUB a\nthe beginning and the end')
     .say('client', 'NOP\n')
     .close()
-  const [connection] = hear(segments, 40 + 6)
+  const [connection] = reassemble(segments, 40 + 6)
   assert.equal(connection!.client.text, 'PUB a\nNOP\n')
   assert.deepEqual(connection!.client.holes, [{ at: 6, length: 25 }])
 })
 
-test('even headers alone give the length of what was said', () => {
+test('a headers-only capture still gives the payload length', () => {
   const { segments } = new Conversation().open().say('client', 'hello').close()
-  const [connection] = hear(segments, 40)
+  const [connection] = reassemble(segments, 40)
   assert.equal(connection!.client.missing, 5)
   assert.equal(connection!.client.ended, 'fin')
 })
 
-test('probes of idle connections are not repetitions', () => {
+test('keep-alive probes do not count as retransmissions', () => {
   const conversation = new Conversation().open().say('client', 'abc').send('nsqd', ACK)
   const last = conversation.segments[3]!
   const probe = { ...last, sequence: last.sequence + 2, bytes: Buffer.from('c') }
   const empty = { ...last, sequence: last.sequence + 2, bytes: Buffer.alloc(0) }
-  const [connection] = hear([...conversation.segments, probe, empty, last])
+  const [connection] = reassemble([...conversation.segments, probe, empty, last])
   assert.equal(connection!.client.text, 'abc')
   assert.equal(connection!.connection.network.fromClient.repeatedSegments, 1)
 })
 
-test('the first copy of a byte wins, and others are counted', () => {
+test('the first copy of a byte wins, and conflicting copies are counted', () => {
   const { segments } = new Conversation()
     .open()
     .say('client', 'first')
@@ -203,7 +203,7 @@ test('the first copy of a byte wins, and others are counted', () => {
     .say('client', 'third')
   const [a, b, c] = segments.slice(3)
   const other = { ...b!, bytes: Buffer.from('SECOND') }
-  const [connection] = hear([...segments.slice(0, 3), b!, other, c!, a!])
+  const [connection] = reassemble([...segments.slice(0, 3), b!, other, c!, a!])
   assert.equal(connection!.client.text, 'firstsecondthird')
   assert.equal(connection!.connection.network.fromClient.conflicts, 1)
   assert.equal(connection!.connection.network.fromClient.earlySegments, 3)
@@ -211,19 +211,19 @@ test('the first copy of a byte wins, and others are counted', () => {
 
 test('a reset ends both directions at once', () => {
   const conversation = new Conversation().open().say('client', 'a').say('nsqd', 'b')
-  const [connection] = hear(conversation.send('nsqd', RST).segments)
+  const [connection] = reassemble(conversation.send('nsqd', RST).segments)
   assert.deepEqual([connection!.client.ended, connection!.nsqd.ended], ['rst', 'rst'])
 })
 
-test('ports that are used again make another connection', () => {
+test('reused ports start a new connection', () => {
   const first = new Conversation().open().say('client', 'one').close()
   const second = new Conversation({ client: 77, nsqd: 99, at: START + 1_000_000 })
   second.open().say('client', 'two')
   const cut = new Conversation({ client: 7, nsqd: 9, at: START + 2_000_000 }).open()
   cut.say('client', 'three')
-  const heard = hear([...first.segments, ...second.segments, ...cut.segments])
+  const collected = reassemble([...first.segments, ...second.segments, ...cut.segments])
   assert.deepEqual(
-    heard.map(({ client, connection }) => [connection.number, client.text, client.ended]),
+    collected.map(({ client, connection }) => [connection.number, client.text, client.ended]),
     [
       [1, 'one', 'fin'],
       [2, 'two', 'idle'],
@@ -233,10 +233,10 @@ test('ports that are used again make another connection', () => {
 })
 
 test('a capture may begin anywhere', () => {
-  const talk = randomTalk(7, 40)
+  const talk = randomExchange(7, 40)
   for (let start = 3; start < talk.segments.length - 3; start++) {
     const left = talk.segments.slice(start)
-    const [connection] = hear(left)
+    const [connection] = reassemble(left)
     for (const by of ['client', 'nsqd'] as const) {
       const bytes = Buffer.concat(left.filter((one) => one.by === by).map((one) => one.bytes))
       assert.ok(connection![by].all.equals(bytes), `from ${start}, ${by}`)
@@ -246,10 +246,10 @@ test('a capture may begin anywhere', () => {
   }
 })
 
-test('a lost half of the handshake is no loss', () => {
+test('a missing handshake packet loses no bytes', () => {
   const { segments } = new Conversation().open().say('client', '  V2').say('nsqd', 'ok').close()
   for (const lost of [0, 1, 2]) {
-    const [connection] = hear(segments.toSpliced(lost, 1))
+    const [connection] = reassemble(segments.toSpliced(lost, 1))
     assert.equal(connection!.connection.isMidStream, false)
     assert.deepEqual([connection!.client.text, connection!.nsqd.text], ['  V2', 'ok'])
     assert.deepEqual(connection!.client.holes, [])
@@ -257,26 +257,26 @@ test('a lost half of the handshake is no loss', () => {
   }
 })
 
-test('a FIN that was not captured is no missing byte', () => {
+test('a missing FIN is not reported as a hole', () => {
   const { segments } = new Conversation().open().say('client', '  V2').say('nsqd', 'ok').close()
   for (const lost of [5, 6]) {
-    const [connection] = hear(segments.toSpliced(lost, 1))
+    const [connection] = reassemble(segments.toSpliced(lost, 1))
     assert.deepEqual([connection!.client.missing, connection!.nsqd.missing], [0, 0])
     assert.deepEqual([connection!.client.ended, connection!.nsqd.ended], ['fin', 'fin'])
   }
 })
 
-test('a single byte that was lost before others is missed', () => {
+test('a single lost byte that other bytes follow is a hole', () => {
   const conversation = new Conversation().open().say('client', 'SUB a b').say('client', '\n')
   conversation.send('nsqd', ACK).pause(50_000).send('nsqd', ACK).say('client', 'NOP\n')
-  const [connection] = hear(conversation.segments.toSpliced(4, 1))
+  const [connection] = reassemble(conversation.segments.toSpliced(4, 1))
   assert.equal(connection!.client.text, 'SUB a bNOP\n')
   assert.deepEqual(connection!.client.holes, [{ at: 7, length: 1 }])
 })
 
 const elsewhere: Hosts = { ...V4, nsqdPort: 14_150 }
 
-test('NSQ is found on other ports by how it begins', () => {
+test('NSQ is detected on other ports by its magic bytes', () => {
   const nsq = new Conversation().open().say('client', '  V2IDENTIFY\n').say('nsqd', 'ok').close()
   const ssh = new Conversation({ client: 9 }).open().say('nsqd', 'SSH-2.0').say('client', '  V2')
   for (const others of [true, false]) {
@@ -293,22 +293,22 @@ test('NSQ is found on other ports by how it begins', () => {
   }
 })
 
-test('who connects and says nothing is told of when it leaves', () => {
+test('a connection without payload is reported when it closes', () => {
   const { segments } = new Conversation().open().close()
-  const [connection] = hear(segments)
+  const [connection] = reassemble(segments)
   assert.deepEqual([connection!.client.ended, connection!.nsqd.ended], ['fin', 'fin'])
 })
 
-test('who does not read is seen', () => {
+test('zero windows are counted as stalls', () => {
   const conversation = new Conversation().open().say('nsqd', 'much')
   const none = new Uint8Array()
   conversation.send('client', ACK, none, 0).send('client', ACK, none, 0)
   conversation.send('client', ACK).send('client', ACK, none, 0)
-  const [connection] = hear(conversation.segments)
+  const [connection] = reassemble(conversation.segments)
   assert.equal(connection!.connection.network.fromClient.stalls, 2)
 })
 
-test('connections without a packet for ten minutes are let go', () => {
+test('a connection is dropped after ten idle minutes', () => {
   const old = new Conversation().open().say('client', '  V2')
   const later = new Conversation({ at: START + 601_000_000 }).open().say('client', '  V2')
   const { connections, reassembly } = listen()
@@ -323,7 +323,7 @@ test('connections without a packet for ten minutes are let go', () => {
   )
 })
 
-test('a hole that is never filled holds 4 MiB at most', () => {
+test('at most 4 MiB is buffered after a gap', () => {
   const { connections, reassembly } = listen()
   const packets = new CapturedPackets(reassembly)
   const conversation = new Conversation().open().say('client', '  V2').say('client', 'lost')
@@ -334,7 +334,7 @@ test('a hole that is never filled holds 4 MiB at most', () => {
   assert.deepEqual(client.holes, [{ at: 4, length: 4 }])
 })
 
-test('a hundred thousand connections are known at once, and no more', () => {
+test('at most 100,000 connections are tracked', () => {
   const { connections, reassembly } = listen()
   const packets = new CapturedPackets(reassembly)
   for (let n = 0; n < 100_100; n++) {

@@ -1,16 +1,19 @@
 import { constants, createInflateRaw, type InflateRaw } from 'node:zlib'
 
-import type { Layer, Reader } from '../direction.ts'
+import type { Layer, Reader } from '../reader.ts'
 
-/** What Node's own synchronous functions call. It closes the stream behind it, which is prevented here. */
+/**
+ * The internals that Node's synchronous zlib functions use. `_processChunk` closes the handle, which is suppressed
+ * here.
+ */
 interface Synchronous extends InflateRaw {
   _handle: { close: () => void } | null
   _processChunk(chunk: Buffer, flush: number): Buffer
 }
 
 /**
- * One direction in raw DEFLATE. All of it depends on what came before, so nothing can be read any more once bytes are
- * missing.
+ * Decompresses one direction of raw DEFLATE. The stream cannot be resumed after a hole, since it refers to earlier
+ * data.
  */
 export class DeflateLayer implements Layer {
   readonly encoding = 'deflate'
@@ -25,7 +28,7 @@ export class DeflateLayer implements Layer {
   }
 
   read(bytes: Buffer, at: number): void {
-    const plain = this.#isBroken ? undefined : this.#restore(bytes)
+    const plain = this.#isBroken ? undefined : this.#decompress(bytes)
     if (plain === undefined) {
       this.skippedBytes += bytes.length
       this.skip(bytes.length, at)
@@ -38,14 +41,14 @@ export class DeflateLayer implements Layer {
     this.#reader.lose(at)
   }
 
-  /** Its window is no memory of JavaScript, which would wait long until it frees that. */
+  /** Frees zlib's native window now instead of at a much later garbage collection. */
   close(): void {
-    // After an error the stream takes itself for closed.
+    // After an error the stream considers itself closed.
     if (!this.#isBroken) this.#inflate._handle?.close()
     this.#isBroken = true
   }
 
-  #restore(bytes: Buffer): Buffer | undefined {
+  #decompress(bytes: Buffer): Buffer | undefined {
     const inflate = this.#inflate
     const handle = inflate._handle!
     const { close } = handle
@@ -57,7 +60,7 @@ export class DeflateLayer implements Layer {
     } finally {
       handle.close = close
       inflate._handle = handle
-      // Each call adds a listener. What it throws is emitted once more later.
+      // Each call adds an error listener, and a thrown error is also emitted later.
       inflate.removeAllListeners('error').on('error', ignore)
     }
   }

@@ -1,11 +1,12 @@
-import type { Direction, Layer, Reader } from '../direction.ts'
-import type { Granted } from '../identity.ts'
+import type { Direction } from '../direction.ts'
+import type { Layer, Reader } from '../reader.ts'
+import type { Negotiated } from '../identity.ts'
 import type { SessionOptions } from '../session-options.ts'
 import { TlsConnection, type TlsOptions } from '../tls/tls-connection.ts'
 import { DeflateLayer } from './deflate-layer.ts'
 import { SnappyLayer } from './snappy-layer.ts'
 
-type Compression = NonNullable<Granted['compression']>
+type Compression = NonNullable<Negotiated['compression']>
 
 interface Side {
   readonly reader: Reader
@@ -13,7 +14,8 @@ interface Side {
 }
 
 /**
- * What begins behind the answer to IDENTIFY: TLS, or compression, or one inside the other. nsqd says OK as the first thing in each.
+ * Installs the layers that begin after the response to IDENTIFY: TLS, compression, or compression inside TLS. nsqd's
+ * first frame in each layer is an OK.
  */
 export class Layers {
   readonly #client: Side
@@ -21,7 +23,7 @@ export class Layers {
   readonly #options: SessionOptions
   readonly #onEncrypted: TlsOptions['onEncrypted']
   #tls: TlsConnection | undefined
-  /** Whether nsqd's next OK is that of a layer, which answers no command. */
+  /** Whether nsqd's next OK confirms a layer instead of responding to a command. */
   #isBeginning = false
   /** The compression that begins inside of TLS. */
   #next: Compression | undefined
@@ -38,15 +40,15 @@ export class Layers {
     this.#onEncrypted = onEncrypted
   }
 
-  /** Call it while nsqd's answer is read. */
-  grant({ hasTls, compression }: Granted, at: number): void {
+  /** Call it while the response to IDENTIFY is being read. */
+  negotiate({ hasTls, compression }: Negotiated, at: number): void {
     if (hasTls) this.#encrypt(compression, at)
     else if (compression !== undefined) this.#compress(compression, at)
-    else if (this.#client.reader.isStopped) this.#client.direction.goOn(undefined, at)
+    else if (this.#client.reader.isStopped) this.#client.direction.resume(undefined, at)
   }
 
-  /** nsqd says OK. Returns whether that is about a layer. */
-  takeAnswer(at: number): boolean {
+  /** Call it for each OK. Returns whether it confirmed a layer. */
+  takeResponse(at: number): boolean {
     if (!this.#isBeginning) return false
     this.#isBeginning = false
     const next = this.#next
@@ -55,16 +57,16 @@ export class Layers {
     return true
   }
 
-  /** An answer is missing. */
-  loseAnswer(at: number): void {
+  /** Call it when a response is missing from the capture. */
+  loseResponse(at: number): void {
     this.#isBeginning = false
     this.#next = undefined
-    if (this.#client.reader.isStopped) this.#client.direction.goOn(undefined, at)
+    if (this.#client.reader.isStopped) this.#client.direction.resume(undefined, at)
   }
 
-  /** Time has passed. */
-  look(): void {
-    this.#tls?.look()
+  /** Retries TLS records that are waiting for their secrets. */
+  retryDeferred(): void {
+    this.#tls?.retryDeferred()
   }
 
   #encrypt(compression: Compression | undefined, at: number): void {
@@ -79,14 +81,14 @@ export class Layers {
     this.#nsqd.reader.isStopped = true
     nsqd.encrypt(this.#tls.fromNsqd, at)
     client.encrypt(this.#tls.fromClient, at)
-    if (compression === undefined) client.goOn(undefined, at)
+    if (compression === undefined) client.resume(undefined, at)
   }
 
   #compress(compression: Compression, at: number): void {
     this.#isBeginning = true
     this.#nsqd.reader.isStopped = true
     this.#nsqd.direction.begin(this.#decompress(compression, this.#nsqd.reader))
-    this.#client.direction.goOn(this.#decompress(compression, this.#client.reader), at)
+    this.#client.direction.resume(this.#decompress(compression, this.#client.reader), at)
   }
 
   #decompress(compression: Compression, reader: Reader): Layer {

@@ -1,9 +1,9 @@
 import { SnappyDecoder } from '@tsq/protocol'
 
-import type { Layer, Reader } from '../direction.ts'
+import type { Layer, Reader } from '../reader.ts'
 import { codec } from './snappy-codec.ts'
 
-/** What a stream begins with. Later chunks do not depend on earlier ones. */
+/** The stream identifier. Later chunks do not depend on earlier ones. */
 const IDENTIFIER = Buffer.from('\xff\x06\0\0sNaPpY', 'latin1')
 const HEADER_BYTES = 4
 const CRC_BYTES = 4

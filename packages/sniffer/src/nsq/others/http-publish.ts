@@ -38,7 +38,7 @@ export function translatePublish(head: Head, body: Body): HttpPublish | undefine
   const bytes = body.isWhole ? bytesOf(body) : undefined
   const headers = bytes && headersOf(head, parameters, isBatch ? ['ttl'] : ['key', 'id', 'ttl'])
   if (!isBatch) {
-    if (headers !== undefined) place(body, withHeaders(headers, bytes!))
+    if (headers !== undefined) setBody(body, withHeaders(headers, bytes!))
     const delay = delayOf(parameters.get('defer'))
     const plain = Number.isNaN(delay) ? 'PUB' : 'DPUB'
     const command = headers === undefined ? plain : 'PUB_EXT'
@@ -49,13 +49,13 @@ export function translatePublish(head: Head, body: Body): HttpPublish | undefine
   const isText = ['false', '0'].includes(parameters.get('binary') ?? 'false')
   const messages = bytes && (isText ? splitLines(bytes) : splitBatch(bytes))
   if (messages === undefined) {
-    // Text is no batch, so its first bytes must not be read as a count.
+    // Text is not a batch, so its first bytes must not be read as a count.
     if (isText) body.end = body.start
     return publish
   }
   if (messages.length === 0) return undefined
   const hasHeaders = headers !== undefined && headers.length * messages.length < MAX_REPEATED_BYTES
-  place(body, batchOf(hasHeaders ? messages.map((one) => withHeaders(headers, one)) : messages))
+  setBody(body, batchOf(hasHeaders ? messages.map((one) => withHeaders(headers, one)) : messages))
   return hasHeaders ? { ...publish, command: 'MPUB_EXT' } : publish
 }
 
@@ -63,8 +63,8 @@ export function bytesOf({ source, start, end }: Body): Buffer {
   return Buffer.from(source.buffer, source.byteOffset + start, end - start)
 }
 
-function place(body: Body, bytes: Buffer): void {
-  body.place(bytes, 0, bytes.length)
+function setBody(body: Body, bytes: Buffer): void {
+  body.set(bytes, 0, bytes.length)
 }
 
 /** Milliseconds, or for tsq's nsqd a duration. NaN for none, and for one that nsqd refuses. */

@@ -4,7 +4,7 @@
 import { HTTPParser } from 'http-parser-js'
 
 import { Body } from '../body.ts'
-import type { Layer } from '../direction.ts'
+import type { Layer } from '../reader.ts'
 
 const LF = 0x0a
 /** Tells the parser to expect the next head instead of a body. */
@@ -74,7 +74,7 @@ export class HttpReader implements Layer {
     this.#parser[HTTPParser.kOnMessageComplete] = () => {
       if (this.#chunks === undefined) return
       const whole = Buffer.concat(this.#chunks)
-      this.#body.place(whole, 0, whole.length)
+      this.#body.set(whole, 0, whole.length)
       this.#chunks = undefined
     }
   }

@@ -3,7 +3,7 @@
 import type { CaptureAccount } from '../../account.ts'
 import type { Body } from '../body.ts'
 import type { CommandName } from '../command-names.ts'
-import type { Layer } from '../direction.ts'
+import type { Layer } from '../reader.ts'
 import { bytesOf, translatePublish } from './http-publish.ts'
 import { HttpReader } from './http-reader.ts'
 
@@ -13,10 +13,10 @@ const REQUEST = /^[A-Z]{3,7} (?:[/*]|https?:\/\/)/
 const MAX_OPEN = 10_000
 const RESPONSE = /^HTTP\/1\.[01] (\d{3})/
 
-/** What a connection does with publishes and their answers. */
+/** Receives HTTP publishes and their responses. */
 export interface HttpListener {
   readonly account: CaptureAccount
-  published(
+  onPublish(
     command: CommandName,
     topic: string,
     delay: number,
@@ -24,18 +24,16 @@ export interface HttpListener {
     beganAt: number,
     at: number,
   ): void
-  /** @param reason empty where all is well */
-  answeredPlainly(reason: string, text: string, at: number): void
-  /** Requests or answers are missing. */
-  forgetQuestions(): void
+  /** @param reason empty on success */
+  onOtherResponse(reason: string, text: string, at: number): void
+  /** Called when requests or responses are missing. */
+  clearPending(): void
 }
 
-/** Whether nsqd answers over HTTP. */
 export function isResponse(start: Buffer): boolean {
   return RESPONSE.test(start.toString('latin1', 0, 16))
 }
 
-/** Whether a client that begins so speaks HTTP. */
 export function isRequest(start: Buffer): boolean {
   return REQUEST.test(start.toString('latin1', 0, 1_024))
 }
@@ -52,17 +50,17 @@ interface Exchange {
 export function httpLayers(
   listener: HttpListener,
   maxBytes: number,
-): { readonly requests: Layer; readonly answers: Layer } {
+): { readonly requests: Layer; readonly responses: Layer } {
   /** Requests that await their response, oldest first. */
   const open: Exchange[] = []
   let current: Exchange
   const lose = (): void => {
     open.length = 0
-    listener.forgetQuestions()
+    listener.clearPending()
   }
   const report = ({ isPublish, response }: Exchange, at: number): void => {
     if (isPublish === true && response !== undefined) {
-      listener.answeredPlainly(response.reason, response.text, at)
+      listener.onOtherResponse(response.reason, response.text, at)
     }
   }
   const requests = new HttpReader({
@@ -81,11 +79,11 @@ export function httpLayers(
       current.isPublish = publish !== undefined
       if (publish === undefined) return
       if (publish.hasChannel) listener.account.channelPublishes += 1
-      listener.published(publish.command, publish.topic, publish.delay, body, head.beganAt, at)
+      listener.onPublish(publish.command, publish.topic, publish.delay, body, head.beganAt, at)
       report(current, at)
     },
   })
-  const answers = new HttpReader({
+  const responses = new HttpReader({
     type: 'RESPONSE',
     first: RESPONSE,
     maxBytes,
@@ -101,5 +99,5 @@ export function httpLayers(
       report(exchange, at)
     },
   })
-  return { requests, answers }
+  return { requests, responses }
 }

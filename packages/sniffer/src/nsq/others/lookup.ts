@@ -1,10 +1,10 @@
-// What an nsqd says to nsqlookupd: protocol V1. There is little of it, so it is read as text.
+// Decodes protocol V1, from nsqd to nsqlookupd. Its volume is low, so it is parsed as text.
 //
 // command => NAME[SP param]*LF[ size(int32) body ]
-// answer => size(int32) data
+// response => size(int32) data
 
 import type { LookupCommandName } from '../command-names.ts'
-import type { Layer } from '../direction.ts'
+import type { Layer } from '../reader.ts'
 import { type Identity, readNode } from '../identity.ts'
 
 const SIZE_BYTES = 4
@@ -13,29 +13,29 @@ const LF = 0x0a
 const COMMAND = /^(?:(PING)|(REGISTER|UNREGISTER) ([^ \n]+) ?([^ \n]*)|(IDENTIFY)) *\r?\n/
 const ERROR = /^(E_[A-Z_]+) ?(.*)$/s
 
-/** What a connection does with what is said there. */
+/** Receives the commands and responses of a connection to nsqlookupd. */
 export interface LookupListener {
-  /** An nsqd says who it is. */
-  introduces(identity: Identity, at: number): void
-  asksLookupd(command: LookupCommandName, topic: string, channel: string, at: number): void
-  /** @param reason empty where all is well */
-  answeredPlainly(reason: string, text: string, at: number): void
+  /** An nsqd sent IDENTIFY. */
+  onNodeIdentify(identity: Identity, at: number): void
+  onLookupCommand(command: LookupCommandName, topic: string, channel: string, at: number): void
+  /** @param reason empty on success */
+  onOtherResponse(reason: string, text: string, at: number): void
 }
 
-/** Whether an nsqd that is registered already goes on so. */
+/** Whether the bytes begin with a V1 command. */
 export function isLookupCommand(start: Buffer): boolean {
   return COMMAND.test(start.toString('latin1', 0, 1_024))
 }
 
-/** Whether that is one whole answer of nsqlookupd. */
-export function isLookupAnswer(bytes: Buffer): boolean {
+/** Whether the bytes are exactly one response from nsqlookupd. */
+export function isLookupResponse(bytes: Buffer): boolean {
   return bytes.length > SIZE_BYTES && bytes.readUInt32BE(0) === bytes.length - SIZE_BYTES
 }
 
-/** Puts the parts of one side together. Behind missing bytes it goes on with a read that begins as it should. */
+/** Buffers one direction until a message is complete. After a hole it resumes at a read that begins with a valid one. */
 class LookupSide implements Layer {
   readonly #begins: (bytes: Buffer) => boolean
-  /** Returns how many bytes were used; 0 where more are needed, and -1 where it is something else. */
+  /** Returns the number of bytes consumed: 0 if more are needed, and -1 if they are invalid. */
   readonly #take: (held: Buffer, at: number) => number
   #held: Buffer = Buffer.alloc(0)
   #isLost = false
@@ -72,10 +72,10 @@ class LookupSide implements Layer {
   }
 }
 
-/** What reads both sides of a connection to nsqlookupd. */
+/** Returns the readers for both sides of a connection to nsqlookupd. */
 export function lookupLayers(listener: LookupListener): {
   readonly requests: Layer
-  readonly answers: Layer
+  readonly responses: Layer
 } {
   const requests = new LookupSide(isLookupCommand, (held, at) => {
     const lineEnd = held.indexOf(LF) + 1
@@ -84,25 +84,25 @@ export function lookupLayers(listener: LookupListener): {
     if (found === null) return -1
     const [, ping, change, topic = '', channel = ''] = found
     if (ping !== undefined || change !== undefined) {
-      listener.asksLookupd((ping ?? change) as LookupCommandName, topic, channel, at)
+      listener.onLookupCommand((ping ?? change) as LookupCommandName, topic, channel, at)
       return lineEnd
     }
     const body = sizedAt(held, lineEnd)
     if (body === undefined) return 0
-    listener.introduces(readNode(body), at)
+    listener.onNodeIdentify(readNode(body), at)
     return lineEnd + SIZE_BYTES + body.length
   })
-  const answers = new LookupSide(isLookupAnswer, (held, at) => {
-    const answer = sizedAt(held, 0)
-    if (answer === undefined) return 0
-    const [, reason = '', text = ''] = ERROR.exec(answer.toString('utf8')) ?? []
-    listener.answeredPlainly(reason, text, at)
-    return SIZE_BYTES + answer.length
+  const responses = new LookupSide(isLookupResponse, (held, at) => {
+    const response = sizedAt(held, 0)
+    if (response === undefined) return 0
+    const [, reason = '', text = ''] = ERROR.exec(response.toString('utf8')) ?? []
+    listener.onOtherResponse(reason, text, at)
+    return SIZE_BYTES + response.length
   })
-  return { requests, answers }
+  return { requests, responses }
 }
 
-/** Returns undefined while it isn't whole. */
+/** Returns the size-prefixed data at that offset; undefined while it is incomplete. */
 function sizedAt(bytes: Buffer, at: number): Buffer | undefined {
   const from = at + SIZE_BYTES
   if (from > bytes.length) return undefined

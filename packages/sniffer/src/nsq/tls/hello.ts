@@ -1,4 +1,4 @@
-// The beginning of a TLS connection, which is not encrypted.
+// Parses the unencrypted hello messages of a TLS handshake.
 //
 // hello => type(1)  length(3)  version(2)  random(32)  session-id<1>  …  extensions<2>
 // extension => type(2)  data<2>
@@ -11,18 +11,18 @@ const SESSION_ID_AT = RANDOM_AT + RANDOM_BYTES
 
 const SERVER_NAME = 0
 const SUPPORTED_VERSIONS = 43
-/** Where the first name begins, behind the lengths of the list and the name, and its kind. */
+/** The offset of the first name, after the list length, the name type and the name length. */
 const NAME_AT = 5
 
-/** By this random number a server asks for another hello of the client. */
-const ONCE_MORE = Buffer.from(
+/** The random value that marks a HelloRetryRequest. */
+const HELLO_RETRY_RANDOM = Buffer.from(
   'cf21ad74e59a6111be1d8c021e65b891c2a211167abb8c5e079e09e2c8a8339c',
   'hex',
 )
 
 export interface ClientHello {
   readonly random: Buffer
-  /** The name by which the client calls the server; empty if it doesn't. */
+  /** The SNI host name; empty if there is none. */
   readonly serverName: string
 }
 
@@ -33,7 +33,7 @@ export interface ServerHello {
   readonly suite: number
 }
 
-/** Returns undefined where it is something else, or damaged. Nothing is borrowed. */
+/** Returns undefined for another message or a damaged one. The result borrows nothing. */
 export function readClientHello(message: Buffer): ClientHello | undefined {
   if (message[0] !== CLIENT_HELLO) return undefined
   try {
@@ -48,12 +48,12 @@ export function readClientHello(message: Buffer): ClientHello | undefined {
   }
 }
 
-/** Returns undefined where it is something else, damaged, or only asks for another hello. */
+/** Returns undefined for another message, a damaged one, or a HelloRetryRequest. */
 export function readServerHello(message: Buffer): ServerHello | undefined {
   if (message[0] !== SERVER_HELLO) return undefined
   try {
     const random = randomIn(message)
-    if (random.equals(ONCE_MORE)) return undefined
+    if (random.equals(HELLO_RETRY_RANDOM)) return undefined
     const suiteAt = SESSION_ID_AT + 1 + message.readUInt8(SESSION_ID_AT)
     const version = findExtension(message, suiteAt + 3, SUPPORTED_VERSIONS)
     return {
@@ -71,7 +71,7 @@ function randomIn(message: Buffer): Buffer {
   return Buffer.from(message.subarray(RANDOM_AT, SESSION_ID_AT))
 }
 
-/** @param at where the length of all extensions stands */
+/** @param at the offset of the length of the extension list */
 function findExtension(message: Buffer, at: number, wanted: number): Buffer | undefined {
   if (at >= message.length) return undefined
   const end = at + 2 + message.readUInt16BE(at)

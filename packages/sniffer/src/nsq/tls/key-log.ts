@@ -1,14 +1,13 @@
-// What `node --tls-keylog`, browsers and programs with SSLKEYLOGFILE write, so that their traffic can be read.
+// The NSS key log format, which `node --tls-keylog` and programs with SSLKEYLOGFILE write.
 //
 // line => label SP client-random(hex) SP secret(hex) LF
 
 const LINE = /^([A-Z][A-Z0-9_]*) ([0-9a-f]{64}) ([0-9a-f]{64,96})\s*$/i
 
-/** Secrets of TLS connections, found by the random number that each client begins with. */
+/** TLS secrets, keyed by label and client random. */
 export interface TlsSecrets {
-  /** How many there are. */
   readonly size: number
-  /** Whether secrets may still come that aren't there yet. */
+  /** Whether the key log is still being written. */
   readonly isGrowing: boolean
   find(label: string, clientRandom: Buffer): Buffer | undefined
 }
@@ -26,19 +25,19 @@ export class KeyLog implements TlsSecrets {
     return this.#readMore !== undefined
   }
 
-  /** It is being written. @param readMore returns what was added to it since the last call */
-  growBy(readMore: () => string): void {
+  /** Follows a growing key log. @param readMore returns the text appended since the last call */
+  follow(readMore: () => string): void {
     this.#readMore = readMore
   }
 
-  /** The next part of a key log. Lines of other kinds are passed over. */
+  /** Adds the next chunk of a key log. Unknown lines are skipped. */
   add(text: string): void {
     const lines = (this.#rest + text).split('\n')
     this.#rest = lines.pop()!
     for (const line of lines) this.#read(line)
   }
 
-  /** That was all: a last line needs no end. */
+  /** Parses a last line that has no line break. */
   end(): void {
     this.#read(this.#rest)
     this.#rest = ''

@@ -1,12 +1,12 @@
-// TLS on a connection to nsqd, which begins behind the answer to IDENTIFY.
+// TLS on a connection to nsqd, which begins after the response to IDENTIFY.
 
-import type { Layer } from '../direction.ts'
+import type { Layer } from '../reader.ts'
 import { type ClientHello, readClientHello, readServerHello, type ServerHello } from './hello.ts'
 import type { TlsSecrets } from './key-log.ts'
-import { findOpener, isKnownSuite, type Opener, type TlsSide } from './opener.ts'
+import { findDecryptor, isKnownSuite, type Decryptor, type TlsSide } from './decryptor.ts'
 import { TlsStream, type TlsWatcher } from './tls-stream.ts'
 
-/** Secrets may be written a little after they are used. So much is held meanwhile. */
+/** A secret may reach the key log shortly after its first use. This much traffic is buffered meanwhile. */
 const MAX_HELD_BYTES = 1024 * 1024
 const VERSIONS: ReadonlyMap<number, string> = new Map([
   [0x0301, 'TLS 1.0'],
@@ -17,9 +17,9 @@ const VERSIONS: ReadonlyMap<number, string> = new Map([
 
 export interface TlsOptions {
   readonly secrets: TlsSecrets | undefined
-  /** What each side says inside. */
+  /** The sinks for each side's plaintext. */
   readonly inside: Readonly<Record<TlsSide, Layer>>
-  /** It is known what can be read. @param version such as `TLS 1.3`; empty where that was not seen */
+  /** Called once it is known whether decryption works. @param version such as `TLS 1.3`; empty if not captured */
   readonly onEncrypted: (version: string, text: string, at: number, isReadable: boolean) => void
 }
 
@@ -30,9 +30,9 @@ export class TlsConnection {
   #client: ClientHello | undefined
   #server: ServerHello | undefined
   #isWaiting = false
-  #isTold = false
+  #isReported = false
   #helloAt = 0
-  /** What both sides said since it waits, in order. */
+  /** Reads of both sides, in order, that are deferred until the secrets arrive. */
   #held: (() => void)[] = []
   #heldBytes = 0
 
@@ -42,16 +42,16 @@ export class TlsConnection {
     this.fromNsqd = new TlsStream(this.#watch('nsqd'), options.inside.nsqd)
   }
 
-  /** Looks whether the secrets have come by now. */
-  look(): void {
+  /** Runs the deferred reads if the secrets have arrived or the buffer is full. */
+  retryDeferred(): void {
     if (!this.#isWaiting) return
     if (this.#find('client') === undefined && this.#heldBytes <= MAX_HELD_BYTES) return
     this.#isWaiting = false
-    this.#tell(this.#helloAt)
+    this.#emit(this.#helloAt)
     const held = this.#held
     this.#held = []
     this.#heldBytes = 0
-    for (const act of held) act()
+    for (const action of held) action()
   }
 
   #watch(side: TlsSide): TlsWatcher {
@@ -60,42 +60,42 @@ export class TlsConnection {
       get isWaiting() {
         return isWaiting()
       },
-      hold: (act, bytes) => {
-        this.#held.push(act)
+      hold: (action, bytes) => {
+        this.#held.push(action)
         this.#heldBytes += bytes
-        this.look()
+        this.retryDeferred()
       },
       onHandshake: (message, at) => {
         if (side === 'client') this.#client ??= readClientHello(message)
-        else if (this.#server === undefined) this.#greet(readServerHello(message), at)
+        else if (this.#server === undefined) this.#onServerHello(readServerHello(message), at)
       },
-      findOpener: (at) => {
-        this.#tell(at)
+      findDecryptor: (at) => {
+        this.#emit(at)
         return this.#find(side)
       },
     }
   }
 
-  #greet(hello: ServerHello | undefined, at: number): void {
+  #onServerHello(hello: ServerHello | undefined, at: number): void {
     if (hello === undefined) return
     this.#server = hello
     this.#helloAt = at
     const mayCome = this.#options.secrets?.isGrowing === true && isKnownSuite(hello)
     this.#isWaiting = mayCome && this.#client !== undefined && this.#find('client') === undefined
-    if (!this.#isWaiting) this.#tell(at)
+    if (!this.#isWaiting) this.#emit(at)
   }
 
-  #find(side: TlsSide): Opener | undefined {
+  #find(side: TlsSide): Decryptor | undefined {
     const { secrets } = this.#options
     if (secrets === undefined || this.#client === undefined || this.#server === undefined) {
       return undefined
     }
-    return findOpener(side, secrets, this.#client.random, this.#server)
+    return findDecryptor(side, secrets, this.#client.random, this.#server)
   }
 
-  #tell(at: number): void {
-    if (this.#isTold) return
-    this.#isTold = true
+  #emit(at: number): void {
+    if (this.#isReported) return
+    this.#isReported = true
     const name = this.#client?.serverName ?? ''
     const isReadable = this.#find('client') !== undefined
     const hasSecrets = (this.#options.secrets?.size ?? 0) > 0

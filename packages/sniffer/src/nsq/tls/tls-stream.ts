@@ -2,73 +2,73 @@
 //
 // record => type(1)  version(2)  length(2)  content
 
-import type { Layer } from '../direction.ts'
-import type { Opened, Opener } from './opener.ts'
-import { RECORD_HEADER_BYTES } from './opener.ts'
+import type { Layer } from '../reader.ts'
+import type { Plaintext, Decryptor } from './decryptor.ts'
+import { RECORD_HEADER_BYTES } from './decryptor.ts'
 
-const KEY_CHANGES = 20
+const CHANGE_CIPHER_SPEC = 20
 const HANDSHAKE = 22
 const DATA = 23
 const MAJOR_VERSION = 3
 const MAX_CONTENT_BYTES = 16_384 + 256
-/** A handshake message in TLS 1.3: the sender goes on with another key. */
+/** A TLS 1.3 handshake message: the sender switches to the next key. */
 const KEY_UPDATE = 24
 
-/** No record that is sealed is shorter. */
-const LEAST_BYTES = 22
-/** Each try costs some microseconds. So many must do to find the way back. */
+/** The size of the shortest encrypted record. */
+const MIN_RECORD_BYTES = 22
+/** The limit on failed decryptions in a row during a resync. Each costs a few microseconds. */
 const MAX_TRIES = 4_096
-/** In TLS 1.2 the end of the handshake is the first thing that is sealed. */
+/** In TLS 1.2 the first encrypted record is the handshake's Finished message. */
 const FIRST_RECORDS = 1
 const FIRST_BUFFER_BYTES = 512
 
-/** What both directions have in common. */
+/** The state that both directions share. */
 export interface TlsWatcher {
-  /** Whether everything must be held, since the keys aren't known yet. */
+  /** Whether reads must be deferred until the keys are known. */
   readonly isWaiting: boolean
-  hold(act: () => void, bytes: number): void
-  /** A part of the handshake that isn't encrypted. */
+  hold(action: () => void, bytes: number): void
+  /** Called with each unencrypted handshake message. */
   onHandshake(message: Buffer, at: number): void
-  /** Something is encrypted. Returns undefined if it can't be read. */
-  findOpener(at: number): Opener | undefined
+  /** Called for an encrypted record. Returns undefined if there is no key. */
+  findDecryptor(at: number): Decryptor | undefined
 }
 
-/** Hands out what is in the records. Behind missing bytes it finds the next one that can be opened. */
+/** Decrypts records. After a hole it searches for the next one that authenticates. */
 export class TlsStream implements Layer {
   readonly encoding = 'tls'
   /** Bytes received, and those in records that were decrypted or belong to the handshake. */
   #receivedBytes = 0
   #usedBytes = 0
-  /** Encrypted records before the first that could be opened. With a wrong key they are not the handshake. */
+  /** Encrypted records before the first that could be decrypted. With a wrong key they are not the handshake. */
   #handshakeBytes = 0
   readonly #watcher: TlsWatcher
   readonly #inside: Layer
-  /** The record that is read, or what is searched. */
+  /** The current record, or the bytes being searched. */
   #record = Buffer.alloc(0)
   #length = 0
   /** How much of the record was not captured. */
   #missing = 0
-  #opener: Opener | undefined
-  /** Whether something could be opened. What comes before that belongs to the handshake. */
-  #isOpen = false
+  #decryptor: Decryptor | undefined
+  /** Whether a record has been decrypted. Earlier ones belong to the handshake. */
+  #hasDecrypted = false
   #isSearching = false
-  /** Bytes are missing that may have been data. */
+  /** Whether a hole before the first decrypted record may have held application data. */
   #isDoubtful = false
-  /** Nothing can be read any more. */
+  /** Whether decryption has been abandoned. */
   #isClosed = false
-  /** The number of the next record, and how many of those before it may be missing. */
+  /** The expected sequence number, and how many records may have been missed since. */
   #number = 0
   #skipped = FIRST_RECORDS
   #tries = MAX_TRIES
 
-  /** @param inside gets what was encrypted */
+  /** @param inside gets the plaintext */
   constructor(watcher: TlsWatcher, inside: Layer) {
     this.#watcher = watcher
     this.#inside = inside
   }
 
   get skippedBytes(): number {
-    const usedBytes = this.#usedBytes + (this.#isOpen ? this.#handshakeBytes : 0)
+    const usedBytes = this.#usedBytes + (this.#hasDecrypted ? this.#handshakeBytes : 0)
     return this.#receivedBytes - usedBytes - this.pendingBytes
   }
 
@@ -123,7 +123,7 @@ export class TlsStream implements Layer {
     return recordBytes(this.#record, 0) - this.#length - this.#missing
   }
 
-  /** Takes what belongs to the header, or else to the record. Returns where it stopped. */
+  /** Buffers the rest of the header, or else of the record. Returns where it stopped. */
   #fill(bytes: Buffer, from: number): number {
     const wanted = this.#hasHeader ? this.#left : RECORD_HEADER_BYTES - this.#length
     const taken = Math.min(wanted, bytes.length - from)
@@ -148,30 +148,30 @@ export class TlsStream implements Layer {
     const type = record[0]!
     if (type !== DATA) this.#usedBytes += record.length
     if (type === DATA) {
-      if (isWhole) this.#open(record, at)
+      if (isWhole) this.#decrypt(record, at)
       else this.#miss(bytes, at)
-    } else if (type === HANDSHAKE && isWhole && this.#opener === undefined) {
+    } else if (type === HANDSHAKE && isWhole && this.#decryptor === undefined) {
       this.#watcher.onHandshake(record.subarray(RECORD_HEADER_BYTES), at)
-    } else if (type !== KEY_CHANGES) this.#skipped += 1
+    } else if (type !== CHANGE_CIPHER_SPEC) this.#skipped += 1
   }
 
-  #open(record: Buffer, at: number): void {
-    this.#opener ??= this.#watcher.findOpener(at)
-    if (this.#opener === undefined) {
+  #decrypt(record: Buffer, at: number): void {
+    this.#decryptor ??= this.#watcher.findDecryptor(at)
+    if (this.#decryptor === undefined) {
       this.#isClosed = true
       return
     }
-    const opened = this.#try(record, this.#skipped)
-    if (opened !== undefined) this.#usedBytes += record.length
-    else if (!this.#isOpen) this.#handshakeBytes += record.length
-    if (opened !== undefined) this.#take(opened, at)
-    // Else it belongs to the handshake, which has keys of its own.
-    else if (this.#isOpen) this.#lose(record.length, at)
+    const plaintext = this.#try(record, this.#skipped)
+    if (plaintext !== undefined) this.#usedBytes += record.length
+    else if (!this.#hasDecrypted) this.#handshakeBytes += record.length
+    if (plaintext !== undefined) this.#take(plaintext, at)
+    // Before the first success, a failure means a handshake record, which has its own keys.
+    else if (this.#hasDecrypted) this.#lose(record.length, at)
   }
 
-  #take({ type, content }: Opened, at: number): void {
+  #take({ type, content }: Plaintext, at: number): void {
     if (type === HANDSHAKE && content[0] === KEY_UPDATE) {
-      this.#opener = this.#opener!.next()
+      this.#decryptor = this.#decryptor!.next()
       this.#number = 0
     }
     if (type !== DATA) return
@@ -180,34 +180,34 @@ export class TlsStream implements Layer {
     this.#inside.read(content, at)
   }
 
-  /** A record isn't whole, but it is known where the next one begins. */
+  /** Handles a record with a hole, after which the next record boundary is still known. */
   #miss(bytes: number, at: number): void {
-    if (!this.#isOpen) {
+    if (!this.#hasDecrypted) {
       this.#isDoubtful = true
       this.#skipped += 1
       return
     }
     this.#number += 1
-    this.#inside.skip(bytes - this.#opener!.overheadBytes, at)
+    this.#inside.skip(bytes - this.#decryptor!.overheadBytes, at)
   }
 
-  /** It isn't known any more where records begin. */
+  /** Handles the loss of record boundaries. */
   #lose(length: number, at: number): void {
     const bytes = length + this.#length + this.#missing
-    this.#skipped += Math.ceil(bytes / LEAST_BYTES)
+    this.#skipped += Math.ceil(bytes / MIN_RECORD_BYTES)
     this.#missing = 0
     if (!this.#isSearching || length > 0) this.#length = 0
     if (this.#isSearching) return
     this.#isSearching = true
-    this.#isDoubtful = !this.#isOpen
-    if (this.#isOpen) this.#inside.skip(Number.POSITIVE_INFINITY, at)
+    this.#isDoubtful = !this.#hasDecrypted
+    if (this.#hasDecrypted) this.#inside.skip(Number.POSITIVE_INFINITY, at)
   }
 
   #search(bytes: Buffer, at: number): void {
-    this.#opener ??= this.#watcher.findOpener(at)
+    this.#decryptor ??= this.#watcher.findDecryptor(at)
     const all = Buffer.concat([this.#record.subarray(0, this.#length), bytes])
     let from = 0
-    /** The first record that isn't whole yet. What looks like one may be anything, so those behind it don't wait for it. */
+    /** The first incomplete candidate. It may be a false match, so later candidates are tried without waiting for it. */
     let begun = Number.POSITIVE_INFINITY
     for (; from + RECORD_HEADER_BYTES <= all.length && this.#tries > 0; from++) {
       if (all[from] !== DATA || !isRecord(all, from)) continue
@@ -216,35 +216,35 @@ export class TlsStream implements Layer {
         begun = Math.min(begun, from)
         continue
       }
-      const opened = this.#try(
+      const plaintext = this.#try(
         all.subarray(from, to),
-        this.#skipped + Math.ceil(from / LEAST_BYTES),
+        this.#skipped + Math.ceil(from / MIN_RECORD_BYTES),
       )
-      if (opened === undefined) continue
+      if (plaintext === undefined) continue
       this.#isSearching = false
       this.#length = 0
       this.#usedBytes += to - from
-      this.#take(opened, at)
+      this.#take(plaintext, at)
       this.#read(all.subarray(to), at)
       return
     }
-    this.#isClosed = this.#tries <= 0 || this.#opener === undefined
+    this.#isClosed = this.#tries <= 0 || this.#decryptor === undefined
     const searched = Math.min(begun, from)
-    this.#skipped += Math.ceil(searched / LEAST_BYTES)
+    this.#skipped += Math.ceil(searched / MIN_RECORD_BYTES)
     this.#record = all.subarray(searched)
     this.#length = this.#record.length
   }
 
   /** @param skipped how many records before it may be missing */
-  #try(record: Buffer, skipped: number): Opened | undefined {
+  #try(record: Buffer, skipped: number): Plaintext | undefined {
     for (let number = this.#number; number <= this.#number + skipped; number++) {
-      const opened = this.#opener?.open(record, number)
-      if (opened !== undefined) {
-        this.#isOpen = true
+      const plaintext = this.#decryptor?.decrypt(record, number)
+      if (plaintext !== undefined) {
+        this.#hasDecrypted = true
         this.#number = number + 1
         this.#skipped = 0
         this.#tries = MAX_TRIES
-        return opened
+        return plaintext
       }
       this.#tries -= 1
       if (this.#tries <= 0) break
@@ -253,14 +253,14 @@ export class TlsStream implements Layer {
   }
 }
 
-/** Whether a header stands there. */
+/** Whether a plausible record header is at that offset. */
 function isRecord(bytes: Buffer, at: number): boolean {
   const type = bytes[at]!
-  const isKnown = type >= KEY_CHANGES && type <= DATA && bytes[at + 1] === MAJOR_VERSION
+  const isKnown = type >= CHANGE_CIPHER_SPEC && type <= DATA && bytes[at + 1] === MAJOR_VERSION
   return isKnown && recordBytes(bytes, at) <= RECORD_HEADER_BYTES + MAX_CONTENT_BYTES
 }
 
-/** With the header. */
+/** The record's size, including its header. */
 function recordBytes(bytes: Buffer, at: number): number {
   return RECORD_HEADER_BYTES + bytes.readUInt16BE(at + 3)
 }

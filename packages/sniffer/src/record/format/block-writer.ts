@@ -15,7 +15,7 @@ import {
   OUTCOME_BYTES,
   PUBLISH,
   PUBLISH_BYTES,
-  PUBLISHING,
+  PUBLISH_COMMANDS,
   RECORD_HEADER_BYTES,
   SERVER,
   TOPIC,
@@ -26,14 +26,14 @@ import {
 import type { RecordedConnection } from './recorded.ts'
 
 const BLOCK_BYTES = 1 << 20
-const BLOCK_AGE = 1_000_000
-/** Of headers, topic and connection together. */
-const MOST_NAMED_BYTES = 1_024
-/** Longer bodies are copied faster by a call, which makes an object. */
+const BLOCK_AGE_US = 1_000_000
+/** Room for the record headers and for the topic and connection records that a publish may need. */
+const MAX_OVERHEAD_BYTES = 1_024
+/** Longer bodies are copied faster by `set`, although that allocates a view. */
 const LONG_BYTES = 48
 const MAX_UINT32 = 0xffff_ffff
 
-/** Makes blocks of records: of 1 MiB, or of a second. */
+/** Collects records into blocks, which end at 1 MiB or after a second. */
 export class BlockWriter {
   readonly #onBlock: (block: Buffer) => void
   readonly #describe: () => Omit<RecordedConnection, 'number'>
@@ -41,7 +41,7 @@ export class BlockWriter {
   #length = BLOCK_HEADER_BYTES
   #records = 0
   #beganAt = 0
-  /** Answers that are not written yet. */
+  /** A run of OK responses that is not written yet. */
   #firstOk = 0
   #oks = 0
   /** The last publish of this block; 0 if there is none. */
@@ -51,13 +51,13 @@ export class BlockWriter {
   #lastTopicNumber = 0
   #lastConnection = -1
   #lastServer = ''
-  /** What this block has named so far. */
+  /** The topics and connections that this block has defined. */
   readonly #topics = new Map<string, number>()
   readonly #connections = new Set<number>()
 
   /**
    * @param onBlock gets a block that is borrowed for the call
-   * @param describe says which connection the publish has that is being written
+   * @param describe returns the connection of the publish being written
    */
   constructor(
     onBlock: (block: Buffer) => void,
@@ -88,7 +88,7 @@ export class BlockWriter {
     end = source.length,
   ): void {
     const length = end - start
-    this.#makeRoom(PUBLISH_BYTES + length + MOST_NAMED_BYTES)
+    this.#makeRoom(PUBLISH_BYTES + length + MAX_OVERHEAD_BYTES)
     if (connection !== this.#lastConnection) this.#useConnection(connection, at)
     if (topic !== this.#lastTopic) this.#useTopic(topic, at)
     const time = Math.floor(at)
@@ -115,7 +115,7 @@ export class BlockWriter {
         Number.isNaN(delay) ? NO_DELAY : Math.min(delay / 1_000, NO_DELAY - 1),
         offset + 22,
       )
-      buffer[offset + 26] = PUBLISHING.indexOf(command)
+      buffer[offset + 26] = PUBLISH_COMMANDS.indexOf(command)
       offset += PUBLISH_BYTES
     }
     copyBytes(source, start, end, this.#buffer, offset)
@@ -123,7 +123,7 @@ export class BlockWriter {
 
   /** @param code of the error; empty for OK */
   outcome(sequence: number, at: number, code: string): void {
-    // Most answers are OK, in the order of the publishes: those are one record.
+    // Most responses are OK and in order. A run of those is one record.
     if (code !== '' || sequence !== this.#firstOk + this.#oks) this.#writeOks(at)
     if (code !== '') {
       this.#outcome(sequence, 1, at, code)
@@ -135,18 +135,18 @@ export class BlockWriter {
 
   note(at: number, text: string): void {
     const bytes = Buffer.from(text)
-    this.#makeRoom(bytes.length + MOST_NAMED_BYTES)
+    this.#makeRoom(bytes.length + MAX_OVERHEAD_BYTES)
     const offset = this.#begin(NOTE, 8 + bytes.length, at)
     writeTime(this.#buffer, offset, at)
     bytes.copy(this.#buffer, offset + 8)
   }
 
-  /** Time has passed up to here: what is a second old is written. */
+  /** Writes the block if it is a second old. */
   tick(at: number): void {
-    if (this.#records + this.#oks > 0 && at - this.#beganAt >= BLOCK_AGE) this.finish()
+    if (this.#records + this.#oks > 0 && at - this.#beganAt >= BLOCK_AGE_US) this.finish()
   }
 
-  /** Writes what there is. */
+  /** Writes the current block. */
   finish(): void {
     this.#writeOks(this.#beganAt)
     if (this.#records === 0) return
@@ -182,7 +182,7 @@ export class BlockWriter {
     this.#buffer.write(code, offset + OUTCOME_BYTES, 'latin1')
   }
 
-  /** Ends the block if so many bytes would make it too long. */
+  /** Ends the block if that many more bytes would not fit. */
   #makeRoom(bytes: number): void {
     if (this.#length + bytes > BLOCK_BYTES) this.finish()
   }
@@ -215,7 +215,7 @@ export class BlockWriter {
     this.#buffer.write(name, offset + 2, 'latin1')
   }
 
-  /** Returns where the content belongs. */
+  /** Appends a record header, and returns the offset of the content. */
   #begin(kind: number, bytes: number, at: number): number {
     const needed = this.#length + RECORD_HEADER_BYTES + bytes
     if (needed > this.#buffer.length) {

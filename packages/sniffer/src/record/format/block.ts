@@ -14,7 +14,7 @@ import {
   OUTCOME_BYTES,
   PUBLISH,
   PUBLISH_BYTES,
-  PUBLISHING,
+  PUBLISH_COMMANDS,
   readSequence,
   readTime,
   readUint32,
@@ -30,10 +30,13 @@ import type {
   Records,
 } from './recorded.ts'
 
-/** So many publishes are objects at a time. More of them would live long enough to make collecting them dear. */
-const TOGETHER = 256
+/**
+ * Publishes decoded at a time. In larger batches the objects would survive long enough to make garbage collection
+ * costly.
+ */
+const BATCH_SIZE = 256
 
-/** Returns undefined when it is damaged. */
+/** Returns undefined if the checksum is wrong. */
 export function openBlock(block: Buffer): Records | undefined {
   const payload = block.subarray(BLOCK_HEADER_BYTES)
   return crc32c(payload) === block.readUInt32LE(8) ? new Block(payload) : undefined
@@ -93,7 +96,7 @@ class Block implements Records {
         connectionAt = start + 16
         const delay = readUint32(payload, start + 22)
         if (delay !== NO_DELAY) delayMs = delay
-        command = PUBLISHING[payload[start + 26]!]!
+        command = PUBLISH_COMMANDS[payload[start + 26]!]!
       } else continue
       const number = readUint32(payload, connectionAt)
       if (connection?.number !== number) connection = this.#connections.get(number)!
@@ -107,7 +110,7 @@ class Block implements Records {
         command,
         body: payload.subarray(bodyAt, end),
       })
-      if (publishes.length < TOGETHER) continue
+      if (publishes.length < BATCH_SIZE) continue
       yield publishes
       publishes = []
     }

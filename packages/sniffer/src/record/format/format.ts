@@ -14,9 +14,10 @@
 //
 // Readers skip kinds that they do not know. Every note reports a loss.
 //
-// A next PUB has the sequence number that follows that of the publish before it in its block, and no delay. Most publishes are such.
+// A next PUB is the compact form that most publishes use: it has no delay, and its sequence number follows that of the
+// previous publish in the block.
 //
-// A block needs no other: it names the topics and connections that its publishes have. So one that is damaged costs only itself.
+// Each block defines its own topics and connections, so damage to one block affects no other.
 
 import type { CommandName } from '../../nsq/command-names.ts'
 
@@ -33,19 +34,25 @@ export const NOTE = 5
 export const NEXT_PUB = 6
 export const SERVER = 7
 
-/** What stands before the body of a publish. */
+/** The size of the fields before the body of a publish. */
 export const PUBLISH_BYTES = 27
-/** The same of a next PUB. */
+/** The same for a next PUB. */
 export const NEXT_PUB_BYTES = 10
-/** What stands before the code of an outcome. */
+/** The size of the fields before the code of an outcome. */
 export const OUTCOME_BYTES = 12
 export const NO_DELAY = 0xffff_ffff
-/** By number, as in a publish. */
-export const PUBLISHING: readonly CommandName[] = ['PUB', 'MPUB', 'DPUB', 'PUB_EXT', 'MPUB_EXT']
+/** Indexed by the command byte of a publish. */
+export const PUBLISH_COMMANDS: readonly CommandName[] = [
+  'PUB',
+  'MPUB',
+  'DPUB',
+  'PUB_EXT',
+  'MPUB_EXT',
+]
 
 const WORD = 2 ** 32
 
-/** As `writeUInt32LE`, without its checks: so does {@link readUint32}. */
+/** Like `writeUInt32LE`, but without range checks. {@link readUint32} is its counterpart. */
 export function writeUint32(target: Uint8Array, offset: number, value: number): void {
   target[offset] = value
   target[offset + 1] = value >>> 8
@@ -87,14 +94,13 @@ export function readSequence(source: Buffer, offset: number): number {
   return source.readUInt32LE(offset + 4) * WORD + source.readUInt32LE(offset)
 }
 
-/** What the first bytes of a file say about all of it. */
 export interface RecordingHeader {
   /** When recording began, such as `2026-12-23T16:41:44.000Z`. */
   readonly started: string
   /** Where it was recorded: an interface, or files. */
   readonly source: string
   readonly filter?: string
-  /** Fields of bodies that are hidden. */
+  /** The fields of bodies that are masked. */
   readonly redacted?: readonly string[]
 }
 

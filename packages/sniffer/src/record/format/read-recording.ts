@@ -2,27 +2,26 @@ import { openBlock } from './block.ts'
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, FILE_MAGIC, type RecordingHeader } from './format.ts'
 import { type Records, recordsOf } from './recorded.ts'
 
-/** A block longer than this is none: nsqd takes no body that is near it. */
+/** A larger length means damage: nsqd accepts no body near this size. */
 const MAX_BLOCK_BYTES = 128 * 1024 * 1024
 const MAX_HEADER_BYTES = 1024 * 1024
 
-/** The file is no recording. */
+/** The file is not a recording, or its header is damaged. */
 export class RecordingError extends Error {
   override readonly name = 'RecordingError'
   readonly code = 'ERR_RECORDING'
 }
 
-/** Whether a file that begins so is a recording. */
 export function isRecording(start: Buffer): boolean {
   return start.toString('latin1', 0, FILE_MAGIC.length) === FILE_MAGIC
 }
 
 /**
- * Reads a recording, and steps over what is damaged.
+ * Reads a recording, and skips damaged blocks.
  *
  * @param pieces the bytes of the file
  * @param onHeader called first
- * @returns the records of one block after the other. Bodies belong to the caller.
+ * @returns the records of each block in turn. Bodies belong to the caller.
  * @throws {RecordingError}
  */
 export async function* readRecording(
@@ -53,11 +52,11 @@ class BlockScanner {
   /** Where `#unread` begins in the file. */
   offset = 0
   #unread: Buffer = Buffer.alloc(0)
-  /** Where damage began that has not ended yet; -1 if there is none. */
+  /** The start of the current damaged range; -1 if there is none. */
   #damagedFrom = -1;
 
   *read(piece: Buffer, isEnd: boolean): Generator<Records> {
-    // Only the block that lies in two pieces is copied.
+    // Only a block that spans two pieces is copied.
     const missing = blockBytes(this.#unread) - this.#unread.length
     if (missing > 0 && missing < piece.length) {
       yield* this.#scan(piece.subarray(0, missing), false)
@@ -84,11 +83,11 @@ class BlockScanner {
     if (isEnd) yield* this.#damage(true)
   }
 
-  /** Goes to where the next block may begin. */
+  /** Skips to where the next block may begin. */
   #stepOver(isEnd: boolean): void {
     if (this.#damagedFrom === -1) this.#damagedFrom = this.offset
     const next = this.#unread.indexOf(BLOCK_MAGIC, 1)
-    // The beginning of the next one may be there already.
+    // The buffer may end with the start of the next block's magic.
     const kept = isEnd ? 0 : BLOCK_MAGIC.length - 1
     this.#advance(next === -1 ? Math.max(1, this.#unread.length - kept) : next)
   }
@@ -121,7 +120,7 @@ function readHeader(start: Buffer): { value: RecordingHeader; bytes: number } | 
   }
 }
 
-/** How long the block is that begins there: 0 while that can't be said, -1 where there is none. */
+/** The size of the block at the start of `bytes`: 0 if its header is incomplete, and -1 if that is invalid. */
 function blockBytes(bytes: Buffer): number {
   if (bytes.length < BLOCK_HEADER_BYTES) return 0
   if (!bytes.subarray(0, BLOCK_MAGIC.length).equals(BLOCK_MAGIC)) return -1

@@ -1,4 +1,4 @@
-// What recordings have.
+// The decoded records of a recording.
 
 import type { CommandName } from '../../nsq/command-names.ts'
 
@@ -35,10 +35,10 @@ export interface RecordedPublish {
   readonly body: Buffer
 }
 
-/** What nsqd answered to publishes that follow each other. */
+/** nsqd's response to a run of consecutive publishes. */
 export interface RecordedOutcome {
   readonly kind: 'outcome'
-  /** That of the first one. */
+  /** The sequence number of the first. */
   readonly sequence: number
   readonly count: number
   /** An error's code; empty for OK. */
@@ -56,7 +56,7 @@ export interface Damage {
   readonly kind: 'damage'
   readonly offset: number
   readonly bytes: number
-  /** It is the end of the file: recording was cut off. */
+  /** Whether it reaches the end of the file, as when the recorder was killed. */
   readonly isTail: boolean
 }
 
@@ -64,16 +64,16 @@ export type Recorded = RecordedPublish | RecordedOutcome | RecordedNote | Damage
 
 /** Records that were written together. */
 export interface Records {
-  /** Those that are no publishes. */
+  /** The records other than publishes. */
   readonly others: readonly Exclude<Recorded, RecordedPublish>[]
-  /** Of the bodies of its publishes. */
+  /** The total size of the publish bodies. */
   readonly bytes: number
   /** The times of its first and last publish; from infinity to 0 if it has none. */
   readonly from: number
   readonly to: number
   /** Whether its publishes are in the order of their times. */
   readonly isInOrder: boolean
-  /** Some publishes at a time, made anew at each call: they take much more room than the bytes that they are made of. */
+  /** Decodes the publishes in batches on each call, because the objects take much more memory than their bytes. */
   publishes(): Iterable<readonly RecordedPublish[]>
 }
 

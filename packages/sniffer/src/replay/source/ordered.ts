@@ -1,4 +1,4 @@
-// Hot: every recorded publish comes by here.
+// Hot: every recorded publish passes through here.
 
 import type {
   Recorded,
@@ -6,20 +6,23 @@ import type {
   RecordedPublish,
   Records,
 } from '../../record/format/recorded.ts'
-import { Answers } from './answers.ts'
+import { ResponseIndex } from './response-index.ts'
 
-/** A publish and nsqd's answer to it: an error's code, empty for OK, undefined where it was not seen. */
-export interface Answered {
+/** A publish and nsqd's response: an error code, empty for OK, or undefined if it was not captured. */
+export interface PublishOutcome {
   readonly publish: RecordedPublish
   readonly code: string | undefined
-  /** Which of several recordings it is from. Sequence numbers count in each. */
+  /** The index of its recording. Sequence numbers are per recording. */
   readonly source: number
 }
 
-/** Publishes that follow each other. */
-export type Publishes = AsyncGenerator<readonly Answered[]>
+/** Batches of consecutive publishes. */
+export type Publishes = AsyncGenerator<readonly PublishOutcome[]>
 
-/** How far it is read ahead: answers come later than publishes, and some publishes are a little out of order. */
+/**
+ * The read-ahead in microseconds. Responses are recorded after their publishes, and some publishes are slightly out of
+ * order.
+ */
 const AHEAD = 10_000_000
 const AHEAD_BYTES = 16 * 1024 * 1024
 
@@ -32,33 +35,33 @@ export interface OrderOptions {
   readonly onOther?: (record: Exclude<Recorded, RecordedPublish>) => void
 }
 
-/** The publishes of a recording in the order of their times, with their answers. */
+/** The publishes of a recording in time order, with their responses. */
 export async function* inOrder(
   blocks: AsyncIterable<Records>,
   { source = 0, ahead = AHEAD, quietMs, onOther }: OrderOptions = {},
 ): Publishes {
-  const answers = new Answers()
-  const held = new Held()
+  const responses = new ResponseIndex()
+  const held = new ReadAhead()
   let newest = 0
-  const answered = (publishes: readonly RecordedPublish[]): readonly Answered[] =>
-    publishes.map((publish) => ({ publish, code: answers.take(publish.sequence), source }))
+  const outcome = (publishes: readonly RecordedPublish[]): readonly PublishOutcome[] =>
+    publishes.map((publish) => ({ publish, code: responses.take(publish.sequence), source }))
   for await (const block of quietMs === undefined ? blocks : withPauses(blocks, quietMs)) {
     if (block === undefined) {
-      while (!held.isEmpty) for (const publishes of held.next()) yield answered(publishes)
+      while (!held.isEmpty) for (const publishes of held.next()) yield outcome(publishes)
       continue
     }
     for (const record of block.others) {
-      if (record.kind === 'outcome') answers.add(record)
+      if (record.kind === 'outcome') responses.add(record)
       else onOther?.(record)
     }
     if (block.from > block.to) continue
     held.add(block)
     newest = Math.max(newest, block.to)
     while (held.bytes > AHEAD_BYTES || newest - held.firstTo >= ahead) {
-      for (const publishes of held.next()) yield answered(publishes)
+      for (const publishes of held.next()) yield outcome(publishes)
     }
   }
-  while (!held.isEmpty) for (const publishes of held.next()) yield answered(publishes)
+  while (!held.isEmpty) for (const publishes of held.next()) yield outcome(publishes)
 }
 
 /** Yields undefined once when the next block takes longer than `quietMs`. */
@@ -81,18 +84,18 @@ async function* withPauses(
   }
 }
 
-/** Blocks whose turn has not come. Only some of their publishes are objects at a time. */
-class Held {
+/** The read-ahead buffer. Its blocks are decoded into objects only when they are released. */
+class ReadAhead {
   bytes = 0
   #blocks: Records[] = []
-  /** Publishes of other blocks that came after the end of the one that was next. */
+  /** Publishes of overlapping blocks that are later than the block released last. */
   #rest: readonly RecordedPublish[] = []
 
   get isEmpty(): boolean {
     return this.#blocks.length === 0 && this.#rest.length === 0
   }
 
-  /** When the last publish of the oldest block was; infinite without a block. */
+  /** The time of the oldest block's last publish; infinite without a block. */
   get firstTo(): number {
     return this.#blocks[0]?.to ?? Number.POSITIVE_INFINITY
   }
@@ -109,7 +112,7 @@ class Held {
     const due = this.#blocks.filter(isDue)
     this.#blocks = this.#blocks.filter((block) => !due.includes(block))
     for (const { bytes } of due) this.bytes -= bytes
-    // Most often blocks follow each other.
+    // Blocks rarely overlap.
     if (due.length === 1 && due[0]!.isInOrder && this.#rest.length === 0) return due[0]!.publishes()
     const publishes = [this.#rest, ...due.flatMap((block) => [...block.publishes()])]
       .flat()
@@ -121,10 +124,10 @@ class Held {
   }
 }
 
-/** Where one of several recordings is. */
-class Head {
+/** The read position in one of the merged recordings. */
+class MergeCursor {
   readonly #rest: Publishes
-  #run: readonly Answered[] = []
+  #run: readonly PublishOutcome[] = []
   #next = 0
 
   constructor(rest: Publishes) {
@@ -132,7 +135,7 @@ class Head {
   }
 
   /** Undefined at the end. */
-  get first(): Answered | undefined {
+  get first(): PublishOutcome | undefined {
     return this.#run[this.#next]
   }
 
@@ -150,40 +153,40 @@ class Head {
   }
 }
 
-/** Several recordings as one, by time. Connections of different recordings stay apart. */
-export async function* together(sources: readonly Publishes[]): Publishes {
+/** Merges recordings by time. Connections are renumbered so that they stay distinct. */
+export async function* mergeByTime(sources: readonly Publishes[]): Publishes {
   const [only] = sources
   if (sources.length === 1) {
     yield* only!
     return
   }
   const connections = new WeakMap<RecordedConnection, RecordedConnection>()
-  const numbered = ({ publish, code, source }: Answered, index: number): Answered => {
+  const numbered = ({ publish, code, source }: PublishOutcome, index: number): PublishOutcome => {
     const { connection } = publish
     const number = connection.number * sources.length + index
     const known = connections.get(connection) ?? { ...connection, number }
     connections.set(connection, known)
     return { publish: { ...publish, connection: known }, code, source }
   }
-  const heads = sources.map((source) => new Head(source))
+  const cursors = sources.map((source) => new MergeCursor(source))
   for (;;) {
-    await Promise.all(heads.map((head) => head.fill()))
-    const run: Answered[] = []
-    // Until one has to be read on, which may have the next publish.
+    await Promise.all(cursors.map((cursor) => cursor.fill()))
+    const run: PublishOutcome[] = []
+    // Stop when a cursor's batch runs out: its next batch may hold the earliest publish.
     for (let isAllThere = true; isAllThere;) {
       let first = -1
       let at = Number.POSITIVE_INFINITY
-      for (const [index, head] of heads.entries()) {
-        const time = head.first?.publish.at ?? Number.POSITIVE_INFINITY
+      for (const [index, cursor] of cursors.entries()) {
+        const time = cursor.first?.publish.at ?? Number.POSITIVE_INFINITY
         if (time >= at) continue
         first = index
         at = time
       }
       if (first === -1) break
-      const head = heads[first]!
-      run.push(numbered(head.first!, first))
-      head.advance()
-      isAllThere = head.first !== undefined
+      const cursor = cursors[first]!
+      run.push(numbered(cursor.first!, first))
+      cursor.advance()
+      isAllThere = cursor.first !== undefined
     }
     if (run.length === 0) return
     yield run

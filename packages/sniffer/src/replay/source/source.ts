@@ -8,11 +8,11 @@ import type { LiveValues } from '../../pipeline/options.ts'
 import { isRecording, readRecording } from '../../record/format/read-recording.ts'
 import type { Damage, Recorded, Records } from '../../record/format/recorded.ts'
 import { whyNoPublishes } from '../../record/no-publishes.ts'
-import { isLines, readLines } from '../../record/read-lines.ts'
+import { isJsonLines, readLines } from '../../record/read-lines.ts'
 import { externalAddresses } from '../../record/this-machine.ts'
 import { counted, whole } from '../../show/units.ts'
-import { Captured, type CapturedOptions } from './captured.ts'
-import { inOrder, type Publishes, together } from './ordered.ts'
+import { CaptureRecording, type CaptureRecordingOptions } from './capture-recording.ts'
+import { inOrder, type Publishes, mergeByTime } from './ordered.ts'
 
 /** Enough to tell the formats apart. */
 const START_BYTES = 8
@@ -30,18 +30,18 @@ export class Source implements AsyncDisposable {
   isDamaged = false
   /** Decodes each capture by itself and keeps NAT copies, which is how an old `--state` file numbers publishes. */
   usesOldNumbering = false
-  readonly #options: CapturedOptions
+  readonly #options: CaptureRecordingOptions
   #inputs: readonly Input[] = []
   /** The captures of the first round, whose accounts are reported. */
-  readonly #reported: Captured[] = []
+  readonly #reported: CaptureRecording[] = []
   /** Those, and the captures of the current round. */
-  #captures: Captured[] = []
+  #captures: CaptureRecording[] = []
   /** Whether a file could not be read to its end, which fails the command even without `--strict`. */
   #hasFailed = false
   #rounds = 0
   #isAborted = false
 
-  constructor(options: CapturedOptions) {
+  constructor(options: CaptureRecordingOptions) {
     this.#options = options
   }
 
@@ -56,7 +56,7 @@ export class Source implements AsyncDisposable {
     for (const [source, input] of this.#inputs.entries()) {
       const start = await this.#startOf(input)
       if (start.length === 0) empty.push(input)
-      else if (!isRecording(start) && !isLines(start)) captures.push(input)
+      else if (!isRecording(start) && !isJsonLines(start)) captures.push(input)
       else {
         const onOther = (record: Recorded): void => void (isFirst && this.#note(input, record))
         const quietMs = input.isStream ? QUIET_MS : undefined
@@ -70,7 +70,7 @@ export class Source implements AsyncDisposable {
     } else if (this.usesOldNumbering) {
       sources.push(...[...captures, ...empty].map((input) => this.#decode([input])))
     } else sources.push(this.#decode([...captures, ...empty]))
-    yield* together(sources)
+    yield* mergeByTime(sources)
   }
 
   /** Whether any of the regular files is a capture. */
@@ -78,7 +78,7 @@ export class Source implements AsyncDisposable {
     for (const input of await Input.openAll(paths)) {
       if (!input.canReopen) continue
       const start = await input.start(START_BYTES).catch(() => Buffer.alloc(0))
-      if (start.length > 0 && !isRecording(start) && !isLines(start)) return true
+      if (start.length > 0 && !isRecording(start) && !isJsonLines(start)) return true
     }
     return false
   }
@@ -149,8 +149,8 @@ export class Source implements AsyncDisposable {
     return inOrder(records, { source: this.#inputs.indexOf(inputs[0]!), quietMs })
   }
 
-  #capture(hosts?: readonly string[]): Captured {
-    const captured = new Captured(
+  #capture(hosts?: readonly string[]): CaptureRecording {
+    const captured = new CaptureRecording(
       { ...this.#options, keepsNatCopies: this.usesOldNumbering },
       hosts,
     )

@@ -11,7 +11,7 @@ import { splitAddress } from '../../tcp/address.ts'
 import type { Endpoint } from '../../tcp/stream.ts'
 
 const INFO_TIMEOUT_MS = 2_000
-/** Verdicts are forgotten beyond this, and found again. */
+/** The cache is cleared at this size. */
 const MAX_VERDICTS = 10_000
 
 /** From nsqd's `/info`. */
@@ -21,7 +21,7 @@ export interface NsqdInfo {
   readonly broadcast_address?: unknown
 }
 
-/** What the guard needs from its surroundings. */
+/** Injected so that tests can replace it. */
 export interface Network {
   readonly ownAddresses: readonly string[]
   /** The IP addresses of a host; none if it is unknown. */

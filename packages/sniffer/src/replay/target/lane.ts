@@ -1,4 +1,4 @@
-// Hot with --speed=max: every publish comes by here.
+// Hot with --speed=max: every publish passes through here.
 
 import { ClosedError, NsqError, OutcomeUnknownError, Producer, ServerError } from '@tsq/client'
 import { stringifyJson } from '@tsq/daemon/json'
@@ -8,18 +8,18 @@ import type { Account, Tally } from '../account.ts'
 import type { RecordedMessage } from '../../record/messages.ts'
 import { adviceFor, type ClientOptions } from './reach.ts'
 
-/** Publishes without an answer on one connection. */
+/** Limits on unacknowledged publishes per connection. */
 const MAX_OPEN = 1_000
 const MAX_OPEN_BYTES = 16 * 1024 * 1024
-/** Who waits for room gets much at once, so that much is written at once. */
-const ENOUGH_ROOM = 0.5
+/** A blocked sender resumes only at this fraction of the limits, so that writes stay large. */
+const LOW_WATER = 0.5
 const RETRY_MS = 100
-const LARGEST_BODY_BYTES = 0x7fff_0000
+const MAX_BODY_BYTES = 0x7fff_0000
 /** nsqd's default for `--max-body-size`. */
 const DEFAULT_MAX_BODY_BYTES = 5 << 20
 const SIZE_BYTES = 4
 
-/** What a replay calls itself in IDENTIFY, so that it knows its own publishes when it hears them. */
+/** The client id of a replay, by which a live one recognises its own publishes. */
 export const OWN_CLIENT_ID = `tsq-replay-${process.pid}`
 
 export interface LaneOptions {
@@ -27,12 +27,12 @@ export interface LaneOptions {
   readonly client?: ClientOptions | undefined
   /** Called when the target will refuse every publish. */
   readonly onFatal: (reason: string) => void
-  /** Aborts when nothing may be tried again. */
+  /** Aborted when retries must stop. */
   readonly signal: AbortSignal
 }
 
-/** What is sent together. */
-export interface Sending {
+/** One publish command. */
+export interface OutgoingPublish {
   readonly tally: Tally
   readonly topic: string
   readonly messages: readonly RecordedMessage[]
@@ -40,11 +40,11 @@ export interface Sending {
   readonly delayMs: number | undefined
   /** Lines that fit in an HTTP request may be too large as one MPUB, which adds a size to each. */
   readonly isHttp: boolean
-  /** Called when nsqd has taken it. */
+  /** Called when nsqd has acknowledged it. */
   readonly onAcked: (() => void) | undefined
 }
 
-/** One connection to a target. What is recorded of one connection goes through one lane, in its order. */
+/** One connection to a target. All publishes of a recorded connection use the same lane, which keeps their order. */
 export class Lane {
   readonly target: string
   readonly #producer: Producer
@@ -52,7 +52,7 @@ export class Lane {
   readonly #options: LaneOptions
   #open = 0
   #openBytes = 0
-  #room: PromiseWithRoom | undefined
+  #room: Deferred | undefined
   #onIdle: (() => void) | undefined
 
   constructor(target: string, account: Account, options: LaneOptions) {
@@ -63,45 +63,45 @@ export class Lane {
       ...options.client,
       nsqd: target,
       clientId: OWN_CLIENT_ID,
-      maxMessageBytes: LARGEST_BODY_BYTES,
-      maxBodyBytes: LARGEST_BODY_BYTES,
-      // Whoever sends waits for room here, so that nothing is refused there.
+      maxMessageBytes: MAX_BODY_BYTES,
+      maxBodyBytes: MAX_BODY_BYTES,
+      // The lane applies its own backpressure, so the producer must refuse nothing.
       maxPendingMessages: Number.MAX_SAFE_INTEGER,
       maxPendingBytes: Number.MAX_SAFE_INTEGER,
       optionalHeaders: true,
-      // What is not sent by then counts as given up here, not there.
+      // The lane's deadline must expire before the producer's.
       queueTimeoutMs: options.giveUpAfterMs + 1,
       closeTimeoutMs: 1_000,
       reconnectMinMs: RETRY_MS,
       reconnectMaxMs: 10 * RETRY_MS,
     })
-    // Each publish tells what became of it.
+    // Errors are handled per publish.
     this.#producer.on('error', () => {})
   }
 
-  /** Resolves when it is connected, or can't be now. */
+  /** Resolves after the first connection attempt, even if it fails. */
   async connect(): Promise<void> {
     await this.#producer.connect().catch(() => {})
   }
 
-  /** Undefined when one more publish may be sent; else resolves when that should be asked again. */
+  /** Returns undefined if another publish may be sent, and otherwise a promise after which to check again. */
   room(): Promise<void> | undefined {
     if (this.#open < MAX_OPEN && this.#openBytes < MAX_OPEN_BYTES) return undefined
-    this.#room ??= promiseWithRoom()
+    this.#room ??= deferred()
     return this.#room.promise
   }
 
-  /** Lets go of who waits for room. */
+  /** Wakes the sender that is waiting in `room`. */
   wake(): void {
     this.#room?.resolve()
     this.#room = undefined
   }
 
-  /** @param nowMs the time, as far as it matters */
-  send(sending: Sending, nowMs: number): void {
+  /** @param nowMs the approximate current time */
+  send(outgoing: OutgoingPublish, nowMs: number): void {
     this.#open += 1
-    this.#openBytes += sending.bytes
-    this.#try(sending, nowMs + this.#options.giveUpAfterMs)
+    this.#openBytes += outgoing.bytes
+    this.#try(outgoing, nowMs + this.#options.giveUpAfterMs)
   }
 
   /** Resolves when everything that was sent is accounted for. */
@@ -113,52 +113,52 @@ export class Lane {
     return this.#producer.close()
   }
 
-  #try(sending: Sending, lastMs: number): void {
-    this.#publish(sending).then(
-      () => this.#succeed(sending),
-      (error: unknown) => this.#fail(sending, lastMs, error),
+  #try(outgoing: OutgoingPublish, deadlineMs: number): void {
+    this.#publish(outgoing).then(
+      () => this.#succeed(outgoing),
+      (error: unknown) => this.#fail(outgoing, deadlineMs, error),
     )
   }
 
-  #succeed(sending: Sending): void {
-    const { tally, messages, onAcked } = sending
+  #succeed(outgoing: OutgoingPublish): void {
+    const { tally, messages, onAcked } = outgoing
     tally.acked += 1
     onAcked?.()
     if (messages[0]?.headers !== undefined && this.#producer.server?.headers === false) {
       this.#account.withoutHeaders += messages.length
     }
-    this.#end(sending)
+    this.#end(outgoing)
   }
 
-  #fail(sending: Sending, lastMs: number, error: unknown): void {
-    const { tally, messages } = sending
+  #fail(outgoing: OutgoingPublish, deadlineMs: number, error: unknown): void {
+    const { tally, messages } = outgoing
     const { signal } = this.#options
-    const isOver = signal.aborted || performance.now() >= lastMs
-    const mayComeYet = error instanceof NsqError && error.retryable
-    if (error instanceof ClosedError || (mayComeYet && isOver)) tally.givenUp += 1
-    else if (!mayComeYet) {
+    const isOver = signal.aborted || performance.now() >= deadlineMs
+    const isRetryable = error instanceof NsqError && error.retryable
+    if (error instanceof ClosedError || (isRetryable && isOver)) tally.givenUp += 1
+    else if (!isRetryable) {
       const { message } = error as Error
       this.#account.refuse(tally, codeOf(error), message)
       const advice = adviceFor(error)
       if (advice !== undefined) this.#options.onFatal(`${this.target}: ${message}; ${advice}`)
     } else {
       if (error instanceof OutcomeUnknownError) tally.maybeTwice += messages.length
-      setTimeout(() => this.#try(sending, lastMs), RETRY_MS)
+      setTimeout(() => this.#try(outgoing, deadlineMs), RETRY_MS)
       return
     }
-    this.#end(sending)
+    this.#end(outgoing)
   }
 
-  #end({ bytes }: Sending): void {
+  #end({ bytes }: OutgoingPublish): void {
     this.#open -= 1
     this.#openBytes -= bytes
-    const isRoomy =
-      this.#open <= MAX_OPEN * ENOUGH_ROOM && this.#openBytes <= MAX_OPEN_BYTES * ENOUGH_ROOM
-    if (isRoomy && this.#room !== undefined) this.wake()
+    const isBelowLowWater =
+      this.#open <= MAX_OPEN * LOW_WATER && this.#openBytes <= MAX_OPEN_BYTES * LOW_WATER
+    if (isBelowLowWater && this.#room !== undefined) this.wake()
     if (this.#open === 0) this.#onIdle?.()
   }
 
-  #publish({ topic, messages, delayMs, bytes, isHttp }: Sending): Promise<unknown> {
+  #publish({ topic, messages, delayMs, bytes, isHttp }: OutgoingPublish): Promise<unknown> {
     if (!isHttp || bytes <= DEFAULT_MAX_BODY_BYTES)
       return this.#publishAll(topic, messages, delayMs)
     return Promise.all(split(messages).map((part) => this.#publishAll(topic, part, delayMs)))
@@ -207,12 +207,12 @@ function split(messages: readonly RecordedMessage[]): RecordedMessage[][] {
   return parts
 }
 
-interface PromiseWithRoom {
+interface Deferred {
   readonly promise: Promise<void>
   readonly resolve: () => void
 }
 
-function promiseWithRoom(): PromiseWithRoom {
+function deferred(): Deferred {
   let resolve!: () => void
   const promise = new Promise<void>((done) => (resolve = done))
   return { promise, resolve }

@@ -1,4 +1,4 @@
-// Finds the targets, and says at once when one isn't there.
+// Discovers the targets, and fails early if one is unreachable.
 
 import { Producer, type ProducerOptions, ServerError } from '@tsq/client'
 import { ClusterInfo, tcpAddressOf } from '@tsq/clusterinfo'

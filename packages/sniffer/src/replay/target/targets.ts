@@ -1,4 +1,4 @@
-// Where publishes go: to every target, or to one of them.
+// Parses `--to`, and routes recorded connections to targets.
 
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { addressOf, splitAddress } from '../../tcp/address.ts'
@@ -10,7 +10,7 @@ export interface Target {
   readonly from: string | undefined
 }
 
-/** Reads `host:port`, or `old host:port=host:port`. */
+/** Parses `target` or `recorded=target`, each a host:port. */
 export function parseTarget(text: string): Target {
   const [first = '', second] = text.split('=', 2)
   return second === undefined
@@ -18,7 +18,7 @@ export function parseTarget(text: string): Target {
     : { address: second, from: first }
 }
 
-/** @param isMirrored every target gets it; else one does, the same for everything on that connection */
+/** @param isMirrored whether all matching targets get the connection's publishes, or always the same one */
 export function targetsFor(
   targets: readonly Target[],
   isMirrored: boolean,

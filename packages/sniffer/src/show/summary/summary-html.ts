@@ -1,13 +1,13 @@
-// The summary as a page of its own: one file without scripts, to be looked at and sent around.
+// The summary as a self-contained HTML page without scripts.
 
 import type { Column } from '@tsq/daemon/command'
 
-import type { ChannelFigures } from '../../measure/figures.ts'
+import type { ChannelStats } from '../../measure/stats.ts'
 import { findingsIn } from '../../measure/findings.ts'
 import type { Durations } from '../../measure/durations.ts'
 import { COLUMNS, type Timeline, type Timelines } from '../../measure/timelines.ts'
 import type { Traffic } from '../../measure/traffic.ts'
-import { timeOfDay, whoOf } from '../event-line.ts'
+import { timeOfDay, connectionLabel } from '../event-line.ts'
 import { safe } from '../safe-text.ts'
 import {
   channelColumns,
@@ -19,8 +19,8 @@ import {
 } from './traffic-tables.ts'
 import { counted, duration } from '../units.ts'
 
-const MOST_ROWS = 50
-const MOST_CONNECTIONS = 30
+const MAX_ROWS = 50
+const MAX_CONNECTIONS = 30
 const CHART_WIDTH = 512
 const CHART_HEIGHT = 90
 const LINE_HEIGHT = 22
@@ -40,17 +40,17 @@ export function summaryHtml(
   traffic: Traffic,
   timelines: Timelines,
   headline: string,
-  wrong: string,
+  losses: string,
 ): string {
   const parts = [
-    `<h1>NSQ's traffic</h1><p>${escaped(headline.replaceAll(/ {2,}/g, ' · '))} <span class="wrong">${escaped(wrong)}</span></p>`,
+    `<h1>NSQ's traffic</h1><p>${escaped(headline.replaceAll(/ {2,}/g, ' · '))} <span class="wrong">${escaped(losses)}</span></p>`,
     ...findingsIn(traffic).map(
       ({ subject, text }) =>
         `<p class="finding"><b>${escaped(safe(subject))}</b>: ${escaped(text)}.</p>`,
     ),
     table(topicColumns(), topicsOf(traffic)),
     table(channelColumns(), channelsOf(traffic)),
-    ...channelsOf(traffic).slice(0, MOST_ROWS).map(chartsOf),
+    ...channelsOf(traffic).slice(0, MAX_ROWS).map(chartsOf),
     table(clientColumns(), clientsOf(traffic)),
     timelinesOf(timelines),
   ]
@@ -68,32 +68,32 @@ function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): stri
     `<${tag}${column.isText === true ? ' class="text"' : ''}>${escaped(text)}</${tag}>`
   const header = columns.map((column) => cell('th', column.name, column)).join('')
   const lines = rows
-    .slice(0, MOST_ROWS)
+    .slice(0, MAX_ROWS)
     .map(
       (row) => `<tr>${columns.map((column) => cell('td', column.of(row), column)).join('')}</tr>`,
     )
   return `<table><tr>${header}</tr>${lines.join('')}</table>`
 }
 
-function chartsOf({ topic, channel, finish, age }: ChannelFigures): string {
+function chartsOf({ topic, channel, finish, age }: ChannelStats): string {
   const name = safe(`${topic}/${channel}`)
   return `${chart(`${name}: delivery to FIN`, finish)}${chart(`${name}: age at delivery`, age)}`
 }
 
-function place(us: number): number {
+function logScale(us: number): number {
   return Math.log2(Math.max(us, 1))
 }
 
-/** Durations from left to right, each twice as wide as the one before it. */
+/** A histogram with a logarithmic time axis. */
 function chart(title: string, histogram: Durations): string {
   const cells = histogram.cells().map(([ns, count]) => [ns / 1_000, count] as const)
   if (cells.length === 0) return ''
-  const [from, to] = [Math.floor(place(cells[0]![0]) - 1), Math.ceil(place(cells.at(-1)![0]))]
+  const [from, to] = [Math.floor(logScale(cells[0]![0]) - 1), Math.ceil(logScale(cells.at(-1)![0]))]
   const scale = CHART_WIDTH / Math.max(to - from, 1)
-  const most = Math.max(...cells.map(([, count]) => count))
+  const max = Math.max(...cells.map(([, count]) => count))
   const bars = cells.map(([us, count]) => {
-    const height = Math.max(1, (count / most) * CHART_HEIGHT)
-    const x = Math.max(0, (place(us) - from) * scale - scale / 64)
+    const height = Math.max(1, (count / max) * CHART_HEIGHT)
+    const x = Math.max(0, (logScale(us) - from) * scale - scale / 64)
     const hint = `<title>up to ${duration(us)}: ${counted(count, 'message')}</title>`
     return bar(x, CHART_HEIGHT - height, Math.max(scale / 64, 1), height, '', hint)
   })
@@ -107,25 +107,25 @@ function chart(title: string, histogram: Durations): string {
 }
 
 function timelinesOf(timelines: Timelines): string {
-  const lines = timelines.busiest(MOST_CONNECTIONS)
+  const lines = timelines.busiest(MAX_CONNECTIONS)
   if (lines.length === 0) return ''
   const span = `${timeOfDay(timelines.startAt)}, ${duration(timelines.columnUs)} a column; red: errors, timeouts, missing bytes`
   const rows = lines.map((line) => {
     const { topic, channel } = line.session
     const where = channel === '' ? topic : `${topic}/${channel}`
-    return `<tr><td class="text">${escaped(whoOf(line.session))}<td class="text">${escaped(safe(where))}<td>${timeline(line)}</tr>`
+    return `<tr><td class="text">${escaped(connectionLabel(line.session))}<td class="text">${escaped(safe(where))}<td>${timeline(line)}</tr>`
   })
   return `<h2>Connections</h2><p>From ${escaped(span)}</p><table>${rows.join('')}</table>`
 }
 
-function timeline({ events, troubles }: Timeline): string {
-  const most = Math.max(...events, 1)
+function timeline({ events, problems }: Timeline): string {
+  const max = Math.max(...events, 1)
   const width = CHART_WIDTH / COLUMNS
   const bars: string[] = []
   for (let column = 0; column < COLUMNS; column++) {
-    const height = Math.ceil((events[column]! / most) * LINE_HEIGHT)
+    const height = Math.ceil((events[column]! / max) * LINE_HEIGHT)
     if (height > 0) bars.push(bar(column * width, LINE_HEIGHT - height, width, height))
-    if (troubles[column]! > 0) bars.push(bar(column * width, 0, width, LINE_HEIGHT / 3, 'bad'))
+    if (problems[column]! > 0) bars.push(bar(column * width, 0, width, LINE_HEIGHT / 3, 'bad'))
   }
   return svg(LINE_HEIGHT, bars)
 }

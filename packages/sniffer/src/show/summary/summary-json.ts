@@ -1,4 +1,4 @@
-// The summary for programs: everything that the tables show, and the histograms.
+// The summary as JSON: everything that the tables show, and the histograms.
 
 import { findingsIn } from '../../measure/findings.ts'
 import type { Durations } from '../../measure/durations.ts'
@@ -6,9 +6,10 @@ import type { Traffic } from '../../measure/traffic.ts'
 import { accountJson } from '../../pipeline/account-report.ts'
 import { safeJson } from '../safe-text.ts'
 import { channelsOf, clientsOf, topicsOf } from './traffic-tables.ts'
+import { nanoseconds } from '../units.ts'
 import type { Totals } from '../view.ts'
 
-/** Durations are nanoseconds, as in the lines of events; `t` is text for the same reason. */
+/** As in event lines, durations are in nanoseconds and `t` is a string. */
 export function summaryJson(traffic: Traffic, totals: Totals): string {
   const json = JSON.stringify({
     t: Number.isNaN(traffic.firstAt) ? undefined : `${traffic.firstAt}000`,
@@ -19,18 +20,21 @@ export function summaryJson(traffic: Traffic, totals: Totals): string {
     connections: traffic.connections,
     missing_bytes: traffic.missingBytes,
     skipped_bytes: traffic.skippedBytes,
-    topics: topicsOf(traffic).map(({ answer, ...one }) => ({ ...one, ok: durations(answer) })),
+    topics: topicsOf(traffic).map(({ okLatency, ...one }) => ({
+      ...one,
+      ok: durations(okLatency),
+    })),
     channels: channelsOf(traffic).map((one) => ({
       topic: one.topic,
       channel: one.channel,
       delivered: one.delivered,
-      again: one.again,
+      again: one.redelivered,
       finished: one.finished,
       requeued: one.requeued,
       touched: one.touched,
       timed_out: one.timedOut,
       bytes: one.bytes,
-      most_in_flight: one.mostInFlight,
+      most_in_flight: one.maxInFlight,
       ready: one.ready.shares(),
       fin: durations(one.finish),
       age: durations(one.age),
@@ -48,7 +52,7 @@ export function summaryJson(traffic: Traffic, totals: Totals): string {
       slowest_heartbeat_ns: nanoseconds(one.slowestHeartbeat),
     })),
     errors: [...traffic.errors.values()],
-    most_attempts: traffic.mostAttempts.list,
+    most_attempts: traffic.topRedeliveries.list,
     findings: findingsIn(traffic),
     account: totals.account && accountJson(totals.account),
   })
@@ -65,8 +69,4 @@ function durations(histogram: Durations) {
     /** Upper bound and count of each cell. */
     cells: histogram.cells(),
   }
-}
-
-function nanoseconds(us: number): number | undefined {
-  return Number.isNaN(us) ? undefined : Math.round(us * 1_000)
 }

@@ -13,15 +13,15 @@ import {
   clientsOf,
   topicColumns,
   topicsOf,
-  wrongWith,
+  describeLosses,
 } from './traffic-tables.ts'
 import { counted, duration, size, whole } from '../units.ts'
 import type { Totals, View } from '../view.ts'
 
-/** More of them are counted, not listed. */
-const MOST_ROWS = 50
+/** Further rows are only counted. */
+const MAX_ROWS = 50
 
-/** Adds everything up, and shows it at the end. */
+/** Aggregates all events, and prints the tables at the end. */
 export class SummaryView implements View {
   readonly traffic = new Traffic()
   readonly #write: (line: string) => void
@@ -45,8 +45,8 @@ export class SummaryView implements View {
       return
     }
     const headline = headlineOf(traffic, totals)
-    const wrong = wrongWith(traffic, totals.lost)
-    this.#write(wrong === '' ? headline : `${headline}  ${this.#paint(wrong, 'red')}`)
+    const losses = describeLosses(traffic, totals.lost)
+    this.#write(losses === '' ? headline : `${headline}  ${this.#paint(losses, 'red')}`)
     this.#table(topicColumns(), topicsOf(traffic))
     this.#table(channelColumns(), channelsOf(traffic))
     this.#table(clientColumns(), clientsOf(traffic))
@@ -64,25 +64,25 @@ export class SummaryView implements View {
         { name: 'attempts', of: ({ attempts }) => whole(attempts) },
         { name: 'channel', isText: true, of: (one) => safe(`${one.topic}/${one.channel}`) },
       ],
-      traffic.mostAttempts.list,
+      traffic.topRedeliveries.list,
     )
-    for (const finding of findingsIn(traffic)) this.#say(finding)
+    for (const finding of findingsIn(traffic)) this.#printFinding(finding)
   }
 
   #table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): void {
     if (rows.length === 0) return
     this.#write('')
-    for (const line of tableLines(columns, rows.slice(0, MOST_ROWS), this.#paint)) this.#write(line)
-    if (rows.length > MOST_ROWS) this.#write(`and ${whole(rows.length - MOST_ROWS)} more`)
+    for (const line of tableLines(columns, rows.slice(0, MAX_ROWS), this.#paint)) this.#write(line)
+    if (rows.length > MAX_ROWS) this.#write(`and ${whole(rows.length - MAX_ROWS)} more`)
   }
 
-  #say({ subject, text }: Finding): void {
+  #printFinding({ subject, text }: Finding): void {
     this.#write('')
     this.#write(`${this.#paint(safe(subject), 'bold')}: ${text}.`)
   }
 }
 
-/** How long and how much. */
+/** The capture's duration and volume. */
 export function headlineOf(traffic: Traffic, { packets, bytes }: Totals): string {
   const { firstAt, lastAt, connections } = traffic
   const parts = [

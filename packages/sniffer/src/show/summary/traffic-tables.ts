@@ -2,14 +2,14 @@
 
 import type { Column } from '@tsq/daemon/command'
 
-import type { ChannelFigures, ClientFigures, TopicFigures } from '../../measure/figures.ts'
+import type { ChannelStats, ClientStats, TopicStats } from '../../measure/stats.ts'
 import type { Durations } from '../../measure/durations.ts'
 import type { Traffic } from '../../measure/traffic.ts'
 import { safe } from '../safe-text.ts'
 import { counted, duration, size, whole } from '../units.ts'
 
-/** @param seconds 1 for what happened in all, else the time it happened in */
-export function topicColumns(seconds = 1): Column<TopicFigures>[] {
+/** @param seconds the interval for per-second rates; 1 for totals */
+export function topicColumns(seconds = 1): Column<TopicStats>[] {
   const count = (value: number): string => whole(value / seconds)
   return [
     { name: 'topic', isText: true, of: ({ topic }) => safe(topic) },
@@ -17,27 +17,27 @@ export function topicColumns(seconds = 1): Column<TopicFigures>[] {
     { name: 'publishes', of: ({ publishes }) => count(publishes) },
     { name: 'bytes', of: ({ bytes }) => size(Math.round(bytes / seconds)) },
     { name: 'refused', of: ({ refused }) => count(refused) },
-    ...quantiles<TopicFigures>('OK', ({ answer }) => answer),
+    ...quantiles<TopicStats>('OK', ({ okLatency }) => okLatency),
   ]
 }
 
-export function channelColumns(seconds = 1): Column<ChannelFigures>[] {
+export function channelColumns(seconds = 1): Column<ChannelStats>[] {
   const count = (value: number): string => whole(value / seconds)
   return [
     { name: 'channel', isText: true, of: (one) => safe(`${one.topic}/${one.channel}`) },
     { name: 'delivered', of: ({ delivered }) => count(delivered) },
-    { name: 'again', of: ({ again }) => count(again) },
+    { name: 'again', of: ({ redelivered }) => count(redelivered) },
     { name: 'FIN', of: ({ finished }) => count(finished) },
     { name: 'REQ', of: ({ requeued }) => count(requeued) },
     { name: 'timeouts', of: ({ timedOut }) => count(timedOut) },
-    { name: 'in flight', of: ({ mostInFlight }) => whole(mostInFlight) },
+    { name: 'in flight', of: ({ maxInFlight }) => whole(maxInFlight) },
     { name: 'RDY full', of: ({ ready }) => percent(ready.shares().full) },
-    ...quantiles<ChannelFigures>('FIN', ({ finish }) => finish),
-    ...quantiles<ChannelFigures>('age', ({ age }) => age),
+    ...quantiles<ChannelStats>('FIN', ({ finish }) => finish),
+    ...quantiles<ChannelStats>('age', ({ age }) => age),
   ]
 }
 
-export function clientColumns(): Column<ClientFigures>[] {
+export function clientColumns(): Column<ClientStats>[] {
   return [
     { name: 'client', isText: true, of: ({ name, host }) => safe(`${name} ${host}`.trim()) },
     { name: 'connections', of: ({ connections }) => whole(connections) },
@@ -51,26 +51,29 @@ export function clientColumns(): Column<ClientFigures>[] {
 }
 
 /** The busiest first. */
-export function topicsOf({ topics }: Traffic): TopicFigures[] {
+export function topicsOf({ topics }: Traffic): TopicStats[] {
   return [...topics.values()].toSorted((a, b) => b.messages - a.messages)
 }
 
-export function channelsOf({ channels }: Traffic): ChannelFigures[] {
+export function channelsOf({ channels }: Traffic): ChannelStats[] {
   return [...channels.values()].toSorted((a, b) => b.delivered - a.delivered)
 }
 
-export function clientsOf({ clients }: Traffic): ClientFigures[] {
-  // Every connection counted for a client without a name, until it told its name.
+export function clientsOf({ clients }: Traffic): ClientStats[] {
+  // A connection counts for an unnamed client until its IDENTIFY, which can leave that client empty.
   const known = [...clients.values()].filter(({ connections }) => connections > 0)
   return known.toSorted((a, b) => workOf(b) - workOf(a))
 }
 
-function workOf({ published, delivered, errors }: ClientFigures): number {
+function workOf({ published, delivered, errors }: ClientStats): number {
   return published + delivered + errors
 }
 
-/** What the figures lack; empty when they are complete. */
-export function wrongWith({ missingBytes, skippedBytes }: Traffic, lostPackets: number): string {
+/** Describes the traffic that the statistics miss; empty if they are complete. */
+export function describeLosses(
+  { missingBytes, skippedBytes }: Traffic,
+  lostPackets: number,
+): string {
   const parts = [
     lostPackets > 0 && `${counted(lostPackets, 'packet')} lost`,
     missingBytes > 0 && `${size(missingBytes)} not captured`,

@@ -16,23 +16,23 @@ const TEXTS = ['command', 'topic', 'channel', 'reason', 'text'] as const
 const COUNTS = ['count', 'bytes'] as const
 const NUMBERS = ['latency', 'age', 'delay', 'attempts', 'touches'] as const
 
-/** An event as a listener saw it, without what doesn't apply. */
+/** A copy of an event, without the fields that do not apply. */
 export type Seen = Readonly<Record<string, string | number | boolean>>
 
 export function seen(event: NsqEvent): Seen {
   const { session, kind, at } = event
-  const told: Record<string, string | number | boolean> = {
+  const reported: Record<string, string | number | boolean> = {
     kind,
     connection: session.connection.number,
     at,
   }
-  for (const name of TEXTS) if (event[name] !== '') told[name] = event[name]
-  if (event.hasId) told['id'] = event.idText
-  for (const name of COUNTS) if (event[name] !== 0) told[name] = event[name]
-  for (const name of NUMBERS) if (!Number.isNaN(event[name])) told[name] = event[name]
-  if (event.end > event.start) told['body'] = Buffer.from(event.body).toString('latin1')
-  if (!event.isWhole) told['isWhole'] = false
-  return told
+  for (const name of TEXTS) if (event[name] !== '') reported[name] = event[name]
+  if (event.hasId) reported['id'] = event.idText
+  for (const name of COUNTS) if (event[name] !== 0) reported[name] = event[name]
+  for (const name of NUMBERS) if (!Number.isNaN(event[name])) reported[name] = event[name]
+  if (event.end > event.start) reported['body'] = Buffer.from(event.body).toString('latin1')
+  if (!event.isWhole) reported['isWhole'] = false
+  return reported
 }
 
 const NETWORK = {
@@ -76,7 +76,7 @@ export function eventsOf(steps: readonly Step[], options: DecodeOptions = {}): S
     }
     const direction = side === 'client' ? listener.fromClient : listener.fromNsqd
     if (Buffer.isBuffer(what)) {
-      // The view is only good during the call.
+      // The view is valid only during the call, so it is overwritten afterwards.
       const view = Buffer.from(what)
       direction.bytes(view, at)
       view.fill(0xff)

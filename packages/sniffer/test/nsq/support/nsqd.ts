@@ -4,7 +4,7 @@ import { DaemonProcess, TempFolder } from '@tsq/testing'
 
 const OURS = path.resolve(import.meta.dirname, '../../../../../tsq/bin/nsqd.js')
 
-/** An nsqd of its own: ours, or the one that `TSQ_NSQD` names. */
+/** A temporary nsqd: tsq's, or the program that `TSQ_NSQD` names. */
 export class TestNsqd implements AsyncDisposable {
   readonly process: DaemonProcess
   readonly #folder: TempFolder

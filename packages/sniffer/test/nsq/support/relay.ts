@@ -3,9 +3,9 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 
 import type { Step } from './conversation.ts'
 
-const PATIENCE_MS = 5_000
+const TIMEOUT_MS = 5_000
 
-/** Passes connections on to an nsqd, and writes down what both sides say. */
+/** Forwards connections to an nsqd, and records the bytes of both sides. */
 export class Relay implements AsyncDisposable {
   readonly steps: Step[] = []
   readonly #server: Server
@@ -33,15 +33,15 @@ export class Relay implements AsyncDisposable {
     return `127.0.0.1:${this.port}`
   }
 
-  /** Waits for the ends of all connections, which belong to the conversation. */
+  /** Waits for all connections to end, so that their ends are recorded. */
   async [Symbol.asyncDispose](): Promise<void> {
-    const insist = setTimeout(
+    const forceClose = setTimeout(
       () => this.#sockets.forEach((socket) => socket.destroy()),
-      PATIENCE_MS,
+      TIMEOUT_MS,
     )
     this.#server.close()
     await once(this.#server, 'close')
-    clearTimeout(insist)
+    clearTimeout(forceClose)
   }
 
   #join(client: Socket, port: number): void {

@@ -1,4 +1,4 @@
-// Conversations made up from a seed, with bodies that look like NSQ's own bytes.
+// Seeded conversations whose bodies imitate NSQ's own commands and frames.
 
 import { Random } from '@tsq/testing'
 import {
@@ -50,7 +50,7 @@ export class Traffic {
     return this.steps
   }
 
-  /** @param most how many publishes are unanswered at once. */
+  /** @param most the maximum number of outstanding publishes */
   publish(count: number, most: number): readonly Step[] {
     const random = this.#random
     this.#say('client', Buffer.from('  V2'))

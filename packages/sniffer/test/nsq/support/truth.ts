@@ -1,21 +1,21 @@
-// What really happened, to compare with what was told of a part of it.
+// Compares the events of a damaged capture with those of the intact one.
 
 import assert from 'node:assert/strict'
 
 import { eventsOf, type Seen, type Step } from './conversation.ts'
 
-/** They say how big the message or the command was, if that is known. */
+/** Events whose size comes from an earlier event, which may be missing. */
 const LATER = new Set(['ok', 'fin', 'req', 'touch'])
 
-/** What identifies an event, without what can't be known when something is missing. */
-function essence({ kind, at, id = '', command = '', bytes = 0 }: Seen): string {
+/** Identifies an event by the fields that a loss cannot affect. */
+function identityOf({ kind, at, id = '', command = '', bytes = 0 }: Seen): string {
   const known = kind === 'ok' ? '' : command
   return [kind, at, id, known, LATER.has(String(kind)) ? 0 : bytes].join(' ')
 }
 
 export interface Truth {
   readonly events: readonly Seen[]
-  readonly byEssence: ReadonlyMap<string, readonly Seen[]>
+  readonly byIdentity: ReadonlyMap<string, readonly Seen[]>
 }
 
 export function truthOf(steps: readonly Step[]): Truth {
@@ -23,24 +23,24 @@ export function truthOf(steps: readonly Step[]): Truth {
 }
 
 export function truthIn(events: readonly Seen[]): Truth {
-  const byEssence = new Map<string, Seen[]>()
+  const byIdentity = new Map<string, Seen[]>()
   for (const event of events) {
-    const key = essence(event)
-    byEssence.set(key, [...(byEssence.get(key) ?? []), event])
+    const key = identityOf(event)
+    byIdentity.set(key, [...(byIdentity.get(key) ?? []), event])
   }
-  return { events, byEssence }
+  return { events, byIdentity }
 }
 
-/** They are about the capture, not about what was said. */
-export const OF_THE_CAPTURE = new Set(['open', 'hole', 'desync', 'resync'])
+/** Events about the capture rather than the protocol. */
+export const CAPTURE_EVENTS = new Set(['open', 'hole', 'desync', 'resync'])
 
-/** Nothing false is told, and no wrong latency. */
-export function assertTrue(told: readonly Seen[], truth: Truth, where: string): void {
-  for (const event of told) {
-    if (OF_THE_CAPTURE.has(String(event.kind))) continue
-    const same = truth.byEssence.get(essence(event)) ?? []
-    // The text is long, and hardly ever needed.
-    if (same.length === 0) assert.fail(`${where}: told ${JSON.stringify(event)}`)
+/** Fails for a false event, or for a wrong latency or topic. */
+export function assertNoFalseEvents(reported: readonly Seen[], truth: Truth, where: string): void {
+  for (const event of reported) {
+    if (CAPTURE_EVENTS.has(String(event.kind))) continue
+    const same = truth.byIdentity.get(identityOf(event)) ?? []
+    // Build the long message only on failure.
+    if (same.length === 0) assert.fail(`${where}: reported ${JSON.stringify(event)}`)
     const { latency, topic } = event
     const isRight = same.some(
       (one) =>
@@ -48,6 +48,6 @@ export function assertTrue(told: readonly Seen[], truth: Truth, where: string): 
         (topic === '?' || topic === undefined || one.topic === topic),
     )
     if (isRight) continue
-    assert.fail(`${where}: told ${JSON.stringify(event)} of ${JSON.stringify(same)}`)
+    assert.fail(`${where}: reported ${JSON.stringify(event)} instead of ${JSON.stringify(same)}`)
   }
 }

@@ -1,7 +1,7 @@
-// Publishes as a recording has them.
+// Builders for recorded publishes.
 
 import type { RecordedPublish } from '../../../src/record/format/recorded.ts'
-import type { Answered, Publishes } from '../../../src/replay/source/ordered.ts'
+import type { PublishOutcome, Publishes } from '../../../src/replay/source/ordered.ts'
 import type { ReplayOptions } from '../../../src/replay/replayer.ts'
 import { parseTarget } from '../../../src/replay/target/targets.ts'
 
@@ -12,7 +12,7 @@ export function publish(
   sequence: number,
   atMs: number,
   given: Partial<RecordedPublish> = {},
-): Answered {
+): PublishOutcome {
   const connection = { number: 1 + (sequence % 3), client: 'a:1', nsqd: 'b:4150', clientId: '' }
   const body = Buffer.from(`message ${sequence}`)
   const rest = { connection, topic: 'orders', delayMs: undefined, command: 'PUB' as const, body }
@@ -20,7 +20,7 @@ export function publish(
   return { publish: { kind: 'publish', sequence, at, ...rest, ...given }, code: '', source: 0 }
 }
 
-export async function* each(publishes: readonly Answered[]): Publishes {
+export async function* each(publishes: readonly PublishOutcome[]): Publishes {
   yield publishes
 }
 
