@@ -1,9 +1,9 @@
-// How values of JSON become the numbers of a column.
+// Converts JSON values to the numbers that columns hold.
 
 import { toMoment, toNumber, toText } from './json-value.ts'
 import type { Form } from './term.ts'
 
-/** The cell that a value has in a column; NaN when there is nothing that can be used there. */
+/** Returns NaN if the value is missing or has the wrong type. */
 export function cellOf(value: unknown, form: Form): number {
   if (form === 'number') return toNumber(value)
   if (form === 'moment') return toMoment(value)
@@ -11,10 +11,7 @@ export function cellOf(value: unknown, form: Form): number {
   return text === '' ? Number.NaN : textCode(text)
 }
 
-/**
- * A number that stands for a text, so that columns need keep none. Two texts have the same one once in 2 ** 53 times: texts in
- * columns are only ever compared.
- */
+/** A 53-bit hash that represents a string in a column, where strings are only compared for equality. */
 export function textCode(text: string): number {
   let high = 0xdeadbeef
   let low = 0x41c6ce57

@@ -1,4 +1,4 @@
-// Finds everything that can be wrong with an expression, so that nothing can fail when it runs.
+// Resolves names, checks types and folds constants, so that evaluation cannot fail.
 
 import { ExpressionError, type Span } from './expression-error.ts'
 import type { FunctionDefinition, Language, Name } from './language.ts'
@@ -10,13 +10,13 @@ import { type Form, isTime, type Term } from './term.ts'
 export interface Checked<Context> {
   readonly text: string
   readonly term: Term<Context>
-  /** What it reads, so that nothing else need be at hand. */
+  /** The names that it reads. Callers need not provide any others. */
   readonly names: ReadonlySet<string>
 }
 
 const LIMITS: Limits = { characters: 4_096, nodes: 256, depth: 32 }
 
-/** @throws {ExpressionError} with line and column, for everything that could be wrong with it. */
+/** @throws {ExpressionError} with the line and column of the first error */
 export function check<Context>(text: string, language: Language<Context>): Checked<Context> {
   const limits = { ...LIMITS, ...language.limits }
   const tree = parse(text, limits, language.matcher !== undefined)
@@ -94,7 +94,7 @@ class Checker<Context> {
     return this.#fail(span, `unknown name ${text}`, didYouMean(text, known))
   }
 
-  /** The longest beginning that stands for paths decides. */
+  /** The longest prefix in `paths` wins. */
   #findPath(text: string): Name<Context> | undefined {
     const { paths } = this.#language
     if (paths === undefined) return undefined
@@ -241,7 +241,7 @@ function operation<Context>(
   values: readonly Term<Context>[],
 ): Term<Context> {
   const term = { kind: 'operation', operator, values, start, end } as const
-  // A condition that is known leaves one of the two values.
+  // A constant condition selects one branch.
   const [first, second, third] = values.map(({ constant }) => constant as number | undefined)
   if (operator === '?:' && first !== undefined) {
     return { ...term, ...constantOf(OPERATIONS['!'].run(first, 0, 0) === 1 ? third : second) }

@@ -1,5 +1,5 @@
-// Turns an expression into operations over whole columns, one loop each. What occurs twice is computed once, and what all
-// rows share, only for one. No code is generated.
+// Compiles an expression into one loop over whole columns per operation. Common subexpressions are computed once, and
+// values that all rows share only for one row. No code is generated.
 
 import { cellOf, textCode } from './cell.ts'
 import type { Checked } from './check.ts'
@@ -13,23 +13,23 @@ export interface Input<Context> {
   readonly name: string
   /** The value for one row. */
   readonly read: (context: Context) => unknown
-  /** What is read of the values, if they are JSON: `cellOf` makes cells of them. */
+  /** The `form` to pass to `cellOf` for JSON values. */
   readonly form: Form
-  /** It has one row, for all. */
+  /** Whether it has a single cell that all rows share. */
   readonly isShared: boolean
-  /** Stands where there is no value. */
+  /** The default for a missing value. */
   readonly otherwise: number
-  /** Filled by who runs the expression. */
+  /** The caller fills these before `run`. */
   readonly cells: Float64Array
 }
 
 export interface ColumnExpression<Context> {
   readonly inputs: readonly Input<Context>[]
-  /** The values of the first `count` rows. They are written over by the next run. */
+  /** Evaluates the first `count` rows. The next run overwrites the result. */
   readonly run: (count: number) => Float64Array
 }
 
-/** Compiles what was checked for up to `capacity` rows at a time. There are no text operators in columns. */
+/** Compiles for up to `capacity` rows at a time. `in`, `contains` and `~` are not supported. */
 export function compileColumns<Context>(
   { term }: Checked<Context>,
   capacity: number,
@@ -37,7 +37,7 @@ export function compileColumns<Context>(
   const planner = new Planner<Context>(capacity)
   const result = planner.column(term)
   const steps = planner.steps(result)
-  // What is the same for all rows is spread out only at the end.
+  // A result that all rows share is expanded only at the end.
   const spread = result.isShared ? new Float64Array(capacity) : undefined
   const run = (count: number): Float64Array => {
     if (count > capacity) throw new RangeError(`${count} rows are more than ${capacity}`)
@@ -51,7 +51,7 @@ export function compileColumns<Context>(
 }
 
 interface Column {
-  /** It has one row, for all. */
+  /** Whether it has a single cell that all rows share. */
   readonly isShared: boolean
   cells: Float64Array
 }
@@ -59,7 +59,7 @@ interface Column {
 interface Planned {
   readonly out: Column
   readonly values: readonly Column[]
-  /** Asked for once all columns have their cells. */
+  /** Called once all columns have been allocated. */
   readonly loop: () => Loop
 }
 
@@ -81,7 +81,7 @@ const NO_COLUMN: Column = { isShared: true, cells: NO_CELLS }
 class Planner<Context> {
   readonly inputs: Input<Context>[] = []
   readonly #capacity: number
-  /** By what they hold, so that nothing is computed twice. */
+  /** Keyed by their computation, so that nothing is computed twice. */
   readonly #columns = new Map<string, Column>()
   readonly #keys = new Map<Column, number>()
   readonly #planned: Planned[] = []
@@ -121,7 +121,7 @@ class Planner<Context> {
     throw new TypeError(`there is no ${term.kind} in columns`)
   }
 
-  /** All that must be done, each column in cells that nobody needs any more. */
+  /** Returns the steps in order. A column's buffer is reused after its last use. */
   steps(result: Column): Step[] {
     const lastUses = new Map<Column, number>()
     this.#planned.forEach(({ values }, index) => {
@@ -199,20 +199,20 @@ function maskOf({ isShared }: Column): number {
   return isShared ? 0 : -1
 }
 
-/** Calls a function for each row, where it has no loop of its own. */
+/** Calls `run` for each row, for a function without a `loop`. */
 function loopOver<Context>(
   definition: FunctionDefinition,
   terms: readonly Term<Context>[],
   columns: readonly Column[],
 ): Loop {
   const run = definition.run as (...values: (number | string)[]) => number
-  // Texts stay as they are written.
+  // Strings are passed as literals, not as hashes.
   const values = terms.map(({ constant }) => constant ?? Number.NaN)
   const varying = columns.flatMap((column, at) =>
     typeof values[at] === 'string' ? [] : [{ at, cells: column.cells, mask: maskOf(column) }],
   )
   if (columns.length <= 3 && varying.length === columns.length) {
-    // More values than it takes do no harm.
+    // Extra arguments are ignored.
     return (out, count, a, aMask, b, bMask, c, cMask) => {
       for (let i = 0; i < count; i++) out[i] = run(a[i & aMask]!, b[i & bMask]!, c[i & cMask]!)
     }

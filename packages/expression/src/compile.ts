@@ -10,9 +10,9 @@ import { isText, type Term } from './term.ts'
 
 export interface Expression<Context> {
   readonly text: string
-  /** What it reads, so that nothing else need be at hand. */
+  /** The names that it reads. Callers need not provide any others. */
   readonly names: ReadonlySet<string>
-  /** For names that can only have some texts where it holds: these. */
+  /** For each name that must be one of some strings for the expression to hold, those strings. */
   readonly requires: ReadonlyMap<string, readonly string[]>
   /** False is 0 and true is 1. NaN where a value is missing. */
   readonly evaluate: (context: Context) => number
@@ -20,11 +20,7 @@ export interface Expression<Context> {
   readonly holds: (context: Context) => boolean
 }
 
-/**
- * Compiles an expression.
- *
- * @throws {ExpressionError} with line and column, for everything that could be wrong with it.
- */
+/** @throws {ExpressionError} with the line and column of the first error */
 export function compile<Context>(text: string, language: Language<Context>): Expression<Context> {
   const { term, names } = check(text, language)
   const evaluate = numberOf(term)
@@ -34,7 +30,7 @@ export function compile<Context>(text: string, language: Language<Context>): Exp
 
 type Run<Context, Value> = (context: Context) => Value
 
-/** What gives the value of a term that is a number. */
+/** Returns the evaluator of a numeric term. */
 export function numberOf<Context>(term: Term<Context>): Run<Context, number> {
   if (term.constant !== undefined) {
     const constant = term.constant as number
@@ -67,7 +63,7 @@ export function numberOf<Context>(term: Term<Context>): Run<Context, number> {
   throw new TypeError('a constant has a value')
 }
 
-/** What gives the value of a term that is a text. */
+/** Returns the evaluator of a string term. */
 export function textOf<Context>(term: Term<Context>): Run<Context, string> {
   if (term.kind !== 'name') {
     const constant = String(term.constant)
@@ -101,7 +97,7 @@ function operation<Context>(
   values: readonly Run<Context, number>[],
 ): Run<Context, number> {
   const [first, second = first, third = first] = values as [Run<Context, number>]
-  // What comes behind is not needed where the first decides.
+  // These operators short-circuit.
   if (operator === '&&') return (at) => Number(isTrue(first(at)) && isTrue(second(at)))
   if (operator === '||') return (at) => Number(isTrue(first(at)) || isTrue(second(at)))
   if (operator === '?:') return (at) => (isTrue(first(at)) ? second(at) : third(at))

@@ -25,12 +25,12 @@ export function valuesRead<Context>(
   return values
 }
 
-/** Says what each part of an expression comes to. What is written as a number or text has no row of its own. */
+/** Evaluates every subexpression. Literals get no entry of their own. */
 export function explain<Context>({ text, term }: Checked<Context>, context: Context): Explained {
   const explained = (one: Term<Context>): Explained => {
     const { start, end } = one
     const values = 'values' in one ? one.values : []
-    // What a function reads by itself has the place of the whole call.
+    // Implicit arguments have the span of the whole call.
     const written = one.kind === 'call' ? values.filter((value) => value.end < end) : values
     return {
       text: text.slice(start, end),

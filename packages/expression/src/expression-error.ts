@@ -1,14 +1,14 @@
-/** Where something stands in the text: offsets, the end excluded. */
+/** A range of offsets in the source text. The end is exclusive. */
 export interface Span {
   readonly start: number
   readonly end: number
 }
 
-/** How much of a long line is shown on each side of a mistake. */
+/** How much of a long line is shown on each side of an error. */
 const SHOWN_AROUND = 50
 
 /**
- * An expression that can't be used. The message has the line, the column and the text underlined:
+ * An invalid expression. The message has the line, the column and the underlined text:
  *
  * ```
  * line 1, column 1: unknown name topc
@@ -20,9 +20,9 @@ const SHOWN_AROUND = 50
 export class ExpressionError extends Error {
   override readonly name = 'ExpressionError'
   readonly code = 'ERR_EXPRESSION'
-  /** What is wrong, without the place. */
+  /** The message without the position. */
   readonly reason: string
-  /** What to do about it; undefined where nothing can be guessed. */
+  /** A suggested fix, if there is one. */
   readonly hint: string | undefined
   /** Both count from 1; columns are characters. */
   readonly line: number

@@ -4,7 +4,7 @@ const ONE = ['number'] as const
 const TWO = ['number', 'number'] as const
 const THREE = ['number', 'number', 'number'] as const
 
-// Hot: these are in most scores, and a call for each row would cost as much as what they do.
+// Hot: most scores use these, and a call per row would cost as much as the operation itself.
 const ln: Loop = (out, count, a, aMask) => {
   for (let i = 0; i < count; i++) out[i] = Math.log(a[i & aMask]!)
 }
@@ -21,7 +21,7 @@ const max: Loop = (out, count, a, aMask, b, bMask) => {
   for (let i = 0; i < count; i++) out[i] = Math.max(a[i & aMask]!, b[i & bMask]!)
 }
 
-/** The arithmetic that every expression has at hand. `log` is the one to base 10. */
+/** The standard functions. `log` is base 10. */
 export const arithmetic: ReadonlyMap<string, FunctionDefinition> = new Map<
   string,
   FunctionDefinition
@@ -52,8 +52,8 @@ function round(value: number): number {
   return Math.abs(value - whole) >= 0.5 ? whole + Math.sign(value) : whole
 }
 
-function clamp(value: number, least: number, most: number): number {
-  return Math.min(Math.max(value, least), most)
+function clamp(value: number, low: number, high: number): number {
+  return Math.min(Math.max(value, low), high)
 }
 
 function choose(condition: number, yes: number, no: number): number {

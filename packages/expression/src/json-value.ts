@@ -12,21 +12,21 @@ export function valueAt(json: unknown, path: readonly string[]): unknown {
   return value
 }
 
-/** What it is as a number: true is 1, false 0. Texts, lists and objects are none, even "7". */
+/** True is 1 and false is 0. Strings, even "7", arrays and objects give NaN. */
 export function toNumber(value: unknown): number {
   if (typeof value === 'number') return value
   if (isLosslessNumber(value)) return Number(value.toString())
   return typeof value === 'boolean' ? Number(value) : Number.NaN
 }
 
-/** What it is as a text: 7 is "7", true is "true". Lists and objects are none. */
+/** 7 becomes "7" and true becomes "true". Arrays and objects give the empty string. */
 export function toText(value: unknown): string {
   if (typeof value === 'string') return value
   if (isLosslessNumber(value)) return value.toString()
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : ''
 }
 
-/** What it is as a moment: seconds since 1970, from a number of them or a time in ISO 8601. Without a zone it is in UTC. */
+/** Seconds since 1970, from a number of seconds or an ISO 8601 string. The default zone is UTC. */
 export function toMoment(value: unknown): number {
   return typeof value === 'string' ? microsOf(value) / 1e6 : toNumber(value)
 }

@@ -12,22 +12,21 @@ export type Name<Context> = (
   /** Empty when it is missing. */
   | { readonly type: 'text'; readonly read: (context: Context) => string }
   | {
-      /** A value of JSON: text beside text, else a number. */
+      /** A JSON value. It is a string when compared with a string, and otherwise a number. */
       readonly type: 'any'
       /** Undefined when it is missing. */
       readonly read: (context: Context) => unknown
-      /** Stands in where it is missing, or is nothing that can be used there. */
+      /** The default if the value is missing or has the wrong type. */
       readonly otherwise?: unknown
     }
 ) & {
-  /** It is the same for all rows of a column, such as the time at which a score is asked for. */
+  /** The value is the same for all rows, such as the time of a ranking request. */
   readonly isShared?: true
 }
 
 /**
- * Does for `count` rows what a function does for one. Row `i` of `a` is `a[i & aMask]`: a value that all rows share is a
- * column of one row, whose mask is 0. Row `i` of `out` is written after row `i` of the others is read, since `out` may be one of
- * them.
+ * The vectorized form of a function, over `count` rows. Row `i` of `a` is `a[i & aMask]`: a value that all rows share
+ * is a column of one row, with mask 0. `out` may alias an input, so row `i` must be read before it is written.
  */
 export type Loop = (
   out: Float64Array,
@@ -40,56 +39,53 @@ export type Loop = (
   cMask: number,
 ) => void
 
-/** What is known of a value that a function is given when the expression is compiled. */
+/** What is known about an argument at compile time. */
 export interface Given {
   readonly constant?: number | string
-  /** Whether a time is part of it. */
+  /** Whether it depends on a time. */
   readonly isTime: boolean
 }
 
 export interface Refusal {
   readonly reason: string
-  /** What to do about it. */
+  /** A suggested fix. */
   readonly hint?: string
 }
 
 export interface FunctionDefinition {
   /**
-   * The type of each argument. Those behind `required` may be left out. A `text` is written in quotes; a `moment` is a number of
-   * seconds, or a name whose value may also be a date in ISO 8601.
+   * The type of each argument. A `text` must be a string literal. A `moment` is a number of seconds, or a name whose
+   * value may also be an ISO 8601 date.
    */
   readonly takes: readonly ('number' | 'text' | 'moment')[]
-  /** All of them if it isn't given. */
+  /** The number of required arguments; all of them by default. */
   readonly required?: number
-  /** Names whose values it gets before what is written, and numbers, such as the origin of a decay. */
+  /** Implicit arguments that precede the written ones: names to read, or constants such as the origin of a decay. */
   readonly reads?: readonly (string | number)[]
-  /** It gets the place where it is written before that, so that two calls can differ. */
+  /** Passes the call's source offset between the implicit and the written arguments, so that two calls can differ. */
   readonly isPlaced?: true
-  /** What it gives is a time. */
+  /** Whether its result is a time. */
   readonly givesTime?: true
-  /** Gets numbers and texts as `takes` says. The same values must give the same result. */
+  /** Must be pure. Gets the implicit arguments, and then those in `takes`. */
   readonly run: (...values: never[]) => number
-  /** The same for whole columns, where that is worth it. It gets at most three values, all numbers. */
+  /** An optional vectorized form. It gets at most three arguments, all numbers. */
   readonly loop?: Loop
-  /** Says what is wrong with what it is given, as far as that can be known before it runs. */
+  /** Validates the arguments at compile time. */
   readonly refuse?: (given: readonly Given[]) => Refusal | undefined
 }
 
-/** What an expression may name, and what it is allowed to be. */
+/** The names, functions and limits that an expression is compiled against. */
 export interface Language<Context> {
-  /** Those that begin with `#` can't be written: only functions read them. */
+  /** Names that begin with `#` cannot be written in an expression; only functions read them. */
   readonly names: ReadonlyMap<string, Name<Context>>
   /**
-   * Names with a path of the user's behind them: `body.json` stands for `body.json.customer.id` too. The empty name
-   * stands for every path.
+   * Prefixes that any path may follow: `body.json` also covers `body.json.customer.id`. The empty prefix covers every
+   * name.
    */
   readonly paths?: ReadonlyMap<string, (path: readonly string[]) => Name<Context>>
-  /** By name, in lower case; expressions may write them in any. */
+  /** Keyed by lowercase name. Calls are case-insensitive. */
   readonly functions: ReadonlyMap<string, FunctionDefinition>
-  /**
-   * Switches `in`, `contains` and `~` on. It makes what `~` asks from the pattern behind it, and throws where that is
-   * wrong.
-   */
+  /** Enables `in`, `contains` and `~`. Compiles the pattern of a `~`, and throws if that is invalid. */
   readonly matcher?: (pattern: string) => (text: string) => boolean
   readonly limits?: Partial<Limits>
   /** Whether JSON fields keep the digits of integers that a double would round. */

@@ -1,6 +1,6 @@
 import { distance as editDistance } from 'fastest-levenshtein'
 
-/** A question that names the candidate which a mistyped name probably meant; undefined when none is close. */
+/** Suggests the closest candidate for a mistyped name; undefined if none is close. */
 export function didYouMean(name: string, candidates: Iterable<string>): string | undefined {
   const typed = name.toLowerCase()
   let best: string | undefined

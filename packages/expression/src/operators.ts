@@ -1,5 +1,5 @@
-// Hot: the loops run for every activity of a feed. Each operator stands here once for a single value and once for whole
-// columns, so that the two can't drift apart.
+// Hot: the loops run for every activity of a feed. The scalar and the vectorized form of each operator are side by
+// side, so that they stay consistent.
 
 import { floored, isTrue } from './functions.ts'
 import type { Loop } from './language.ts'
@@ -19,7 +19,7 @@ export type Operator =
   | '/'
   | '%'
   | '^'
-  /** The signs in front of a value. */
+  /** Unary operators, and the conditional. */
   | 'minus'
   | '!'
   | '?:'
@@ -140,7 +140,7 @@ export const OPERATIONS: Readonly<Record<Operator, Operation>> = {
   },
 }
 
-/** A missing value differs from nothing. */
+/** False if either value is missing. */
 function differ(a: number, b: number): boolean {
   return a !== b && !Number.isNaN(a) && !Number.isNaN(b)
 }

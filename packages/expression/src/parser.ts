@@ -32,7 +32,7 @@ export type Node = Span &
         readonly operator: 'contains' | '~'
         readonly value: Node
         readonly wanted: string
-        /** Where the text that is looked for stands. */
+        /** The span of the string literal. */
         readonly wantedAt: Span
       }
   )
@@ -40,11 +40,11 @@ export type Node = Span &
 export interface Limits {
   readonly characters: number
   readonly nodes: number
-  /** Parentheses, calls, signs and choices within each other. */
+  /** The nesting of parentheses, calls, unary operators and conditionals. */
   readonly depth: number
 }
 
-/** From the loosest to the tightest. All of them are read from left to right. */
+/** Binary operators, from lowest to highest precedence. All are left-associative. */
 const LEVELS: readonly (readonly BinaryOperator[])[] = [
   ['||'],
   ['&&'],
@@ -92,7 +92,7 @@ class Parser {
   parse(): Node {
     const node = this.#expression()
     if (this.#next.kind === 'end') return node
-    return this.#refuse(node)
+    return this.#failOnTrailing(node)
   }
 
   get #next(): Token {
@@ -103,7 +103,7 @@ class Parser {
     return this.#next.kind === 'sign' && this.#next.value === value
   }
 
-  /** Skips the sign if it is next. */
+  /** Consumes the next token if it is this symbol. */
   #skip(value: string): boolean {
     if (!this.#isSign(value)) return false
     this.#at += 1
@@ -121,8 +121,8 @@ class Parser {
     throw new ExpressionError(this.#text, span, reason, hint)
   }
 
-  /** Something follows a whole expression. */
-  #refuse(before: Node): never {
+  /** Reports the token that follows a complete expression. */
+  #failOnTrailing(before: Node): never {
     const token = this.#next
     const value = String(token.value)
     if (token.kind === 'sign') {
@@ -140,7 +140,7 @@ class Parser {
     return this.#fail(token, `unexpected ${shown(token)}`, hint)
   }
 
-  #made<T extends Node>(node: T): T {
+  #counted<T extends Node>(node: T): T {
     this.#nodes += 1
     if (this.#nodes > this.#limits.nodes) {
       this.#fail(node, `the expression has more than ${this.#limits.nodes} parts`)
@@ -148,8 +148,8 @@ class Parser {
     return node
   }
 
-  /** Counts how deep things stand within each other. */
-  #deeper<T>(read: () => T): T {
+  /** Runs a nested parse, and enforces the depth limit. */
+  #nested<T>(read: () => T): T {
     this.#depth += 1
     if (this.#depth > this.#limits.depth) {
       this.#fail(this.#next, `the expression is nested deeper than ${this.#limits.depth} levels`)
@@ -160,7 +160,7 @@ class Parser {
   }
 
   #expression(): Node {
-    return this.#deeper(() => this.#choice())
+    return this.#nested(() => this.#choice())
   }
 
   #choice(): Node {
@@ -170,7 +170,14 @@ class Parser {
     const yes = this.#expression()
     this.#expect(':', sign)
     const no = this.#expression()
-    return this.#made({ kind: 'choice', condition, yes, no, start: condition.start, end: no.end })
+    return this.#counted({
+      kind: 'choice',
+      condition,
+      yes,
+      no,
+      start: condition.start,
+      end: no.end,
+    })
   }
 
   #level(level: number): Node {
@@ -184,7 +191,7 @@ class Parser {
       if (operator === undefined) return left
       this.#at += 1
       const right = this.#level(level + 1)
-      left = this.#made({
+      left = this.#counted({
         kind: 'binary',
         operator,
         left,
@@ -206,7 +213,7 @@ class Parser {
       }
       const list = this.#list(opening)
       if (list.length === 0) this.#fail(opening, 'the list is empty')
-      return this.#made({ kind: 'in', value, list, start: value.start, end: this.#endOfLast })
+      return this.#counted({ kind: 'in', value, list, start: value.start, end: this.#endOfLast })
     }
     const isContains = token.kind === 'name' && token.value === 'contains'
     if (!isContains && !this.#isSign('~')) return value
@@ -221,7 +228,7 @@ class Parser {
     }
     this.#at += 1
     const { start, end } = wanted
-    return this.#made({
+    return this.#counted({
       kind: 'search',
       operator,
       value,
@@ -236,7 +243,7 @@ class Parser {
     return this.#tokens[this.#at - 1]!.end
   }
 
-  /** What stands between parentheses, the closing one included. */
+  /** Parses a comma-separated list, up to and including the closing parenthesis. */
   #list(opening: Span): Node[] {
     const list: Node[] = []
     if (this.#skip(')')) return list
@@ -251,16 +258,16 @@ class Parser {
     const operator = this.#isSign('-') ? '-' : this.#isSign('!') ? '!' : undefined
     if (operator === undefined) return this.#power()
     this.#at += 1
-    const value = this.#deeper(() => this.#unary())
-    return this.#made({ kind: 'unary', operator, value, start, end: value.end })
+    const value = this.#nested(() => this.#unary())
+    return this.#counted({ kind: 'unary', operator, value, start, end: value.end })
   }
 
   #power(): Node {
     const left = this.#atom()
     if (!this.#skip('^')) return left
-    const right = this.#deeper(() => this.#unary())
+    const right = this.#nested(() => this.#unary())
     const { start } = left
-    return this.#made({ kind: 'binary', operator: '^', left, right, start, end: right.end })
+    return this.#counted({ kind: 'binary', operator: '^', left, right, start, end: right.end })
   }
 
   #atom(): Node {
@@ -273,18 +280,19 @@ class Parser {
     }
     this.#at += 1
     if (token.kind === 'number')
-      return this.#made({ kind: 'number', value: token.value, start, end })
-    if (token.kind === 'text') return this.#made({ kind: 'text', value: token.value, start, end })
+      return this.#counted({ kind: 'number', value: token.value, start, end })
+    if (token.kind === 'text')
+      return this.#counted({ kind: 'text', value: token.value, start, end })
     if (token.kind === 'name') {
       const opening = this.#next
-      if (!this.#skip('(')) return this.#made({ kind: 'name', name: token.value, start, end })
+      if (!this.#skip('(')) return this.#counted({ kind: 'name', name: token.value, start, end })
       const values = this.#list(opening)
-      return this.#made({ kind: 'call', name: token.value, values, start, end: this.#endOfLast })
+      return this.#counted({ kind: 'call', name: token.value, values, start, end: this.#endOfLast })
     }
     if (token.value !== '(') return this.#fail(token, `unexpected ${token.value}`)
     const inner = this.#expression()
     this.#expect(')', token)
-    // What is said about the expression later underlines the parentheses too.
+    // The span includes the parentheses, so that errors underline them too.
     return { ...inner, start, end: this.#endOfLast }
   }
 }

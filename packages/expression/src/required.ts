@@ -1,8 +1,8 @@
 import type { Term } from './term.ts'
 
 /**
- * The texts of which a name must be one, or the expression can't hold: `a == "x" && b in ("y", "z")` says so of both. What is only one
- * of several ways isn't followed.
+ * Finds the names that must be one of some strings for the expression to hold, such as both in `a == "x" && b in ("y",
+ * "z")`. Only conjunctions are followed.
  */
 export function requiredTexts<Context>(
   term: Term<Context>,

@@ -2,12 +2,12 @@ import type { Span } from './expression-error.ts'
 import type { FunctionDefinition, Name } from './language.ts'
 import type { Operator } from './operators.ts'
 
-/** What is read of a value of JSON. */
+/** The type that a JSON value is converted to. */
 export type Form = 'number' | 'text' | 'moment'
 
-/** A part of an expression that was checked: all its names and functions are found, and every value is of the right type. */
+/** A node of a checked expression: its names and functions are resolved, and its types are correct. */
 export type Term<Context> = Span & {
-  /** Its value where that is known already. */
+  /** Its value, if that is known at compile time. */
   readonly constant?: number | string
 } & (
     | { readonly kind: 'constant' }
@@ -22,7 +22,7 @@ export type Term<Context> = Span & {
         readonly operator: Operator
         readonly values: readonly Term<Context>[]
       }
-    /** Two texts that are the same, or differ where that is wanted. */
+    /** A string comparison. */
     | {
         readonly kind: 'texts'
         readonly operator: '==' | '!='
@@ -32,7 +32,7 @@ export type Term<Context> = Span & {
         readonly kind: 'call'
         readonly name: string
         readonly definition: FunctionDefinition
-        /** With those that the function reads by itself in front. */
+        /** The implicit arguments, and then the written ones. */
         readonly values: readonly Term<Context>[]
       }
     /** The first value is one of the others. */
@@ -48,7 +48,7 @@ export function isText<Context>(term: Term<Context>): boolean {
   return typeof term.constant === 'string' || (term.kind === 'name' && term.form === 'text')
 }
 
-/** Whether a time is part of it. */
+/** Whether the term depends on a time. */
 export function isTime<Context>(term: Term<Context>): boolean {
   if (term.kind === 'constant') return false
   if (term.kind === 'name') return term.name.type === 'number' && term.name.isTime === true

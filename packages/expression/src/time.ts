@@ -16,7 +16,7 @@ export function microsOf(text: string): number {
   const zone = zoneHours === undefined ? 'Z' : `${zoneHours}:${zoneMinutes ?? '00'}`
   // `Date` would read 30 February as 2 March.
   if (new Date(day!).getUTCDate() !== Number(day!.slice(-2))) return Number.NaN
-  // Dates of JavaScript know only milliseconds.
+  // `Date` has only millisecond precision.
   const atMs = Date.parse(`${day}T${minute}:${second}${zone}`)
   return atMs * 1_000 + Number(fraction.slice(0, 6).padEnd(6, '0'))
 }

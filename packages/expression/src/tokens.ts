@@ -20,7 +20,7 @@ const NUMBER = /\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const UNITS = /[\p{L}_][\p{L}\p{N}_.]*/uy
 const SIGN = /&&|\|\||[<>=!]=|[-+*/%^<>!?:(),~]/y
 
-/** The units below a second divide, since 50 / 1000 is the double nearest to 0.05, and 50 * 0.001 isn't. */
+/** Sub-second units divide, because 50 / 1000 is the double nearest to 0.05 and 50 * 0.001 is not. */
 const SECONDS: ReadonlyMap<string, (count: number) => number> = new Map([
   ['ns', (count) => count / 1e9],
   ['us', (count) => count / 1e6],
@@ -43,7 +43,7 @@ const BYTES: ReadonlyMap<string, number> = new Map([
   ['TiB', 2 ** 40],
 ])
 const DURATION_PART = /([a-z]+)(\d+(?:\.\d+)?)?/y
-/** What other languages write, and what it is here. */
+/** Operators from other languages, and their equivalents here. */
 const FOREIGN: ReadonlyMap<string, string> = new Map([
   ['=', '=='],
   ['&', '&&'],
@@ -141,7 +141,7 @@ function numberAt(text: string, start: number): Token {
   )
 }
 
-/** The seconds of a count and its units, such as 1 and h30m; undefined where they are no duration. */
+/** Converts a count and its units, such as 1 and h30m, to seconds; undefined if they are not a duration. */
 function secondsOf(count: number, units: string): number | undefined {
   let seconds = 0
   let left: string | undefined = String(count)

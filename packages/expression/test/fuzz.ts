@@ -1,4 +1,4 @@
-// Texts made by chance. Each is an expression or a mistake with a place, and neither takes long.
+// Fuzzes the compiler: every text must quickly compile or fail with a valid position.
 // `node packages/expression/dist/test/fuzz.js 1000000 [seed]` tries a million.
 
 import assert from 'node:assert/strict'
@@ -11,7 +11,7 @@ import { inColumns } from './in-columns.ts'
 import { orders } from './orders.ts'
 import { BINARY } from './trees.ts'
 
-const MOST_MS = 10
+const MAX_MS = 10
 const SIGNS = '( ) ( ) , ? : ! - ~ " \' \\ . = & ; { "a" 💥 \ud800 \0 é ∞'.split(' ')
 const NAMES = 'topic attempts latency body.json.a body constructor __proto__ toString'.split(' ')
 const CALLS = 'min max log abs( clamp( if( Min( sqrt(-1)'.split(' ')
@@ -30,8 +30,8 @@ const WORDS = BINARY.concat(
 )
 const VALUES = ['1', '0', '2.5', '1h', 'attempts', '-latency', 'min(1, latency)', '(1 + 2)', '!0']
 
-/** Numbers below `limit` that a seed repeats. */
-function dice(seed: number): (limit: number) => number {
+/** A seeded generator of integers below `limit`. */
+function seededRandom(seed: number): (limit: number) => number {
   let state = seed >>> 0
   return (limit) => {
     state = (state + 0x9e3779b9) >>> 0
@@ -43,7 +43,7 @@ function dice(seed: number): (limit: number) => number {
 
 function textBy(roll: (limit: number) => number): string {
   const one = <T>(list: readonly T[]): T => list[roll(list.length)]!
-  // A few are long and deep: that is where time would go.
+  // A few are long and deeply nested, which is where compilation could be slow.
   const length = roll(50) === 0 ? roll(1_500) : roll(20)
   const repeated = roll(200) === 0 ? one(WORDS) : undefined
   const isOrdered = roll(2) === 0
@@ -57,7 +57,7 @@ function textBy(roll: (limit: number) => number): string {
 }
 
 /** Undefined when the text is an expression. */
-function mistakeIn(text: string): ExpressionError | undefined {
+function errorIn(text: string): ExpressionError | undefined {
   try {
     assert.equal(typeof compile(text, orders).evaluate({}), 'number')
     return undefined
@@ -69,38 +69,38 @@ function mistakeIn(text: string): ExpressionError | undefined {
 
 function timeOf(text: string): number {
   const start = performance.now()
-  mistakeIn(text)
+  errorIn(text)
   return performance.now() - start
 }
 
-function checkPlace({ line, column, span, message }: ExpressionError, text: string): void {
+function checkPosition({ line, column, span, message }: ExpressionError, text: string): void {
   const lines = text.split('\n')
   assert.ok(line >= 1 && line <= lines.length, message)
   assert.ok(column >= 1 && column <= Array.from(lines[line - 1]!).length + 1, message)
   assert.ok(span.start <= span.end && span.end <= text.length, message)
 }
 
-/** What came of `count` texts. Throws at the first that is neither, or takes longer than `limitMs`. */
+/** Tries `count` texts. Throws at the first that crashes the compiler or takes longer than `limitMs`. */
 export function fuzz(
   count: number,
   seed: number,
   limitMs = Infinity,
 ): { expressions: number; slowestMs: number } {
-  const roll = dice(seed)
+  const roll = seededRandom(seed)
   const { matcher: _matcher, ...scores } = orders
   let expressions = 0
   let slowestMs = 0
   for (let i = 0; i < count; i++) {
     const text = textBy(roll)
     const start = performance.now()
-    const mistake = mistakeIn(text)
+    const error = errorIn(text)
     let ms = performance.now() - start
     // The machine may have been busy with something else: a slow text is slow every time.
     for (let again = 0; again < 5 && ms > limitMs / 10; again++) ms = Math.min(ms, timeOf(text))
     assert.ok(ms <= limitMs, `${ms} ms for ${JSON.stringify(text.slice(0, 200))}`)
     slowestMs = Math.max(slowestMs, ms)
-    if (mistake !== undefined) {
-      checkPlace(mistake, text)
+    if (error !== undefined) {
+      checkPosition(error, text)
       continue
     }
     expressions += 1
@@ -114,7 +114,7 @@ export function fuzz(
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const [count = 1_000_000, seed = SEED] = process.argv.slice(2).map(Number)
   process.stdout.write(`seed ${seed}\n`)
-  const { expressions, slowestMs } = fuzz(count, seed, MOST_MS)
+  const { expressions, slowestMs } = fuzz(count, seed, MAX_MS)
   process.stdout.write(`${count} texts, ${expressions} of them expressions; `)
   process.stdout.write(`the slowest took ${slowestMs.toFixed(2)} ms\n`)
 }

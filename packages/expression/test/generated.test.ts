@@ -1,5 +1,5 @@
-// Expressions made by chance: closures, columns and a plain walk over the same tree give the same, and other parsers read
-// the same tree in the text.
+// Random expressions: closures, columns and a reference interpreter must agree, and other parsers must produce the
+// same tree.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -31,7 +31,7 @@ function valuesOf(text: string): number[] | undefined {
     const { evaluate } = compile(text, scores)
     return ROWS.map(evaluate)
   } catch (error) {
-    // Only what the generator can't keep to: limits, and constants without a value.
+    // The generator cannot avoid these: exceeded limits, and undefined constants.
     if (error instanceof ExpressionError && /more than|deeper|has no value/.test(error.reason)) {
       return undefined
     }
@@ -44,7 +44,7 @@ function same(found: readonly number[], expected: readonly number[], what: strin
   assert.ok(isSame, `${what}: ${found.join(' ')}, not ${expected.join(' ')}`)
 }
 
-test('closures, columns and a walk over the tree agree, and so do other parsers', () => {
+test('closures, columns, the reference interpreter and other parsers agree', () => {
   let compared = 0
   const readers = { jsep: 0, mathjs: 0 }
   let evaluated = 0
@@ -79,7 +79,7 @@ test('closures, columns and a walk over the tree agree, and so do other parsers'
   assert.ok(evaluated > RUNS, `mathjs evaluated only ${evaluated}`)
 })
 
-test('it runs where generating code is forbidden', () => {
+test('evaluation works with code generation disabled', () => {
   const index = new URL('../src/index.js', import.meta.url).href
   const program = `
     import { arithmetic, check, compile, compileColumns } from ${JSON.stringify(index)}
@@ -95,7 +95,7 @@ test('it runs where generating code is forbidden', () => {
   assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8' }), '81\n81,0\nforbidden\n')
 })
 
-test('any text is an expression or a mistake with a place', () => {
+test('any text either compiles or fails with a position', () => {
   const { expressions } = fuzz(20_000, 1)
   assert.ok(expressions > 500, `only ${expressions} expressions`)
 })

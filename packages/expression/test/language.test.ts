@@ -19,7 +19,7 @@ function valuesOf(expected: Readonly<Record<string, number>>, order: Order = {})
   }
 }
 
-test('operators bind as in arithmetic', () => {
+test('operator precedence and associativity', () => {
   valuesOf({
     '1 + 2 * 3': 7,
     '(1 + 2) * 3': 9,
@@ -40,7 +40,7 @@ test('operators bind as in arithmetic', () => {
   })
 })
 
-test('remainders have the sign of the divisor, halves go away from zero', () => {
+test('a remainder has the sign of the divisor, and halves round away from zero', () => {
   valuesOf({
     '7 % 3': 1,
     '-7 % 3': 2,
@@ -58,7 +58,7 @@ test('remainders have the sign of the divisor, halves go away from zero', () => 
   })
 })
 
-test('functions are found in any case', () => {
+test('function names are case-insensitive', () => {
   valuesOf({
     'LOG(1000)': 3,
     'log10(100)': 2,
@@ -94,7 +94,7 @@ test('durations are seconds, sizes are bytes', () => {
   })
 })
 
-test('texts are compared, searched and matched', () => {
+test('strings are compared, searched and matched', () => {
   valuesOf(
     {
       'topic == "orders"': 1,
@@ -114,7 +114,7 @@ test('texts are compared, searched and matched', () => {
   )
 })
 
-test('a missing number is false in every comparison, a missing text is empty', () => {
+test('a missing number fails every comparison, and a missing string is empty', () => {
   valuesOf({
     'attempts == 1': 0,
     'attempts != 1': 0,
@@ -129,7 +129,7 @@ test('a missing number is false in every comparison, a missing text is empty', (
   })
 })
 
-test('a value of JSON is text beside text, else a number', () => {
+test('a JSON value is a string when compared with a string, and otherwise a number', () => {
   const body = {
     user: 7,
     name: 'ann',
@@ -162,7 +162,7 @@ test('a value of JSON is text beside text, else a number', () => {
   )
 })
 
-test('an expression says which names it reads, and whether it holds', () => {
+test('an expression lists the names that it reads, and can be used as a condition', () => {
   const expression = compile('topic == "a" && body.json.x > 1 || latency > 1s', orders)
   assert.deepEqual([...expression.names], ['topic', 'body.json.x', 'latency'])
   assert.equal(expression.holds({ latency: 2 }), true)
@@ -171,7 +171,7 @@ test('an expression says which names it reads, and whether it holds', () => {
   assert.equal(compile('-1', orders).holds({}), true)
 })
 
-test('a language may take every path, and functions with texts and optional values', () => {
+test('a language can accept any path, and functions with string and optional arguments', () => {
   const scores = {
     names: new Map(),
     paths: new Map([

@@ -1,4 +1,4 @@
-// What other parsers read in a text, as one of our trees.
+// Converts the parse trees of jsep and mathjs to a `Tree`.
 
 import jsep, { type Expression as JsepNode } from 'jsep'
 import { evaluate, parse, type MathNode } from 'mathjs'
@@ -34,13 +34,13 @@ function fromJsep(node: JsepNode): Tree {
   }
 }
 
-/** Whether one of these operators stands in the tree with this one as its value at a place. */
-function has(node: Tree, operators: readonly string[], place: number, inner: string): boolean {
+/** Whether the tree has one of `operators` with `inner` as its operand at that index. */
+function has(node: Tree, operators: readonly string[], index: number, inner: string): boolean {
   if (typeof node !== 'object') return false
-  const value = node.values[place]
+  const value = node.values[index]
   const isHere = typeof value === 'object' && value.operator === inner
   if (isHere && operators.includes(node.operator)) return true
-  return node.values.some((one) => has(one, operators, place, inner))
+  return node.values.some((one) => has(one, operators, index, inner))
 }
 
 /** Undefined where jsep is known to read something else: -2^2 is 4 there. */
@@ -48,7 +48,7 @@ export function readByJsep(text: string, tree: Tree): Tree | undefined {
   return has(tree, ['neg', '!'], 0, '^') ? undefined : fromJsep(jsep(text))
 }
 
-/** What mathjs writes otherwise. Its % may also be a percentage. */
+/** Operators that mathjs spells differently. Its % can also mean a percentage. */
 const IN_MATHJS: Readonly<Record<string, string>> = {
   '||': 'or',
   '&&': 'and',
@@ -87,14 +87,14 @@ function fromMathjs(node: MathNode): Tree {
   }
 }
 
-/** Undefined where mathjs can't read it: a choice between ? and : needs parentheses there. */
+/** Undefined if mathjs cannot parse it: it needs parentheses around a conditional between ? and :. */
 export function readByMathjs(text: string, tree: Tree): Tree | undefined {
   if (has(tree, ['?'], 1, '?')) return undefined
   const theirs = text.replace(/\|\||&&|%/g, (sign) => IN_MATHJS[sign]!).replace(/!(?!=)/g, ' not ')
   return fromMathjs(parse(theirs))
 }
 
-/** mathjs compares with a tolerance, has complex numbers, and other ideas of what is missing. */
+/** Avoids what differs in mathjs: comparisons with a tolerance, complex numbers and missing values. */
 function isPlain(node: Tree, order: Order): boolean {
   if (!Number.isFinite(walk(node, order))) return false
   if (typeof node !== 'object') return true
@@ -102,7 +102,7 @@ function isPlain(node: Tree, order: Order): boolean {
   return isKnown && node.values.every((value) => isPlain(value, order))
 }
 
-/** Undefined where its arithmetic is another one. */
+/** Undefined where mathjs has different semantics. */
 export function evaluateByMathjs(text: string, tree: Tree, order: Order): unknown {
   return isPlain(tree, order) ? evaluate(text, { ...order, body: { json: order.body } }) : undefined
 }

@@ -1,4 +1,4 @@
-// Expressions made by chance, and a plain walk over them: what an expression comes to, said as simply as possible.
+// A generator of random expression trees, and a minimal reference interpreter for them.
 
 import * as fc from '@tsq/testing/fast-check'
 
@@ -75,7 +75,7 @@ export function write(node: Tree, least = 0): string {
     if (level === SIGNED) return `${operator === 'neg' ? '-' : '!'}${write(first, SIGNED)}`
     if (operator === '?') return `${write(first, 1)} ? ${write(second)} : ${write(third)}`
     if (operator === '^') return `${write(first, ATOM)} ^ ${write(second, SIGNED)}`
-    // Comparisons don't follow each other.
+    // Comparisons cannot be chained.
     return `${write(first, level === 3 ? 4 : level)} ${operator} ${write(second, level + 1)}`
   })()
   return level < least ? `(${text})` : text
@@ -96,7 +96,7 @@ function holds(value: number): boolean {
 
 export function walk(node: Tree, order: Order): number {
   if (typeof node === 'number') return node
-  // A text, if it stands beside one.
+  // A string is only ever compared with another string.
   if (typeof node === 'string') return read(node, order) as number
   const { operator, values } = node
   const [a = 0, b = 0, c = 0] = values.map((one) => walk(one, order))
