@@ -53,11 +53,11 @@ function explainFiles(words: readonly string[], values: OptionsOf<typeof options
     at === '' ? Date.now() / 1_000 : toMoment(/^\d+(?:\.\d+)?$/.test(at) ? Number(at) : at)
   if (Number.isNaN(now))
     throw new UsageError(`invalid --at ${at}: expected a time such as 2026-07-01T12:00:00`)
-  const asked = { now, external: parseVariables(variables), seed: 0 }
+  const context = { now, external: parseVariables(variables), seed: 0 }
   const activities = files.flatMap((file) => activitiesIn(file))
   const expression = rankingOf(ranking, score).score
   const trees = new Map(
-    activities.map(([name, activity]) => [name, explain(expression, { activity, asked })]),
+    activities.map(([name, activity]) => [name, explain(expression, { activity, context })]),
   )
   if (json) printJson(Object.fromEntries(trees))
   else print(...explainScores(trees))

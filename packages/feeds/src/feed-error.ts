@@ -1,4 +1,4 @@
-/** What went wrong, by the names, codes and HTTP statuses of Stream's API. */
+/** The exception names, codes and HTTP statuses of Stream's API. */
 export const FAILURES = {
   ApiKeyException: { code: 2, status: 401 },
   AuthenticationFailed: { code: 3, status: 401 },
@@ -15,7 +15,7 @@ export const FAILURES = {
 
 export type Failure = keyof typeof FAILURES
 
-/** A request that can't be served. The message says what was wrong with it. */
+/** An error that is returned to the API client, with its message. */
 export class FeedError extends Error {
   override readonly name = 'FeedError'
   readonly failure: Failure
@@ -25,12 +25,12 @@ export class FeedError extends Error {
     this.failure = failure
   }
 
-  /** Stream's number for it. */
+  /** Stream's error code. */
   get code(): number {
     return FAILURES[this.failure].code
   }
 
-  /** The status of the HTTP answer. */
+  /** The HTTP status. */
   get status(): number {
     return FAILURES[this.failure].status
   }

@@ -12,7 +12,7 @@ import {
 import { Stamps } from './activity/ids.ts'
 import type { Coordinator, Term } from './cluster/coordinator.ts'
 import { Enricher } from './enrich/enricher.ts'
-import { Figures, metricsOf } from './figures.ts'
+import { Stats, metricsOf } from './stats.ts'
 import { Groups } from './groups.ts'
 import { loadSecrets, type Secrets } from './http/access.ts'
 import { Cors } from './http/cors.ts'
@@ -20,24 +20,24 @@ import { inStreamShape } from './http/errors.ts'
 import { type Context, MAX_BODY_BYTES } from './http/route.ts'
 import { feedsRoutes, type Readiness } from './http/routes.ts'
 import { type FeedsOptions, feedsOptions, feedsRules, feedsWarnings } from './options.ts'
-import { Claim } from './queue/claim.ts'
+import { PrefixClaim } from './queue/prefix-claim.ts'
 import { Outage } from './queue/outage.ts'
 import { isOwnTopic, Queue } from './queue/queue.ts'
-import { Visits } from './queue/visits.ts'
+import { ActiveFeedTracker } from './queue/active-feeds.ts'
 import { Writer } from './queue/writer.ts'
 import { RankedFeeds } from './rank/ranked-feeds.ts'
 import { Realtime } from './realtime/realtime.ts'
-import { KeptReads } from './store/kept.ts'
-import { keptBytes, openCoordinator } from './store/open.ts'
+import { ReadCache } from './store/read-cache.ts'
+import { readCacheBytes, openCoordinator } from './store/open.ts'
 import { PulledFeeds } from './timelines/pulled.ts'
 import { VERSION_TEXT } from './version.ts'
 
 const DEFAULT_NSQD = '127.0.0.1:4150'
 /** How long the start waits for nsqd. Without it, feeds can still be read. */
-const NSQD_WITHIN_MS = 1_000
+const NSQD_TIMEOUT_MS = 1_000
 
 /**
- * Feeds that are served over HTTP, and kept up to date through nsqd.
+ * The feeds service: serves the HTTP API, and updates timelines through nsqd.
  *
  * ```ts
  * await using feeds = await Feeds.start({ httpAddress: '127.0.0.1:0', dataPath: 'data' })
@@ -48,11 +48,11 @@ export class Feeds implements AsyncDisposable {
   readonly #nsqd: readonly string[]
   readonly #logger: Logger
   readonly #coordinator: Coordinator
-  readonly #claim: Claim
+  readonly #claim: PrefixClaim
   readonly #queue: Queue
   readonly #outage: Outage
   readonly #context: Context
-  /** That of the current term, and those of earlier terms that are still closing. */
+  /** The writer of the current term, and those of earlier terms that are still closing. */
   readonly #writers = new Set<Writer>()
   #warming: NodeJS.Timeout | undefined
   #http: HttpServer | undefined
@@ -91,7 +91,7 @@ export class Feeds implements AsyncDisposable {
     const working = settled.then(() => feeds.#campaign())
     try {
       await feeds.#startRealtime()
-      const error = await Promise.race([working, lost, sleep(NSQD_WITHIN_MS)])
+      const error = await Promise.race([working, lost, sleep(NSQD_TIMEOUT_MS)])
       if (error !== undefined) throw error
       await feeds.#listen()
     } catch (error) {
@@ -109,18 +109,18 @@ export class Feeds implements AsyncDisposable {
     coordinator: Coordinator,
     logger: Logger,
   ) {
-    const { nsqdTcpAddresses: named, topicPrefix } = options
+    const { nsqdTcpAddresses: addresses, topicPrefix } = options
     const { store, sharedId } = coordinator
-    const nsqd = named.length === 0 ? [DEFAULT_NSQD] : named
+    const nsqd = addresses.length === 0 ? [DEFAULT_NSQD] : addresses
     this.#options = options
     this.#nsqd = nsqd
     this.#logger = logger
     this.#coordinator = coordinator
     this.#outage = new Outage(logger)
     const stamps = new Stamps()
-    const kept = new KeptReads(store, keptBytes(options))
+    const cache = new ReadCache(store, readCacheBytes(options))
     const pulled = new PulledFeeds(store, options.timelineEntries)
-    const enricher = new Enricher(kept, keptBytes(options))
+    const enricher = new Enricher(cache, readCacheBytes(options))
     const ranked = new RankedFeeds({
       store,
       pulled,
@@ -128,21 +128,21 @@ export class Feeds implements AsyncDisposable {
       nowMs: Date.now,
       granularityMs: options.rankGranularityMs,
       sessionMs: options.rankSessionMs,
-      mostSessions: options.maxRankSessions,
-      mostActivities: options.rankedActivities,
+      maxSessions: options.maxRankSessions,
+      maxActivities: options.rankedActivities,
     })
-    coordinator.tell(kept, pulled, enricher.cache)
-    if (groups.rankings.size > 0) coordinator.tell(ranked)
-    this.#claim = new Claim({ nsqd, topicPrefix, sharedId, logger })
+    coordinator.addObservers(cache, pulled, enricher.cache)
+    if (groups.rankings.size > 0) coordinator.addObservers(ranked)
+    this.#claim = new PrefixClaim({ nsqd, topicPrefix, sharedId, logger })
     // With several processes, a client must be able to read its write through any of them.
     const acceptsQueued = (): boolean => sharedId === undefined && !this.#outage.isOngoing
     this.#queue = new Queue({ nsqd, topicPrefix, stamps, acceptsQueued, logger })
     this.#context = {
-      store: kept,
+      store: cache,
       catchUp: () => coordinator.catchUp(),
       pulled,
-      visits: new Visits((feed) => this.#queue.enqueue([{ op: 'visit', feed }])),
-      figures: new Figures(),
+      activeFeeds: new ActiveFeedTracker((feed) => this.#queue.enqueue([{ op: 'visit', feed }])),
+      stats: new Stats(),
       queue: this.#queue,
       stamps,
       groups,
@@ -186,11 +186,11 @@ export class Feeds implements AsyncDisposable {
 
   async #listen(): Promise<void> {
     const { httpAddress, connectionBytes, corsOrigins, rankGranularityMs } = this.#options
-    const { figures, ranked, groups, secrets } = this.#context
+    const { stats, ranked, groups, secrets } = this.#context
     const logger = this.#logger
     const cors = new Cors(corsOrigins)
     const metrics = metricsOf({
-      figures,
+      stats,
       missing: () => ranked.missing,
       rankedActivities: () => ranked.activities,
       isWriter: () => this.#coordinator.isWriter,
@@ -248,7 +248,7 @@ export class Feeds implements AsyncDisposable {
 
   #write(term: Term): void {
     if (this.#closing !== undefined) return
-    const { groups, stamps, figures } = this.#context
+    const { groups, stamps, stats } = this.#context
     const isShared = this.#coordinator.sharedId !== undefined
     const writer = new Writer(term, {
       nsqd: this.#nsqd,
@@ -257,7 +257,7 @@ export class Feeds implements AsyncDisposable {
       queue: this.#queue,
       stamps,
       outage: this.#outage,
-      figures,
+      stats,
       // The subscribers of other processes are not known here.
       isSubscribed:
         this.#options.realtimeAddress === ''

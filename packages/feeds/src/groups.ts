@@ -18,14 +18,14 @@ import { parseRankings, type Ranking } from './rank/ranking.ts'
 const TYPES = ['flat', 'aggregated', 'notification'] as const
 export type GroupType = (typeof TYPES)[number]
 
-/** What the feeds of one group have in common. */
+/** The configuration of a feed group: all feeds with the same slug. */
 export interface Group {
   readonly type: GroupType
-  /** Which activities stand together, in feeds that aren't flat. */
+  /** Computes the aggregation key. Flat feeds do not use it. */
   readonly template: Template
   /** By name. */
   readonly rankings: ReadonlyMap<string, Ranking>
-  /** The topic that hears what comes to its feeds and leaves them. */
+  /** The topic that receives update events for its feeds. */
   readonly updates?: string | undefined
   /** Overrides of the default permissions. */
   readonly permissions: Partial<Permissions>
@@ -34,15 +34,15 @@ export interface Group {
 const KEYS = ['name', 'type', 'aggregation', 'ranking', 'updates', 'permissions']
 export const DEFAULT_AGGREGATION = '{{ verb }}_{{ time.strftime("%Y-%m-%d") }}'
 const FLAT: Group = { type: 'flat', template: () => '', rankings: new Map(), permissions: {} }
-/** Longer texts are kept as their hash. */
+/** Longer aggregation keys are replaced by their hash. */
 const MAX_KEY_BYTES = 255
 
-/** The groups of the configuration. All others are flat. */
+/** The configured feed groups. All others are flat. */
 export class Groups {
   readonly mode: PermissionMode
   readonly #groups: ReadonlyMap<string, Group>
 
-  /** @throws {Error} with what is wrong, for the operator */
+  /** @throws {Error} for an invalid configuration */
   constructor(tables: readonly ConfigTable[] = [], mode: PermissionMode = 'open') {
     this.mode = mode
     this.#groups = new Map(tables.map((table) => parseGroup(withNumbers(table) as ConfigTable)))
@@ -63,19 +63,19 @@ export class Groups {
     return all[action] === 'anyone' || (all[action] === 'owner' && userOf(feed) === user)
   }
 
-  /** The ranking methods of those that have any. */
+  /** The ranking methods by group, for the groups that have any. */
   get rankings(): ReadonlyMap<string, ReadonlyMap<string, Ranking>> {
     const ranked = [...this.#groups].filter(([, { rankings }]) => rankings.size > 0)
     return new Map(ranked.map(([name, { rankings }]) => [name, rankings]))
   }
 
-  /** The topics that hear what comes to their feeds. */
+  /** The update topics of all groups. */
   get updates(): string[] {
     return [...this.#groups.values()].flatMap(({ updates }) => updates ?? [])
   }
 
-  /** Whether activities stand together in any of them. */
-  get haveAggregated(): boolean {
+  /** Whether any group is of type aggregated or notification. */
+  get hasAggregated(): boolean {
     return [...this.#groups.values()].some(({ type }) => type !== 'flat')
   }
 }
@@ -134,7 +134,7 @@ function inGroup<Result>(group: string, parse: () => Result): Result {
   }
 }
 
-/** The text by which an activity finds its like in a feed of the group. */
+/** The aggregation key of an activity in a feed of this group. */
 export function keyIn(group: Group, activity: Activity): string {
   const key = group.template(activity)
   if (Buffer.byteLength(key) <= MAX_KEY_BYTES) return key

@@ -5,7 +5,7 @@ export interface Limits {
   /** Feeds in an activity's `to`. */
   readonly targets: number
   readonly customFields: number
-  /** Objects and lists within each other in a custom field. */
+  /** Nesting of objects and lists in a custom field. */
   readonly depth: number
   readonly activitiesPerAdd: number
   readonly feedsPerAdd: number
@@ -13,13 +13,13 @@ export interface Limits {
   /** Activities copied when a feed is followed. */
   readonly copied: number
   readonly pageSize: number
-  /** Activities of others that a feed keeps. */
+  /** Activities that a feed keeps from the feeds that it follows. */
   readonly timelineEntries: number
-  /** Activities added to a feed that it keeps. */
+  /** Activities that a feed keeps of its own. */
   readonly postedEntries: number
-  /** Variables with which a reader may rank a feed. */
+  /** Ranking variables in one request. */
   readonly variables: number
-  /** Followers up to whom a feed is written to each of them. */
+  /** A feed with more followers is merged at read time instead of fanned out. */
   readonly pushedFollowers: number
   /** The data of a user, collection entry or reaction, as JSON. */
   readonly recordBytes: number

@@ -235,7 +235,7 @@ function limit(
 
 export type FeedsOptions = OptionsOf<typeof feedsOptions>
 
-/** What must hold across options. */
+/** Checks combinations of options, and returns the errors. */
 export function feedsRules({ corsOrigins, apiSecretFile }: FeedsOptions): string[] {
   return corsOrigins.includes('*') && apiSecretFile === ''
     ? ['--cors-origin=* needs --api-secret-file, or any website could read and write all feeds']

@@ -15,7 +15,7 @@ export type FeedAction = (typeof ACTIONS)[number]
 
 export type Permissions = Readonly<Record<FeedAction, Audience>>
 
-/** @throws {Error} for the operator */
+/** @throws {Error} for an invalid configuration */
 export function parsePermissions(given: unknown): Partial<Permissions> {
   if (!isObject(given)) throw new Error('permissions must be a table')
   for (const [action, audience] of Object.entries(given)) {

@@ -8,7 +8,7 @@ test('a feed is a group and a user', () => {
   assert.deepEqual([slugOf(feed), userOf(feed)], ['timeline', 'eric-1'])
 })
 
-test('other texts name no feed', () => {
+test('invalid feed ids are rejected', () => {
   const wrong = [
     '',
     'timeline',

@@ -5,7 +5,7 @@ import { connect } from 'getstream'
 
 import { TestService } from './support/service.ts'
 
-test('without nsqd nothing is taken, and all can be read', async () => {
+test('without nsqd, writes fail and reads work', async () => {
   await using service = await TestService.start()
   const feed = connect('key', 'secret', 'app', { urlOverride: { api: service.url } }).feed(
     'user',

@@ -10,7 +10,7 @@ const isOurs = process.env['TSQ_NSQD'] === undefined
 const FEEDS = ['user/anna', 'user/bert', 'timeline/anna', 'timeline/bert', 'timeline/carl']
 
 test(
-  'feeds whose store is gone come back from the history of their topic',
+  'a lost store is rebuilt from the history of the command topic',
   { skip: isOurs ? false : 'only our nsqd keeps history' },
   async () => {
     await using service = await TestService.start()
@@ -42,7 +42,7 @@ test(
     await post('bert', 'for one')
     for (let at = 0; at < 3; at++) await post('anna', `for all ${at}`)
     await service.send('DELETE', 'feed/timeline/carl/following/user:anna/')
-    // Of what was there before the newest two are copied, however much came since.
+    // A follow copies the two newest activities from before it, however many were added since.
     const expected = [6, 1, 5, 6, 0]
     const isDone = async (): Promise<boolean> => {
       const found = await readAll()

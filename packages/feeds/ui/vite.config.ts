@@ -3,7 +3,7 @@ import path from 'node:path'
 import react from '@vitejs/plugin-react'
 import { defineConfig } from 'vite'
 
-// Put in afterwards: Vite would complain that it can't bundle what must run before the first paint.
+// Injected after bundling: the script must run before the first paint, and Vite warns about scripts it cannot bundle.
 const THEME_SCRIPT = '<script src="/static/theme.js"></script>'
 
 export default defineConfig(({ command }) => ({

@@ -6,9 +6,9 @@ import { activityId } from './ids.ts'
 import type { Limits } from '../limits.ts'
 import { formatTime, parseTime } from './time.ts'
 
-/** Somebody did something: `actor` `verb` `object`. Names are those of Stream's API. */
+/** An event of the form `actor` `verb` `object`. The field names are those of Stream's API. */
 export interface Activity {
-  /** A UUID. Texts of ids are in the order of time. */
+  /** A UUID. Ids sort by time. */
   readonly id: string
   readonly actor: string
   readonly verb: string
@@ -16,9 +16,9 @@ export interface Activity {
   readonly target?: string
   /** UTC, ISO 8601 without a zone, with microseconds: `2026-07-01T12:00:00.000000`. */
   readonly time: string
-  /** The application's own id. With `time` it names the activity: the same pair is the same activity. */
+  /** The application's own id. Together with `time` it identifies the activity. */
   readonly foreign_id?: string
-  /** Feeds that get it too. */
+  /** Additional feeds that receive the activity. */
   readonly to?: readonly FeedId[]
   /** Custom fields: any JSON. */
   readonly [field: string]: unknown
@@ -28,14 +28,14 @@ export interface Activity {
 const SIGNATURE = / [\w-]+\.[\w-]+\.[\w-]+$/
 
 /** The standard fields. All others are custom fields. */
-export const OWN_FIELDS = new Set(
+export const STANDARD_FIELDS = new Set(
   'id actor verb object target time foreign_id to origin'.split(' '),
 )
 
 /**
- * Checks an activity as an application sends it, and gives it its id.
+ * Validates an activity from a request, and assigns its id.
  *
- * @param nowMs the time of an activity that has none
+ * @param nowMs the default for `time`
  * @throws {FeedError} `InputException`
  */
 export function parseActivity(given: unknown, limits: Limits, nowMs: number): Activity {
@@ -82,7 +82,7 @@ export function checkSize(activity: object, limits: Limits): void {
 }
 
 function customFields(given: Record<string, unknown>, limits: Limits): Record<string, unknown> {
-  const custom = Object.entries(given).filter(([name]) => !OWN_FIELDS.has(name))
+  const custom = Object.entries(given).filter(([name]) => !STANDARD_FIELDS.has(name))
   if (custom.length > limits.customFields) {
     refuse(`too many custom fields: ${custom.length}, the limit is ${limits.customFields}`)
   }
@@ -90,7 +90,7 @@ function customFields(given: Record<string, unknown>, limits: Limits): Record<st
   return Object.fromEntries(custom)
 }
 
-/** @throws {FeedError} `InputException` where lists and objects lie too deep in each other */
+/** @throws {FeedError} `InputException` if lists and objects are nested deeper than `limit` */
 export function checkDepth(name: string, value: unknown, limit: number): void {
   let layer = [value].filter(isNested)
   for (let depth = 1; layer.length > 0; depth++) {
@@ -100,7 +100,7 @@ export function checkDepth(name: string, value: unknown, limit: number): void {
 }
 
 /**
- * Checks what is to be changed of an activity.
+ * Validates a partial update.
  *
  * @throws {FeedError} `InputException`
  */
@@ -115,7 +115,7 @@ export function checkChange(
   }
   for (const path of [...Object.keys(set), ...unset]) {
     const [name = '', ...rest] = path.split('.')
-    if (OWN_FIELDS.has(name)) refuse(`${name} cannot be changed by a partial update`)
+    if (STANDARD_FIELDS.has(name)) refuse(`${name} cannot be changed by a partial update`)
     if (path === '' || rest.length >= limits.depth) {
       refuse(`invalid field path ${describe(path)}: expected 1 to ${limits.depth} names`)
     }

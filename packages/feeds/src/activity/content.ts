@@ -1,11 +1,11 @@
-// What an activity says, with what is needed to change it by commands in any order:
+// The stored value of an activity. It keeps enough history to apply commands in any order:
 //
-//   content => stamp LF activity                         as it was added or replaced
-//            | stamp SP {"base", "changes"} LF activity   with fields that were changed since
-//            | stamp LF                                  gone from all feeds at that time
+//   content => stamp LF activity                          as added or replaced
+//            | stamp SP {"base", "changes"} LF activity   with later partial updates
+//            | stamp LF                                   tombstone: removed from all feeds at that time
 //
-// The activity is JSON, ready to be sent; it is empty where changes came before it. The path `to.<feed>` adds or removes
-// one target, so that concurrent changes of different targets all count.
+// The activity is JSON, ready to be sent. It is empty if partial updates arrived before it. The path `to.<feed>` adds or
+// removes one target, so that concurrent changes to different targets all take effect.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
@@ -13,7 +13,7 @@ import type { FeedId } from '../feed-id.ts'
 import { isObject } from './activity.ts'
 import type { Activity } from './activity.ts'
 
-/** A field that was set, or unset where there is no value. */
+/** A field that was set, or unset if `value` is absent. */
 interface Change {
   readonly at: string
   readonly path: string
@@ -21,44 +21,44 @@ interface Change {
 }
 
 interface Content {
-  /** Nothing older than this matters. */
+  /** Older commands are ignored. */
   readonly at: string
   readonly base: Activity | undefined
   /** Oldest first. */
   readonly changes: readonly Change[]
 }
 
-/** Changes kept apart. With more the oldest become part of the base. */
+/** Beyond this number, the oldest changes are merged into the base. */
 const MAX_CHANGES = 100
 const TARGET_PATH = 'to.'
 const NONE: Content = { at: '', base: undefined, changes: [] }
 
-/** The activity as JSON; undefined where there is none. */
+/** The activity as JSON, if there is one. */
 export function textOf(content: string | undefined): string | undefined {
   return content?.slice(content.indexOf('\n') + 1) || undefined
 }
 
-/** The activity is in no feed since `at`. What was asked about it until then no longer matters. */
-export function gone(content: string | undefined, at: string): string | undefined {
-  // Without a text its place may be on its way too.
+/** Returns a tombstone for an activity that left its last feed at `at`, unless it has changed since. */
+export function tombstoned(content: string | undefined, at: string): string | undefined {
+  // Content without a text is waiting for its `add` command.
   if (content === undefined || textOf(content) === undefined) return content
   const old = read(content)
   return (old.changes.at(-1)?.at ?? old.at) < at ? `${at}\n` : content
 }
 
-/** The activity was added or replaced. */
+/** Applies an addition. */
 export function replaced(content: string | undefined, activity: Activity, at: string): string {
   const old = read(content)
   if (old.at >= at && old.base !== undefined) return content!
   return write({ at, base: activity, changes: old.changes.filter((change) => change.at > at) })
 }
 
-/** The activity was updated. Unlike a late addition, a late update does not bring back deleted content. */
+/** Applies a full update. Unlike a late addition, a late update does not bring back deleted content. */
 export function updated(content: string | undefined, activity: Activity, at: string): string {
   return read(content).at >= at ? content! : replaced(content, activity, at)
 }
 
-/** Fields were changed. */
+/** Applies a partial update. */
 export function changed(
   content: string | undefined,
   set: Readonly<Record<string, unknown>>,
@@ -72,11 +72,11 @@ export function changed(
     ...unset.map((path) => ({ at, path })),
   ]
   const all = [...old.changes.filter((change) => change.at !== at), ...changes]
-  return write({ ...old, changes: inForce(all) })
+  return write({ ...old, changes: effectiveChanges(all) })
 }
 
-/** In the order of time, without those that a later one covers. */
-function inForce(changes: readonly Change[]): Change[] {
+/** Sorts changes by time, and drops those that a later one overwrites. */
+function effectiveChanges(changes: readonly Change[]): Change[] {
   const sorted = changes.toSorted(
     (left, right) => Number(left.at > right.at) - Number(left.at < right.at),
   )
@@ -110,7 +110,7 @@ function write({ at, base, changes }: Content): string {
   return `${at} ${stringifyJson({ base, changes })}\n${text}`
 }
 
-/** The activity with some fields set, or unset where there is no value. */
+/** Returns a copy with the changes applied. A change without a value unsets its field. */
 export function withChanges(
   base: Activity,
   changes: readonly { readonly path: string; readonly value?: unknown }[],

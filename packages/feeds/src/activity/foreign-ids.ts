@@ -1,22 +1,22 @@
-// Which activities of a feed have one foreign id, so that they can be removed by it:
+// The index from a feed and a foreign id to activity ids, for removal by foreign id:
 //
 //   record => stamp { " " id }      the stamp of the last removal; "-" before the first
 
 const NEVER = '-'
-/** Activities remembered under one foreign id; of more the oldest are forgotten, and can be removed by id alone. */
+/** Per foreign id. Older activities drop out of the index, and can then be removed only by id. */
 const MAX_IDS = 1_000
 
 function stampOf(record: string | undefined): string {
   return record?.split(' ', 1)[0] ?? NEVER
 }
 
-/** Whether activities that were added at `at` are removed by now. */
+/** Whether there was a removal after `at`. */
 export function areRemoved(record: string | undefined, at: string): boolean {
   const stamp = stampOf(record)
   return stamp !== NEVER && stamp > at
 }
 
-/** When activities were last removed by it. */
+/** The stamp of the last removal, if any. */
 export function removedSince(record: string): string | undefined {
   const stamp = stampOf(record)
   return stamp === NEVER ? undefined : stamp

@@ -1,9 +1,9 @@
-// Ids are UUIDs of version 8, in the order of time:
+// Ids are version 8 UUIDs that sort by time:
 //
 //   id => time(60 bits, in 100 ns since 1970)  rest(62 bits)
 //
-// The rest is the hash of the activity's foreign id, so that the same pair of time and foreign id always makes the same id:
-// adding it again, or delivering it again, changes nothing.
+// The rest is a hash of the activity's foreign id. The same time and foreign id always give the same id, which makes
+// retries and redeliveries idempotent.
 
 import { createHash, randomBytes } from 'node:crypto'
 
@@ -18,7 +18,7 @@ function format(ticks: bigint, rest: Buffer): string {
   return `${time.slice(0, 8)}-${time.slice(8, 12)}-8${time.slice(12)}-${tail.slice(0, 4)}-${tail.slice(4)}`
 }
 
-/** The id of an activity. Without a foreign id it is a new one each time. */
+/** Without a foreign id, the part after the time is random. */
 export function activityId(micros: number, foreignId: string | undefined): string {
   const rest =
     foreignId === undefined ? randomBytes(8) : createHash('sha256').update(foreignId).digest()
@@ -27,7 +27,7 @@ export function activityId(micros: number, foreignId: string | undefined): strin
 
 const ID = /^[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}$/
 
-/** Whether `text` is a UUID as we write them: in lower case, so that texts are in the order of time. */
+/** Whether `text` is a UUID in lower case, which ids must be to sort by time. */
 export function isId(text: string): boolean {
   return ID.test(text)
 }
@@ -47,8 +47,8 @@ export function stampAfter(stamp: string): string {
 }
 
 /**
- * Says when a command was given. Of two commands about the same thing the later one counts, in whatever order they
- * arrive. Stamps look like ids: no two are equal, and those of one writer are in the order in which it made them.
+ * Generates the timestamps that order commands. Of two commands about the same thing the later stamp wins, in whatever
+ * order they arrive. Stamps have the format of ids, are unique, and increase monotonically within one instance.
  */
 export class Stamps {
   readonly #nowMs: () => number

@@ -1,12 +1,12 @@
-// Times of activities: UTC, with microseconds, written without a zone as Stream does. As numbers they are microseconds since
-// 1970, which a double holds exactly until the year 2255.
+// Activity times are UTC with microseconds, written without a zone as Stream does. As numbers they are microseconds
+// since 1970, which a double holds exactly until the year 2255.
 
 import { microsOf } from '@tsq/expression'
 
-/** 2255-06-05, the last day that a double can say in microseconds. */
+/** 2255-06-05. */
 const LAST_MICROS = Number.MAX_SAFE_INTEGER
 
-/** Microseconds since 1970, or undefined where `text` is no time since then. A time without a zone is UTC. */
+/** Microseconds since 1970; undefined if `text` is invalid or out of range. A time without a zone is UTC. */
 export function parseTime(text: string): number | undefined {
   const micros = microsOf(text)
   return micros >= 0 && micros <= LAST_MICROS ? micros : undefined

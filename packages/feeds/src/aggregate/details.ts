@@ -1,7 +1,7 @@
-// What a feed that isn't flat keeps of an activity beside its id, so that groups are made without reading what activities say. It stands
-// behind a line feed in the values of `posted` and `timeline`:
+// Aggregated and notification feeds store these details with each entry, so that grouping does not have to read the
+// activities. They are appended to the values of the `posted` and `timeline` keys:
 //
-//   details => LF [ key, actor, verb, stamp ]       the stamp says when it came
+//   details => LF [ key, actor, verb, stamp ]       the stamp is the time of the addition
 
 import { parseJson } from '@tsq/daemon/json'
 
@@ -16,7 +16,7 @@ export interface Details {
   readonly at: string
 }
 
-/** Says what each feed keeps of one activity: nothing where it is flat. The activity is parsed if one isn't. */
+/** Returns a function that encodes an activity's details for a feed. Flat feeds get '', without parsing the activity. */
 export function detailsFor(
   groups: Groups,
   text: string | undefined,
@@ -37,7 +37,6 @@ export function detailsFor(
   }
 }
 
-/** What stands before the details. */
 export function withoutDetails(value: string): string {
   const end = value.indexOf('\n')
   return end === -1 ? value : value.slice(0, end)

@@ -1,14 +1,14 @@
-// What the reader of a notification feed has seen and read. A mark says up to when: a group that gets something later is new again.
+// The seen and read state of a notification feed. A mark is a stamp, so a group with a later activity is unmarked again.
 
 import { timeOfId } from '../activity/ids.ts'
 
-/** A group of activities, or one, and when it got something last. */
+/** A group or a single activity, with the stamp of its latest addition. */
 export interface Marked {
   readonly id: string
   readonly updatedAt: string
 }
 
-/** Up to which stamp all groups are marked, and some groups beyond that, by id. */
+/** All groups are marked up to the stamp `all`. `groups` has later stamps for single groups, by id. */
 export interface Mark {
   readonly all: string
   readonly groups: Readonly<Record<string, string>>
@@ -20,20 +20,20 @@ export interface Marks {
 }
 
 export const NO_MARK: Mark = { all: '', groups: {} }
-/** Groups marked one by one. The oldest marks are forgotten. */
+/** Maximum number of groups marked individually. The oldest marks are dropped. */
 const MAX_GROUPS = 1_000
-/** How long an activity may be on its way to a feed while later ones overtake it. */
-const UNDER_WAY_MS = 3_600_000
+/** How long the fan-out of an activity may take, while later activities overtake it. */
+const MAX_FAN_OUT_DELAY_MS = 3_600_000
 
 export function markOfEach(groups: readonly Marked[]): Mark {
   return { all: '', groups: Object.fromEntries(groups.map(({ id, updatedAt }) => [id, updatedAt])) }
 }
 
-/** Marks all groups of a feed, given newest first. Recent ones are marked one by one, so that what they overtook is new when it comes. */
+/** Marks all groups, given newest first. Recent ones are marked individually, so that a delayed activity arrives unmarked. */
 export function markOfAll(groups: readonly Marked[], nowMs: number): Mark {
   const recent = groups
     .slice(0, MAX_GROUPS)
-    .filter(({ updatedAt }) => timeOfId(updatedAt) / 1_000 > nowMs - UNDER_WAY_MS)
+    .filter(({ updatedAt }) => timeOfId(updatedAt) / 1_000 > nowMs - MAX_FAN_OUT_DELAY_MS)
   return { ...markOfEach(recent), all: groups[recent.length]?.updatedAt ?? '' }
 }
 
@@ -41,7 +41,7 @@ export function readMarks(value: string | undefined): Marks {
   return value === undefined ? { seen: NO_MARK, read: NO_MARK } : (JSON.parse(value) as Marks)
 }
 
-/** Of two marks the later one counts, so their order doesn't. */
+/** Merges marks into the stored value. The later stamp wins, so the order of merges does not matter. */
 export function withMarks(value: string | undefined, { seen, read }: Marks): string {
   const old = readMarks(value)
   return JSON.stringify({ seen: merged(old.seen, seen), read: merged(old.read, read) })
@@ -60,7 +60,6 @@ function merged(left: Mark, right: Mark): Mark {
   return { all, groups: Object.fromEntries(kept) }
 }
 
-/** Whether a group that got something last at `updatedAt` is marked. */
 export function isMarked(mark: Mark, { id, updatedAt }: Marked): boolean {
   return updatedAt <= mark.all || updatedAt <= (mark.groups[id] ?? '')
 }

@@ -4,38 +4,42 @@ import type { FeedId } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
 import type { StoreReads } from '../store/store.ts'
 import { isId } from '../activity/ids.ts'
-import type { PulledEntries } from '../timelines/pulled.ts'
-import { type FeedEntry, readEntries, readTexts } from '../timelines/timeline.ts'
+import {
+  type FeedEntry,
+  type PulledEntries,
+  readEntries,
+  readTexts,
+} from '../timelines/timeline.ts'
 import { type Details, detailsFor, readDetails } from './details.ts'
 
-/** Activities that an answer has of each group. */
-const MOST_SHOWN = 15
+/** Activities per group in a response. */
+const MAX_SHOWN = 15
 
-/** Activities that stand together in a feed. */
+/** The activities of a feed that have the same aggregation key. */
 export interface ActivityGroup {
-  /** The same for the same key, whatever comes and goes. */
+  /** Derived from the key, so it is stable while activities are added and removed. */
   readonly id: string
   readonly key: string
   /** Of the newest activity. */
   readonly verb: string
   readonly count: number
   readonly actors: number
-  /** When the first one came that is still there, and the last one. */
+  /** The stamps of the earliest and the latest addition among its current activities. */
   readonly createdAt: string
   readonly updatedAt: string
   /** The newest ones, newest first. */
   readonly entries: readonly FeedEntry[]
 }
 
-/** The groups of the newest activities of a feed. The one that got something last comes first. */
+/** Groups the newest activities of a feed. The most recently updated group comes first. */
 export async function readGroups(
   store: StoreReads,
   groups: Groups,
   feed: FeedId,
-  mostEntries: number,
+  maxEntries: number,
   pulled?: PulledEntries,
 ): Promise<ActivityGroup[]> {
-  const entries = await readEntries(store, feed, { limit: mostEntries }, pulled)
+  const entries = await readEntries(store, feed, { limit: maxEntries }, pulled)
   const details = await detailsOf(store, groups, feed, entries)
   return [...byKeyOf(details)]
     .map(([key, members]) => describe(key, members))
@@ -46,7 +50,7 @@ interface Member extends Details {
   readonly entry: FeedEntry
 }
 
-/** Entries from before the group was aggregated have no details, nor have those of feeds that are not written to their followers. */
+/** Computes the details that are not stored: for entries written while the feed was flat, and those of pulled feeds. */
 async function detailsOf(
   store: StoreReads,
   groups: Groups,
@@ -90,7 +94,7 @@ function describe(key: string, members: readonly Member[]): ActivityGroup {
     actors: new Set(members.map(({ actor }) => actor)).size,
     createdAt: stamps[0]!,
     updatedAt: stamps.at(-1)!,
-    entries: members.slice(0, MOST_SHOWN).map(({ entry }) => entry),
+    entries: members.slice(0, MAX_SHOWN).map(({ entry }) => entry),
   }
 }
 

@@ -1,8 +1,9 @@
-// Says which activities belong together, in the language of Stream's aggregation formats:
+// Parses Stream's aggregation formats, which compute the key that activities are grouped by:
 //
 //   template => { text | "{{" value "}}" | choice }
 //   choice   => "{%" "if" test "%}" template { "{%" "elif" test "%}" template } [ "{%" "else" "%}" template ] "{%" "endif" "%}"
-//   test     => both { "or" both }     both => one { "and" one }     one => "not" one | value [ ( "==" | "!=" ) value ] | "(" test ")"
+//   test     => and { "or" and }     and => unary { "and" unary }
+//   unary    => "not" unary | value [ ( "==" | "!=" ) value ] | "(" test ")"
 //   value    => text in quotes | number | name { "." name } [ ".strftime(" text in quotes ")" ]
 
 import { strftime, unknownTimeCode } from '@tsq/daemon'
@@ -12,13 +13,13 @@ import { stringifyJson } from '@tsq/daemon/json'
 import { type Activity, isObject } from '../activity/activity.ts'
 import { parseTime } from '../activity/time.ts'
 
-/** Makes the text for an activity. Fields that it doesn't have are empty. */
+/** Renders the key of an activity. Missing fields are empty. */
 export type Template = (activity: Activity) => string
 
 type Value = (activity: Activity) => unknown
 type Test = (activity: Activity) => boolean
 
-/** `{{`, `{%`, or what stands between them. */
+/** `{{`, `{%`, or the literal text between tags. */
 const OUTSIDE = /\{\{|\{%|(?:(?!\{\{|\{%)[^])+/y
 const INSIDE =
   /\s*(?:(?<end>[%}]\})|(?<operator>==|!=|[().])|(?<quoted>"[^"]*"|'[^']*')|(?<number>-?\d+(?:\.\d+)?)|(?<name>[A-Za-z_]\w*))/y
@@ -31,9 +32,9 @@ interface Token {
   readonly end: number
 }
 
-/** @throws {ExpressionError} that shows where it is wrong */
+/** @throws {ExpressionError} with the position of the error */
 export function parseTemplate(text: string): Template {
-  return new Parser(text).whole()
+  return new Parser(text).parse()
 }
 
 class Parser {
@@ -45,13 +46,13 @@ class Parser {
     this.#text = text
   }
 
-  whole(): Template {
+  parse(): Template {
     const { template, word } = this.#parts()
     if (word !== undefined) this.#fail(word, `${word.text} without a matching if`)
     return template
   }
 
-  /** Up to the end, or to the word of a choice that isn't an `if`. */
+  /** Parses up to the end of the text, or to the next `{%` keyword other than `if`. */
   #parts(): { template: Template; word: Token | undefined } {
     const parts: Template[] = []
     const template: Template = (activity) => parts.map((part) => part(activity)).join('')
@@ -66,7 +67,7 @@ class Parser {
       } else if (part === '{%') {
         const word = this.#next()
         if (word.text !== 'if') return { template, word }
-        parts.push(this.#choice(word))
+        parts.push(this.#conditional(word))
       } else {
         parts.push(() => part)
       }
@@ -74,7 +75,7 @@ class Parser {
     return { template, word: undefined }
   }
 
-  #choice(start: Token): Template {
+  #conditional(start: Token): Template {
     if (++this.#depth > MAX_DEPTH) this.#fail(start, `more than ${MAX_DEPTH} nested ifs`)
     const cases: { test: Test; template: Template }[] = []
     let test: Test = this.#test()
@@ -93,21 +94,21 @@ class Parser {
   }
 
   #test(): Test {
-    const tests = [this.#both()]
-    while (this.#takes('or')) tests.push(this.#both())
+    const tests = [this.#and()]
+    while (this.#accept('or')) tests.push(this.#and())
     return (activity) => tests.some((test) => test(activity))
   }
 
-  #both(): Test {
-    const tests = [this.#one()]
-    while (this.#takes('and')) tests.push(this.#one())
+  #and(): Test {
+    const tests = [this.#unary()]
+    while (this.#accept('and')) tests.push(this.#unary())
     return (activity) => tests.every((test) => test(activity))
   }
 
-  #one(): Test {
+  #unary(): Test {
     const token = this.#next()
     if (token.text === 'not') {
-      const test = this.#one()
+      const test = this.#unary()
       return (activity) => !test(activity)
     }
     if (token.text === '(') {
@@ -118,7 +119,7 @@ class Parser {
       return test
     }
     const left = this.#value(token)
-    const operator = this.#takes('==') ? '==' : this.#takes('!=') ? '!=' : undefined
+    const operator = this.#accept('==') ? '==' : this.#accept('!=') ? '!=' : undefined
     if (operator === undefined) return (activity) => Boolean(left(activity))
     const right = this.#value(this.#next())
     const isWanted = operator === '=='
@@ -130,10 +131,10 @@ class Parser {
     if (token.kind === 'number') return () => Number(token.text)
     if (token.kind !== 'name') this.#fail(token, 'expected a field or a quoted string')
     const path = [token.text]
-    while (this.#takes('.')) {
+    while (this.#accept('.')) {
       const name = this.#next()
       if (name.kind !== 'name') this.#fail(name, 'expected the name of a field')
-      if (name.text === 'strftime' && this.#takes('(')) return this.#strftime(path)
+      if (name.text === 'strftime' && this.#accept('(')) return this.#strftime(path)
       path.push(name.text)
     }
     return (activity) => fieldOf(activity, path)
@@ -174,7 +175,7 @@ class Parser {
     return token
   }
 
-  #takes(text: string): boolean {
+  #accept(text: string): boolean {
     const token = this.#peek()
     if (token?.text !== text) return false
     this.#at = token.end
@@ -196,15 +197,16 @@ function fieldOf(activity: Activity, path: readonly string[]): unknown {
   for (const name of path) {
     // Stream's own verbs are objects.
     if (value === activity.verb && (name === 'id' || name === 'infinitive')) continue
-    // What is called verb and actor here is called type and user in its newer API.
-    const field = value === activity && !Object.hasOwn(activity, name) ? NEWER[name] : undefined
+    // Stream's newer API calls verb and actor `type` and `user`.
+    const field =
+      value === activity && !Object.hasOwn(activity, name) ? FIELD_ALIASES[name] : undefined
     const inner = field ?? name
     value = isObject(value) && Object.hasOwn(value, inner) ? value[inner] : undefined
   }
   return value
 }
 
-const NEWER: Readonly<Record<string, string | undefined>> = { type: 'verb', user: 'actor' }
+const FIELD_ALIASES: Readonly<Record<string, string | undefined>> = { type: 'verb', user: 'actor' }
 
 function asText(value: unknown): string {
   if (value === undefined || value === null) return ''

@@ -21,7 +21,7 @@ export interface LogEntry {
 export const logKey = (position: number): string => LOG + String(position).padStart(16, '0')
 export const positionOf = (key: string): number => Number(key.slice(LOG.length))
 
-/** What observers need to know of a write. */
+/** Reduces a write to what observers need. */
 export function summarize(changes: readonly Change[]): LogEntry['changes'] {
   const timelines = new Set<string>()
   const others: [string, string?][] = []

@@ -37,7 +37,7 @@ export interface Coordinator {
   readonly isWriter: boolean
   /** Why writes cannot be applied at the moment; undefined if they can. */
   readonly problem: string | undefined
-  tell(...observers: readonly Observer[]): void
+  addObservers(...observers: readonly Observer[]): void
   /** Starts to take part in elections. */
   campaign(candidate: Candidate): Promise<void>
   /** Resolves when the observers know of every write that was committed before the call. */

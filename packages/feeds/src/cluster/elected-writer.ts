@@ -86,7 +86,7 @@ export class ElectedWriter implements Coordinator {
     return this.isWriter || this.#hasWriter ? undefined : 'no process is writing to the database'
   }
 
-  tell(...observers: readonly Observer[]): void {
+  addObservers(...observers: readonly Observer[]): void {
     this.#log.observers.push(...observers)
   }
 

@@ -7,10 +7,10 @@ import type { Notice, Term } from './coordinator.ts'
 import { type Head, HEAD_KEY } from './head.ts'
 
 /** Log entries are kept for this many heartbeats, and the newest one always. */
-const KEPT_BEATS = 30
+const RETAINED_HEARTBEATS = 30
 const MAX_PRUNED = 10_000
 
-export interface TermParts {
+export interface TermContext {
   readonly shared: SharedStore
   readonly log: ChangeLog
   readonly stamps: Stamps
@@ -22,7 +22,7 @@ export interface TermParts {
 export class FencedTerm implements Term, Store {
   readonly store: Store = this
   readonly ended: Promise<void>
-  readonly #parts: TermParts
+  readonly #context: TermContext
   /** The log's position at recent heartbeats. */
   readonly #positions: number[] = []
   #head: Head
@@ -32,9 +32,9 @@ export class FencedTerm implements Term, Store {
   #resolveEnded!: () => void
 
   /** @param head as this process has just written it. */
-  constructor(head: Head, parts: TermParts) {
+  constructor(head: Head, context: TermContext) {
     this.#head = head
-    this.#parts = parts
+    this.#context = context
     this.ended = new Promise((resolve) => (this.#resolveEnded = resolve))
   }
 
@@ -43,11 +43,11 @@ export class FencedTerm implements Term, Store {
   }
 
   get(keys: readonly string[]): Promise<(string | undefined)[]> {
-    return this.#parts.shared.get(keys)
+    return this.#context.shared.get(keys)
   }
 
   range(range: Range): Promise<Entry[]> {
-    return this.#parts.shared.range(range)
+    return this.#context.shared.range(range)
   }
 
   async write(changes: readonly Change[]): Promise<void> {
@@ -56,7 +56,7 @@ export class FencedTerm implements Term, Store {
   }
 
   async announce(notice: Notice): Promise<void> {
-    const { stamps, notified } = this.#parts
+    const { stamps, notified } = this.#context
     const isLocal = notice.changes.length === 0 && notice.applied.every((at) => stamps.isOwn(at))
     if (isLocal) notified(notice)
     else await this.#append([], notice)
@@ -70,16 +70,16 @@ export class FencedTerm implements Term, Store {
     }
     this.#positions.push(this.#head.position)
     const from = this.#prunedTo + 1
-    const before = this.#positions.length > KEPT_BEATS ? this.#positions.shift()! : 0
+    const before = this.#positions.length > RETAINED_HEARTBEATS ? this.#positions.shift()! : 0
     const count = Math.max(0, Math.min(before - from, MAX_PRUNED))
     const pruned = Array.from({ length: count }, (_, at): Change => [logKey(from + at), undefined])
-    await this.#inTurn(() => this.#swap({ beat: this.#head.beat + 1 }, pruned, false))
+    await this.#serialize(() => this.#swap({ beat: this.#head.beat + 1 }, pruned, false))
     this.#prunedTo += count
   }
 
   /** Lets another process take over at once. */
   async resign(reason: string): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#serialize(async () => {
       await this.#swap({ process: 0, who: '' }, [], true)
       this.end(reason)
     }).catch(() => {})
@@ -89,7 +89,7 @@ export class FencedTerm implements Term, Store {
     if (this.#isOver) return
     this.#isOver = true
     this.#resolveEnded()
-    this.#parts.onEnd(reason)
+    this.#context.onEnd(reason)
   }
 
   /** The coordinator closes the shared store. */
@@ -100,8 +100,8 @@ export class FencedTerm implements Term, Store {
   }
 
   #append(changes: readonly Change[], notice: Notice | undefined): Promise<void> {
-    const { log, stamps } = this.#parts
-    return this.#inTurn(async () => {
+    const { log, stamps } = this.#context
+    return this.#serialize(async () => {
       const position = this.#head.position + 1
       const entry: LogEntry = {
         clock: stamps.next(),
@@ -118,7 +118,7 @@ export class FencedTerm implements Term, Store {
   }
 
   /** Each swap expects the head that the one before it wrote. */
-  #inTurn(run: () => Promise<void>): Promise<void> {
+  #serialize(run: () => Promise<void>): Promise<void> {
     const done = this.#last.then(run)
     this.#last = done.catch(() => {})
     return done
@@ -129,7 +129,7 @@ export class FencedTerm implements Term, Store {
     const head = { ...this.#head, ...fields }
     const [expected, next] = [JSON.stringify(this.#head), JSON.stringify(head)]
     try {
-      const isSwapped = await this.#parts.shared.swap({
+      const isSwapped = await this.#context.shared.swap({
         key: HEAD_KEY,
         expected,
         next,

@@ -1,5 +1,5 @@
 // The head is one key of a shared store. It names the writer, and every write replaces it by compare-and-swap. A process
-// takes over by swapping it too, so the previous writer's next write fails, as does any that is still on its way.
+// takes over by swapping it too, so the previous writer's next write fails, as does any that is still in flight.
 
 export const HEAD_KEY = 'meta head'
 

@@ -13,8 +13,8 @@ export class SoleWriter implements Coordinator {
     this.store = new ObservedStore(store)
   }
 
-  tell(...observers: readonly Observer[]): void {
-    this.store.tell(...observers)
+  addObservers(...observers: readonly Observer[]): void {
+    this.store.addObservers(...observers)
   }
 
   async campaign(candidate: Candidate): Promise<void> {

@@ -1,10 +1,10 @@
-// Commands become what the store says about activities, feeds and edges, by one rule: of two commands about the same thing the later one
-// counts. Timelines follow from that, by the jobs that come out: see timelines/fan-out.ts.
+// Applies commands to the stored activities, memberships and follow edges. Of two commands about the same thing the
+// later stamp wins. Timelines are derived from this state by the returned jobs: see timelines/fan-out.ts.
 
 import type { Command, CommandOf, Job } from './command.ts'
 import { changed, updated } from '../activity/content.ts'
 import { withMarks } from '../aggregate/marks.ts'
-import { EVERYTHING, followed, knows, NOTHING, unfollowed } from '../follows/edge.ts'
+import { EVERYTHING, followed, hasEvent, NOTHING, unfollowed } from '../follows/edge.ts'
 import { followIndexChanges } from '../follows/follow.ts'
 import type { FeedId } from '../feed-id.ts'
 import { Groups } from '../groups.ts'
@@ -24,17 +24,17 @@ import type { Store } from '../store/store.ts'
 import { add, erase, keysToAdd, keysToRemove, remove, send, setContent } from './placement.ts'
 import { keysAffectedBy, put } from './put.ts'
 
-/** Writes what the commands say. The jobs must be done some time after it. */
+/** Writes the commands to the store, and returns the jobs that the caller must run or queue. */
 export async function apply(
   store: Store,
   commands: readonly Command[],
   groups = new Groups(),
 ): Promise<Job[]> {
-  // Follows come last, because they look at what is in a feed.
-  const about = commands.filter(({ op }) => op !== 'follow' && op !== 'unfollow')
+  // Follows come last, because they read the contents of their target.
+  const updates = commands.filter(({ op }) => op !== 'follow' && op !== 'unfollow')
   const edges = commands.filter(({ op }) => op === 'follow' || op === 'unfollow')
   const jobs: Job[] = []
-  for (const part of [about, edges]) {
+  for (const part of [updates, edges]) {
     if (part.length === 0) continue
     const draft = new Draft(store)
     await draft.load(part.flatMap(keysOf))
@@ -131,7 +131,7 @@ async function follow(
   const { source, target, at } = command
   const key = followingOf(source) + target
   const old = draft.get(key) ?? ''
-  if (!knows(old, at)) {
+  if (!hasEvent(old, at)) {
     const edge =
       command.op === 'unfollow'
         ? unfollowed(old, at, command.keep)
@@ -143,7 +143,7 @@ async function follow(
   return [{ v: 1, op: 'edge', source, target }]
 }
 
-/** What was posted after the follow does not count: commands may come late, and all at once. */
+/** The oldest id that a follow copies. It skips activities added after the follow, since commands may be applied late. */
 async function oldestCopied(
   store: Store,
   target: FeedId,

@@ -3,14 +3,14 @@ import type { Mark } from '../aggregate/marks.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Put } from '../records/record.ts'
 
-/** What an application asks for. */
-export type Wish =
+/** A command without its version and stamp. */
+export type CommandBody =
   | {
       readonly op: 'add'
       readonly activity: Activity
       /** Absent for `add_to_many`, whose targets do not pass the activity to their followers. */
       readonly feed?: FeedId
-      /** Feeds that get it too. */
+      /** Additional feeds that receive the activity. */
       readonly to: readonly FeedId[]
     }
   | { readonly op: 'remove'; readonly feed: FeedId; readonly id: string }
@@ -28,7 +28,7 @@ export type Wish =
       readonly set: Readonly<Record<string, unknown>>
       readonly unset: readonly string[]
     }
-  /** Changes where an activity of `feed` is sent. */
+  /** Changes the targets of an activity of `feed`. */
   | {
       readonly op: 'send'
       readonly feed: FeedId
@@ -41,61 +41,61 @@ export type Wish =
       readonly op: 'follow'
       readonly source: FeedId
       readonly target: FeedId
-      /** So many of the target's newest activities are copied. */
+      /** How many of the target's newest activities are copied. */
       readonly copy: number
     }
   | {
       readonly op: 'unfollow'
       readonly source: FeedId
       readonly target: FeedId
-      /** What came from the target stays. */
+      /** Keep the activities that came from the target. */
       readonly keep: boolean
     }
-  /** Somebody reads the feed these days, so that it gets what is new before others. */
+  /** Marks the feed as active, which gives it high-priority fan-out. */
   | { readonly op: 'visit'; readonly feed: FeedId }
-  /** The reader of a feed has seen or read what is in it. */
+  /** Marks activities or groups as seen or read. */
   | { readonly op: 'mark'; readonly feed: FeedId; readonly seen: Mark; readonly read: Mark }
 
 /**
- * A wish as it lies in the topic of commands. `at` is a stamp: of two commands about the same thing the later one counts, in
- * whatever order they arrive and however often.
+ * A message of the command topic. `at` is a stamp: of two commands about the same thing the later one wins, in whatever
+ * order and however often they arrive.
  */
-export type Command = { readonly v: 1; readonly at: string } & Wish
+export type Command = { readonly v: 1; readonly at: string } & CommandBody
 
 export type CommandOf<Op extends Command['op']> = Extract<Command, { readonly op: Op }>
 
-/** An activity came to a feed or left it: its followers must know, those behind `after`. */
-interface News {
+/** An activity was added to or removed from `feed`. The job updates the followers that sort after `after`. */
+interface FanOutFields {
   readonly feed: FeedId
   readonly id: string
-  /** The stamp of the command; absent where nobody need be told. */
+  /** The stamp of the command; absent if no update event is needed. */
   readonly at?: string
   /** Of a removed activity, whose content may be deleted before the update is sent. */
   readonly foreignId?: string
   readonly after?: FeedId
-  /** Followers met so far. */
+  /** Followers counted so far. */
   readonly count?: number
-  /** The batch in which `readers` began: who was among them then is done. */
+  /** The stamp of the batch that started the `readers` job. Followers that were active by then can be skipped. */
   readonly begun?: string
 }
 
 /**
- * What follows from a command: timelines that must be looked at again. A job says where, not what: whoever does it reads what holds now. So
- * it can be done late, twice, or behind another one.
+ * A message of the fan-out topics. A job names the timelines to update, and reads the current state when it runs, so it
+ * may run late, twice or out of order.
  */
 export type Job = { readonly v: 1 } &
-  /** First the followers who read their feeds these days. */
+  /** First stage: the active followers. */
   (
-    | ({ readonly op: 'readers' } & News)
-    /** Then all. */
-    | ({ readonly op: 'followers' } & News)
-    /** The feeds to which an activity was sent, behind `after`. */
-    | ({ readonly op: 'sent' } & Pick<News, 'id' | 'at' | 'foreignId' | 'after'>)
-    /** What `source` has of `target`. */
+    | ({ readonly op: 'readers' } & FanOutFields)
+    /** Second stage: the other followers. */
+    | ({ readonly op: 'followers' } & FanOutFields)
+    /** The targets of an activity, starting after `after`. */
+    | ({ readonly op: 'sent' } & Pick<FanOutFields, 'id' | 'at' | 'foreignId' | 'after'>)
+    /** Brings the entries that `source` has from `target` in line with their follow edge. */
     | { readonly op: 'edge'; readonly source: FeedId; readonly target: FeedId }
-    /** A feed is read these days: the feeds that it follows, behind `after`, must know. */
+    /** Records `feed` as an active follower of the feeds that it follows, starting after `after`. */
     | { readonly op: 'visited'; readonly feed: FeedId; readonly after?: FeedId }
-    /** A feed is no longer read by its followers, but written to them: those behind `after` need what they missed. */
+    /** A pulled feed returns to fan-out: backfills its followers, starting after `after`. */
     | {
         readonly op: 'push'
         readonly feed: FeedId
@@ -106,11 +106,11 @@ export type Job = { readonly v: 1 } &
 
 export type JobOf<Op extends Job['op']> = Extract<Job, { readonly op: Op }>
 
-/** Jobs lie in a topic for each priority. */
+/** Each priority has its own topic. */
 export const PRIORITIES = ['high', 'low'] as const
 export type Priority = (typeof PRIORITIES)[number]
 
-/** What takes long or can wait is low. */
+/** Jobs that are slow or not urgent have low priority. */
 export function priorityOf({ op }: Job): Priority {
   return op === 'readers' || op === 'sent' || op === 'edge' ? 'high' : 'low'
 }

@@ -5,43 +5,45 @@ import { stringifyJson } from '@tsq/daemon/json'
 import { actorChanges, stringField } from '../activity/actors.ts'
 import { changed, replaced, textOf } from '../activity/content.ts'
 import { areRemoved, idsIn, removedAt, withId } from '../activity/foreign-ids.ts'
-import { addedAt, addedTo, removedFrom, stampOf } from '../activity/place.ts'
+import { addedAt, addedTo, removedFrom, stampOf } from '../activity/membership.ts'
 import { detailsFor } from '../aggregate/details.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
 import type { Draft } from '../store/draft.ts'
 import {
   activityKey,
-  feedOfPlace,
+  feedOfMembership,
   foreignKey,
-  postedPlace,
+  postedMembershipKey,
   postedTo,
-  sentPlace,
+  sentMembershipKey,
   within,
 } from '../store/keys.ts'
 import { scan, type StoreReads } from '../store/store.ts'
 import type { CommandOf, Job } from './command.ts'
 
 /** A feed that an activity is added to. */
-interface Place {
+interface Destination {
   readonly key: string
   readonly foreign: string | undefined
-  /** The feed that it is sent from; empty where it is posted. */
+  /** The feed that it is sent from; empty if it is added directly. */
   readonly origin: string
 }
 
-function placesOf(
+function destinationsOf(
   id: string,
   foreignId: string | undefined,
   posted: FeedId | undefined,
   to: readonly FeedId[],
-): Place[] {
-  const place = (key: string, feed: FeedId, origin: string): Place => {
+): Destination[] {
+  const membership = (key: string, feed: FeedId, origin: string): Destination => {
     const foreign = foreignId === undefined ? undefined : foreignKey(feed, foreignId)
     return { key, foreign, origin }
   }
-  const sent = to.map((feed) => place(sentPlace(id, feed), feed, posted ?? ''))
-  return posted === undefined ? sent : [place(postedPlace(id, posted), posted, ''), ...sent]
+  const sent = to.map((feed) => membership(sentMembershipKey(id, feed), feed, posted ?? ''))
+  return posted === undefined
+    ? sent
+    : [membership(postedMembershipKey(id, posted), posted, ''), ...sent]
 }
 
 /** The keys that must be loaded to add an activity to these feeds. */
@@ -51,8 +53,8 @@ export function keysToAdd(
   posted: FeedId | undefined,
   to: readonly FeedId[],
 ): string[] {
-  const places = placesOf(id, foreignId, posted, to)
-  const keys = places.flatMap(({ key, foreign }) =>
+  const memberships = destinationsOf(id, foreignId, posted, to)
+  const keys = memberships.flatMap(({ key, foreign }) =>
     foreign === undefined ? [key] : [key, foreign],
   )
   return [activityKey(id), ...keys]
@@ -60,12 +62,17 @@ export function keysToAdd(
 
 /** The keys that must be loaded to remove an activity from a feed. */
 export function keysToRemove(id: string, feed: FeedId): string[] {
-  return [activityKey(id), postedPlace(id, feed), sentPlace(id, feed)]
+  return [activityKey(id), postedMembershipKey(id, feed), sentMembershipKey(id, feed)]
 }
 
-/** Puts the activity where no later command removed it, and returns those places. */
-function putInto(draft: Draft, places: readonly Place[], id: string, at: string): Place[] {
-  return places.filter(({ key, foreign, origin }) => {
+/** Adds the activity to the destinations that no later command removed it from, and returns those. */
+function addToDestinations(
+  draft: Draft,
+  memberships: readonly Destination[],
+  id: string,
+  at: string,
+): Destination[] {
+  return memberships.filter(({ key, foreign, origin }) => {
     if (foreign !== undefined) {
       draft.set(foreign, withId(draft.get(foreign), id))
       if (areRemoved(draft.get(foreign), at)) return false
@@ -88,12 +95,12 @@ export function add(
   groups: Groups,
 ): Job[] {
   const { id, foreign_id: foreignId } = activity
-  const places = putInto(draft, placesOf(id, foreignId, feed, to), id, at)
+  const memberships = addToDestinations(draft, destinationsOf(id, foreignId, feed, to), id, at)
   const old = draft.get(activityKey(id))
-  if (places.length > 0) setContent(draft, id, replaced(old, activity, at))
+  if (memberships.length > 0) setContent(draft, id, replaced(old, activity, at))
   const sent: Job = { v: 1, op: 'sent', id, at }
   if (feed === undefined) return [sent]
-  if (places.some((place) => place.key === postedPlace(id, feed))) {
+  if (memberships.some((membership) => membership.key === postedMembershipKey(id, feed))) {
     const details = detailsFor(groups, stringifyJson(activity), at)
     draft.set(postedTo(feed) + id, at + details(feed))
   }
@@ -113,26 +120,35 @@ export async function remove(draft: Draft, command: CommandOf<'remove'>): Promis
 }
 
 export function removeOne(draft: Draft, feed: FeedId, id: string, at: string): Job[] {
-  const job = takeOut(draft, feed, id, at, [sentPlace(id, feed), postedPlace(id, feed)])
+  const job = markRemoved(draft, feed, id, at, [
+    sentMembershipKey(id, feed),
+    postedMembershipKey(id, feed),
+  ])
   return [job, { v: 1, op: 'sent', id, ...removalOf(draft, id, at) }]
 }
 
-/** Marks the places as removed, and returns the job for the feed's followers. */
-function takeOut(draft: Draft, feed: FeedId, id: string, at: string, keys: readonly string[]): Job {
+/** Marks the memberships as removed, and returns the job for the feed's followers. */
+function markRemoved(
+  draft: Draft,
+  feed: FeedId,
+  id: string,
+  at: string,
+  keys: readonly string[],
+): Job {
   // The second condition holds when the command is redelivered.
   const wasThere = keys.some((key) => {
-    const place = draft.get(key)
-    return addedAt(place) !== undefined || stampOf(place ?? '') === at
+    const membership = draft.get(key)
+    return addedAt(membership) !== undefined || stampOf(membership ?? '') === at
   })
   for (const key of keys) draft.set(key, removedFrom(draft.get(key), at))
   // If a later command has sent it here, the `sent` job restores the entry.
-  if (addedAt(draft.get(postedPlace(id, feed))) === undefined) {
+  if (addedAt(draft.get(postedMembershipKey(id, feed))) === undefined) {
     draft.set(postedTo(feed) + id, undefined)
   }
   return { v: 1, op: 'readers', feed, id, ...(wasThere && removalOf(draft, id, at)) }
 }
 
-/** What an update event says about a removal. */
+/** The fields of a removal's update event. */
 function removalOf(draft: Draft, id: string, at: string): { at: string; foreignId?: string } {
   const foreignId = stringField(textOf(draft.get(activityKey(id))), 'foreign_id')
   return foreignId === undefined ? { at } : { at, foreignId }
@@ -140,8 +156,8 @@ function removalOf(draft: Draft, id: string, at: string): { at: string; foreignI
 
 export function send(draft: Draft, command: CommandOf<'send'>): Job[] {
   const { feed, id, foreignId, to, notTo, at } = command
-  putInto(draft, placesOf(id, foreignId, feed, to).slice(1), id, at)
-  const jobs = notTo.map((one) => takeOut(draft, one, id, at, [sentPlace(id, one)]))
+  addToDestinations(draft, destinationsOf(id, foreignId, feed, to).slice(1), id, at)
+  const jobs = notTo.map((one) => markRemoved(draft, one, id, at, [sentMembershipKey(id, one)]))
   const key = activityKey(id)
   draft.set(key, changed(draft.get(key), {}, [], at))
   return [...jobs, { v: 1, op: 'sent', id, at }]
@@ -158,10 +174,10 @@ export async function erase(
   for await (const entries of scan(store, within(prefix, 0))) {
     for (const [key] of entries) keys.push(key)
   }
-  const feeds = [...new Set(keys.map(feedOfPlace))]
+  const feeds = [...new Set(keys.map(feedOfMembership))]
   await draft.load(feeds.flatMap((feed) => keysToRemove(id, feed)))
   const jobs = feeds.map((feed) =>
-    takeOut(draft, feed, id, at, [sentPlace(id, feed), postedPlace(id, feed)]),
+    markRemoved(draft, feed, id, at, [sentMembershipKey(id, feed), postedMembershipKey(id, feed)]),
   )
   // Content begins with its stamp. It is newer if the activity was added again before this command was redelivered.
   if ((draft.get(activityKey(id)) ?? '') < at) setContent(draft, id, `${at}\n`)

@@ -1,9 +1,9 @@
-// What the page is told. It imports these types.
+// The response types of the demo's API. The page imports them.
 
 import type { Pulse } from './pulse.ts'
-import type { Topic } from './sayings.ts'
+import type { Topic } from './post-texts.ts'
 
-/** A post as rankings see it. */
+/** A post with the fields that rankings read. */
 export interface ShownPost {
   readonly id: string
   readonly actor: string
@@ -17,8 +17,8 @@ export interface ShownPost {
   readonly origin?: string
 }
 
-/** What a person sees, the newest first. */
-export interface FeedAnswer {
+/** A user's timeline, newest first. */
+export interface FeedResponse {
   readonly person: string
   readonly topic: Topic
   readonly following: number
@@ -31,16 +31,16 @@ export interface LiveEvent {
   readonly verb: 'post' | 'like' | 'comment'
 }
 
-export interface PulseAnswer extends Pulse {
+export interface PulseResponse extends Pulse {
   readonly people: number
-  /** Names of those who see most. */
+  /** The users whose timelines the page offers. */
   readonly watched: readonly string[]
-  /** From 0 to 1: how many have moved in. */
+  /** The fraction of users that are set up. */
   readonly progress: number
-  /** Jobs that wait in the topics between posts and timelines; undefined where no nsqd is named. */
+  /** The depth of the fan-out topics; undefined without `--nsqd-http-address`. */
   readonly waiting?: number
-  /** Posts that a rush brings. */
+  /** The number of posts in a burst. */
   readonly rushPosts: number
-  /** Where to look at the queue; undefined where no nsqadmin is named. */
+  /** The URL of nsqadmin's topic list; undefined without `--nsqadmin-http-address`. */
   readonly nsqadmin?: string
 }

@@ -11,16 +11,16 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
-import type { FeedAnswer, PulseAnswer, ShownPost } from './api.ts'
+import type { FeedResponse, PulseResponse, ShownPost } from './api.ts'
 import { FeedsClient } from './feeds-client.ts'
-import { Life, RUSH_POSTS } from './life.ts'
+import { Simulation, BURST_POSTS } from './simulation.ts'
 import { LiveStreams } from './live.ts'
 import { type DemoOptions, demoOptions } from './options.ts'
 import { pageRoutes } from './page.ts'
 import { makePeople, type Person, WATCHED } from './people.ts'
 import { PulseMeter } from './pulse.ts'
 
-/** The newest of a feed that the page ranks. */
+/** How many of a timeline's newest posts the page ranks. */
 const SHOWN_POSTS = 1_000
 const CONNECTION_BYTES = 64 * 1_024 * 1_024
 const JOB_TOPICS = 'feeds.fanout.'
@@ -30,13 +30,13 @@ interface TopicStats {
   readonly channels: readonly { readonly depth: number }[]
 }
 
-/** Made-up people who use feeds as an application does, and the page on which one looks over their shoulders. */
+/** Simulates users through the public feeds API, and serves a page that shows their timelines. */
 export class Demo implements AsyncDisposable {
   readonly #options: DemoOptions
   readonly #feeds: FeedsClient
   readonly #pulse: PulseMeter
   readonly #people: readonly Person[]
-  readonly #life: Life
+  readonly #simulation: Simulation
   readonly #live = new LiveStreams()
   readonly #nsqd = new HttpClient({
     connectTimeoutMs: 1_000,
@@ -60,7 +60,7 @@ export class Demo implements AsyncDisposable {
     this.#options = options
     this.#feeds = new FeedsClient(options.feedsHttpAddress)
     this.#pulse = new PulseMeter(this.#feeds)
-    this.#life = new Life({
+    this.#simulation = new Simulation({
       feeds: this.#feeds,
       people: this.#people,
       postsPerSecond: options.postsPerSecond,
@@ -77,7 +77,7 @@ export class Demo implements AsyncDisposable {
       memory: new ConnectionMemory(CONNECTION_BYTES),
     })
     logger.info(`HTTP: listening on ${this.httpAddress}`)
-    void this.#life.begin()
+    void this.#simulation.start()
   }
 
   /** `host:port`, as bound. */
@@ -86,15 +86,15 @@ export class Demo implements AsyncDisposable {
   }
 
   #routes(): Route[] {
-    const rush = (): Promise<void> => this.#life.rush()
+    const burst = (): Promise<void> => this.#simulation.burst()
     return [
       { method: 'GET', path: '/ping', quiet: true, plain: true, handle: () => 'OK' },
-      { method: 'GET', path: '/api/pulse', quiet: true, handle: () => this.#pulseAnswer() },
+      { method: 'GET', path: '/api/pulse', quiet: true, handle: () => this.#pulseResponse() },
       {
         method: 'GET',
         path: '/api/feed/:person',
         quiet: true,
-        handle: (request) => this.#feedAnswer(request),
+        handle: (request) => this.#feedResponse(request),
       },
       {
         method: 'GET',
@@ -102,7 +102,7 @@ export class Demo implements AsyncDisposable {
         quiet: true,
         handle: (request) => this.#liveStream(request),
       },
-      { method: 'POST', path: '/api/rush', quiet: true, handle: rush },
+      { method: 'POST', path: '/api/rush', quiet: true, handle: burst },
     ]
   }
 
@@ -119,7 +119,7 @@ export class Demo implements AsyncDisposable {
     return this.#live.open(url, name)
   }
 
-  async #feedAnswer(request: HttpRequest): Promise<FeedAnswer> {
+  async #feedResponse(request: HttpRequest): Promise<FeedResponse> {
     const { name, topic, follows } = this.#personIn(request)
     const posts = await this.#feeds.read(`timeline/${name}`, SHOWN_POSTS, true)
     return {
@@ -130,15 +130,15 @@ export class Demo implements AsyncDisposable {
     }
   }
 
-  async #pulseAnswer(): Promise<PulseAnswer> {
+  async #pulseResponse(): Promise<PulseResponse> {
     const { nsqadminHttpAddress: nsqadmin } = this.#options
     const waiting = await this.#waiting().catch(() => undefined)
     return {
       ...this.#pulse.pulse,
       people: this.#people.length,
       watched: this.#people.slice(0, WATCHED).map(({ name }) => name),
-      progress: this.#life.progress,
-      rushPosts: RUSH_POSTS,
+      progress: this.#simulation.progress,
+      rushPosts: BURST_POSTS,
       ...(waiting === undefined ? {} : { waiting }),
       ...(nsqadmin === '' ? {} : { nsqadmin: `http://${nsqadmin}/topics` }),
     }
@@ -165,7 +165,7 @@ export class Demo implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
-    this.#life.end()
+    this.#simulation.stop()
     this.#pulse.close()
     this.#live.close()
     await this.#http?.close()

@@ -5,7 +5,7 @@ import type { Activity } from '../activity/activity.ts'
 const MAX_ANSWER_BYTES = 4 * 1_024 * 1_024
 const CONFLICT = 409
 
-/** Asks the feeds as any application does, over HTTP. */
+/** A minimal client for the feeds HTTP API. */
 export class FeedsClient {
   readonly #address: string
   readonly #http = new HttpClient({
@@ -21,20 +21,20 @@ export class FeedsClient {
 
   /** The newest activities of a feed such as `timeline/amber-otter`. */
   async read(feed: string, limit: number, withCounts = false): Promise<Activity[]> {
-    const answer = await this.#ask(
+    const response = await this.#request(
       'GET',
       `feed/${feed}/?limit=${limit}&withReactionCounts=${withCounts}`,
     )
-    return (answer as { readonly results: Activity[] }).results
+    return (response as { readonly results: Activity[] }).results
   }
 
   post(path: string, body: object): Promise<unknown> {
-    return this.#ask('POST', path, JSON.stringify(body))
+    return this.#request('POST', path, JSON.stringify(body))
   }
 
   /** A reaction whose id exists already counts as added. */
   async react(reaction: object): Promise<void> {
-    await this.#ask('POST', 'reaction/', JSON.stringify(reaction), CONFLICT)
+    await this.#request('POST', 'reaction/', JSON.stringify(reaction), CONFLICT)
   }
 
   /** Undefined if realtime is off. */
@@ -54,7 +54,12 @@ export class FeedsClient {
     return (await this.#http.ask(url, { method: 'GET' })).text
   }
 
-  async #ask(method: 'GET' | 'POST', path: string, body?: string, accepted = 0): Promise<unknown> {
+  async #request(
+    method: 'GET' | 'POST',
+    path: string,
+    body?: string,
+    accepted = 0,
+  ): Promise<unknown> {
     const url = new URL(`http://${this.#address}/api/v1.0/${path}`)
     const { status, text } = await this.#http.ask(url, {
       method,

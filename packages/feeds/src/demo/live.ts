@@ -9,7 +9,7 @@ import type { LiveEvent } from './api.ts'
 
 const MAX_STREAMS = 50
 
-interface News {
+interface RealtimeMessage {
   readonly new: readonly {
     readonly actor: string | { readonly id: string }
     readonly verb: LiveEvent['verb']
@@ -34,8 +34,8 @@ export class LiveStreams {
   }
 
   #relay(client: Client, person: string, response: ServerResponse): void {
-    const forward = (news: unknown): void => {
-      for (const { actor, verb } of (news as News).new) {
+    const forward = (message: unknown): void => {
+      for (const { actor, verb } of (message as RealtimeMessage).new) {
         const event: LiveEvent = { actor: typeof actor === 'string' ? actor : actor.id, verb }
         // The browser reconnects after a stream was closed for falling behind.
         if (response.writableNeedDrain) response.destroy()

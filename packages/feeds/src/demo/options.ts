@@ -1,6 +1,6 @@
 import { defineOptions, integer, isHostPort, logOptions, type OptionsOf, text } from '@tsq/daemon'
 
-import { MOST_PEOPLE } from './people.ts'
+import { MAX_PEOPLE } from './people.ts'
 
 /** The flags of `tsq feeds demo`. */
 export const demoOptions = defineOptions({
@@ -31,9 +31,9 @@ export const demoOptions = defineOptions({
   }),
   people: integer({
     flag: 'people',
-    default: MOST_PEOPLE,
+    default: MAX_PEOPLE,
     min: 2,
-    max: MOST_PEOPLE,
+    max: MAX_PEOPLE,
     doc: 'number of simulated users',
   }),
   postsPerSecond: integer({

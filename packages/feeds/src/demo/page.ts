@@ -1,4 +1,4 @@
-// The page and its files, as `npm run build` made them.
+// Serves the page that `npm run build` builds from ui/.
 
 import path from 'node:path'
 

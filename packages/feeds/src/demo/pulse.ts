@@ -1,23 +1,23 @@
-// How much the feeds do, and how long it takes: their metrics, second by second.
+// Samples fan-out throughput and lag from the feeds service's metrics, once a second.
 
 import { PRIORITIES, type Priority } from '../commands/command.ts'
 import type { FeedsClient } from './feeds-client.ts'
 
 type ByPriority<Value> = Readonly<Record<Priority, Value>>
 
-/** One value for each of the last seconds, the newest last. */
+/** One value per second, oldest first. */
 export interface Pulse {
   /** Seconds since 1970. */
   readonly times: readonly number[]
-  /** Posts that came to the feeds of followers. */
+  /** Timeline entries written per second. */
   readonly entries: ByPriority<readonly number[]>
-  /** From the publication of a job to its end, in milliseconds. */
+  /** From the publication of a job to its completion. */
   readonly lagMs: ByPriority<readonly number[]>
 }
 
 interface Sample {
   readonly time: number
-  /** Since the feeds started. */
+  /** Cumulative since the feeds service started. */
   readonly entries: ByPriority<number>
   readonly lagMs: ByPriority<number>
 }
@@ -33,7 +33,7 @@ export class PulseMeter {
   constructor(feeds: FeedsClient) {
     this.#feeds = feeds
     this.#timer = setInterval(() => {
-      // Feeds that are away have no pulse.
+      // Skip the sample if the feeds service is down.
       this.#sample().catch(() => undefined)
     }, EVERY_MS)
   }

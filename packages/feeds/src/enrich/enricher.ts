@@ -19,7 +19,7 @@ export class Enricher {
     this.#texts = new DerivedTexts(cacheBytes)
   }
 
-  /** Must be told of every write. */
+  /** Must observe every write. */
   get cache(): Observer {
     return this.#texts
   }
@@ -40,14 +40,14 @@ export class Enricher {
       })),
     )
     const counts = await this.#store.get(lookups.map(({ key }) => key))
-    const places = [
+    const indexes = [
       ...new Set(lookups.filter((_, index) => counts[index] !== undefined).map(({ at }) => at)),
     ]
     const personal = await this.#render(
-      places.map((at) => ids[at]!),
+      indexes.map((at) => ids[at]!),
       wanted,
     )
-    for (const [index, at] of places.entries()) texts[at] = personal[index]?.text
+    for (const [index, at] of indexes.entries()) texts[at] = personal[index]?.text
     return texts
   }
 

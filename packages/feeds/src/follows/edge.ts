@@ -1,19 +1,19 @@
-// What a feed had to do with another one, as text. From it follows which activities of the target the source shows:
+// The follow history from a source feed to a target feed. It determines which of the target's activities the source shows:
 //
 //   edge  => event { " " event }                        oldest first
-//   event => stamp "+" from     followed; activities that were there are copied from this id on
+//   event => stamp "+" from     followed; existing activities are copied from this id on
 //          | stamp "-"          unfollowed
-//          | stamp "~"          unfollowed, and what came stays
+//          | stamp "~"          unfollowed with `keep_history`
 //
-// Events may arrive in any order: the same ones always make the same text, unless there are more than are kept.
+// Events may arrive in any order. The same events always give the same text, unless there are more than `MAX_EVENTS`.
 
 const STAMP_CHARS = 36
-/** Events kept. Only an unfollow that keeps what came, and a second follow, leave the earlier ones in force. */
+/** Events accumulate only through repeated follows and `keep_history`: a plain unfollow drops all earlier ones. */
 const MAX_EVENTS = 16
 
-/** Behind every id: nothing is copied. */
+/** Sorts after every id, so nothing is copied. */
 export const NOTHING = '~'
-/** Before every id: all is copied. */
+/** Sorts before every id, so everything is copied. */
 export const EVERYTHING = ''
 
 /** @param from the oldest activity that is copied, {@link NOTHING} or {@link EVERYTHING} */
@@ -25,8 +25,8 @@ export function unfollowed(edge: string, at: string, keep: boolean): string {
   return withEvent(edge, `${at}${keep ? '~' : '-'}`)
 }
 
-/** Whether this follow or unfollow is in it, or too old to matter. */
-export function knows(edge: string, at: string): boolean {
+/** Whether the event with this stamp is already recorded, or is superseded by a plain unfollow. */
+export function hasEvent(edge: string, at: string): boolean {
   const events = eventsOf(edge)
   const isOld = events.length > 0 && at < events[0]! && isEnd(events[0]!)
   return isOld || events.some((event) => event.startsWith(at))
@@ -37,12 +37,12 @@ export function isFollowing(edge: string): boolean {
   return edge[last + STAMP_CHARS] === '+'
 }
 
-/** When the last follow or unfollow was. */
+/** The stamp of the last follow or unfollow. */
 export function followedAt(edge: string): string {
   return eventsOf(edge).at(-1)?.slice(0, STAMP_CHARS) ?? ''
 }
 
-/** Whether the source shows nothing of the target, and never will by this edge. */
+/** Whether the edge is absent or a plain unfollow, so that the source shows nothing of the target. */
 export function isOver(edge: string): boolean {
   return edge === '' || (edge.length === STAMP_CHARS + 1 && isEnd(edge))
 }
@@ -75,20 +75,20 @@ function isEnd(event: string): boolean {
 }
 
 function withEvent(edge: string, event: string): string {
-  if (knows(edge, event.slice(0, STAMP_CHARS))) return edge
+  if (hasEvent(edge, event.slice(0, STAMP_CHARS))) return edge
   const events = [...eventsOf(edge), event].toSorted()
   const lastEnd = events.findLastIndex(isEnd)
   const kept = events.slice(Math.max(lastEnd, 0))
   if (kept.length > MAX_EVENTS) {
-    // The last one stays in any case: an earlier unfollow may still come.
+    // Always keep the last event, because an earlier unfollow may still arrive.
     const repeated = kept.slice(0, -1).findIndex((one, at) => repeats(one, kept[at - 1] ?? ''))
     kept.splice(Math.max(repeated, 0), 1)
   }
   return kept.join(' ')
 }
 
-/** Whether an event says what the one before it said, and copies no more. Applications may follow again at each login. */
+/** Whether an event is of the previous one's kind and copies no more. Applications may follow again at each login. */
 function repeats(event: string, before: string): boolean {
-  const [says, said] = [event.slice(STAMP_CHARS), before.slice(STAMP_CHARS)]
-  return says[0] === said[0] && says >= said
+  const [current, previous] = [event.slice(STAMP_CHARS), before.slice(STAMP_CHARS)]
+  return current[0] === previous[0] && current >= previous
 }

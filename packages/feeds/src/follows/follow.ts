@@ -13,14 +13,14 @@ import { type Change, scan, type StoreReads } from '../store/store.ts'
 export interface Follow {
   readonly source: FeedId
   readonly target: FeedId
-  /** When it began, as a stamp. */
+  /** The stamp of the follow. */
   readonly since: string
 }
 
 /** Index entries read at a time. */
 const CHUNK = 1_000
 
-export interface Asked {
+export interface FollowQuery {
   readonly limit: number
   readonly offset?: number
   /** Only follows older than this stamp, or than the follow of this feed. */
@@ -33,9 +33,9 @@ export interface Asked {
 export async function following(
   store: StoreReads,
   source: FeedId,
-  asked: Asked,
+  query: FollowQuery,
 ): Promise<Follow[]> {
-  const found = await list(store, followingOf(source), newestFollowingOf(source), asked)
+  const found = await list(store, followingOf(source), newestFollowingOf(source), query)
   return found.map(([target, since]) => ({ source, target, since }))
 }
 
@@ -43,9 +43,9 @@ export async function following(
 export async function followers(
   store: StoreReads,
   target: FeedId,
-  asked: Asked,
+  query: FollowQuery,
 ): Promise<Follow[]> {
-  const found = await list(store, followersOf(target), newestFollowersOf(target), asked)
+  const found = await list(store, followersOf(target), newestFollowersOf(target), query)
   return found.map(([source, since]) => ({ source, target, since }))
 }
 
@@ -72,7 +72,7 @@ async function list(
   store: StoreReads,
   edges: string,
   index: string,
-  { limit, offset = 0, after, among }: Asked,
+  { limit, offset = 0, after, among }: FollowQuery,
 ): Promise<Listed[]> {
   const current = async (others: readonly FeedId[]): Promise<Listed[]> => {
     const found = await store.get(others.map((other) => edges + other))

@@ -1,4 +1,4 @@
-// Who may do what, by tokens as Stream's clients make them: JWTs signed with the secret of an application (HS256).
+// Authentication and authorization. Tokens are those of Stream's clients: JWTs signed with an application's secret (HS256).
 
 import { subtle, type webcrypto } from 'node:crypto'
 
@@ -7,15 +7,15 @@ import { JOSEError, JWTExpired } from 'jose/errors'
 import { jwtVerify } from 'jose/jwt/verify'
 
 import { describe } from '../activity/activity.ts'
-import { addedAt, MAX_POSTED, wasThere } from '../activity/place.ts'
+import { addedAt, MAX_POSTED, wasThere } from '../activity/membership.ts'
 import { FeedError, forbid } from '../feed-error.ts'
 import { type FeedId, userOf } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
-import { postedPlaces, within } from '../store/keys.ts'
+import { postedMemberships, within } from '../store/keys.ts'
 import type { StoreReads } from '../store/store.ts'
 
-/** What a request wants to do. */
-export interface Need {
+/** The permission that a request needs. */
+export interface RequiredPermission {
   readonly resource:
     | 'feed'
     | 'follower'
@@ -26,7 +26,7 @@ export interface Need {
     | 'reactions'
     | 'data_privacy'
   readonly action: 'read' | 'mark' | 'write' | 'delete'
-  /** Undefined where it is about no single feed. */
+  /** Undefined if the request is not about a single feed. */
   readonly feed?: FeedId | undefined
   readonly isServerOnly?: boolean
 }
@@ -36,7 +36,7 @@ export type Claims = Readonly<Record<string, unknown>>
 /** What every request may do when no secrets are configured. */
 const UNRESTRICTED: Claims = { resource: '*', action: '*', feed_id: '*' }
 
-/** Secrets by API key; without any, nobody is asked for a token. */
+/** Secrets by API key. If there are none, no token is required. */
 export type Secrets = ReadonlyMap<string, string>
 
 /** @throws {StartupError} */
@@ -88,9 +88,13 @@ export async function authenticate(
  * @returns the user's id if it is a user's token.
  * @throws {FeedError} `NotAllowedException`
  */
-export function authorize(claims: Claims, need: Need, groups: Groups): string | undefined {
-  if (allows(claims, need, groups)) return userIn(claims)
-  const { action, resource, feed } = need
+export function authorize(
+  claims: Claims,
+  permission: RequiredPermission,
+  groups: Groups,
+): string | undefined {
+  if (allows(claims, permission, groups)) return userIn(claims)
+  const { action, resource, feed } = permission
   const subject = resource === 'follower' ? 'follows' : resource
   const about =
     feed === undefined ? subject : resource === 'feed' ? feed : `the ${subject} of ${feed}`
@@ -115,8 +119,8 @@ export function checkTargets(
 }
 
 /**
- * An activity is the same in all feeds, and anybody can read its foreign id and time. So a user may only name those that were added to
- * their own feeds and to no others.
+ * All feeds share one copy of an activity, and its foreign id and time are public. A user may therefore change only
+ * activities that were added to that user's feeds and to no others.
  *
  * @throws {FeedError} `NotAllowedException`
  */
@@ -126,13 +130,14 @@ export async function checkOwner(
   id: string,
 ): Promise<void> {
   if (user === undefined) return
-  const prefix = postedPlaces(id)
-  const places = await store.range(within(prefix, MAX_POSTED))
-  const there = places.filter(([, place]) => addedAt(place) !== undefined)
-  // What was just removed may be added again before its text is gone.
-  const homes = there.length > 0 ? there : places.filter(([, place]) => wasThere(place))
-  const isOwn = homes.every(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
-  if (isOwn && homes.length > 0 && places.length < MAX_POSTED) return
+  const prefix = postedMemberships(id)
+  const memberships = await store.range(within(prefix, MAX_POSTED))
+  const current = memberships.filter(([, membership]) => addedAt(membership) !== undefined)
+  // A removed activity may be added again before its content is deleted.
+  const sources =
+    current.length > 0 ? current : memberships.filter(([, membership]) => wasThere(membership))
+  const isOwn = sources.every(([key]) => userOf(key.slice(prefix.length) as FeedId) === user)
+  if (isOwn && sources.length > 0 && memberships.length < MAX_POSTED) return
   forbid(`this foreign_id and time belong to activity ${id}, which ${user} may not change`)
 }
 
@@ -167,8 +172,8 @@ function userIn({ resource, user_id: user }: Record<string, unknown>): string | 
   return resource === undefined && isUser ? String(user) : undefined
 }
 
-function userMay(user: string, need: Need, groups: Groups): boolean {
-  const { resource, action, feed, isServerOnly = false } = need
+function userMay(user: string, permission: RequiredPermission, groups: Groups): boolean {
+  const { resource, action, feed, isServerOnly = false } = permission
   if (isServerOnly) return false
   // The routes of users, collections and reactions check ownership themselves.
   if (feed === undefined) return true
@@ -184,10 +189,10 @@ function userMay(user: string, need: Need, groups: Groups): boolean {
   return groups.allows(user, 'read', feed) && (action === 'read' || isOwner)
 }
 
-export function allows(claims: Claims, need: Need, groups: Groups): boolean {
+export function allows(claims: Claims, permission: RequiredPermission, groups: Groups): boolean {
   const user = userIn(claims)
-  if (user !== undefined) return userMay(user, need, groups)
-  const { resource, action, feed } = need
+  if (user !== undefined) return userMay(user, permission, groups)
+  const { resource, action, feed } = permission
   // Stream's clients mark with the token that they read with.
   const claimed = action === 'mark' ? 'read' : action
   return (
@@ -197,7 +202,7 @@ export function allows(claims: Claims, need: Need, groups: Groups): boolean {
   )
 }
 
-/** Whether a claim, `*` or a list with commas, has the value. */
+/** Whether a claim, which is `*` or a comma-separated list, includes the value. */
 function includes(claim: unknown, value: string | undefined): boolean {
   if (typeof claim !== 'string') return false
   const items = claim.split(',')

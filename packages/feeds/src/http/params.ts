@@ -77,13 +77,13 @@ export class Params {
     return names.map((name) => this.flag(name)).includes(true)
   }
 
-  count(name: string, fallback: number, most = Number.MAX_SAFE_INTEGER): number {
+  count(name: string, fallback: number, max = Number.MAX_SAFE_INTEGER): number {
     const text = this.text(name)
     if (text === undefined) return fallback
     if (!/^\d+$/.test(text)) refuse(`${name} must be a non-negative integer, not ${describe(text)}`)
-    return Number(text) <= most
+    return Number(text) <= max
       ? Number(text)
-      : refuse(`${name} ${text} is too large, the limit is ${most}`)
+      : refuse(`${name} ${text} is too large, the limit is ${max}`)
   }
 
   /** The given ones of these parameters as `&name=value`, to repeat them in the address of the next page. */

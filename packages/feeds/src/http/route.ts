@@ -5,27 +5,27 @@ import type { Stamps } from '../activity/ids.ts'
 import type { Enricher } from '../enrich/enricher.ts'
 import { FeedError } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
-import type { Figures } from '../figures.ts'
+import type { Stats } from '../stats.ts'
 import type { Groups } from '../groups.ts'
 import type { Limits } from '../limits.ts'
 import type { Queue } from '../queue/queue.ts'
-import type { Visits } from '../queue/visits.ts'
+import type { ActiveFeedTracker } from '../queue/active-feeds.ts'
 import type { RankedFeeds } from '../rank/ranked-feeds.ts'
 import type { StoreReads } from '../store/store.ts'
 import type { PulledFeeds } from '../timelines/pulled.ts'
-import { authenticate, authorize, type Need, type Secrets } from './access.ts'
+import { authenticate, authorize, type RequiredPermission, type Secrets } from './access.ts'
 import { errorReply } from './errors.ts'
 import { Params } from './params.ts'
 
-/** What routes work with. */
+/** The dependencies of all routes. */
 export interface Context {
   readonly store: StoreReads
   /** Brings the caches up to date with the writes of other processes. */
   readonly catchUp: () => Promise<void> | undefined
   readonly pulled: PulledFeeds
-  readonly visits: Visits
-  readonly figures: Figures
-  readonly queue: Pick<Queue, 'give' | 'apply'>
+  readonly activeFeeds: ActiveFeedTracker
+  readonly stats: Stats
+  readonly queue: Pick<Queue, 'submit' | 'apply'>
   readonly stamps: Stamps
   readonly limits: Limits
   readonly groups: Groups
@@ -43,7 +43,7 @@ export interface Call {
   readonly user: string | undefined
 }
 
-/** Where Stream's clients look for the API. */
+/** The path prefix that Stream's clients use. */
 export const BASE = '/api/v1.0/'
 /** Deeper pages are reached through `next`. */
 export const MAX_OFFSET = 10_000
@@ -53,14 +53,14 @@ export interface Endpoint {
   readonly method: Route['method']
   /** After {@link BASE}. */
   readonly path: string
-  readonly resource: Need['resource']
+  readonly resource: RequiredPermission['resource']
   /** By default it follows from the method. */
-  readonly action?: (params: Params) => Need['action']
+  readonly action?: (params: Params) => RequiredPermission['action']
   readonly isServerOnly?: boolean
   /** The query parameters that it supports. Others are refused. */
   readonly parameters?: readonly string[]
   /** Returns the fields of the response, as JSON without the braces: `"results":[…]`. */
-  readonly answer: (call: Call) => Promise<string>
+  readonly handle: (call: Call) => Promise<string>
 }
 
 /** A route that responds as Stream does, errors included. */
@@ -94,7 +94,7 @@ export function route(context: Context, endpoint: Endpoint): Route {
       } catch (error) {
         reply = errorReply(feedErrorOf(error, request, context.logger), duration())
       }
-      context.figures.answered(reply.status)
+      context.stats.countResponse(reply.status)
       return reply
     },
   }
@@ -114,7 +114,7 @@ async function serve(
   const claims = await authenticate(context.secrets, params.text('api_key'), token)
   const user = authorize(claims, { resource, action, feed, isServerOnly }, context.groups)
   await context.catchUp()
-  return endpoint.answer({ request, params, user })
+  return endpoint.handle({ request, params, user })
 }
 
 function feedErrorOf(error: unknown, { method, url }: HttpRequest, logger: Logger): FeedError {

@@ -1,5 +1,4 @@
-// Commands and jobs as they lie in topics: JSON. Whoever publishes to the topic of commands is believed what he says, but not that it has the
-// right form.
+// Parses the JSON messages of the command and job topics. Publishers are trusted, so only the structure is validated.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
@@ -41,7 +40,7 @@ const matching =
 const shaped =
   (shape: Shape): Check =>
   (value) =>
-    isObject(value) && Object.entries(shape).every(([name, isRight]) => isRight(value[name]))
+    isObject(value) && Object.entries(shape).every(([name, isValid]) => isValid(value[name]))
 
 const withData = shaped({ data: isObject })
 const reaction = shaped({
@@ -80,7 +79,7 @@ const COMMANDS: Readonly<Record<string, readonly Shape[]>> = {
   unfollow: [{ source: feed, target: feed, keep: flag }],
 }
 
-const news: Shape = {
+const fanOutFields: Shape = {
   feed,
   id,
   at: optional(id),
@@ -91,22 +90,22 @@ const news: Shape = {
 }
 
 const JOBS: Readonly<Record<string, readonly Shape[]>> = {
-  readers: [news],
-  followers: [news],
+  readers: [fanOutFields],
+  followers: [fanOutFields],
   sent: [{ id, at: optional(id), foreignId: optional(text), after: optional(feed) }],
   edge: [{ source: feed, target: feed }],
   visited: [{ feed, after: optional(feed) }],
   push: [{ feed, since: id, after: optional(feed) }],
 }
 
-/** @throws {Error} that says what is wrong with it */
+/** @throws {Error} for an invalid message */
 export function parseCommand(body: string): Command {
   const value = parse(body, COMMANDS)
   if (!id(value['at'])) throw new Error(`invalid stamp ${stringifyJson(value['at'])}`)
   return value as unknown as Command
 }
 
-/** @throws {Error} that says what is wrong with it */
+/** @throws {Error} for an invalid message */
 export function parseJob(body: string): Job {
   return parse(body, JOBS) as unknown as Job
 }
@@ -122,7 +121,7 @@ function parse(
   const shapes = typeof op === 'string' && Object.hasOwn(known, op) ? known[op]! : []
   if (shapes.length === 0) throw new Error(`unknown op ${stringifyJson(op)}`)
   const wrong = shapes.map((shape) =>
-    Object.entries(shape).find(([name, isRight]) => !isRight(value[name])),
+    Object.entries(shape).find(([name, isValid]) => !isValid(value[name])),
   )
   if (wrong.includes(undefined)) return value
   const [name] = wrong[0]!

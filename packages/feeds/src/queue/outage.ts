@@ -1,9 +1,9 @@
 import type { Logger } from '@tsq/daemon'
 
-/** After so long without a failure all is well again. */
+/** An outage ends after this long without a failure. */
 const QUIET_MS = 5_000
 
-/** Logs one line when messages begin to fail, and one when they no longer do, however many there are. */
+/** Logs one line when an outage starts and one when it ends, however many messages fail. */
 export class Outage {
   readonly #logger: Logger
   readonly #quietMs: number

@@ -3,11 +3,11 @@ import type { Logger } from '@tsq/daemon'
 import { stringifyJson } from '@tsq/daemon/json'
 
 import type { Stamps } from '../activity/ids.ts'
-import type { Command, Wish } from '../commands/command.ts'
+import type { Command, CommandBody } from '../commands/command.ts'
 import { FeedError } from '../feed-error.ts'
 import { RECONNECTING } from './reconnecting.ts'
 
-/** Whether feeds themselves use a topic of this name. */
+/** Whether the topic name is reserved for the service's own use. */
 export function isOwnTopic(prefix: string, topic: string): boolean {
   return ['activities', 'fanout', 'processes'].some((own) => topic.startsWith(`${prefix}.${own}`))
 }
@@ -25,9 +25,9 @@ export interface QueueOptions {
 }
 
 /** How long a request waits for its commands to be applied. Stream's Go client waits for 6 s. */
-const APPLIED_WITHIN_MS = 5_000
+const APPLY_TIMEOUT_MS = 5_000
 /** How long a request waits for a connection to nsqd. */
-const NSQD_WITHIN_MS = 5_000
+const NSQD_TIMEOUT_MS = 5_000
 
 /** Publishes commands, and waits until the writer has applied them. A command is durable once nsqd has it. */
 export class Queue implements AsyncDisposable {
@@ -43,7 +43,7 @@ export class Queue implements AsyncDisposable {
       ...RECONNECTING,
       nsqd,
       logger,
-      queueTimeoutMs: NSQD_WITHIN_MS,
+      queueTimeoutMs: NSQD_TIMEOUT_MS,
     })
   }
 
@@ -52,8 +52,8 @@ export class Queue implements AsyncDisposable {
    *
    * @throws {FeedError} `UnavailableException`
    */
-  async give(wishes: readonly Wish[]): Promise<void> {
-    const isApplied = await this.#send(this.#stamp(wishes))
+  async submit(bodies: readonly CommandBody[]): Promise<void> {
+    const isApplied = await this.#send(this.#stamp(bodies))
     if (!isApplied && !this.#options.acceptsQueued()) failUnapplied()
   }
 
@@ -62,15 +62,15 @@ export class Queue implements AsyncDisposable {
    *
    * @throws {FeedError} `UnavailableException`
    */
-  async apply(wishes: readonly Wish[]): Promise<string[]> {
-    const commands = this.#stamp(wishes)
+  async apply(bodies: readonly CommandBody[]): Promise<string[]> {
+    const commands = this.#stamp(bodies)
     if (!(await this.#send(commands))) failUnapplied()
     return commands.map(({ at }) => at)
   }
 
   /** Resolves when nsqd has the commands. */
-  enqueue(wishes: readonly Wish[]): Promise<void> {
-    return this.publish(commandTopic(this.#options.topicPrefix), this.#stamp(wishes))
+  enqueue(bodies: readonly CommandBody[]): Promise<void> {
+    return this.publish(commandTopic(this.#options.topicPrefix), this.#stamp(bodies))
   }
 
   publish(topic: string, messages: readonly object[]): Promise<void> {
@@ -96,8 +96,8 @@ export class Queue implements AsyncDisposable {
     return this.close()
   }
 
-  #stamp(wishes: readonly Wish[]): Command[] {
-    return wishes.map((wish): Command => ({ v: 1, at: this.#options.stamps.next(), ...wish }))
+  #stamp(bodies: readonly CommandBody[]): Command[] {
+    return bodies.map((body): Command => ({ v: 1, at: this.#options.stamps.next(), ...body }))
   }
 
   /** Returns whether the commands were applied in time. */
@@ -106,7 +106,7 @@ export class Queue implements AsyncDisposable {
     let left = commands.length
     let timer: NodeJS.Timeout | undefined
     const applied = new Promise<boolean>((resolve) => {
-      timer = setTimeout(resolve, APPLIED_WITHIN_MS, false)
+      timer = setTimeout(resolve, APPLY_TIMEOUT_MS, false)
       for (const { at } of commands) {
         this.#onApplied.set(at, () => {
           if (--left === 0) resolve(true)
@@ -126,6 +126,6 @@ export class Queue implements AsyncDisposable {
 function failUnapplied(): never {
   throw new FeedError(
     'UnavailableException',
-    `the change is queued, but was not applied within ${APPLIED_WITHIN_MS / 1_000} s; it will take effect later`,
+    `the change is queued, but was not applied within ${APPLY_TIMEOUT_MS / 1_000} s; it will take effect later`,
   )
 }

@@ -5,20 +5,20 @@ import { type Stamps, timeOfId } from '../activity/ids.ts'
 import type { Term } from '../cluster/coordinator.ts'
 import { type Job, PRIORITIES, type Priority, priorityOf } from '../commands/command.ts'
 import type { FeedId } from '../feed-id.ts'
-import type { Figures } from '../figures.ts'
+import type { Stats } from '../stats.ts'
 import type { Groups } from '../groups.ts'
 import type { FeedsOptions } from '../options.ts'
 import { Cleaner } from '../timelines/cleaner.ts'
 import { FanOut } from '../timelines/fan-out.ts'
-import { OldestRemover } from '../timelines/oldest.ts'
+import { OldestRemover } from '../timelines/oldest-remover.ts'
 import type { FeedChange, Update } from '../timelines/updates.ts'
 import { parseCommand, parseJob } from './messages.ts'
 import type { Outage } from './outage.ts'
 import { commandTopic, type Queue } from './queue.ts'
 import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
-import { type Next, Worker } from './worker.ts'
+import { type BatchResult, Worker } from './worker.ts'
 
-export interface WriterParts {
+export interface WriterContext {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
   readonly options: FeedsOptions
@@ -26,7 +26,7 @@ export interface WriterParts {
   readonly queue: Queue
   readonly stamps: Stamps
   readonly outage: Outage
-  readonly figures: Figures
+  readonly stats: Stats
   /** Whether a feed may have realtime subscribers; undefined if realtime is off. */
   readonly isSubscribed: ((feed: FeedId) => boolean) | undefined
   /** Whether other processes can take over. */
@@ -35,9 +35,9 @@ export interface WriterParts {
 }
 
 /** How long a message waits when the store cannot write. */
-const STORE_PAUSE_MS = 1_000
+const REQUEUE_DELAY_MS = 1_000
 /** The longest backoff when messages fail one after another. */
-const LONGEST_PAUSE_MS = 5_000
+const MAX_BACKOFF_MS = 5_000
 /** A command this old comes from the topic's history. More like it may follow for `LATE_FOR_MS`. */
 const LATE_MS = 86_400_000
 const LATE_FOR_MS = 3_600_000
@@ -48,11 +48,11 @@ const COMMANDS_IN_FLIGHT = 2_000
 const JOBS_IN_FLIGHT = 200
 /** Between two cleaning steps, and between two passes over the store. */
 const CLEANING_PAUSE_MS = 1_000
-const PAUSE_AFTER_ALL_MS = 3_600_000
+const PASS_INTERVAL_MS = 3_600_000
 
 /** Consumes commands and jobs for one term, and cleans the store. A message is finished once the store has its effect. */
 export class Writer {
-  readonly #parts: WriterParts
+  readonly #context: WriterContext
   readonly #term: Term
   readonly #worker: Worker
   readonly #consumers: Consumer[] = []
@@ -61,15 +61,15 @@ export class Writer {
   #cleaning: NodeJS.Timeout | undefined
   #closing: Promise<unknown> | undefined
 
-  constructor(term: Term, parts: WriterParts) {
-    const { options, groups, figures, isSubscribed } = parts
-    this.#parts = parts
+  constructor(term: Term, context: WriterContext) {
+    const { options, groups, stats, isSubscribed } = context
+    this.#context = context
     this.#term = term
     const fanOut = new FanOut(term.store, options, groups)
     if (groups.updates.length > 0 || isSubscribed !== undefined) {
       fanOut.watch((feed) => groups.of(feed).updates !== undefined || isSubscribed?.(feed) === true)
     }
-    this.#worker = new Worker(term.store, fanOut, (next) => this.#publish(next), figures)
+    this.#worker = new Worker(term.store, fanOut, (next) => this.#publish(next), stats)
     this.#consumeCommands()
     for (const priority of PRIORITIES) this.#consumeJobs(priority)
     const cleaner = new Cleaner(term.store, options)
@@ -87,35 +87,35 @@ export class Writer {
   }
 
   #consumeCommands(): void {
-    const { options, stamps } = this.#parts
+    const { options, stamps } = this.#context
     this.#consume(commandTopic(options.topicPrefix), 'apply', COMMANDS_IN_FLIGHT, (body) => {
       const command = parseCommand(body)
       stamps.observe(command.at)
       return async () => {
         await this.#worker.command(command)
-        const givenMs = timeOfId(command.at) / 1_000
-        if (givenMs < Date.now() - LATE_MS) this.#lastLateMs = performance.now()
+        const issuedMs = timeOfId(command.at) / 1_000
+        if (issuedMs < Date.now() - LATE_MS) this.#lastLateMs = performance.now()
       }
     })
   }
 
   #consumeJobs(priority: Priority): void {
-    const figures = this.#parts.figures.fanOut[priority]
+    const stats = this.#context.stats.fanOut[priority]
     this.#consume(this.#jobTopic(priority), 'write', JOBS_IN_FLIGHT, (body, publishedAt) => {
       const job = parseJob(body)
       return async () => {
         await this.#worker.job(job)
-        figures.lagMs = Math.max(0, Date.now() - publishedAt.getTime())
+        stats.lagMs = Math.max(0, Date.now() - publishedAt.getTime())
       }
     })
   }
 
   #jobTopic(priority: Priority): string {
-    return `${this.#parts.options.topicPrefix}.fanout.${priority}`
+    return `${this.#context.options.topicPrefix}.fanout.${priority}`
   }
 
-  async #publish({ applied, jobs, updates }: Next): Promise<void> {
-    const { queue, isSubscribed } = this.#parts
+  async #publish({ applied, jobs, updates }: BatchResult): Promise<void> {
+    const { queue, isSubscribed } = this.#context
     await Promise.all([
       ...PRIORITIES.map(async (priority) => {
         const some = jobs.filter((job) => priorityOf(job) === priority)
@@ -130,7 +130,7 @@ export class Writer {
 
   /** A topic that refuses updates does not block fan-out. */
   async #publishUpdates(changes: readonly FeedChange[]): Promise<void> {
-    const { groups, queue, logger } = this.#parts
+    const { groups, queue, logger } = this.#context
     for (const topic of new Set(groups.updates)) {
       const updates = changes
         .filter(({ feed }) => groups.of(feed).updates === topic)
@@ -152,7 +152,7 @@ export class Writer {
     maxInFlight: number,
     read: (body: string, publishedAt: Date) => () => Promise<void>,
   ): void {
-    const { nsqd, isShared, logger } = this.#parts
+    const { nsqd, isShared, logger } = this.#context
     const consumer = new Consumer({
       ...(isShared ? FAILING_OVER : RECONNECTING),
       topic,
@@ -161,26 +161,26 @@ export class Writer {
       maxInFlight,
       // Messages wait in the worker's queue, behind a slow store or more urgent work.
       autoTouch: true,
-      maxBackoffMs: LONGEST_PAUSE_MS,
+      maxBackoffMs: MAX_BACKOFF_MS,
       logger,
     })
     consumer.run(async (message) => {
       // An invalid message throws here, which counts as an attempt.
       const run = read(message.text(), message.publishedAt)
-      await this.#orLater(message, run)
+      await this.#runOrRequeue(message, run)
     })
     this.#consumers.push(consumer)
   }
 
   /** A failure of the store or nsqd is not the message's fault, so it does not count as an attempt. */
-  async #orLater(message: Message, run: () => Promise<void>): Promise<void> {
+  async #runOrRequeue(message: Message, run: () => Promise<void>): Promise<void> {
     try {
       await run()
     } catch (error) {
       // After the term has ended, the next writer gets the message.
-      if (this.#closing === undefined) this.#parts.outage.failed(error)
-      this.#parts.figures.postponed++
-      message.requeue(STORE_PAUSE_MS, { counts: false, backoff: true })
+      if (this.#closing === undefined) this.#context.outage.failed(error)
+      this.#context.stats.postponed++
+      message.requeue(REQUEUE_DELAY_MS, { counts: false, backoff: true })
     }
   }
 
@@ -194,14 +194,14 @@ export class Writer {
         return remover.step()
       }
       this.#worker
-        .alone(step)
+        .runExclusive(step)
         .catch((error: unknown) => {
           if (this.#closing !== undefined) return
-          this.#parts.logger.error('FEEDS: cleaning failed', { err: error })
+          this.#context.logger.error('FEEDS: cleaning failed', { err: error })
         })
         .finally(() => {
           if (this.#closing !== undefined) return
-          this.#clean(cleaner, remover, isEnd ? PAUSE_AFTER_ALL_MS : CLEANING_PAUSE_MS)
+          this.#clean(cleaner, remover, isEnd ? PASS_INTERVAL_MS : CLEANING_PAUSE_MS)
         })
     }, pauseMs).unref()
   }

@@ -1,8 +1,8 @@
-// Hot: what rankings read of activities lies here as numbers, so that no JSON is parsed to score them again.
+// Hot path: the fields that rankings read are cached in columns of numbers, so that rescoring parses no JSON.
 //
 //            likes   time   verb        one column for each field that a ranking reads
 //   slot 0     12    17829…  54…
-//   slot 1    NaN    17830…  91…        one slot for each activity that a timeline in memory shows, or showed lately
+//   slot 1    NaN    17830…  91…        one slot for each activity that is, or recently was, in a cached timeline
 
 import { cellOf, type Form, type Input } from '@tsq/expression'
 
@@ -14,47 +14,47 @@ export interface Column {
   readonly form: Form
   readonly read: Input<Scored>['read']
   cells: Float64Array
-  /** When a cell was last changed. */
+  /** The value of {@link Cells.changes} at the last change in this column. */
   changedAt: number
 }
 
-/** An activity in a feed, as far as rankings must know it. */
+/** The part of a feed entry that rankings need. */
 export type RankedEntry = Pick<FeedEntry, 'id' | 'origin'>
 
 const FIRST_SLOTS = 1_024
 export const NO_ACTIVITY = { id: '', actor: '', verb: '', object: '', time: '' }
-export const NOTHING_ASKED = { now: Number.NaN, external: {}, seed: 0 }
+export const NO_CONTEXT = { now: Number.NaN, external: {}, seed: 0 }
 
 export class Cells {
   readonly #columns = new Map<string, Column>()
-  /** Those among them that read reaction counts. */
+  /** The columns that read reaction counts. */
   readonly #countColumns: Column[] = []
   /** By slot; only while a ranking reads them. */
   readonly #counts: Scored['counts'][] = []
   readonly #slots = new Map<string, number>()
   readonly #free: number[] = []
-  /** Activities that no timeline shows at the moment, the one shown last at the end. */
+  /** Activities that are in no cached timeline, least recently released first. */
   readonly #unused = new Set<string>()
-  readonly #mostUnused: number
-  /** The activities as they stand in a feed. */
+  readonly #maxUnused: number
+  /** By slot: see {@link Cells.shared}. */
   readonly #entries: RankedEntry[] = []
-  /** How many timelines show the activity. */
+  /** By slot: the number of timelines that hold the activity. */
   #uses = new Uint32Array(FIRST_SLOTS)
-  /** When a cell of the slot was last changed. */
+  /** By slot: the value of `changes` at its last change. */
   #changedAt = new Float64Array(FIRST_SLOTS)
   #changes = 0
 
-  /** @param mostUnused activities are kept for timelines that are read again. */
-  constructor(mostUnused: number) {
-    this.#mostUnused = mostUnused
+  /** @param maxUnused how many unreferenced activities stay cached for later reads. */
+  constructor(maxUnused: number) {
+    this.#maxUnused = maxUnused
   }
 
-  /** Counts up with every change of a cell. */
+  /** Increases with every change of a cell. */
   get changes(): number {
     return this.#changes
   }
 
-  /** The column that an input is filled from. All are asked for before the first activity comes. */
+  /** Returns the column for an input. All columns must be created before the first activity is added. */
   column({ name, form, read }: Input<Scored>): Column {
     const key = `${form} ${name}`
     const known = this.#columns.get(key)
@@ -73,7 +73,7 @@ export class Cells {
     return this.#slots.has(id)
   }
 
-  /** The slot of an activity, which stays until it is released as often. `read` is asked only if it is new. */
+  /** Returns an activity's slot and increments its reference count. Calls `read` only if it is not cached. */
   use(id: string, read: () => Pick<Scored, 'activity' | 'counts'>): number {
     let slot = this.#slots.get(id)
     if (slot === undefined) {
@@ -90,7 +90,7 @@ export class Cells {
     return slot
   }
 
-  /** The same object for all timelines in which the activity comes from the same feed: there may be very many. */
+  /** Interns an entry, so that the many timelines with the same activity and origin share one object. */
   shared(slot: number, { id, origin }: RankedEntry): RankedEntry {
     const known = this.#entries[slot]
     if (known?.id === id && known.origin === origin) return known
@@ -102,16 +102,16 @@ export class Cells {
     this.#uses[slot]! -= 1
     if (this.#uses[slot] !== 0) return
     this.#unused.add(id)
-    if (this.#unused.size <= this.#mostUnused) return
-    // Many at a time: to find the oldest, a Set passes over all that were deleted before.
-    let left = Math.ceil(this.#mostUnused / 100)
+    if (this.#unused.size <= this.#maxUnused) return
+    // Evict in batches: to find its first element, a Set has to skip all that were deleted before.
+    let left = Math.ceil(this.#maxUnused / 100)
     for (const oldest of this.#unused) {
       this.forget(oldest)
       if (--left === 0) return
     }
   }
 
-  /** Frees the slot, unless a timeline still shows the activity. */
+  /** Frees the slot, unless a timeline still holds the activity. */
   forget(id: string): void {
     if (!this.#unused.delete(id)) return
     const slot = this.#slots.get(id)!
@@ -123,32 +123,31 @@ export class Cells {
     for (const id of this.#unused) this.forget(id)
   }
 
-  /** An activity has other fields now. */
   update(id: string, activity: Activity): void {
     const slot = this.#slots.get(id)
     if (slot !== undefined) this.#fill(slot, activity)
   }
 
-  /** An activity has other reactions now. A kind never leaves the counts. */
+  /** Cells of kinds that are absent from `counts` stay unchanged: a kind is never removed from the counts. */
   updateCounts(id: string, counts: Scored['counts']): void {
     const slot = this.#slots.get(id)
     if (slot === undefined) return
     this.#counts[slot] = counts
-    const scored = { activity: NO_ACTIVITY, counts, asked: NOTHING_ASKED }
+    const scored = { activity: NO_ACTIVITY, counts, context: NO_CONTEXT }
     for (const column of this.#countColumns) {
       const count = column.read(scored)
       if (count !== undefined) this.#set(column, slot, count)
     }
   }
 
-  /** Whether one of these columns has another value in one of the slots than it had then. */
+  /** Whether these columns may have changed in these slots since {@link Cells.changes} had the value `since`. */
   isChanged(columns: readonly Column[], slots: Int32Array, since: number): boolean {
     if (columns.every(({ changedAt }) => changedAt <= since)) return false
     return slots.some((slot) => this.#changedAt[slot]! > since)
   }
 
   #fill(slot: number, activity: Activity): void {
-    const scored = { activity, counts: this.#counts[slot], asked: NOTHING_ASKED }
+    const scored = { activity, counts: this.#counts[slot], context: NO_CONTEXT }
     for (const column of this.#columns.values()) this.#set(column, slot, column.read(scored))
   }
 

@@ -1,18 +1,18 @@
-// Hot: the loop runs for every activity of a ranked feed.
+// Hot path: the loops run for every activity of a ranked feed.
 //
-// Decay functions as Elasticsearch defines them: with d for the distance from the origin past the offset, they are 1 at d = 0 and
-// `decay` at d = scale.
+// Decay functions as Elasticsearch defines them. With d as the distance from the origin minus the offset, they are 1 at
+// d = 0 and `decay` at d = scale.
 
 import { check, ExpressionError, type FunctionDefinition, toMoment } from '@tsq/expression'
 
-import { expDown } from './exp.ts'
+import { fastExp } from './exp.ts'
 
-/** V8 compiles loops better when what they call is a constant of this file: scores take a sixth less time. */
-const toPowerOfE = expDown
+/** V8 optimizes calls to a module-local constant better than calls to an import: scoring takes a sixth less time. */
+const exp = fastExp
 
 export type Base = 'decay_linear' | 'decay_exp' | 'decay_gauss'
 
-/** A decay function as it stands in a ranking method. Numbers may be texts there. */
+/** A decay function as configured in a ranking method. Numbers may be given as strings. */
 export interface DecaySettings {
   readonly base: Base
   /** The distance past the offset at which the value is `decay`: a duration for times, else a number. */
@@ -32,7 +32,7 @@ const KEYS = ['base', 'scale', 'offset', 'decay', 'origin', 'direction']
 const DURATION = /^\s*(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h|d|w))+\s*$/
 const NO_NAMES = { names: new Map(), functions: new Map() }
 
-/** @throws {TypeError} with what is wrong with the settings, and for which function. */
+/** @throws {TypeError} for invalid settings */
 export function decayFunction(name: string, settings: DecaySettings): FunctionDefinition {
   const { base, direction = 'both', scale: written } = settings
   const unknown = Object.keys(settings).find((key) => !KEYS.includes(key))
@@ -73,14 +73,14 @@ interface Curve {
 
 type Runs = Required<Pick<FunctionDefinition, 'run' | 'loop'>>
 
-// Each has a loop of its own, so that no call is left in it.
+// Each curve has its own loop, so that V8 can inline every call in it.
 const CURVES: Readonly<Record<Base, (curve: Curve) => Runs>> = {
   decay_linear: ({ scale, decay, offset, side }) => {
     const end = scale / (1 - decay)
     return {
-      run: (from: number, x: number) => linear(past(x, from, side, offset), end),
+      run: (from: number, x: number) => linear(beyondOffset(x, from, side, offset), end),
       loop: (out, count, from, _fromMask, x, xMask) => {
-        allPast(out, count, from[0]!, x, xMask, side, offset)
+        fillBeyondOffset(out, count, from[0]!, x, xMask, side, offset)
         for (let i = 0; i < count; i++) out[i] = linear(out[i]!, end)
       },
     }
@@ -88,9 +88,9 @@ const CURVES: Readonly<Record<Base, (curve: Curve) => Runs>> = {
   decay_exp: ({ scale, decay, offset, side }) => {
     const factor = Math.log(decay) / scale
     return {
-      run: (from: number, x: number) => exponential(past(x, from, side, offset), factor),
+      run: (from: number, x: number) => exponential(beyondOffset(x, from, side, offset), factor),
       loop: (out, count, from, _fromMask, x, xMask) => {
-        allPast(out, count, from[0]!, x, xMask, side, offset)
+        fillBeyondOffset(out, count, from[0]!, x, xMask, side, offset)
         for (let i = 0; i < count; i++) out[i] = exponential(out[i]!, factor)
       },
     }
@@ -98,23 +98,23 @@ const CURVES: Readonly<Record<Base, (curve: Curve) => Runs>> = {
   decay_gauss: ({ scale, decay, offset, side }) => {
     const factor = Math.log(decay) / scale ** 2
     return {
-      run: (from: number, x: number) => gauss(past(x, from, side, offset), factor),
+      run: (from: number, x: number) => gauss(beyondOffset(x, from, side, offset), factor),
       loop: (out, count, from, _fromMask, x, xMask) => {
-        allPast(out, count, from[0]!, x, xMask, side, offset)
+        fillBeyondOffset(out, count, from[0]!, x, xMask, side, offset)
         for (let i = 0; i < count; i++) out[i] = gauss(out[i]!, factor)
       },
     }
   },
 }
 
-/** The distance past the offset, 0 before it. Without a side both count. */
-function past(x: number, from: number, side: number, offset: number): number {
+/** The distance beyond the offset, or 0 within it. Side 0 means both directions. */
+function beyondOffset(x: number, from: number, side: number, offset: number): number {
   const difference = x - from
   return Math.max(0, (side === 0 ? Math.abs(difference) : difference * side) - offset)
 }
 
-/** The same for a column. The question for the side is asked once, not in the loop. */
-function allPast(
+/** {@link beyondOffset} for a column, with the test of `side` hoisted out of the loop. */
+function fillBeyondOffset(
   out: Float64Array,
   count: number,
   from: number,
@@ -123,8 +123,9 @@ function allPast(
   side: number,
   offset: number,
 ): void {
-  if (side === 0) for (let i = 0; i < count; i++) out[i] = past(x[i & mask]!, from, 0, offset)
-  else for (let i = 0; i < count; i++) out[i] = past(x[i & mask]!, from, side, offset)
+  if (side === 0)
+    for (let i = 0; i < count; i++) out[i] = beyondOffset(x[i & mask]!, from, 0, offset)
+  else for (let i = 0; i < count; i++) out[i] = beyondOffset(x[i & mask]!, from, side, offset)
 }
 
 function linear(distance: number, end: number): number {
@@ -132,18 +133,18 @@ function linear(distance: number, end: number): number {
 }
 
 function exponential(distance: number, factor: number): number {
-  return toPowerOfE(factor * distance)
+  return exp(factor * distance)
 }
 
 function gauss(distance: number, factor: number): number {
-  return toPowerOfE(factor * distance * distance)
+  return exp(factor * distance * distance)
 }
 
 function fail(name: string, reason: string): never {
   throw new TypeError(`function ${name}: ${reason}`)
 }
 
-/** A number, or a text such as `5d` or `100`. */
+/** Parses a number, or a string such as `5d` or `100`. */
 function numberIn(name: string, key: string, given: unknown): number {
   if (typeof given === 'number') return given
   try {
@@ -161,7 +162,7 @@ function originOf(name: string, given: number | string): number | string {
   return Number.isNaN(moment) ? numberIn(name, 'origin', given) : moment
 }
 
-/** What the functions are that have no settings of their own. */
+/** The built-in decay functions, with default settings. */
 export const STANDARD_DECAYS: readonly (readonly [Base, FunctionDefinition])[] = (
   ['decay_linear', 'decay_exp', 'decay_gauss'] as const
 ).map((base) => [base, decayFunction(base, { base, scale: '5d' })])

@@ -8,7 +8,7 @@ const UNITS: ReadonlyMap<string, number> = new Map([
   ['N', 1 / 1.852],
 ])
 
-/** `dist(lat1, lng1, lat2, lng2, unit)`: the way over the earth, in km, miles `M` or nautical miles `N`. */
+/** `dist(lat1, lng1, lat2, lng2, unit)`: the great-circle distance in km, miles `M` or nautical miles `N`. */
 export const distance: FunctionDefinition = {
   takes: ['number', 'number', 'number', 'number', 'text'],
   required: 4,

@@ -1,19 +1,19 @@
 import { alignColumns } from '@tsq/daemon/command'
 import type { Explained } from '@tsq/expression'
 
-const MOST_TEXT = 60
+const MAX_TEXT = 60
 const DIGITS = 6
 
-/** A table with a line for each part of the score, and a column for each activity: why one is above the other. */
+/** A table with a row for each subexpression of the score, and a column for each activity. */
 export function explainScores(trees: ReadonlyMap<string, Explained>): string[] {
   const rows = [['', ...trees.keys()], ...rowsOf([...trees.values()], 0)]
   return alignColumns(rows, (column) => column > 0)
 }
 
-/** The trees have the same parts. */
+/** All trees have the same structure. */
 function rowsOf(trees: readonly Explained[], depth: number): string[][] {
   const [{ text, parts }] = trees as [Explained]
-  const shown = text.length > MOST_TEXT ? `${text.slice(0, MOST_TEXT)}…` : text
+  const shown = text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}…` : text
   const part = `${'  '.repeat(depth)}${shown.replace(/\s+/g, ' ')}`
   return [
     [part, ...trees.map(({ value }) => textOfValue(value))],

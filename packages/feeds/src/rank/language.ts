@@ -1,4 +1,4 @@
-// What a score may name and call.
+// The variables and functions of score expressions.
 
 import {
   arithmetic,
@@ -10,11 +10,11 @@ import {
 } from '@tsq/expression'
 
 import type { Activity } from '../activity/activity.ts'
-import { rand, randNormal } from './chance.ts'
+import { rand, randNormal } from './random.ts'
 import { STANDARD_DECAYS } from './decay.ts'
 import { distance } from './distance.ts'
 
-/** All that one score depends on. */
+/** The inputs of one score. */
 export interface Scored {
   readonly activity: Activity
   /** Its reactions, by kind. */
@@ -24,16 +24,16 @@ export interface Scored {
   /** Whether the feed's reader marked it. */
   readonly isSeen?: boolean
   readonly isRead?: boolean
-  readonly asked: Asked
+  readonly context: ScoreContext
 }
 
-/** What is the same for all activities of one reading. */
-export interface Asked {
-  /** The scores are those of this time, in seconds since 1970. */
+/** The inputs that all activities of one request share. */
+export interface ScoreContext {
+  /** The time of evaluation, in seconds since 1970. */
   readonly now: number
   /** The reader's own variables, `external.…` in the score. */
   readonly external: Readonly<Record<string, unknown>>
-  /** Below 2 ** 32. What `rand` gives depends on it. */
+  /** Seeds `rand` and `rand_normal`. Below 2 ** 32. */
   readonly seed: number
 }
 
@@ -42,12 +42,12 @@ export const REACTION_COUNTS = 'reaction_counts'
 const TEXTS = ['actor', 'verb', 'object', 'target', 'type'] as const
 
 const NAMES: ReadonlyMap<string, Name<Scored>> = new Map<string, Name<Scored>>([
-  ['now', { type: 'number', isTime: true, isShared: true, read: ({ asked }) => asked.now }],
+  ['now', { type: 'number', isTime: true, isShared: true, read: ({ context }) => context.now }],
   ['time', { type: 'number', isTime: true, read: ({ activity }) => toMoment(activity.time) }],
   ['origin', { type: 'text', read: ({ origin = '' }) => origin }],
   ['is_seen', { type: 'number', read: ({ isSeen = false }) => Number(isSeen) }],
   ['is_read', { type: 'number', read: ({ isRead = false }) => Number(isRead) }],
-  ['#seed', { type: 'number', isShared: true, read: ({ asked }) => asked.seed }],
+  ['#seed', { type: 'number', isShared: true, read: ({ context }) => context.seed }],
   ['#id', { type: 'number', read: ({ activity }) => idCode(activity.id) }],
   ...TEXTS.map((key): [string, Name<Scored>] => [
     key,
@@ -61,8 +61,8 @@ const NAMES: ReadonlyMap<string, Name<Scored>> = new Map<string, Name<Scored>>([
   ]),
 ])
 
-/** Names whose values belong to an activity in one feed, and not to the activity. */
-export const OF_THE_FEED: ReadonlySet<string> = new Set(['origin', 'is_seen', 'is_read'])
+/** Variables that depend on the feed being read, not only on the activity. */
+export const PER_FEED_VARIABLES: ReadonlySet<string> = new Set(['origin', 'is_seen', 'is_read'])
 
 const FUNCTIONS: ReadonlyMap<string, FunctionDefinition> = new Map([
   ...arithmetic,
@@ -73,12 +73,12 @@ const FUNCTIONS: ReadonlyMap<string, FunctionDefinition> = new Map([
   ['to_unix_timestamp', { takes: ['moment'], givesTime: true, run: (time: number) => time }],
 ])
 
-/** A number that stands for an id: the last 52 bits of it, which are chance or a hash. */
+/** The last 52 bits of an id, which are random or a hash. */
 export function idCode(id: string): number {
   return Number.parseInt(id.replaceAll('-', '').slice(-13), 16)
 }
 
-/** @param defaults values for what an activity, or the reader, lacks; those of the reader under `external` */
+/** @param defaults values for missing fields, and under `external` for missing variables */
 export function scoreLanguage(
   functions: ReadonlyMap<string, FunctionDefinition>,
   defaults: unknown,
@@ -92,7 +92,7 @@ export function scoreLanguage(
         (path: readonly string[]): Name<Scored> => ({
           type: 'any',
           isShared: true,
-          read: ({ asked }) => valueAt(asked.external, path),
+          read: ({ context }) => valueAt(context.external, path),
           otherwise: valueAt(defaults, ['external', ...path]),
         }),
       ],
@@ -118,7 +118,6 @@ export function scoreLanguage(
   }
 }
 
-/** Whether the language has a function of this name already. */
 export function isBuiltIn(name: string): boolean {
   return FUNCTIONS.has(name)
 }

@@ -1,11 +1,11 @@
-/** Equal scores stay in the order of the entries, the newest first; those without a value come last. */
+/** Row indexes by descending score. Ties keep the order of the entries, newest first. NaN comes last. */
 export function orderOf(scores: Float64Array): Uint16Array {
   return Uint16Array.from(scores.keys()).toSorted((left, right) => {
     return compareScores(scores[left]!, scores[right]!) || left - right
   })
 }
 
-/** Below 0 where the first comes first. */
+/** Negative if `left` ranks higher. */
 export function compareScores(left: number, right: number): number {
   if (left > right) return -1
   if (left < right) return 1

@@ -1,5 +1,7 @@
 import { randomBytes, randomInt } from 'node:crypto'
 
+import { LRUCache } from 'lru-cache'
+
 import type { Marks } from '../aggregate/marks.ts'
 import { FeedError, refuse } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
@@ -7,9 +9,9 @@ import type { Observer } from '../store/observed.ts'
 import type { Change, StoreReads } from '../store/store.ts'
 import type { PulledFeeds } from '../timelines/pulled.ts'
 import type { RankedEntry } from './cells.ts'
-import type { Asked } from './language.ts'
+import type { ScoreContext } from './language.ts'
 import { compareScores } from './order.ts'
-import { type Place, placeOf, textOfPlace } from './place.ts'
+import { type PageCursor, parseCursor, formatCursor } from './cursor.ts'
 import type { Ranking } from './ranking.ts'
 import { Timelines } from './timelines.ts'
 import { Scorer, type Window } from './window.ts'
@@ -17,25 +19,25 @@ import { Scorer, type Window } from './window.ts'
 export interface RankedFeedsOptions {
   readonly store: StoreReads
   readonly pulled: PulledFeeds
-  /** By the names of feed groups, then by their own. */
+  /** By feed group, then by ranking name. */
   readonly rankings: ReadonlyMap<string, ReadonlyMap<string, Ranking>>
   readonly nowMs: () => number
-  /** Scores are those of the last multiple of this time; 0 for exact ones. */
+  /** The time of evaluation is rounded down to a multiple of this; 0 for exact times. */
   readonly granularityMs: number
-  /** Pages that were begun go on for so long. */
+  /** How long a page's order is kept for the next page. */
   readonly sessionMs: number
-  /** With more sessions, the one that was used longest ago ends early. */
-  readonly mostSessions: number
+  /** Beyond this number, the least recently used session is evicted. */
+  readonly maxSessions: number
   /** Activities kept in memory, in all feeds together. */
-  readonly mostActivities: number
+  readonly maxActivities: number
 }
 
-export interface Question {
+export interface RankedQuery {
   readonly ranking: string
   readonly limit: number
-  /** Activities passed over, where no page came before. */
+  /** Used only without `after`. */
   readonly offset?: number
-  /** `next` of the page before. */
+  /** The cursor from the previous page's `next`. */
   readonly after?: string
   /** What the score calls `external`. */
   readonly variables: Readonly<Record<string, unknown>>
@@ -43,12 +45,12 @@ export interface Question {
 
 export interface RankedPage {
   readonly ranking: Ranking
-  readonly asked: Asked
+  readonly context: ScoreContext
   readonly marks: Marks
   /** The time that the scores are for, in milliseconds. */
   readonly rankedAt: number
   readonly results: readonly (RankedEntry & { readonly score: number })[]
-  /** Leads to the next page; undefined where there is none. */
+  /** The cursor of the next page, if there is one. */
   readonly next: string | undefined
   /** The offset of the next page. */
   readonly end: number
@@ -60,21 +62,23 @@ interface Session {
   readonly endMs: number
 }
 
-const MOST_WARMED = 100
+const MAX_WARMED = 100
 
 /** Reads feeds in the order of scores. */
 export class RankedFeeds implements Observer {
   readonly #options: RankedFeedsOptions
   readonly #timelines: Timelines
   readonly #scorers = new Map<string, Scorer>()
-  /** Pages that were begun. Those used last are at the end. */
-  readonly #sessions = new Map<string, Session>()
+  /** The orders that are being paged through. */
+  readonly #sessions: LRUCache<string, Session>
   readonly #sessionOf = new WeakMap<Window, string>()
 
   constructor(options: RankedFeedsOptions) {
-    const { store, pulled, rankings, mostActivities } = options
+    const { store, pulled, rankings, maxActivities } = options
     this.#options = options
-    this.#timelines = new Timelines(store, pulled, mostActivities)
+    // Unlike `max`, `maxSize` does not preallocate.
+    this.#sessions = new LRUCache({ maxSize: options.maxSessions, sizeCalculation: () => 1 })
+    this.#timelines = new Timelines(store, pulled, maxActivities)
     for (const [slug, methods] of rankings) {
       for (const [name, ranking] of methods) {
         this.#scorers.set(`${slug} ${name}`, new Scorer(ranking, this.#timelines.cells))
@@ -104,9 +108,9 @@ export class RankedFeeds implements Observer {
     this.#timelines.forget()
   }
 
-  /** @throws {FeedError} where there is no such ranking, or `after` is none of ours */
-  async read(feed: FeedId, question: Question): Promise<RankedPage> {
-    const { ranking: name, after, offset = 0, limit, variables } = question
+  /** @throws {FeedError} for an unknown ranking or an invalid `after` */
+  async read(feed: FeedId, query: RankedQuery): Promise<RankedPage> {
+    const { ranking: name, after, offset = 0, limit, variables } = query
     const slug = feed.slice(0, feed.indexOf(':'))
     const scorer = this.#scorers.get(`${slug} ${name}`)
     if (scorer === undefined) {
@@ -115,32 +119,29 @@ export class RankedFeeds implements Observer {
         `feed group ${slug} has no ranking named ${JSON.stringify(name)}`,
       )
     }
-    const place = after === undefined ? this.#first(scorer.ranking, offset) : placeOf(after)
-    if (place === undefined) refuse('invalid after: use the next of a ranked page')
-    const { rankedAt, seed } = place
-    const asked: Asked = { now: rankedAt / 1_000, external: variables, seed }
-    const begun = this.#resume(feed, scorer.ranking, place)
-    if (begun !== undefined) {
-      return { ...this.#page(feed, begun, place, place.offset, limit), asked }
+    const cursor = after === undefined ? this.#first(scorer.ranking, offset) : parseCursor(after)
+    if (cursor === undefined) refuse('invalid after: use the next of a ranked page')
+    const { rankedAt, seed } = cursor
+    const context: ScoreContext = { now: rankedAt / 1_000, external: variables, seed }
+    const resumed = this.#resume(feed, scorer.ranking, cursor)
+    if (resumed !== undefined) {
+      return { ...this.#page(feed, resumed, cursor, cursor.offset, limit), context }
     }
-    const window = await this.#timelines.read(feed, (timeline) => scorer.window(timeline, asked))
-    return { ...this.#page(feed, window, place, startOf(window, place), limit), asked }
+    const window = await this.#timelines.read(feed, (timeline) => scorer.window(timeline, context))
+    return { ...this.#page(feed, window, cursor, startOf(window, cursor), limit), context }
   }
 
-  /**
-   * Scores what is read most for the time after `rankedAt`, so that it is there when that comes. To be called
-   * some time before.
-   */
+  /** Precomputes the scores of recently read feeds for the next time bucket. Call it before that bucket starts. */
   warm(): void {
     const { granularityMs, nowMs } = this.#options
     if (granularityMs === 0) return
     const now = this.#bucket(nowMs()) + granularityMs
-    const asked: Asked = { now: now / 1_000, external: {}, seed: 0 }
-    for (const timeline of this.#timelines.all.slice(-MOST_WARMED)) {
+    const context: ScoreContext = { now: now / 1_000, external: {}, seed: 0 }
+    for (const timeline of this.#timelines.all.slice(-MAX_WARMED)) {
       for (const scorer of this.#scorers.values()) {
         const { isTimed, isPersonal, isRandom } = scorer.ranking
         const isWanted = isTimed && !isPersonal && !isRandom && scorer.isUsedFor(timeline)
-        if (isWanted) scorer.window(timeline, asked)
+        if (isWanted) scorer.window(timeline, context)
       }
     }
   }
@@ -150,13 +151,13 @@ export class RankedFeeds implements Observer {
     return granularityMs === 0 ? nowMs : Math.floor(nowMs / granularityMs) * granularityMs
   }
 
-  #first({ isRandom }: Ranking, offset: number): Place {
+  #first({ isRandom }: Ranking, offset: number): PageCursor {
     const seed = isRandom ? randomInt(2 ** 32) : 0
     return { rankedAt: this.#bucket(this.#options.nowMs()), seed, offset }
   }
 
-  #resume(feed: FeedId, ranking: Ranking, { session = '' }: Place): Window | undefined {
-    const found = this.#sessions.get(session)
+  #resume(feed: FeedId, ranking: Ranking, { session = '' }: PageCursor): Window | undefined {
+    const found = this.#sessions.peek(session)
     if (found?.feed !== feed || found.window.ranking !== ranking) return undefined
     return found.endMs > this.#options.nowMs() ? found.window : undefined
   }
@@ -164,39 +165,38 @@ export class RankedFeeds implements Observer {
   #page(
     feed: FeedId,
     window: Window,
-    place: Place,
+    cursor: PageCursor,
     start: number,
     limit: number,
   ): Omit<RankedPage, 'asked'> {
     const { ranking, entries, marks, scores, order } = window
-    const { rankedAt, seed } = place
+    const { rankedAt, seed } = cursor
     const rows = [...order.subarray(start, start + limit)]
     const results = rows.map((row) => ({ ...entries[row]!, score: scores[row]! }))
     const offset = start + rows.length
     const last = offset < order.length ? results.at(-1) : undefined
     if (last === undefined)
       return { ranking, marks, rankedAt, results, next: undefined, end: offset }
-    const next = { rankedAt, seed, offset, session: this.#keep(feed, window), last }
-    return { ranking, marks, rankedAt, results, next: textOfPlace(next), end: offset }
+    const next = { rankedAt, seed, offset, session: this.#saveSession(feed, window), last }
+    return { ranking, marks, rankedAt, results, next: formatCursor(next), end: offset }
   }
 
-  /** Readers of the same scores go on with the same session. */
-  #keep(feed: FeedId, window: Window): string {
+  /** Starts or extends a session. Readers of the same scores share one. */
+  #saveSession(feed: FeedId, window: Window): string {
     const session = this.#sessionOf.get(window) ?? randomBytes(9).toString('base64url')
     this.#sessionOf.set(window, session)
-    this.#sessions.delete(session)
-    const { nowMs, sessionMs, mostSessions } = this.#options
+    const { nowMs, sessionMs } = this.#options
     this.#sessions.set(session, { feed, window, endMs: nowMs() + sessionMs })
-    for (const [oldest, { endMs }] of this.#sessions) {
-      if (endMs > nowMs() && this.#sessions.size <= mostSessions) break
+    for (const oldest of this.#sessions.rkeys()) {
+      if (this.#sessions.peek(oldest)!.endMs > nowMs()) break
       this.#sessions.delete(oldest)
     }
     return session
   }
 }
 
-/** Where a page begins in scores that its reader has not seen yet: behind the last activity shown. */
-function startOf({ entries, scores, order }: Window, { last, offset }: Place): number {
+/** Where a page starts in newly computed scores: after the last activity of the previous page. */
+function startOf({ entries, scores, order }: Window, { last, offset }: PageCursor): number {
   if (last === undefined) return offset
   const at = order.findIndex((row) => {
     const difference = compareScores(last.score, scores[row]!)

@@ -10,30 +10,30 @@ const KEYS = ['score', 'defaults', 'functions']
 const RANKING_NAME = /^[\w-]{1,64}$/
 const FUNCTION_NAME = /^[a-z_][a-z\d_]*$/
 /** For one feed group. */
-const MOST_RANKINGS = 20
+const MAX_RANKINGS = 20
 
-/** How the activities of a feed are ordered: the one with the highest score first. */
+/** A ranking method. It orders the activities of a feed by descending score. */
 export interface Ranking {
   readonly name: string
   readonly score: Checked<Scored>
-  /** Its scores change with time. */
+  /** The score depends on the current time. */
   readonly isTimed: boolean
-  /** They differ from reader to reader. */
+  /** The score depends on the reader's variables. */
   readonly isPersonal: boolean
-  /** They are different each time. */
+  /** The score uses random numbers. */
   readonly isRandom: boolean
 }
 
 /**
- * Checks the ranking methods of a feed group: objects with `score`, and where needed `defaults` and `functions`, by name.
+ * Parses a feed group's ranking methods: by name, objects with `score` and optionally `defaults` and `functions`.
  *
- * @throws {FeedError} `RankingException`, with the place in the score that is wrong
+ * @throws {FeedError} `RankingException`, with the position of the error in the score
  */
 export function parseRankings(given: unknown): ReadonlyMap<string, Ranking> {
   if (!isObject(given)) refuse('ranking must be a table of ranking methods by name')
   const entries = Object.entries(given)
-  if (entries.length > MOST_RANKINGS) {
-    refuse(`too many ranking methods: ${entries.length}, the limit is ${MOST_RANKINGS}`)
+  if (entries.length > MAX_RANKINGS) {
+    refuse(`too many ranking methods: ${entries.length}, the limit is ${MAX_RANKINGS}`)
   }
   return new Map(entries.map(([name, method]) => [name, parseRanking(name, method)]))
 }
@@ -86,13 +86,13 @@ function refuse(message: string): never {
 }
 
 /**
- * The reader's variables, as a request has them: JSON such as `{"X": 42}`.
+ * Parses a request's ranking variables: JSON such as `{"X": 42}`.
  *
  * @throws {FeedError} `RankingException`
  */
 export function parseVariables(
   text: string | undefined,
-  most = DEFAULT_LIMITS.variables,
+  max = DEFAULT_LIMITS.variables,
 ): Record<string, unknown> {
   if (text === undefined || text === '') return {}
   let given: unknown
@@ -103,8 +103,8 @@ export function parseVariables(
   }
   if (!isObject(given)) refuse('ranking_vars must be an object, such as {"X": 42}')
   const count = Object.keys(given).length
-  if (count > most) {
-    refuse(`too many variables in ranking_vars: ${count}, the limit is ${most}`)
+  if (count > max) {
+    refuse(`too many variables in ranking_vars: ${count}, the limit is ${max}`)
   }
   return given
 }

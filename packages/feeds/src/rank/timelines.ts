@@ -7,81 +7,65 @@ import { marksKey, TIMELINES } from '../store/keys.ts'
 import type { Change, StoreReads } from '../store/store.ts'
 import type { PulledFeeds } from '../timelines/pulled.ts'
 import { readEntries, readTexts } from '../timelines/timeline.ts'
-import { Cells, type RankedEntry } from './cells.ts'
-import type { Window } from './window.ts'
+import { Cells } from './cells.ts'
+import { MAX_RANKED, type Timeline } from './window.ts'
 
-/** So many of the newest activities are ranked. */
-export const MOST_RANKED = 1_000
-
-/** The newest activities of a feed, in memory. */
-export interface Timeline {
-  /** Newest first. */
-  readonly entries: readonly RankedEntry[]
-  readonly slots: Int32Array
-  /** Feeds that are read with it, since they are not written to their followers. */
-  readonly pulled: ReadonlySet<string>
-  /** What the feed's reader has seen and read. */
-  marks: Marks
-  /** What was scored already, by what the scores depend on. */
-  readonly windows: Map<string, Window>
-}
-
-/** A feed that is being read from the store. */
-interface Reading {
+/** A load of a timeline from the store, with the writes that were observed while it was in flight. */
+interface PendingLoad {
   readonly feed: FeedId
-  /** Activities that were written meanwhile. */
+  /** Activities by id. */
   readonly written: Map<string, string>
-  /** The same for their reaction counts. */
+  /** Reaction counts by activity id. */
   readonly counted: Map<string, string | undefined>
-  /** Feeds to which something was posted, or from which it was removed. */
+  /** Feeds that had an activity added or removed. */
   readonly posted: Set<string>
-  readonly waiting: Waiting[]
-  /** The feed itself was written meanwhile: good for those who wait already, but for nobody else. */
-  isOld: boolean
-  /** Anything may have been written meanwhile. */
-  isUnsure: boolean
+  readonly waiters: Waiter[]
+  /** The feed itself was written. The result serves the current waiters, but is neither shared nor cached. */
+  isStale: boolean
+  /** The cache was invalidated, so the loaded activities may be stale too. */
+  isInvalidated: boolean
 }
 
-interface Waiting {
+interface Waiter {
   readonly use: (timeline: Timeline) => void
   readonly fail: (error: unknown) => void
 }
 
-/** A timeline takes memory even where there is little in it. */
-const LEAST_IN_A_TIMELINE = 10
+/** Even an empty timeline takes memory, so the number of timelines is limited to `maxActivities` divided by this. */
+const MIN_TIMELINE_COST = 10
 
-/** Keeps the timelines that were read last, with what rankings need of their activities. */
+/** An LRU cache of timelines, with the fields of their activities that rankings read. */
 export class Timelines {
   readonly cells: Cells
   readonly #store: StoreReads
   readonly #pulled: PulledFeeds
-  readonly #mostActivities: number
-  /** Those read last are at the end. */
+  readonly #maxActivities: number
+  /** Least recently read first. */
   readonly #timelines = new Map<FeedId, Timeline>()
-  /** Those among them that are read with other feeds. */
+  /** The cached timelines that include pulled feeds. */
   readonly #pulling = new Map<FeedId, Timeline>()
-  readonly #readings = new Set<Reading>()
+  readonly #loads = new Set<PendingLoad>()
   /** Activities in all timelines together. */
   #size = 0
 
-  /** @param mostActivities in all timelines together: one that is in ten of them counts ten times. */
-  constructor(store: StoreReads, pulled: PulledFeeds, mostActivities: number) {
+  /** @param maxActivities summed over all timelines: an activity in ten of them counts ten times. */
+  constructor(store: StoreReads, pulled: PulledFeeds, maxActivities: number) {
     this.#store = store
     this.#pulled = pulled
-    this.#mostActivities = mostActivities
-    this.cells = new Cells(mostActivities)
+    this.#maxActivities = maxActivities
+    this.cells = new Cells(maxActivities)
   }
 
   get size(): number {
     return this.#size
   }
 
-  /** Those in memory, the one read last at the end. */
+  /** Least recently read first. */
   get all(): Timeline[] {
     return [...this.#timelines.values()]
   }
 
-  /** The timeline is as `use` gets it only while `use` runs. */
+  /** The timeline is valid only while `use` runs. */
   async read<Result>(feed: FeedId, use: (timeline: Timeline) => Result): Promise<Result> {
     const known = this.#timelines.get(feed)
     if (known !== undefined) {
@@ -89,9 +73,9 @@ export class Timelines {
       this.#timelines.set(feed, known)
       return use(known)
     }
-    const { waiting } = this.#readingOf(feed)
+    const { waiters } = this.#loadOf(feed)
     return new Promise((resolve, reject) => {
-      waiting.push({
+      waiters.push({
         use: (timeline) => {
           try {
             resolve(use(timeline))
@@ -104,9 +88,9 @@ export class Timelines {
     })
   }
 
-  /** Must be told of all that was written to the store. */
+  /** Must be called for every write to the store. */
   changed(changes: readonly Change[]): void {
-    const isInMemory = this.#timelines.size + this.#readings.size > 0
+    const isInMemory = this.#timelines.size + this.#loads.size > 0
     for (const [key, value] of changes) {
       if (!isInMemory && key.startsWith(TIMELINES)) continue
       const [kind, name = ''] = key.split(' ', 2)
@@ -120,7 +104,7 @@ export class Timelines {
   }
 
   #marked(feed: FeedId, marks: Marks): void {
-    for (const reading of this.#readings) reading.isOld ||= reading.feed === feed
+    for (const load of this.#loads) load.isStale ||= load.feed === feed
     const timeline = this.#timelines.get(feed)
     if (timeline === undefined) return
     timeline.marks = marks
@@ -129,23 +113,23 @@ export class Timelines {
 
   #counted(id: string, counts: string | undefined): void {
     if (!this.cells.readsCounts) return
-    for (const { counted } of this.#readings) counted.set(id, counts)
+    for (const { counted } of this.#loads) counted.set(id, counts)
     if (this.cells.has(id)) this.cells.updateCounts(id, parseCounts(counts))
   }
 
   #posted(feed: FeedId): void {
     this.#feedChanged(feed)
-    for (const { posted } of this.#readings) posted.add(feed)
+    for (const { posted } of this.#loads) posted.add(feed)
     for (const [follower, { pulled }] of this.#pulling) {
       if (pulled.has(feed)) this.#forget(follower)
     }
   }
 
-  /** Reads all timelines anew. */
+  /** Drops all cached timelines. */
   forget(): void {
-    for (const reading of this.#readings) {
-      reading.isOld = true
-      reading.isUnsure = true
+    for (const load of this.#loads) {
+      load.isStale = true
+      load.isInvalidated = true
     }
     for (const feed of this.#timelines.keys()) this.#forget(feed)
     this.cells.forgetUnused()
@@ -153,16 +137,16 @@ export class Timelines {
 
   #activityChanged(id: string, text: string | undefined): void {
     if (text === undefined) {
-      // It leaves its feeds too.
+      // Its timelines are invalidated by their own keys.
       this.cells.forget(id)
       return
     }
-    for (const { written } of this.#readings) written.set(id, text)
+    for (const { written } of this.#loads) written.set(id, text)
     if (this.cells.has(id)) this.cells.update(id, JSON.parse(text) as Activity)
   }
 
   #feedChanged(feed: FeedId): void {
-    for (const reading of this.#readings) reading.isOld ||= reading.feed === feed
+    for (const load of this.#loads) load.isStale ||= load.feed === feed
     this.#forget(feed)
   }
 
@@ -179,38 +163,38 @@ export class Timelines {
     for (const { id } of entries) this.cells.release(id)
   }
 
-  #readingOf(feed: FeedId): Reading {
-    for (const reading of this.#readings) {
-      if (reading.feed === feed && !reading.isOld) return reading
+  #loadOf(feed: FeedId): PendingLoad {
+    for (const load of this.#loads) {
+      if (load.feed === feed && !load.isStale) return load
     }
-    const reading: Reading = {
+    const load: PendingLoad = {
       feed,
       written: new Map(),
       counted: new Map(),
       posted: new Set(),
-      waiting: [],
-      isOld: false,
-      isUnsure: false,
+      waiters: [],
+      isStale: false,
+      isInvalidated: false,
     }
-    this.#readings.add(reading)
-    void this.#run(reading)
-    return reading
+    this.#loads.add(load)
+    void this.#run(load)
+    return load
   }
 
-  async #run(reading: Reading): Promise<void> {
-    const { feed, waiting } = reading
+  async #run(load: PendingLoad): Promise<void> {
+    const { feed, waiters } = load
     try {
-      const { timeline, isWhole } = await this.#load(reading)
-      // From here on nothing else comes between.
-      this.#readings.delete(reading)
-      for (const { use } of waiting) use(timeline)
-      const isOld = reading.isOld || [...reading.posted].some((one) => timeline.pulled.has(one))
-      if (isOld || !isWhole) this.#release(timeline)
+      const { timeline, isComplete } = await this.#load(load)
+      // The rest is synchronous, so no write can intervene.
+      this.#loads.delete(load)
+      for (const { use } of waiters) use(timeline)
+      const isStale = load.isStale || [...load.posted].some((one) => timeline.pulled.has(one))
+      if (isStale || !isComplete) this.#release(timeline)
       else this.#keep(feed, timeline)
-      if (reading.isUnsure) for (const { id } of timeline.entries) this.cells.forget(id)
+      if (load.isInvalidated) for (const { id } of timeline.entries) this.cells.forget(id)
     } catch (error) {
-      this.#readings.delete(reading)
-      for (const { fail } of waiting) fail(error)
+      this.#loads.delete(load)
+      for (const { fail } of waiters) fail(error)
     }
   }
 
@@ -218,9 +202,9 @@ export class Timelines {
     this.#timelines.set(feed, timeline)
     if (timeline.pulled.size > 0) this.#pulling.set(feed, timeline)
     this.#size += timeline.entries.length
-    const mostTimelines = this.#mostActivities / LEAST_IN_A_TIMELINE
+    const maxTimelines = this.#maxActivities / MIN_TIMELINE_COST
     for (const oldest of this.#timelines.keys()) {
-      const isFull = this.#size > this.#mostActivities || this.#timelines.size > mostTimelines
+      const isFull = this.#size > this.#maxActivities || this.#timelines.size > maxTimelines
       if (!isFull || oldest === feed) return
       this.#forget(oldest)
     }
@@ -230,13 +214,13 @@ export class Timelines {
     feed,
     written,
     counted,
-  }: Reading): Promise<{ timeline: Timeline; isWhole: boolean }> {
+  }: PendingLoad): Promise<{ timeline: Timeline; isComplete: boolean }> {
     const [marks] = await this.#store.get([marksKey(feed)])
     const pulled = await this.#pulled.of(feed)
-    const found = await readEntries(this.#store, feed, { limit: MOST_RANKED }, pulled)
+    const found = await readEntries(this.#store, feed, { limit: MAX_RANKED }, pulled)
     const texts = new Map<string, string | undefined>()
     for (;;) {
-      // What was in memory before the last read may have left it meanwhile.
+      // Activities may have been evicted during the previous read, so repeat until none is missing.
       const ids = found.map(({ id }) => id).filter((id) => !this.cells.has(id) && !texts.has(id))
       if (ids.length === 0) break
       const [read, counts] = await Promise.all([
@@ -246,16 +230,16 @@ export class Timelines {
       ids.forEach((id, at) => texts.set(id, read[at]))
       counts.forEach((text, at) => counted.has(ids[at]!) || counted.set(ids[at]!, text))
     }
-    const there = found.filter(({ id }) => {
+    const present = found.filter(({ id }) => {
       return this.cells.has(id) || (written.get(id) ?? texts.get(id)) !== undefined
     })
-    const slots = Int32Array.from(there, ({ id }) =>
+    const slots = Int32Array.from(present, ({ id }) =>
       this.cells.use(id, () => ({
         activity: JSON.parse(written.get(id) ?? texts.get(id)!) as Activity,
         counts: counted.get(id) === undefined ? undefined : parseCounts(counted.get(id)),
       })),
     )
-    const entries = there.map((entry, row) => this.cells.shared(slots[row]!, entry))
+    const entries = present.map((entry, row) => this.cells.shared(slots[row]!, entry))
     const timeline: Timeline = {
       entries,
       slots,
@@ -263,7 +247,7 @@ export class Timelines {
       marks: readMarks(marks),
       windows: new Map(),
     }
-    // The text of an activity may come after its place in a feed.
-    return { timeline, isWhole: entries.length === found.length }
+    // An activity's content may be written after its feed entry.
+    return { timeline, isComplete: entries.length === found.length }
   }
 }

@@ -1,30 +1,44 @@
-// The scores of a feed's newest activities for one ranking at one time, and the order that follows.
+// A window is the scores and the order of a feed's newest activities, for one ranking at one time.
 
 import { cellOf, type ColumnExpression, compileColumns, type Input } from '@tsq/expression'
 
 import { isMarked, type Marks } from '../aggregate/marks.ts'
-import { type Cells, type Column, NO_ACTIVITY, NOTHING_ASKED, type RankedEntry } from './cells.ts'
-import { type Asked, OF_THE_FEED, type Scored } from './language.ts'
+import { type Cells, type Column, NO_ACTIVITY, NO_CONTEXT, type RankedEntry } from './cells.ts'
+import { type ScoreContext, PER_FEED_VARIABLES, type Scored } from './language.ts'
 import { orderOf } from './order.ts'
 import type { Ranking } from './ranking.ts'
-import { MOST_RANKED, type Timeline } from './timelines.ts'
 
-/** Never changes once it is there: pages that were begun go on with it whatever is written meanwhile. */
+/** Only this many of a feed's newest activities are ranked. */
+export const MAX_RANKED = 1_000
+
+/** The newest activities of a feed, in memory. */
+export interface Timeline {
+  /** Newest first. */
+  readonly entries: readonly RankedEntry[]
+  readonly slots: Int32Array
+  /** The pulled feeds that are merged into it. */
+  readonly pulled: ReadonlySet<string>
+  marks: Marks
+  /** Cached scores, by ranking and shared inputs. Oldest first. */
+  readonly windows: Map<string, Window>
+}
+
+/** Immutable, so that later pages keep the order of the first whatever is written meanwhile. */
 export interface Window {
   readonly ranking: Ranking
   readonly entries: readonly RankedEntry[]
   readonly marks: Marks
   readonly scores: Float64Array
-  /** Places of the entries, the highest score first. */
+  /** Indexes into `entries`, highest score first. */
   readonly order: Uint16Array
-  /** The state of the cells that was scored. */
+  /** The value of {@link Cells.changes} when it was scored. */
   readonly changes: number
 }
 
-/** A timeline keeps the scores of so many questions. */
-const MOST_WINDOWS = 8
+/** Cached windows per timeline. */
+const MAX_WINDOWS = 8
 
-/** What a score may know of an activity in a feed. */
+/** The score inputs that depend on the feed. */
 export function inFeed(
   { id, origin }: RankedEntry,
   { seen, read }: Marks,
@@ -43,25 +57,25 @@ export class Scorer {
   readonly #shared: readonly Input<Scored>[]
   readonly #fields: readonly { readonly input: Input<Scored>; readonly column: Column }[]
   readonly #columns: readonly Column[]
-  readonly #ofTheFeed: readonly Input<Scored>[]
+  readonly #perFeed: readonly Input<Scored>[]
 
   constructor(ranking: Ranking, cells: Cells) {
     this.ranking = ranking
     this.#cells = cells
-    this.#expression = compileColumns(ranking.score, MOST_RANKED)
+    this.#expression = compileColumns(ranking.score, MAX_RANKED)
     const { inputs } = this.#expression
     this.#shared = inputs.filter(({ isShared }) => isShared)
-    this.#ofTheFeed = inputs.filter(({ name }) => OF_THE_FEED.has(name))
+    this.#perFeed = inputs.filter(({ name }) => PER_FEED_VARIABLES.has(name))
     this.#fields = inputs
-      .filter((input) => !input.isShared && !OF_THE_FEED.has(input.name))
+      .filter((input) => !input.isShared && !PER_FEED_VARIABLES.has(input.name))
       .map((input) => ({ input, column: cells.column(input) }))
     this.#columns = this.#fields.map(({ column }) => column)
   }
 
-  /** Scores the timeline, unless that was done before and nothing that matters has changed since. */
-  window(timeline: Timeline, asked: Asked): Window {
+  /** Scores the timeline, or returns the cached window if its inputs have not changed. */
+  window(timeline: Timeline, context: ScoreContext): Window {
     const { windows, slots } = timeline
-    const key = this.#ask(asked)
+    const key = this.#fillShared(context)
     const known = windows.get(key)
     if (known !== undefined && !this.#cells.isChanged(this.#columns, slots, known.changes)) {
       return known
@@ -70,22 +84,22 @@ export class Scorer {
     windows.delete(key)
     windows.set(key, window)
     const [oldest] = windows.keys()
-    if (windows.size > MOST_WINDOWS) windows.delete(oldest!)
+    if (windows.size > MAX_WINDOWS) windows.delete(oldest!)
     return window
   }
 
-  /** Sets what all activities share, and says it: only that tells two windows of a timeline apart. */
-  #ask(asked: Asked): string {
-    const scored = { activity: NO_ACTIVITY, asked }
+  /** Fills the inputs that all activities share, and returns them as the window's cache key. */
+  #fillShared(context: ScoreContext): string {
+    const scored = { activity: NO_ACTIVITY, context }
     for (const input of this.#shared) {
       fill(input, 0, input.read(scored))
-      // Written out, 0 and -0 are the same.
+      // Turns -0 into 0, because both give the same key.
       input.cells[0]! += 0
     }
     return [this.ranking.name, ...this.#shared.map(({ cells }) => cells[0])].join(' ')
   }
 
-  /** Whether somebody asked for the timeline in this order lately. */
+  /** Whether the timeline was recently read with this ranking. */
   isUsedFor({ windows }: Timeline): boolean {
     return [...windows.values()].some(({ ranking }) => ranking === this.ranking)
   }
@@ -110,10 +124,10 @@ export class Scorer {
         out[i] = Number.isNaN(cell) ? otherwise : cell
       }
     }
-    if (this.#ofTheFeed.length > 0) {
+    if (this.#perFeed.length > 0) {
       entries.forEach((entry, row) => {
-        const scored = { activity: NO_ACTIVITY, asked: NOTHING_ASKED, ...inFeed(entry, marks) }
-        for (const input of this.#ofTheFeed) fill(input, row, input.read(scored))
+        const scored = { activity: NO_ACTIVITY, context: NO_CONTEXT, ...inFeed(entry, marks) }
+        for (const input of this.#perFeed) fill(input, row, input.read(scored))
       })
     }
     const scores = this.#expression.run(count).slice(0, count)

@@ -39,7 +39,7 @@ export interface Faye {
   readonly Client: new (url: string) => Client
 }
 
-/** Loaded on demand. The release does not bundle it, because it looks for files beside its own. */
+/** Loaded on demand. The release does not bundle it, because it loads files relative to its own path. */
 export async function loadFaye(): Promise<Faye> {
   return ((await import('faye')) as unknown as { readonly default: Faye }).default
 }

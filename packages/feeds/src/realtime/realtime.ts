@@ -8,7 +8,7 @@ import type { Cors } from '../http/cors.ts'
 import type { Context } from '../http/route.ts'
 import type { FeedChange } from '../timelines/updates.ts'
 import { type Adapter, type Faye, loadFaye } from './faye.ts'
-import { News } from './news.ts'
+import { RealtimeMessageBuilder } from './message-builder.ts'
 import { Sessions } from './sessions.ts'
 import { Subscriptions } from './subscriptions.ts'
 
@@ -26,13 +26,13 @@ const MAX_REQUEST_BYTES = 64 * 1_024
 const MAX_UNSENT_BYTES = 1_024 * 1_024
 const IDLE_MS = 3 * POLL_SECONDS * 1_000
 const SWEEP_MS = 1_000
-/** A client has a WebSocket or a poll, and short requests beside it. */
+/** A client has a WebSocket or a poll, plus short requests. */
 const CONNECTIONS_PER_CLIENT = 3
 /** Changes of subscribed feeds that wait to be sent, and those that are rendered together. */
 const MAX_PENDING = 50_000
-const RENDERED_TOGETHER = 100
+const RENDER_BATCH_SIZE = 100
 
-/** Sends the changes of feeds to their subscribers, over Bayeux as Faye speaks it. */
+/** Sends the changes of feeds to their subscribers, using Faye's implementation of the Bayeux protocol. */
 export class Realtime {
   readonly #context: Context
   readonly #adapter: Adapter
@@ -40,7 +40,7 @@ export class Realtime {
   readonly #sockets = new Set<Socket>()
   readonly #subscriptions: Subscriptions
   readonly #sessions: Sessions
-  readonly #news: News
+  readonly #messages: RealtimeMessageBuilder
   readonly #pending: FeedChange[] = []
   #sweeping: NodeJS.Timeout | undefined
   #isSending = false
@@ -64,7 +64,7 @@ export class Realtime {
     })
     this.#subscriptions = new Subscriptions(context.groups)
     this.#sessions = new Sessions(this.#adapter, this.#subscriptions, context.secrets, maxClients)
-    this.#news = new News(context)
+    this.#messages = new RealtimeMessageBuilder(context)
     const hasSecrets = context.secrets.size > 0
     this.#server = createServer(
       { headersTimeout: 10_000, requestTimeout: 30_000 },
@@ -110,7 +110,7 @@ export class Realtime {
     for (const change of changes) {
       if (!this.#subscriptions.has(change.feed)) continue
       if (this.#pending.length < MAX_PENDING) this.#pending.push(change)
-      else this.#context.figures.realtimeDropped++
+      else this.#context.stats.realtimeDropped++
     }
     if (!this.#isSending) void this.#sendPending()
   }
@@ -137,21 +137,23 @@ export class Realtime {
 
   async #sendPending(): Promise<void> {
     this.#isSending = true
-    const { figures, logger } = this.#context
+    const { stats, logger } = this.#context
     while (this.#pending.length > 0) {
-      const changes = this.#pending.splice(0, RENDERED_TOGETHER)
+      const changes = this.#pending.splice(0, RENDER_BATCH_SIZE)
       try {
-        const messages = await Promise.all(changes.map((change) => this.#news.messageFor(change)))
+        const messages = await Promise.all(
+          changes.map((change) => this.#messages.messageFor(change)),
+        )
         for (const [at, { feed }] of changes.entries()) {
           for (const subscription of messages[at] === undefined
             ? []
             : this.#subscriptions.of(feed)) {
             this.#sessions.send(subscription, { ...messages[at], app_id: subscription.appId })
-            figures.realtimeSent++
+            stats.realtimeSent++
           }
         }
       } catch (error) {
-        figures.realtimeDropped += changes.length
+        stats.realtimeDropped += changes.length
         logger.error(`REALTIME: dropped the changes of ${changes.length} feeds`, { err: error })
       }
     }
@@ -176,7 +178,7 @@ const REASONS = {
 } as const
 
 /**
- * Browsers apply CORS neither to WebSockets nor to JSONP, by which Faye's client shakes hands across origins. JSONP has
+ * Browsers apply CORS neither to WebSockets nor to JSONP, which Faye's client uses for cross-origin handshakes. JSONP has
  * no `Origin`, and a page can suppress `Referer`; then only a token keeps other sites out.
  */
 function refusalOf(

@@ -20,7 +20,7 @@ const MAX_MESSAGES_PER_REQUEST = 200
 
 interface Session {
   readonly channels: Set<string>
-  /** Undefined while it has a connection. */
+  /** Undefined while the client is connected. */
   queued: number | undefined
 }
 
@@ -48,7 +48,7 @@ export class Sessions {
         else if (message['channel'] === '/meta/subscribe') void this.#subscribe(message, next)
         else next(this.#checked(message))
       },
-      outgoing: (message, _request, next) => next(inPublicTerms(message)),
+      outgoing: (message, _request, next) => next(withPublicChannels(message)),
     })
     adapter.on('handshake', (id) => this.#sessions.set(id, { channels: new Set(), queued: 0 }))
     adapter.on('disconnect', (id) => this.#sessions.delete(id))
@@ -157,7 +157,7 @@ export function parseMessages(text: string): Message[] {
   })
 }
 
-function inPublicTerms(message: Message): Message {
+function withPublicChannels(message: Message): Message {
   const { channel, subscription, supportedConnectionTypes: types } = message
   return {
     ...message,

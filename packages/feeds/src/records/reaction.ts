@@ -1,6 +1,6 @@
 // Reactions, and the lists and counts that are derived from them.
 //
-//   subject => activity id | "^" reaction id               what a reaction is to
+//   subject => activity id | "^" reaction id               the target of a reaction
 //   list    => owner "/" ( "*" | kind )                    the kind is percent-encoded
 //   owner   => subject | subject "/" user | "@" user       all reactions to it, a user's to it, or a user's to anything
 //            | "-" user                                    a user's soft-deleted reactions

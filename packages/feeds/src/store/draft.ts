@@ -1,6 +1,6 @@
 import type { Change, Store } from './store.ts'
 
-/** Values of a store that are read, changed and read again before all changes are written at once. */
+/** A write buffer over a store. Reads see the buffered changes, which the caller writes in one batch. */
 export class Draft {
   readonly #store: Store
   readonly #values = new Map<string, string | undefined>()
@@ -10,7 +10,7 @@ export class Draft {
     this.#store = store
   }
 
-  /** Reads what {@link get} will be asked for. */
+  /** Loads keys for later calls of {@link get}. */
   async load(keys: readonly string[]): Promise<void> {
     const missing = [...new Set(keys)].filter((key) => !this.#values.has(key))
     if (missing.length === 0) return

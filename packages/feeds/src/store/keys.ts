@@ -1,25 +1,25 @@
-// What lies where in a store. Feeds and ids have no space in them, so that keys are words with spaces between.
+// The key layout of the store. A key is a list of words separated by spaces, which feed ids and ids never contain.
 //
-//   activity <id>                        what it says: see content.ts
-//   place <id> posted <feed>             +stamp while it is in the feed, -stamp since it was removed: its followers get it
-//   place <id> sent <feed>               the same for a target of `to`, followed by the first feed; or for one of `add_to_many`
-//   posted <feed> <id>                   the stamp, for each activity in the feed that was added to it or names it in `to`
-//   timeline <feed> <id> <origin>        what the feed got by following the origin: nothing
+//   activity <id>                        its content: see activity/content.ts
+//   place <id> posted <feed>             its membership in a feed that it was added to: see activity/membership.ts
+//   place <id> sent <feed>               the same for a target of `to` (with the origin) or of `add_to_many` (without)
+//   posted <feed> <id>                   the stamp of each activity that was added to the feed or names it in `to`
+//   timeline <feed> <id> <origin>        empty: an activity that the feed got by following the origin
 //   timeline <feed> <id> >               added by `add_to_many`; in format 1 also by `to`, with the first feed as the value
-//                                        the last three with more behind it where activities stand together: see aggregate/details.ts
+//                                        (aggregated feeds append details to these three values: see aggregate/details.ts)
 //   following <source> <target>          see follows/edge.ts
 //   follower <target> <source>           the same
-//   reader <feed>                        when somebody read it last: a stamp, for some days
-//   active <target> <source>             a follower that has a reader: the stamp since which this is known
-//   pulled <target>                      it has too many followers to write to each: see timelines/pulled.ts
-//   marks <feed>                         what its reader has seen and read: see aggregate/marks.ts
-//   foreign <feed> <hash>                ids with this foreign id: see foreign-ids.ts
+//   reader <feed>                        the stamp of its last reported read, kept for `--active-days`
+//   active <target> <source>             an active follower: the stamp at which it was recorded
+//   pulled <target>                      it has too many followers for fan-out: see timelines/pulled.ts
+//   marks <feed>                         its seen and read state: see aggregate/marks.ts
+//   foreign <feed> <hash>                ids with this foreign id: see activity/foreign-ids.ts
 //
 // Since format 2 (see format.ts):
 //
 //   newest-following <source> <stamp>    the target of a follow, in the order of time
 //   newest-follower <target> <stamp>     its source
-//   actor <hash> <id>                    nothing: the activities of an actor
+//   actor <hash> <id>                    empty: indexes the activities of an actor
 //   user <id>                            see records/record.ts
 //   entry <collection>:<id>              the same
 //   reaction <id>                        the same
@@ -36,17 +36,19 @@ import type { Range } from './store.ts'
 
 export const activityKey = (id: string): string => `activity ${id}`
 
-export const postedPlace = (id: string, feed: FeedId): string => `place ${id} posted ${feed}`
-export const sentPlace = (id: string, feed: FeedId): string => `place ${id} sent ${feed}`
-export const postedPlaces = (id: string): string => `place ${id} posted `
-export const sentPlaces = (id: string): string => `place ${id} sent `
-export const feedOfPlace = (key: string): FeedId => key.slice(key.lastIndexOf(' ') + 1) as FeedId
+export const postedMembershipKey = (id: string, feed: FeedId): string =>
+  `place ${id} posted ${feed}`
+export const sentMembershipKey = (id: string, feed: FeedId): string => `place ${id} sent ${feed}`
+export const postedMemberships = (id: string): string => `place ${id} posted `
+export const sentMemberships = (id: string): string => `place ${id} sent `
+export const feedOfMembership = (key: string): FeedId =>
+  key.slice(key.lastIndexOf(' ') + 1) as FeedId
 
 export const POSTED = 'posted '
 export const postedTo = (feed: FeedId): string => `${POSTED}${feed} `
 export const TIMELINES = 'timeline '
 export const timelineOf = (feed: FeedId): string => `${TIMELINES}${feed} `
-/** Stands in a timeline in place of an origin that is followed. */
+/** Takes the place of the origin in the timeline key of an activity that did not come from a followed feed. */
 export const SENT = '>'
 
 export const followingOf = (source: FeedId): string => `following ${source} `
@@ -81,7 +83,7 @@ export function nameOf(key: string): string {
   return end === -1 ? key : key.slice(0, end)
 }
 
-/** All keys that begin with `prefix`, or those among them that go on behind `after`. */
+/** The range of keys that start with `prefix` and sort after `prefix + after`. */
 export function within(prefix: string, limit: number, after = ''): Range {
   const last = prefix.length - 1
   const next = String.fromCodePoint(prefix.codePointAt(last)! + 1)

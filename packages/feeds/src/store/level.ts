@@ -4,28 +4,28 @@ import type { ClassicLevel } from 'classic-level'
 import type { Change, Entry, Range, Store } from './store.ts'
 
 /**
- * Stands for an empty value. classic-level 3.0 never frees the 32 bytes that it takes for an empty one, and most entries of timelines are
- * empty.
+ * Stored instead of an empty value. classic-level 3.0 leaks 32 bytes for each empty value, and most timeline entries
+ * are empty.
  */
 const EMPTY = '\0'
-/** Timelines are written all over the store. With less, LevelDB rewrites its files all the time. */
+/** Fan-out writes all over the key space. With a smaller buffer, LevelDB compacts constantly. */
 const WRITE_BUFFER_BYTES = 64 * 1_024 * 1_024
-/** What one trip to LevelDB's thread brings back. With its own 16 KiB, a thousand entries take five trips. */
+/** Bytes per call to LevelDB's thread. With the default of 16 KiB, a thousand entries take five calls. */
 const READ_AT_ONCE_BYTES = 256 * 1_024
 
 export interface LevelStoreOptions {
-  /** Blocks that LevelDB keeps in memory once they were read. */
+  /** The size of LevelDB's block cache. */
   readonly cacheBytes?: number
 }
 
-/** A store in a folder, by LevelDB. */
+/** A store in a LevelDB directory. */
 export class LevelStore implements Store {
   readonly #database: ClassicLevel
 
   /**
-   * Opens the folder, or makes it.
+   * Opens the directory, and creates it if necessary.
    *
-   * @throws {StartupError} with a sentence for the operator, also where another process has it open
+   * @throws {StartupError} also if another process has it open
    */
   static async open(folder: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     const Level = await loadLevel()
@@ -36,7 +36,7 @@ export class LevelStore implements Store {
     try {
       await database.open()
     } catch (error) {
-      // Only the cause says what was wrong.
+      // The details are in the cause.
       const { cause = error } = error as Error
       const { code, message } = cause as { readonly code?: string; readonly message: string }
       const problem = code === 'LEVEL_LOCKED' ? 'it is in use by another process' : message

@@ -1,9 +1,9 @@
 import type { Change, Entry, Range, Store } from './store.ts'
 
-/** A store for tests and trials: it ends with the process. */
+/** An in-memory store for tests. */
 export class MemoryStore implements Store {
   readonly #values = new Map<string, string>()
-  /** In the order of their bytes. */
+  /** Sorted by UTF-8 bytes. */
   readonly #keys: string[] = []
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
@@ -11,8 +11,8 @@ export class MemoryStore implements Store {
   }
 
   async range({ after, before, limit, isBackward = false }: Range): Promise<Entry[]> {
-    const first = firstBehind(this.#keys, (key) => byBytes(key, after) > 0)
-    const end = firstBehind(this.#keys, (key) => byBytes(key, before) >= 0)
+    const first = lowerBound(this.#keys, (key) => byBytes(key, after) > 0)
+    const end = lowerBound(this.#keys, (key) => byBytes(key, before) >= 0)
     const found = isBackward
       ? this.#keys.slice(Math.max(first, end - limit), end).toReversed()
       : this.#keys.slice(first, Math.min(end, first + limit))
@@ -23,10 +23,10 @@ export class MemoryStore implements Store {
     for (const [key, value] of changes) {
       const isThere = this.#values.has(key)
       if (value === undefined) {
-        if (isThere) this.#keys.splice(this.#placeOf(key), 1)
+        if (isThere) this.#keys.splice(this.#indexOf(key), 1)
         this.#values.delete(key)
       } else {
-        if (!isThere) this.#keys.splice(this.#placeOf(key), 0, key)
+        if (!isThere) this.#keys.splice(this.#indexOf(key), 0, key)
         this.#values.set(key, value)
       }
     }
@@ -38,12 +38,12 @@ export class MemoryStore implements Store {
     return this.close()
   }
 
-  #placeOf(key: string): number {
-    return firstBehind(this.#keys, (other) => byBytes(other, key) >= 0)
+  #indexOf(key: string): number {
+    return lowerBound(this.#keys, (other) => byBytes(other, key) >= 0)
   }
 }
 
-/** The order of texts in UTF-8. That of JavaScript differs where surrogates meet what is behind them. */
+/** Compares by UTF-8 bytes. JavaScript's UTF-16 order differs between surrogates and U+E000 to U+FFFF. */
 function byBytes(left: string, right: string): number {
   const length = Math.min(left.length, right.length)
   for (let at = 0; at < length; at++) {
@@ -58,13 +58,13 @@ function rank(unit: number): number {
   return unit < 0xe000 ? unit + 0x2000 : unit - 0x800
 }
 
-/** The first place from which on `isBehind` is true. */
-function firstBehind(keys: readonly string[], isBehind: (key: string) => boolean): number {
+/** Binary search for the first index at which the predicate is true. */
+function lowerBound(keys: readonly string[], predicate: (key: string) => boolean): number {
   let low = 0
   let high = keys.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (isBehind(keys[middle]!)) high = middle
+    if (predicate(keys[middle]!)) high = middle
     else low = middle + 1
   }
   return low

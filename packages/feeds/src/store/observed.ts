@@ -1,25 +1,25 @@
 import type { Change, Entry, Range, Store } from './store.ts'
 
-/** Whoever keeps in memory what a store has. */
+/** A cache that must be kept consistent with the store. */
 export interface Observer {
-  /** These were written. It hears that before the writer does. */
+  /** Called after a write, before its promise resolves. */
   changed(changes: readonly Change[]): void
-  /** Anything may have been written. */
+  /** Drops everything, because any key may have changed. */
   forget(): void
 }
 
-/** A store that tells of everything written to it. */
+/** A store that notifies observers of every write. */
 export class ObservedStore implements Store {
   readonly #store: Store
   readonly #observers: Observer[] = []
-  /** A write failed, and none has succeeded since. A database may do it all the same, and be unable to say so. */
-  #isUnsure = false
+  /** A write failed, and none has succeeded since. The database may still apply the failed write. */
+  #isOutcomeUnknown = false
 
   constructor(store: Store) {
     this.#store = store
   }
 
-  tell(...observers: readonly Observer[]): void {
+  addObservers(...observers: readonly Observer[]): void {
     this.#observers.push(...observers)
   }
 
@@ -35,13 +35,13 @@ export class ObservedStore implements Store {
     try {
       await this.#store.write(changes)
     } catch (error) {
-      this.#isUnsure = true
+      this.#isOutcomeUnknown = true
       for (const observer of this.#observers) observer.forget()
       throw error
     }
-    if (this.#isUnsure) for (const observer of this.#observers) observer.forget()
-    // Without changes nobody was asked.
-    if (changes.length > 0) this.#isUnsure = false
+    if (this.#isOutcomeUnknown) for (const observer of this.#observers) observer.forget()
+    // An empty write never reaches the database, so it proves nothing.
+    if (changes.length > 0) this.#isOutcomeUnknown = false
     for (const observer of this.#observers) observer.changed(changes)
   }
 

@@ -18,7 +18,9 @@ export function openStore(given: Partial<FeedsOptions>): Promise<Store> {
   const options = withDefaults(feedsOptions, given)
   const { postgresUrl, dataPath } = options
   if (postgresUrl !== '') return PostgresStore.open(postgresUrl)
-  return LevelStore.open(path.resolve(dataPath, STORE_FOLDER), { cacheBytes: keptBytes(options) })
+  return LevelStore.open(path.resolve(dataPath, STORE_FOLDER), {
+    cacheBytes: readCacheBytes(options),
+  })
 }
 
 /** Opens the store, upgrades its format and prepares to write to it. @throws {StartupError} */
@@ -42,7 +44,7 @@ export async function openCoordinator(options: FeedsOptions, logger: Logger): Pr
   }
 }
 
-/** Half of the memory is for the store's own blocks, half for what pages read of it. */
-export function keptBytes({ cacheMebibytes }: FeedsOptions): number {
+/** Half of `--cache-size` is for LevelDB's block cache, and half for the read cache. */
+export function readCacheBytes({ cacheMebibytes }: FeedsOptions): number {
   return (cacheMebibytes * 1_024 * 1_024) / 2
 }

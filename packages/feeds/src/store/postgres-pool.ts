@@ -14,7 +14,7 @@ export interface PoolOptions {
   readonly prepare?: (client: Postgres.ClientBase) => Promise<void>
 }
 
-const CONNECT_WITHIN_MS = 5_000
+const CONNECT_TIMEOUT_MS = 5_000
 const KEEPALIVE_MS = 5_000
 /** With these the server drops the session of a vanished host, and its locks, in about 11 s instead of two hours. */
 const SERVER_SETTINGS = {
@@ -52,7 +52,7 @@ export class PostgresPool {
       max: size,
       min: 1,
       application_name: 'tsq feeds',
-      connectionTimeoutMillis: Math.max(CONNECT_WITHIN_MS, timeoutMs),
+      connectionTimeoutMillis: Math.max(CONNECT_TIMEOUT_MS, timeoutMs),
       query_timeout: timeoutMs + 1_000,
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEPALIVE_MS,
@@ -76,9 +76,9 @@ export class PostgresPool {
 
   /** Queries that are running get a moment to finish. */
   async close(): Promise<void> {
-    const insist = setTimeout(() => this.#destroySockets(), CONNECT_WITHIN_MS)
+    const deadline = setTimeout(() => this.#destroySockets(), CONNECT_TIMEOUT_MS)
     await this.#pool.end()
-    clearTimeout(insist)
+    clearTimeout(deadline)
     for (const socket of this.#sockets) socket.destroySoon()
   }
 

@@ -10,8 +10,8 @@ import type { Change, Entry, Range } from './store.ts'
 const TABLE = 'tsq_feeds'
 /** Reads that run at the same time. */
 const READERS = 8
-const READ_WITHIN_MS = 4_000
-const WRITE_WITHIN_MS = 8_000
+const READ_TIMEOUT_MS = 4_000
+const WRITE_TIMEOUT_MS = 8_000
 const INSPECT = `SELECT current_setting('server_encoding') AS encoding, to_regclass('${TABLE}') IS NOT NULL AS "hasTable"`
 /** One transaction. Without the lock, concurrent creations fail on PostgreSQL's own catalog. */
 const CREATE = `
@@ -81,10 +81,10 @@ export class PostgresStore implements SharedStore {
   }
 
   private constructor(library: typeof Postgres, url: string) {
-    this.#readers = new PostgresPool(library, url, { size: READERS, timeoutMs: READ_WITHIN_MS })
-    this.#writer = new PostgresPool(library, url, { size: 1, timeoutMs: WRITE_WITHIN_MS })
+    this.#readers = new PostgresPool(library, url, { size: READERS, timeoutMs: READ_TIMEOUT_MS })
+    this.#writer = new PostgresPool(library, url, { size: 1, timeoutMs: WRITE_TIMEOUT_MS })
     const prepare = (client: Postgres.ClientBase): Promise<void> => this.#join(client)
-    this.#session = new PostgresPool(library, url, { size: 1, timeoutMs: READ_WITHIN_MS, prepare })
+    this.#session = new PostgresPool(library, url, { size: 1, timeoutMs: READ_TIMEOUT_MS, prepare })
   }
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
@@ -150,7 +150,7 @@ export class PostgresStore implements SharedStore {
 /** The keys to delete, and the keys and values to put. */
 function columnsOf(changes: readonly Change[]): unknown[] {
   const last = [...new Map(changes)]
-  const gone = last.filter(([, value]) => value === undefined).map(([key]) => key)
-  const there = last.filter(([, value]) => value !== undefined)
-  return [gone, there.map(([key]) => key), there.map(([, value]) => value)]
+  const deletions = last.filter(([, value]) => value === undefined).map(([key]) => key)
+  const puts = last.filter(([, value]) => value !== undefined)
+  return [deletions, puts.map(([key]) => key), puts.map(([, value]) => value)]
 }

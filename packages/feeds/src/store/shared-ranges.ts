@@ -1,8 +1,8 @@
 import { type Entry, type Range, type StoreReads, textOfRange } from './store.ts'
 
 /**
- * Reads each range once, however many ask for it. All get the same list, and must not change it. It doesn't notice writes, so it is
- * made for one batch and then dropped.
+ * Reads each range only once. Callers share the result and must not modify it. Writes do not invalidate it, so an
+ * instance must be used for only one batch.
  */
 export class SharedRanges implements StoreReads {
   readonly #store: StoreReads

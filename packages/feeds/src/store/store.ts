@@ -5,32 +5,29 @@ export type Entry = readonly [key: string, value: string]
 export type Change = readonly [key: string, value: string | undefined]
 
 export interface Range {
-  /** Keys behind this one; it is not part of the range itself. */
+  /** Exclusive lower bound. */
   readonly after: string
-  /** Keys before this one; it is not part of the range itself. */
+  /** Exclusive upper bound. */
   readonly before: string
   readonly limit: number
-  /** Begin at the end of the range. */
+  /** Read in descending order. */
   readonly isBackward?: boolean
 }
 
-/** The same text for the same range. */
+/** A cache key for a range. */
 export function textOfRange({ after, before, limit, isBackward = false }: Range): string {
   return `${after}\n${before}\n${limit} ${isBackward}`
 }
 
 export interface StoreReads {
-  /** The values of the keys in their order; undefined where there is none. */
+  /** The values in the order of the keys; undefined for a missing key. */
   get(keys: readonly string[]): Promise<(string | undefined)[]>
   range(range: Range): Promise<Entry[]>
 }
 
-/**
- * Where feeds are kept: texts under keys, in the order of their UTF-8 bytes. `keys.ts` says what lies where. Of one store there is one
- * user at a time.
- */
+/** A key-value store of strings, sorted by UTF-8 bytes, with one writer at a time. `keys.ts` has the key layout. */
 export interface Store extends StoreReads, AsyncDisposable {
-  /** Makes all changes or none, the last one of each key. When it resolves, they outlive a power cut. */
+  /** Atomic, and durable when it resolves. If a key occurs twice, the last change wins. */
   write(changes: readonly Change[]): Promise<void>
   close(): Promise<void>
 }

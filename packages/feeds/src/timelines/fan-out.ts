@@ -1,6 +1,6 @@
-// Brings timelines up to date. An entry of a timeline follows from two things in the store: whether the activity is in the feed that it
-// came from, and the edge between the two feeds. After each change of one of them a job comes here and looks at both. So whichever
-// changes last, its job finds the other as it is, and no order, delay or repetition of jobs leaves a timeline wrong.
+// Derives timelines. An entry depends on two stored facts: whether the activity is in its origin feed, and the follow
+// edge between the two feeds. A change to either queues a job that reads both. The job of the last change sees the
+// final state, so timelines converge however jobs are reordered, delayed or repeated.
 
 import type { Job, JobOf } from '../commands/command.ts'
 import { detailsFor, withoutDetails } from '../aggregate/details.ts'
@@ -25,27 +25,27 @@ import { SharedRanges } from '../store/shared-ranges.ts'
 import type { Change, Entry, Store } from '../store/store.ts'
 import { PUSHED, pushingSince } from './pulled.ts'
 import { toTargets } from './targets.ts'
-import { type Batch, toFollowers, toReaders } from './to-followers.ts'
+import { type Batch, toFollowers, toActiveFollowers } from './to-followers.ts'
 import { Trimmer } from './trimmer.ts'
 import { type FeedChange, Updates } from './updates.ts'
 
-/** Feeds that one job looks at. What is left is another job, so that no feed holds up all others. */
+/** The remaining feeds become a new job, so that one large feed does not delay all others. */
 const FEEDS_PER_JOB = 1_000
-/** Followers that get all they missed in one job. */
-const CAUGHT_UP_PER_JOB = 10
-/** Jobs whose reading goes on at the same time. */
-const TOGETHER = 10
+/** Followers that one `push` job backfills. */
+const BACKFILLED_PER_JOB = 10
+/** Jobs that read from the store concurrently. */
+const CONCURRENCY = 10
 
-export interface Done {
-  /** How many of the jobs. */
+export interface FanOutResult {
+  /** The number of jobs completed. */
   readonly done: number
   readonly changes: number
-  /** What is left to do. */
+  /** Follow-up jobs. */
   readonly next: Job[]
   readonly updates: readonly FeedChange[]
 }
 
-/** Brings timelines up to date. One call at a time, and none while commands are applied. */
+/** Runs fan-out jobs. Calls must not overlap each other or the application of commands. */
 export class FanOut {
   readonly #store: Store
   readonly #limits: Limits
@@ -68,42 +68,45 @@ export class FanOut {
     this.#isWatched = isWatched
   }
 
-  /** Does the jobs, and returns what is left to do. */
+  /** Runs the jobs, and returns their follow-up jobs. */
   async run(jobs: readonly Job[]): Promise<Job[]> {
     const { next } = await this.runSome(jobs, Number.POSITIVE_INFINITY)
     return next
   }
 
   /**
-   * Does the first jobs, until so many entries are changed. While `goesOn()` is true, it also does what is left of `followers` jobs, as much
-   * at a time.
+   * Runs jobs from the front of the list until they change `maxChanges` entries. While `shouldContinue()` is true, it
+   * also runs the continuations of `followers` jobs, in writes of the same size.
    */
   async runSome(
     jobs: readonly Job[],
-    mostChanges: number,
-    goesOn: () => boolean = () => false,
-  ): Promise<Done> {
+    maxChanges: number,
+    shouldContinue: () => boolean = () => false,
+  ): Promise<FanOutResult> {
     const stamp = this.#stamps.next()
     const batch: Batch = {
       store: this.#store,
       limits: this.#limits,
       groups: this.groups,
-      feedsPerJob: Math.min(this.#feedsPerJob, mostChanges),
+      feedsPerJob: Math.min(this.#feedsPerJob, maxChanges),
       stamp,
       rest: [],
       updates: this.#isWatched && new Updates(this.#isWatched, stamp),
     }
-    const { done, changes } = await this.#look(jobs, mostChanges, batch)
+    const { done, changes } = await this.#collectChanges(jobs, maxChanges, batch)
     let count = changes.length
     let written = this.#write(changes)
     try {
-      while (goesOn()) {
+      while (shouldContinue()) {
         const rest = batch.rest.splice(0)
         const followers = rest.filter(isMoreFollowers)
         batch.rest.push(...rest.filter((job) => !isMoreFollowers(job)))
         if (followers.length === 0) break
-        // They may not see what the store is writing. Jobs that are done together don't see each other's changes either.
-        const [found] = await Promise.all([this.#look(followers, mostChanges, batch), written])
+        // These reads may miss the write in progress. That is safe: jobs of one batch do not see each other's changes either.
+        const [found] = await Promise.all([
+          this.#collectChanges(followers, maxChanges, batch),
+          written,
+        ])
         batch.rest.push(...followers.slice(found.done))
         count += found.changes.length
         written = this.#write(found.changes)
@@ -115,19 +118,19 @@ export class FanOut {
     return { done, changes: count, next: batch.rest, updates }
   }
 
-  /** Finds what the first jobs change, until that is enough. */
-  async #look(
+  /** Computes the changes of jobs from the front of the list, until there are `maxChanges`. */
+  async #collectChanges(
     jobs: readonly Job[],
-    mostChanges: number,
+    maxChanges: number,
     batch: Batch,
   ): Promise<{ done: number; changes: Change[] }> {
-    // Activities of one feed often come together, and each asks for the same followers (bench/feeds/burst.ts).
+    // Activities of one feed often arrive together, and each reads the same followers (bench/feeds/burst.ts).
     const shared: Batch = { ...batch, store: new SharedRanges(batch.store) }
     const changes: Change[] = []
     let done = 0
-    while (done < jobs.length && changes.length < mostChanges) {
-      const room = Math.floor((mostChanges - changes.length) / batch.feedsPerJob)
-      const some = jobs.slice(done, done + Math.max(1, Math.min(room, TOGETHER)))
+    while (done < jobs.length && changes.length < maxChanges) {
+      const room = Math.floor((maxChanges - changes.length) / batch.feedsPerJob)
+      const some = jobs.slice(done, done + Math.max(1, Math.min(room, CONCURRENCY)))
       const found = await Promise.all(some.map((job) => this.#changesOf(job, shared)))
       for (const part of found) for (const change of part) changes.push(change)
       done += some.length
@@ -143,22 +146,22 @@ export class FanOut {
   #changesOf(job: Job, batch: Batch): Promise<Change[]> {
     switch (job.op) {
       case 'readers':
-        return toReaders(batch, job)
+        return toActiveFollowers(batch, job)
       case 'followers':
         return toFollowers(batch, job)
       case 'sent':
         return toTargets(batch, job)
       case 'edge':
-        return this.#alongEdge(job, batch)
+        return this.#syncEdge(job, batch)
       case 'visited':
-        return this.#toFollowed(job, batch)
+        return this.#markActive(job, batch)
       case 'push':
         break
     }
-    return this.#catchUp(job, batch)
+    return this.#backfill(job, batch)
   }
 
-  /** The entries behind `after`, and a job for those that are too many. */
+  /** Reads the entries after `job.after`, and queues a continuation if there may be more. */
   async #next(
     prefix: string,
     job: JobOf<'visited' | 'push'>,
@@ -172,8 +175,8 @@ export class FanOut {
     return entries
   }
 
-  /** The feeds that this one follows know that it has a reader. */
-  async #toFollowed(job: JobOf<'visited'>, batch: Batch): Promise<Change[]> {
+  /** Records the feed as an active follower of each feed that it follows. */
+  async #markActive(job: JobOf<'visited'>, batch: Batch): Promise<Change[]> {
     const { feed } = job
     const [reader] = await this.#store.get([readerKey(feed)])
     if (reader === undefined) return []
@@ -186,25 +189,25 @@ export class FanOut {
     return keys.filter((_, at) => known[at] === undefined).map((key) => [key, batch.stamp])
   }
 
-  /** Followers of a feed that they no longer read get what was not written to them. */
-  async #catchUp(job: JobOf<'push'>, batch: Batch): Promise<Change[]> {
+  /** Backfills the followers of a feed that returns from pulling to fan-out. */
+  async #backfill(job: JobOf<'push'>, batch: Batch): Promise<Change[]> {
     const { feed: target, since } = job
     const [state] = await this.#store.get([pulledKey(target)])
-    // There were too many followers again, or it is done.
+    // The feed is pulled again, or the backfill is complete.
     if (state !== pushingSince(since)) return []
     const prefix = followersOf(target)
-    const followers = await this.#next(prefix, job, batch, CAUGHT_UP_PER_JOB)
+    const followers = await this.#next(prefix, job, batch, BACKFILLED_PER_JOB)
     const changes = await Promise.all(
       followers.map(([key]) => {
         const source = key.slice(prefix.length) as FeedId
-        return this.#alongEdge({ v: 1, op: 'edge', source, target }, batch)
+        return this.#syncEdge({ v: 1, op: 'edge', source, target }, batch)
       }),
     )
-    const isEnd = followers.length < CAUGHT_UP_PER_JOB
+    const isEnd = followers.length < BACKFILLED_PER_JOB
     return isEnd ? [...changes.flat(), [pulledKey(target), PUSHED]] : changes.flat()
   }
 
-  async #alongEdge({ source, target }: JobOf<'edge'>, { stamp }: Batch): Promise<Change[]> {
+  async #syncEdge({ source, target }: JobOf<'edge'>, { stamp }: Batch): Promise<Change[]> {
     const activeKey = activeFollowersOf(target) + source
     const [edge = '', reader, active] = await this.#store.get([
       followingOf(source) + target,
@@ -215,7 +218,7 @@ export class FanOut {
     const timeline = timelineOf(source)
     const ending = ` ${target}`
     const copied = isOver(edge) ? [] : await this.#newest(postedTo(target), this.#limits.copied)
-    const entries = await this.#newest(timeline, this.#trimmer.mostEntries)
+    const entries = await this.#newest(timeline, this.#trimmer.maxEntries)
     const since = new Map(
       copied.map(([key, value]) => [key.slice(postedTo(target).length), withoutDetails(value)]),
     )
@@ -245,7 +248,7 @@ export class FanOut {
     return changes
   }
 
-  /** What a feed keeps of activities that come to it, by id. */
+  /** The aggregation details of activities that are added to a feed, by id. */
   async #valuesOf(
     feed: FeedId,
     coming: readonly (readonly [id: string, at: string | undefined])[],
@@ -265,7 +268,7 @@ export class FanOut {
   }
 }
 
-/** What is left of a `followers` job. */
+/** Whether the job is the continuation of a `followers` job. */
 function isMoreFollowers(job: Job): boolean {
   return job.op === 'followers' && job.after !== undefined
 }

@@ -1,50 +1,36 @@
-// Feeds with more followers than can be written to. Each follower reads them with his own, by the same rule by which entries are written: so
-// whether an activity was written before counts for nothing, and a feed can change between the two at any time.
+// A feed with too many followers for fan-out is "pulled": its activities are merged into each follower's timeline at
+// read time. Both ways use the same rule, and written entries of a pulled feed are ignored, so a feed can switch at any
+// time.
 //
-//   pulled => "pulled"          its followers read it; nothing new is written to them
-//           | "push" SP stamp   they still do, while they get what they missed
-//           | "pushed"          they have it; the cleaner ends this when the feed has been quiet for a while
+//   pulled => "pulled"          merged at read time, with no fan-out
+//           | "push" SP stamp   still merged, while the followers are backfilled
+//           | "pushed"          backfill complete; the cleaner deletes the key once the feed has been quiet for a while
 
 import { shows } from '../follows/edge.ts'
 import type { FeedId } from '../feed-id.ts'
 import { followingOf, POSTED, postedTo, PULLED_FEEDS, within } from '../store/keys.ts'
 import type { Observer } from '../store/observed.ts'
 import type { Change, Entry, StoreReads } from '../store/store.ts'
-import type { FeedEntry } from './timeline.ts'
+import { type FeedEntry, NOTHING_PULLED, type PulledEntries } from './timeline.ts'
 
 export const PULLED = 'pulled'
 export const PUSHED = 'pushed'
 export const pushingSince = (stamp: string): string => `push ${stamp}`
 
 const STAMP_CHARS = 36
-/** There can't be more than the store has edges, divided by the followers that one must have. */
-const MOST_FEEDS = 10_000
+/** There cannot be more pulled feeds than follow edges divided by `--pull-threshold`. */
+const MAX_FEEDS = 10_000
 
-/** What one feed gets by reading others. */
-export interface PulledEntries {
-  /** All feeds that are read. What was written of them before doesn't count. */
-  readonly origins: ReadonlySet<string>
-  /** Those among them that have to do with this one. */
-  readonly followed: ReadonlySet<string>
-  readonly entries: readonly FeedEntry[]
-}
-
-export const NOTHING_PULLED: PulledEntries = {
-  origins: new Set(),
-  followed: new Set(),
-  entries: [],
-}
-
-/** Keeps in memory which feeds are read by their followers, and their newest activities. */
+/** Caches the list of pulled feeds and their newest activities. */
 export class PulledFeeds implements Observer {
   readonly #store: StoreReads
-  readonly #mostEntries: number
+  readonly #maxEntries: number
   #origins: Promise<ReadonlySet<FeedId>> | undefined
   readonly #newest = new Map<string, Promise<readonly Entry[]>>()
 
-  constructor(store: StoreReads, mostEntries: number) {
+  constructor(store: StoreReads, maxEntries: number) {
     this.#store = store
-    this.#mostEntries = mostEntries
+    this.#maxEntries = maxEntries
   }
 
   changed(changes: readonly Change[]): void {
@@ -85,7 +71,7 @@ export class PulledFeeds implements Observer {
   }
 
   async #readOrigins(): Promise<ReadonlySet<FeedId>> {
-    const found = await this.#store.range(within(PULLED_FEEDS, MOST_FEEDS)).catch((error) => {
+    const found = await this.#store.range(within(PULLED_FEEDS, MAX_FEEDS)).catch((error) => {
       this.#origins = undefined
       throw error
     })
@@ -100,12 +86,12 @@ export class PulledFeeds implements Observer {
     const known = this.#newest.get(origin)
     if (known !== undefined) return known
     const prefix = postedTo(origin)
-    const range = { ...within(prefix, this.#mostEntries), isBackward: true }
+    const range = { ...within(prefix, this.#maxEntries), isBackward: true }
     const reading = this.#store
       .range(range)
       .then((entries) => entries.map(([key, value]): Entry => [key.slice(prefix.length), value]))
     this.#newest.set(origin, reading)
-    // A store that failed is asked again.
+    // Do not cache a failure.
     reading.catch(() => this.#newest.delete(origin))
     return reading
   }

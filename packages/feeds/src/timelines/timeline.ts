@@ -2,35 +2,48 @@ import { textOf } from '../activity/content.ts'
 import type { FeedId } from '../feed-id.ts'
 import { activityKey, postedTo, SENT, timelineOf, within } from '../store/keys.ts'
 import type { Entry, Range, StoreReads } from '../store/store.ts'
-import { NOTHING_PULLED, type PulledEntries } from './pulled.ts'
 
-/** An activity as it stands in a feed. */
+/** An activity's entry in a feed. */
 export interface FeedEntry {
   readonly id: string
-  /** The feed it came from; undefined where it was added to this one. */
+  /** The followed feed that it came from; undefined if it was added to this one. */
   readonly origin: FeedId | undefined
-  /** As the store has it, with details where activities stand together. */
+  /** The stored value, which includes the details in an aggregated feed. */
   readonly value: string
 }
 
-/** Which part of a feed is read, newest first. */
+/** The entries that one feed gets from pulled feeds: see pulled.ts. */
+export interface PulledEntries {
+  /** All pulled feeds. Timeline entries that were written for them earlier are ignored. */
+  readonly origins: ReadonlySet<string>
+  /** Those to which this feed has a follow edge. */
+  readonly followed: ReadonlySet<string>
+  readonly entries: readonly FeedEntry[]
+}
+
+export const NOTHING_PULLED: PulledEntries = {
+  origins: new Set(),
+  followed: new Set(),
+  entries: [],
+}
+
+/** The part of a feed to read, newest first. */
 export interface Page {
   readonly limit: number
-  /** Entries passed over. */
   readonly offset?: number
-  /** Only ids after this one, or from it on. */
+  /** The lower bound of ids, exclusive or inclusive. */
   readonly after?: string
   readonly from?: string
-  /** Only ids before this one, or up to it. */
+  /** The upper bound of ids, exclusive or inclusive. */
   readonly before?: string
   readonly upTo?: string
 }
 
 const ID_CHARS = 36
-/** Behind a space, and before all that stands in words. */
+/** Sorts after a space and before every other character of a key. */
 const END = '!'
 
-/** The entries of a feed, newest first; those that came in several ways once. */
+/** The entries of a feed, newest first and without duplicates. */
 export async function readEntries(
   store: StoreReads,
   feed: FeedId,
@@ -39,7 +52,7 @@ export async function readEntries(
 ): Promise<FeedEntry[]> {
   const { limit, offset = 0 } = page
   const wanted = limit + offset
-  // An activity may be there several times. Where that leaves too few, more is read.
+  // An activity may have several entries. If too few remain after deduplication, read more.
   for (let count = wanted; ; count *= 2) {
     const { entries, isAll } = await newest(store, feed, page, count, pulled)
     if (isAll || entries.length >= wanted) return entries.slice(offset, wanted)
@@ -60,7 +73,7 @@ async function newest(
       return entries.map(([key, value]): Entry => [key.slice(prefix.length), value])
     }),
   )
-  // Behind the last entry of a list that goes on there may be others.
+  // The merge is complete only down to the last entry of each truncated list.
   const ends = [posted!, timeline!].filter((list) => list.length === count)
   const last = ends.map((list) => list.at(-1)![0].slice(0, ID_CHARS))
   const horizon = last.toSorted().at(-1) ?? ''
@@ -81,7 +94,7 @@ async function newest(
   return { entries, isAll: ends.length === 0 }
 }
 
-/** The part of a range in which the page's ids lie. */
+/** The key bounds for a page's id bounds. */
 function boundsOf(prefix: string, page: Page): Partial<Range> {
   const { after, from, before, upTo } = page
   const low = after === undefined ? from && `${justBefore(from)}${END}` : `${after}${END}`
@@ -97,12 +110,12 @@ function isIn({ after, from, before, upTo }: Page, id: string): boolean {
   return isAfter && (before === undefined ? id <= (upTo ?? '~') : id < before)
 }
 
-/** A text before the id, and behind all that are before it. */
+/** A string that sorts before this id, and not before any smaller id. */
 function justBefore(id: string): string {
   return id.slice(0, -1) + String.fromCodePoint(id.codePointAt(id.length - 1)! - 1)
 }
 
-/** The activities as JSON, ready to be sent; undefined where there is none. */
+/** The activities as stored JSON; undefined for one that does not exist. */
 export async function readTexts(
   store: StoreReads,
   ids: readonly string[],

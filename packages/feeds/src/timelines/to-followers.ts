@@ -1,8 +1,8 @@
-// An activity came to a feed or left it. First those of its followers hear of it who read their feeds these days, in the topic `high`, then
-// all others, in `low`. Where there are too many of them, they read the feed themselves instead: see pulled.ts.
+// Fans out an addition or removal in two stages: to active followers at high priority, then to all others at low
+// priority. A feed with too many followers is merged at read time instead: see pulled.ts.
 
 import { detailsFor, withoutDetails } from '../aggregate/details.ts'
-import { addedAt, stampOf } from '../activity/place.ts'
+import { addedAt, stampOf } from '../activity/membership.ts'
 import { textOf } from '../activity/content.ts'
 import type { Job, JobOf } from '../commands/command.ts'
 import { isFollowing, isOver, shows } from '../follows/edge.ts'
@@ -13,10 +13,10 @@ import {
   activeFollowersOf,
   activityKey,
   followersOf,
-  postedPlace,
+  postedMembershipKey,
   postedTo,
   pulledKey,
-  sentPlace,
+  sentMembershipKey,
   timelineOf,
   within,
 } from '../store/keys.ts'
@@ -24,33 +24,34 @@ import type { Change, Entry, StoreReads } from '../store/store.ts'
 import { PULLED, pushingSince } from './pulled.ts'
 import type { Updates } from './updates.ts'
 
-/** A feed with fewer followers is done at once, whoever they are. */
-const FEW = 100
-/** A feed is written to its followers again when it has lost so many of them. */
-const BACK_BELOW = 0.8
+/** A feed with fewer followers is fanned out in one stage. */
+const SINGLE_STAGE_FOLLOWERS = 100
+/** A pulled feed returns to fan-out at this fraction of `--pull-threshold`. */
+const PUSH_AGAIN_RATIO = 0.8
+/** Where the part of a stamp that identifies its process starts. */
 const WRITER_AT = 19
 
-/** What a batch of jobs works with. */
+/** The state that a batch of jobs shares. */
 export interface Batch {
   readonly store: StoreReads
   readonly limits: Limits
   readonly groups: Groups
-  /** Feeds that one job looks at. What is left is another job, so that no feed holds up all others. */
+  /** The remaining feeds become a new job, so that one large feed does not delay all others. */
   readonly feedsPerJob: number
-  /** What it writes is known since then. */
+  /** When the batch started. */
   readonly stamp: string
-  /** What is left to do. */
+  /** Collects follow-up jobs. */
   readonly rest: Job[]
-  /** Undefined if nobody wants to hear of it. */
+  /** Undefined if no feed needs update events. */
   readonly updates: Updates | undefined
 }
 
-/** Those who read their feeds these days. */
-export async function toReaders(batch: Batch, job: JobOf<'readers'>): Promise<Change[]> {
+/** First stage: the active followers. */
+export async function toActiveFollowers(batch: Batch, job: JobOf<'readers'>): Promise<Change[]> {
   const { store, limits, feedsPerJob, rest } = batch
   const { feed, id, after, begun = batch.stamp, count = 0 } = job
-  const { isPulled, news, change } = await postedIn(batch, job)
-  if (after === undefined) news?.(feed, true)
+  const { isPulled, recordUpdate, change } = await postedIn(batch, job)
+  if (after === undefined) recordUpdate?.(feed, true)
   const { at: given, foreignId } = job
   const cause = { ...(given && { at: given }), ...(foreignId && { foreignId }) }
   const all: Job = { v: 1, op: 'followers', feed, id, begun, ...cause }
@@ -60,85 +61,92 @@ export async function toReaders(batch: Batch, job: JobOf<'readers'>): Promise<Ch
   }
   const prefix = followersOf(feed)
   if (after === undefined) {
-    const enough = Math.min(FEW, feedsPerJob, limits.pushedFollowers)
+    const enough = Math.min(SINGLE_STAGE_FOLLOWERS, feedsPerJob, limits.pushedFollowers)
     const followers = await store.range(within(prefix, enough))
     if (followers.length < enough) return followers.flatMap(change)
   }
   const active = activeFollowersOf(feed)
   const found = await store.range(within(active, feedsPerJob, after))
   const readers = found.map(([key]) => key.slice(active.length) as FeedId)
-  const met = count + readers.length
-  if (met > limits.pushedFollowers) return [[pulledKey(feed), PULLED]]
+  const total = count + readers.length
+  if (total > limits.pushedFollowers) return [[pulledKey(feed), PULLED]]
   const isMore = readers.length === feedsPerJob
-  rest.push(isMore ? { ...job, begun, count: met, after: readers.at(-1)! } : all)
+  rest.push(isMore ? { ...job, begun, count: total, after: readers.at(-1)! } : all)
   const edges = await store.get(readers.map((reader) => prefix + reader))
   return readers.flatMap((reader, at) => change([prefix + reader, edges[at] ?? '']))
 }
 
-/** All followers but those who have it already. */
+/** Second stage: the followers that the first stage did not cover. */
 export async function toFollowers(batch: Batch, job: JobOf<'followers'>): Promise<Change[]> {
   const { store, limits, feedsPerJob, rest, stamp } = batch
   const { feed, after, count = 0 } = job
   const prefix = followersOf(feed)
   const { isPulled, change } = await postedIn(batch, job)
   const followers = await store.range(within(prefix, feedsPerJob, after))
-  const met = count + followers.filter(([, edge]) => isFollowing(edge)).length
+  const total = count + followers.filter(([, edge]) => isFollowing(edge)).length
   const last = followers.at(-1)?.[0].slice(prefix.length) as FeedId | undefined
   const next =
     last !== undefined && followers.length === feedsPerJob
-      ? { ...job, count: met, after: last }
+      ? { ...job, count: total, after: last }
       : undefined
   if (isPulled) {
-    // They are only counted.
-    if (met > limits.pushedFollowers * BACK_BELOW) return []
+    // Only count the followers, to decide whether to return to fan-out.
+    if (total > limits.pushedFollowers * PUSH_AGAIN_RATIO) return []
     rest.push(next ?? { v: 1, op: 'push', feed, since: stamp })
     return next === undefined ? [[pulledKey(feed), pushingSince(stamp)]] : []
   }
-  if (met > limits.pushedFollowers) return [[pulledKey(feed), PULLED]]
+  if (total > limits.pushedFollowers) return [[pulledKey(feed), PULLED]]
   if (next !== undefined) rest.push(next)
   const done = await doneBefore(batch, job, next?.after)
   return followers.filter(([key]) => !done.has(key.slice(prefix.length))).flatMap(change)
 }
 
-/** Whether the feed is read by its followers, and what an activity of it changes with one of them. */
+/** Reads the state of the job's activity. `change` gives the resulting timeline changes for one follower. */
 async function postedIn(
   { store, groups, updates }: Batch,
   { feed, id, at, foreignId }: JobOf<'readers'> | JobOf<'followers'>,
 ): Promise<{
   isPulled: boolean
-  /** Tells a feed's group that the activity came or left. Undefined if another command has changed that since. */
-  news: ((feed: FeedId, isMeant: boolean) => void) | undefined
+  /** Records an update event for a feed. Undefined if no events are wanted, or a later command has superseded this one. */
+  recordUpdate: ((feed: FeedId, isAffected: boolean) => void) | undefined
   change: (follower: Entry) => Change[]
 }> {
-  const keys = [pulledKey(feed), postedTo(feed) + id, postedPlace(id, feed), sentPlace(id, feed)]
-  if (groups.haveAggregated) keys.push(activityKey(id))
+  const keys = [
+    pulledKey(feed),
+    postedTo(feed) + id,
+    postedMembershipKey(id, feed),
+    sentMembershipKey(id, feed),
+  ]
+  if (groups.hasAggregated) keys.push(activityKey(id))
   const [pulled, posted, own, sent, content] = await store.get(keys)
   const since = posted && withoutDetails(posted)
   const details = detailsFor(groups, textOf(content), since ?? '')
   const start = followersOf(feed).length
-  const isSuperseded = (place = ''): boolean => stampOf(place) > at! || addedAt(place) === at
+  const isSuperseded = (membership = ''): boolean =>
+    stampOf(membership) > at! || addedAt(membership) === at
   const isCurrent =
     at !== undefined && (since === undefined ? ![own, sent].some(isSuperseded) : since === at)
-  const news =
+  const recordUpdate =
     updates === undefined || !isCurrent
       ? undefined
-      : (whose: FeedId, isMeant: boolean): void => {
-          const origin = whose === feed ? undefined : feed
-          if (isMeant) updates.note(whose, id, since !== undefined, { at, foreignId, origin })
+      : (recipient: FeedId, isAffected: boolean): void => {
+          const origin = recipient === feed ? undefined : feed
+          if (isAffected)
+            updates.record(recipient, id, since !== undefined, { at, foreignId, origin })
         }
   const change = ([key, edge]: Entry): Change[] => {
     if (isOver(edge)) return []
     const follower = key.slice(start) as FeedId
     const isShown = since !== undefined && shows(edge, id, since)
-    news?.(follower, isShown || (since === undefined && shows(edge, id, at!)))
+    recordUpdate?.(follower, isShown || (since === undefined && shows(edge, id, at!)))
     return [[`${timelineOf(follower)}${id} ${feed}`, isShown ? details(follower) : undefined]]
   }
-  return { isPulled: pulled === PULLED, news, change }
+  return { isPulled: pulled === PULLED, recordUpdate, change }
 }
 
 /**
- * The followers behind `after` and up to `last` that were known as readers before the job `readers` began. What another process
- * wrote or began doesn't count, since its clock may be another one.
+ * The followers in (`after`, `last`] that the first stage covered, because they were active before it began. If
+ * another process began it, none is skipped, since its clock may differ.
  */
 async function doneBefore(
   { store, feedsPerJob, stamp }: Batch,
@@ -149,7 +157,7 @@ async function doneBefore(
   const prefix = activeFollowersOf(feed)
   const range = within(prefix, feedsPerJob, after)
   const known = await store.range(
-    // Behind this name, and before all that begin with it.
+    // "!" makes the bound include `last`, but no longer name that starts with it.
     last === undefined ? range : { ...range, before: `${prefix}${last}!` },
   )
   return new Set(

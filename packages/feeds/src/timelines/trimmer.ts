@@ -3,43 +3,43 @@ import { timelineOf, TIMELINES, within } from '../store/keys.ts'
 import type { Change, Store } from '../store/store.ts'
 
 /** Entries deleted from a timeline at a time. */
-const MOST_DELETED = 1_000
-/** Counting costs as much as writing. So one in about eight entries stands for all of them, unless few are kept. */
-const MOST_PER_COUNT = 8
-/** Timelines that are read at the same time. */
-const TOGETHER = 10
-/** Feeds whose entries are counted. */
+const MAX_DELETED = 1_000
+/** Counting costs as much as writing, so only about one entry in eight is sampled; more if the limit is small. */
+const MAX_SAMPLE_WEIGHT = 8
+/** Timelines that are read concurrently. */
+const CONCURRENCY = 10
+/** Maximum number of feeds with a counter. */
 const MAX_COUNTED = 200_000
 
 /**
- * Keeps timelines from growing: deletes the oldest entries of those that have too many.
+ * Enforces `--timeline-size` by deleting the oldest entries.
  *
- * To know how many there are it must read them all. So it looks only when there may be some hundreds more than are kept, and not at
- * all followers of a feed after the same activity.
+ * Finding the size of a timeline means reading all of it. It is therefore checked only when it may be some hundred
+ * entries over the limit, and the checks of a feed's followers are staggered.
  */
 export class Trimmer {
   readonly #store: Store
   readonly #limit: number
-  /** More entries than the limit that a timeline may have. */
-  readonly #spare: number
-  /** Entries for which a counted one stands. */
-  readonly #perCount: number
-  /** Entries that may still be written to each timeline before it is looked at. */
+  /** By how many entries a timeline may exceed the limit. */
+  readonly #slack: number
+  /** The number of entries that one sample represents. */
+  readonly #sampleWeight: number
+  /** By feed: how many more entries may be written before the next check. */
   readonly #left = new Map<string, { count: number }>()
 
   constructor(store: Store, limit: number) {
     this.#store = store
     this.#limit = limit
-    this.#spare = Math.ceil(Math.min(limit, MOST_DELETED) / 2)
-    this.#perCount = Math.min(MOST_PER_COUNT, Math.ceil(this.#spare / 50))
+    this.#slack = Math.ceil(Math.min(limit, MAX_DELETED) / 2)
+    this.#sampleWeight = Math.min(MAX_SAMPLE_WEIGHT, Math.ceil(this.#slack / 50))
   }
 
-  /** Entries that are looked at where all of a timeline matter. */
-  get mostEntries(): number {
-    return this.#limit + MOST_DELETED
+  /** The number of entries to read to cover a whole timeline. */
+  get maxEntries(): number {
+    return this.#limit + MAX_DELETED
   }
 
-  /** Is told what was written to timelines, among other things. */
+  /** Called with every fan-out write. Keys other than timeline entries are ignored. */
   async trim(changes: readonly Change[]): Promise<void> {
     const full = new Set<string>()
     for (let at = this.#step() - 1; at < changes.length; at += this.#step()) {
@@ -47,40 +47,40 @@ export class Trimmer {
       if (value === undefined || !key.startsWith(TIMELINES)) continue
       const feed = key.slice(TIMELINES.length, key.indexOf(' ', TIMELINES.length))
       let left = this.#left.get(feed)
-      if (left === undefined) this.#left.set(feed, (left = { count: this.#someOfSpare() }))
-      left.count -= this.#perCount
+      if (left === undefined) this.#left.set(feed, (left = { count: this.#jitter() }))
+      left.count -= this.#sampleWeight
       if (left.count < 0) full.add(feed)
     }
     const feeds = [...full]
     while (feeds.length > 0) {
-      const some = feeds.splice(0, TOGETHER)
+      const some = feeds.splice(0, CONCURRENCY)
       await Promise.all(some.map((feed) => this.#trimOne(feed as FeedId)))
     }
-    // Their counts begin anew, each at another number.
+    // The counters restart at random values.
     if (this.#left.size > MAX_COUNTED) this.#left.clear()
   }
 
-  /** How far it is to the next entry that is counted: by chance, since a fixed distance would leave out the same followers again and again. */
+  /** The distance to the next sample. It is random, because a fixed stride would always skip the same followers. */
   #step(): number {
-    return 1 + Math.floor(Math.random() * (2 * this.#perCount - 1))
+    return 1 + Math.floor(Math.random() * (2 * this.#sampleWeight - 1))
   }
 
-  /** Any part of it, so that timelines which are written together aren't read together. */
-  #someOfSpare(): number {
-    return Math.floor(Math.random() * this.#spare)
+  /** Jitter, so that timelines that are written together are not checked together. */
+  #jitter(): number {
+    return Math.floor(Math.random() * this.#slack)
   }
 
   async #trimOne(feed: FeedId): Promise<void> {
-    const range = { ...within(timelineOf(feed), this.mostEntries), isBackward: true }
+    const range = { ...within(timelineOf(feed), this.maxEntries), isBackward: true }
     const entries = await this.#store.range(range)
     const room = this.#limit - entries.length
     if (room >= 0) {
-      // The count is never exact. A tenth of the room is much more than the error.
-      this.#left.set(feed, { count: room * 0.9 + this.#someOfSpare() })
+      // The count is an estimate. A margin of a tenth is far above its error.
+      this.#left.set(feed, { count: room * 0.9 + this.#jitter() })
       return
     }
     await this.#store.write(entries.slice(this.#limit).map(([key]) => [key, undefined]))
-    // There may be more than was read, since fewer are kept now than before.
-    this.#left.set(feed, { count: entries.length < this.mostEntries ? this.#spare : 0 })
+    // If the limit was lowered, there may be more entries than were read.
+    this.#left.set(feed, { count: entries.length < this.maxEntries ? this.#slack : 0 })
   }
 }

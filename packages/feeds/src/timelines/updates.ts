@@ -39,7 +39,7 @@ export class Updates {
     this.#since = activityId(timeOfId(stamp) - MAX_AGE_MICROS, '')
   }
 
-  note(feed: FeedId, id: string, isThere: boolean, cause: Cause): void {
+  record(feed: FeedId, id: string, isThere: boolean, cause: Cause): void {
     if (cause.at < this.#since || !this.#isWatched(feed)) return
     let ids = this.#feeds.get(feed)
     if (ids === undefined) this.#feeds.set(feed, (ids = new Map()))

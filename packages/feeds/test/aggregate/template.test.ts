@@ -21,7 +21,7 @@ const activity: Activity = {
 }
 const made = (text: string): string => parseTemplate(text)(activity)
 
-test('fields stand in their place, and those that are missing are empty', () => {
+test('fields are substituted, and missing ones are empty', () => {
   assert.equal(made(DEFAULT_AGGREGATION), 'like_2026-07-01')
   assert.equal(
     made('{{actor}} {{ verb.id }} {{ verb.infinitive }} {{ object }}'),
@@ -34,7 +34,7 @@ test('fields stand in their place, and those that are missing are empty', () => 
   assert.equal(made(''), '')
 })
 
-test('choices', () => {
+test('conditionals select a branch', () => {
   const text = "{% if verb == 'like' and not target %}a{% elif ok %}b{% else %}c{% endif %}!"
   assert.equal(made(text), 'a!')
   assert.equal(parseTemplate(text)({ ...activity, verb: 'post' }), 'b!')
@@ -43,7 +43,7 @@ test('choices', () => {
   assert.equal(made('{% if target %}{% if ok %}x{% endif %}{% endif %}'), '')
 })
 
-test('mistakes are shown where they are', () => {
+test('syntax errors report their position', () => {
   const cases: [string, RegExp][] = [
     ['{{ verb', /column 8: unexpected end of template/],
     ['{{ verb %}', /column 9: expected }}/],
@@ -58,7 +58,7 @@ test('mistakes are shown where they are', () => {
   for (const [text, message] of cases) assert.throws(() => parseTemplate(text), { message })
 })
 
-test('any text is a template or has a mistake with a place', () => {
+test('any input either parses or throws an ExpressionError', () => {
   const word = fc.constantFrom(
     '{{',
     '}}',
@@ -89,13 +89,13 @@ test('any text is a template or has a mistake with a place', () => {
   )
 })
 
-test('times are written as date does it', { skip: LINUX_ONLY }, () => {
+test('strftime matches date(1)', { skip: LINUX_ONLY }, () => {
   const format = '%Y %m %d %H %M %S %j %y %U %W %u %w %V %G %a %b %%'
   assert.equal(unknownTimeCode(format), undefined)
   const days = Array.from({ length: 400 }, (_, at) => 1_700_000_000 + at * 86_400 * 11)
   const input = days.map((seconds) => `@${seconds}\n`).join('')
   const env = { ...process.env, TZ: 'UTC', LC_ALL: 'C' }
-  const told = execFileSync('date', ['-f', '-', `+${format}`], { input, encoding: 'utf8', env })
+  const expected = execFileSync('date', ['-f', '-', `+${format}`], { input, encoding: 'utf8', env })
   const ours = days.map((seconds) => `${strftime(format, new Date(seconds * 1_000), 'utc')}\n`)
-  assert.equal(ours.join(''), told)
+  assert.equal(ours.join(''), expected)
 })

@@ -82,7 +82,7 @@ test('targets are added only through the first feed, and the changes of a batch 
     assert.deepEqual(await api.read(feed, 'to'), [['box:a', 'box:b']])
 })
 
-test('concurrent changes of targets all count, and each target can be removed again', async () => {
+test('concurrent changes of targets all take effect, and each target can be removed again', async () => {
   const named = { foreign_id: 'concurrent', time }
   const change = (fields: object) =>
     api.ok('POST feed_targets/user/racing/activity_to_targets/', { ...named, ...fields })
@@ -198,7 +198,7 @@ test('a ranked page continues by its cursor, or by its offset alone', async () =
   )
 })
 
-test('every refusal has the shape of Stream, and says why', async () => {
+test("every error has Stream's shape and a reason", async () => {
   await api.fails(404, /unknown path/, 'GET nothing/')
   await api.fails(405, /does not support PATCH/, 'PATCH feed/user/a/')
   await api.fails(413, /limit is 4194304/, 'POST feed/user/a/', ' '.repeat(4_194_305))

@@ -114,10 +114,10 @@ test(
       urlOverride: { api: service.url },
       fayeUrl: `http://${other.realtimeAddress}/faye`,
     })
-    const heard: string[] = []
+    const received: string[] = []
     await client
       .feed('timeline', 'bob')
-      .subscribe((message) => void heard.push(...message.new.map(({ id }) => String(id))))
+      .subscribe((message) => void received.push(...message.new.map(({ id }) => String(id))))
 
     await apis[0].ok('POST feed/timeline/bob/follows/', { target: 'user:ann' })
     const { id } = await apis[1].ok('POST feed/user/ann/', ACTIVITY)
@@ -133,8 +133,8 @@ test(
         )
       }
     }
-    await until('the subscriber of the other process has the activity', () => heard.length > 0)
-    assert.deepEqual(heard, [id])
+    await until('the subscriber of the other process has the activity', () => received.length > 0)
+    assert.deepEqual(received, [id])
     await (client.getFayeClient() as unknown as { disconnect(): Promise<void> }).disconnect()
 
     await service.stopFeeds()

@@ -1,13 +1,13 @@
-// A feed with very many followers, beside one with a few who read: in a store on disk, with a queue in memory.
+// A feed with very many followers, and another with a few active ones. The store is on disk, the queue in memory.
 
 import assert from 'node:assert/strict'
 
 import type { Activity } from '../../src/activity/activity.ts'
 import { activityId, Stamps } from '../../src/activity/ids.ts'
-import type { Job, Wish } from '../../src/commands/command.ts'
+import type { Job, CommandBody } from '../../src/commands/command.ts'
 import { followed, NOTHING } from '../../src/follows/edge.ts'
 import type { FeedId } from '../../src/feed-id.ts'
-import { Figures } from '../../src/figures.ts'
+import { Stats } from '../../src/stats.ts'
 import { DEFAULT_LIMITS } from '../../src/limits.ts'
 import { Worker } from '../../src/queue/worker.ts'
 import { followersOf, followingOf, pulledKey } from '../../src/store/keys.ts'
@@ -33,7 +33,7 @@ export class Crowd {
   readonly #posts: string[] = []
   #worker: Worker
   #left = 0
-  /** Of them, those that write posts of the star to his fans. */
+  /** The pending jobs that fan out the star's posts. */
   #leftOfStar = 0
 
   constructor(store: Store, fans: number) {
@@ -42,7 +42,7 @@ export class Crowd {
     this.#worker = this.#workerFor(Number.MAX_SAFE_INTEGER)
   }
 
-  /** From now on a feed with more followers is read by them. */
+  /** Changes the pull threshold. */
   pullFrom(followers: number): void {
     this.#worker = this.#workerFor(followers)
   }
@@ -53,7 +53,7 @@ export class Crowd {
       this.#store,
       new FanOut(this.#store, limits),
       async ({ jobs }) => this.#doAll(worker, jobs),
-      new Figures(),
+      new Stats(),
     )
     return worker
   }
@@ -70,8 +70,8 @@ export class Crowd {
     }
   }
 
-  /** Writes who follows whom, as if that had been so for long. */
-  async gather(): Promise<void> {
+  /** Sets up all follows. The star's edges are written directly to the store. */
+  async setUp(): Promise<void> {
     const edge = followed('', this.#stamps.next(), NOTHING)
     for (let at = 0; at < this.#fans; at += WRITTEN_AT_ONCE) {
       const count = Math.min(WRITTEN_AT_ONCE, this.#fans - at)
@@ -84,19 +84,19 @@ export class Crowd {
       )
     }
     const friends = Array.from({ length: FRIENDS }, (_, at) => friend(at))
-    const follows = friends.map((source): Wish => ({
+    const follows = friends.map((source): CommandBody => ({
       op: 'follow',
       source,
       target: FRIEND,
       copy: 0,
     }))
-    const visits = friends.map((feed): Wish => ({ op: 'visit', feed }))
-    await Promise.all([...follows, ...visits].map((wish) => this.#do(wish)))
+    const visits = friends.map((feed): CommandBody => ({ op: 'visit', feed }))
+    await Promise.all([...follows, ...visits].map((command) => this.#do(command)))
     await this.idle()
   }
 
-  #do(wish: Wish): Promise<void> {
-    return this.#worker.command({ v: 1, at: this.#stamps.next(), ...wish })
+  #do(command: CommandBody): Promise<void> {
+    return this.#worker.command({ v: 1, at: this.#stamps.next(), ...command })
   }
 
   async post(feed: FeedId): Promise<string> {
@@ -106,8 +106,8 @@ export class Crowd {
     return id
   }
 
-  /** How long friends wait for one post after the other at worst, but for one in a hundred, in milliseconds. */
-  async waitOfFriends(isOver: (posts: number) => boolean): Promise<number> {
+  /** Posts repeatedly to the small feed, and returns the p99 fan-out latency in milliseconds. */
+  async friendLatencyP99(isOver: (posts: number) => boolean): Promise<number> {
     const waits: number[] = []
     while (!isOver(waits.length)) {
       const startedAt = performance.now()
@@ -124,7 +124,6 @@ export class Crowd {
     return sorted[Math.ceil(sorted.length * 0.99) - 1]!
   }
 
-  /** Whether fans read the star's feed themselves. */
   async isPulled(): Promise<boolean> {
     const [state] = await this.#store.get([pulledKey(STAR)])
     return state !== undefined
@@ -138,15 +137,15 @@ export class Crowd {
     while (this.#left > 0) await new Promise((resolve) => setTimeout(resolve, 5))
   }
 
-  /** Ends what only matters while followers catch up. */
+  /** Runs the cleaner, which ends pulling after a backfill. */
   async clean(): Promise<void> {
     const cleaner = new Cleaner(this.#store, { nowMs: () => Date.now() + 100_000 })
     while (!(await cleaner.step()));
   }
 
   /**
-   * @param count of the fans that are looked at, spread over all.
-   * @throws if one misses a post of the star, or has one twice
+   * @param count the size of an evenly spread sample of fans.
+   * @throws if a fan misses one of the star's posts, or has it twice
    */
   async check(when: string, count = this.#fans): Promise<void> {
     const pulled = new PulledFeeds(this.#store, DEFAULT_LIMITS.timelineEntries)

@@ -2,21 +2,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { parseActivity } from '../../src/activity/activity.ts'
-import { makePeople, makePost, MOST_PEOPLE } from '../../src/demo/people.ts'
+import { makePeople, makePost, MAX_PEOPLE } from '../../src/demo/people.ts'
 import { parseFeedId } from '../../src/feed-id.ts'
 import { DEFAULT_LIMITS } from '../../src/limits.ts'
 
-test('a thousand people have names of their own, and follow others', () => {
-  const people = makePeople(MOST_PEOPLE)
+test('a thousand simulated users have unique names and follow others', () => {
+  const people = makePeople(MAX_PEOPLE)
   assert.equal(new Set(people.map(({ name }) => name)).size, 1_000)
-  for (const [place, { name, follows }] of people.entries()) {
+  for (const [index, { name, follows }] of people.entries()) {
     assert.ok(parseFeedId(`timeline:${name}`) !== undefined, name)
-    assert.ok(follows.length >= 6 && !follows.includes(place), name)
+    assert.ok(follows.length >= 6 && !follows.includes(index), name)
     assert.ok(follows.every((other) => people[other] !== undefined))
   }
 })
 
-test('they are the same people after a restart, and what they posted is the same post', () => {
+test('users and post ids are the same after a restart', () => {
   const [one, other] = [makePeople(100), makePeople(100)]
   assert.deepEqual(one, other)
   const ids = [one, other].map((people) => {

@@ -4,8 +4,8 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { PROPERTIES } from './properties.ts'
 
-const STORIES = 1_000
+const SCENARIOS = 1_000
 
 for (const [name, property] of Object.entries(PROPERTIES)) {
-  test(name, () => fc.assert(property, { numRuns: STORIES }))
+  test(name, () => fc.assert(property, { numRuns: SCENARIOS }))
 }

@@ -1,13 +1,13 @@
-// What feeds are, in sets: every command is done at once, in the order in which it was given.
+// The reference model of feeds. It applies every command immediately and in order, on plain sets.
 
 import type { Command } from '../../src/commands/command.ts'
 
 type Fields = Record<string, unknown>
 
 export class Model {
-  /** The activities that were added to each feed and are there. */
+  /** The activities that each feed holds as its own. */
   readonly #posted = new Map<string, Set<string>>()
-  /** `feed id` of what was sent to feeds, and where from. */
+  /** From `target id` to the feed that sent it. */
   readonly #sent = new Map<string, string>()
   /** `source target`. */
   readonly #follows = new Set<string>()
@@ -100,8 +100,8 @@ export class Model {
   }
 
   /** A target holds the activity as its own. */
-  #send(home: string, target: string, id: string): void {
-    this.#sent.set(`${target} ${id}`, home)
+  #send(owner: string, target: string, id: string): void {
+    this.#sent.set(`${target} ${id}`, owner)
     this.#post(target, id)
   }
 
@@ -116,7 +116,7 @@ export class Model {
     }
   }
 
-  /** What one reads in a feed, newest first. */
+  /** The activities of a feed, newest first. */
   read(feed: string): Fields[] {
     const timeline = [...this.#timelines].map((entry) => entry.split(' '))
     const followed = timeline.filter(([source]) => source === feed).map(([, id]) => id!)

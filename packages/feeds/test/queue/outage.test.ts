@@ -5,7 +5,7 @@ import { createLogger } from '@tsq/daemon'
 
 import { Outage } from '../../src/queue/outage.ts'
 
-test('a thousand messages that fail are two lines in the log', () => {
+test('an outage logs two lines, however many messages fail', () => {
   mock.timers.enable({ apis: ['setTimeout'] })
   const lines: string[] = []
   const destination = { write: (line: string) => void lines.push(line) }

@@ -1,4 +1,4 @@
-// What an activity takes in memory while it is ranked: node --expose-gc packages/feeds/dist/test/rank/bytes.js
+// Measures the memory per ranked activity: node --expose-gc packages/feeds/dist/test/rank/bytes.js
 
 import assert from 'node:assert/strict'
 
@@ -12,7 +12,7 @@ const COUNT = 500_000
 
 function memory(): NodeJS.MemoryUsage {
   assert.ok(gc, 'start node with --expose-gc')
-  // The second time waits for the buffers of the first to be freed.
+  // The second collection waits until the buffers of the first are freed.
   gc()
   gc()
   return process.memoryUsage()
@@ -22,7 +22,7 @@ const cells = new Cells(COUNT)
 const { ranking } = new Scorer(parseRanking('hot', { score: 'decay_gauss(time) * likes' }), cells)
 const before = memory()
 for (let likes = 0; likes < COUNT; likes++) {
-  // In one piece, as a text from the store is.
+  // A flat string, like those read from the store.
   const id = Buffer.from(activityId(likes, undefined)).toString()
   const activity: Activity = {
     id,

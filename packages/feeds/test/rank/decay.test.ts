@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { expDown } from '../../src/rank/exp.ts'
+import { fastExp } from '../../src/rank/exp.ts'
 import { activity, daysAgo, score } from './score.ts'
 
 function near(found: number, expected: number, what: string): void {
@@ -18,7 +18,7 @@ const VECTORS: readonly (readonly [days: number, gauss: number, exp: number, lin
   [16, 0.000_02, 0.027, 0],
 ]
 
-test('decay functions fall to their decay at their scale', () => {
+test('decay functions equal their decay setting at their scale', () => {
   VECTORS.forEach(([days, ...expected]) => {
     ;['decay_gauss', 'decay_exp', 'decay_linear'].forEach((base, index) => {
       const functions = { past: { base, scale: '5d', offset: '1d', decay: '0.3' } }
@@ -28,7 +28,7 @@ test('decay functions fall to their decay at their scale', () => {
   })
 })
 
-test('without settings they are 0.5 after five days', () => {
+test('the default decay functions are 0.5 after five days', () => {
   for (const base of ['decay_gauss', 'decay_exp', 'decay_linear']) {
     near(score(`${base}(time)`, daysAgo(5)), 0.5, base)
     assert.equal(score(`${base}(time)`, daysAgo(0)), 1)
@@ -52,12 +52,12 @@ test('numbers decay from 0, or from an origin, on both sides or one', () => {
   assert.ok(Number.isNaN(value({}, Number.NaN)))
 })
 
-test('times decay from another time where one is given', () => {
+test('times decay from a configured origin', () => {
   const functions = { party: { base: 'decay_exp', scale: '1h', origin: '2026-07-01T14:00:00' } }
   near(score({ score: 'party(time)', functions }, activity()), 0.25, 'two hours before')
 })
 
-test("the article's ranking", () => {
+test('a ranking combines time decay, popularity and defaults', () => {
   const functions = {
     simple_gauss: { base: 'decay_gauss', scale: '5d', offset: '1d', decay: '0.3' },
     popularity_gauss: { base: 'decay_gauss', scale: '100', offset: '5', decay: '0.5' },
@@ -70,16 +70,16 @@ test("the article's ranking", () => {
   near(score(other, activity({ popularity: 105 })), 0.5, 'of the number')
 })
 
-test('powers of e are right to 15 digits', () => {
-  // Behind that numbers have fewer digits, down to 0.
+test('fastExp is accurate to 15 digits', () => {
+  // Below that, results are subnormal and lose precision.
   for (let power = 0; power > -708; power -= 0.003_7) {
     const expected = Math.exp(power)
-    const difference = Math.abs(expDown(power) - expected)
-    assert.ok(difference <= expected * 1e-15, `e to the ${power}: ${expDown(power)}`)
+    const difference = Math.abs(fastExp(power) - expected)
+    assert.ok(difference <= expected * 1e-15, `e to the ${power}: ${fastExp(power)}`)
   }
-  assert.equal(expDown(-0), 1)
-  for (const power of [-709, -730, -745]) assert.ok(expDown(power) < 1e-307, `${power}`)
-  assert.equal(expDown(-750), 0)
-  assert.equal(expDown(Number.NEGATIVE_INFINITY), 0)
-  assert.ok(Number.isNaN(expDown(Number.NaN)))
+  assert.equal(fastExp(-0), 1)
+  for (const power of [-709, -730, -745]) assert.ok(fastExp(power) < 1e-307, `${power}`)
+  assert.equal(fastExp(-750), 0)
+  assert.equal(fastExp(Number.NEGATIVE_INFINITY), 0)
+  assert.ok(Number.isNaN(fastExp(Number.NaN)))
 })

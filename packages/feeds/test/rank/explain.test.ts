@@ -29,7 +29,7 @@ const ann = fileOf('ann', { verb: 'post', time: '2026-06-26T12:00:00', likes: 99
 const bob = fileOf('bob', { verb: 'like', time: '2026-07-01T12:00:00' })
 const AT = '2026-07-01T12:00:00'
 
-test('it shows what each part of a score comes to, one activity beside the other', () => {
+test('prints the value of each subexpression, with a column per activity', () => {
   const score = 'decay_linear(time) * log(likes + 1) + (verb == "post" ? external.X : 0)'
   const { status, out } = run(score, ann, bob, '--vars={"X": 5}', '--at', AT)
   assert.equal(status, 0)
@@ -51,7 +51,7 @@ test('it shows what each part of a score comes to, one activity beside the other
   ])
 })
 
-test('it takes functions, defaults and the score from a ranking method', () => {
+test('takes functions, defaults and the score from a ranking method', () => {
   const method = fileOf('method', {
     score: 'past(time) * likes',
     defaults: { likes: 3 },
@@ -63,7 +63,7 @@ test('it takes functions, defaults and the score from a ranking method', () => {
   assert.match(out, /past\(time\) \* likes +3 +5\n/)
 })
 
-test('it says what is wrong', () => {
+test('reports invalid input', () => {
   const wrong = run('likez(1)', ann)
   assert.deepEqual([wrong.status, wrong.out], [1, ''])
   assert.match(wrong.err, /column 1: unknown function likez/)

@@ -2,7 +2,7 @@ import { compile, type Expression } from '@tsq/expression'
 
 import type { Activity } from '../../src/activity/activity.ts'
 import { apply } from '../../src/commands/apply.ts'
-import type { Wish } from '../../src/commands/command.ts'
+import type { CommandBody } from '../../src/commands/command.ts'
 import { FanOut } from '../../src/timelines/fan-out.ts'
 import type { FeedId } from '../../src/feed-id.ts'
 import { activityId, Stamps } from '../../src/activity/ids.ts'
@@ -20,8 +20,8 @@ export const FEED = 'timeline:eric' as FeedId
 /** 2026-07-01T12:00:00 */
 export const START_MS = 1_782_907_200_000
 
-/** Numbers below `limit` that a seed repeats. */
-export function dice(seed: number): (limit: number) => number {
+/** A seeded generator of integers below `limit`. */
+export function seededRandom(seed: number): (limit: number) => number {
   let state = seed
   return (limit) => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
@@ -29,7 +29,7 @@ export function dice(seed: number): (limit: number) => number {
   }
 }
 
-/** A feed of one reader in memory, ranked by scores, with a clock that stands still. */
+/** One ranked feed in memory, with a manual clock. */
 export class RankedFeed {
   nowMs = START_MS
   readonly ranked: RankedFeeds
@@ -58,15 +58,15 @@ export class RankedFeed {
       nowMs: () => this.nowMs,
       granularityMs: 60_000,
       sessionMs: 300_000,
-      mostSessions: 1_000,
-      mostActivities: 10_000,
+      maxSessions: 1_000,
+      maxActivities: 10_000,
       ...options,
     })
-    this.#store.tell(pulled, this.ranked)
+    this.#store.addObservers(pulled, this.ranked)
   }
 
-  async do(...wishes: readonly Wish[]): Promise<void> {
-    const commands = wishes.map((wish) => ({ v: 1 as const, at: this.#stamps.next(), ...wish }))
+  async do(...bodies: readonly CommandBody[]): Promise<void> {
+    const commands = bodies.map((body) => ({ v: 1 as const, at: this.#stamps.next(), ...body }))
     let jobs = await apply(this.#store, commands)
     while (jobs.length > 0) jobs = await this.#fanOut.run(jobs)
   }
@@ -93,8 +93,8 @@ export class RankedFeed {
     return this.do({ op: 'remove', feed: FEED, id })
   }
 
-  /** The feed as a plain reader would rank it: everything read, parsed, scored and sorted anew. */
-  async plainly(
+  /** The reference ranking: reads, scores and sorts everything without caches. */
+  async rankUncached(
     ranking: string,
     rankedAt: number,
     external: Readonly<Record<string, unknown>> = {},
@@ -105,10 +105,10 @@ export class RankedFeed {
       this.#store,
       entries.map(({ id }) => id),
     )
-    const asked = { now: rankedAt / 1_000, external, seed: 0 }
+    const context = { now: rankedAt / 1_000, external, seed: 0 }
     const scored = entries.map(({ id, origin }, at) => {
       const activity = JSON.parse(texts[at]!) as Activity
-      return { id, score: evaluate({ activity, origin, asked }) }
+      return { id, score: evaluate({ activity, origin, context }) }
     })
     return scored.toSorted((left, right) => {
       const difference = valueOf(right) - valueOf(left)

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import type { Question, RankedPage } from '../../src/rank/ranked-feeds.ts'
-import { dice, FEED, RankedFeed } from './harness.ts'
+import type { RankedQuery, RankedPage } from '../../src/rank/ranked-feeds.ts'
+import { seededRandom, FEED, RankedFeed } from './harness.ts'
 
 const SCORES = {
   hot: 'decay_gauss(time) * likes',
@@ -17,10 +17,10 @@ async function feedOf(count: number, options = {}): Promise<RankedFeed> {
   return feed
 }
 
-/** Reads all pages, with something done between them. */
+/** Reads all pages, and calls `between` after each. */
 async function pagesOf(
   feed: RankedFeed,
-  question: Partial<Question>,
+  query: Partial<RankedQuery>,
   between: () => Promise<void> = () => Promise.resolve(),
 ): Promise<string[]> {
   const ids: string[] = []
@@ -30,7 +30,7 @@ async function pagesOf(
       ranking: 'hot',
       limit: 25,
       variables: {},
-      ...question,
+      ...query,
       ...(next === undefined ? {} : { after: next }),
     })
     ids.push(...page.results.map(({ id }) => id))
@@ -43,11 +43,11 @@ async function pagesOf(
 test('pages neither skip nor repeat, whatever is written between them', async () => {
   for (const ranking of ['hot', 'ties', 'chance']) {
     const feed = await feedOf(1_000)
-    const roll = dice(7)
+    const roll = seededRandom(7)
     const first = await feed.ranked.read(FEED, { ranking: 'hot', limit: 1_000, variables: {} })
     const ids = first.results.map(({ id }) => id)
     const found = await pagesOf(feed, { ranking }, async () => {
-      // A hundred of each in a second.
+      // 100 additions and 100 updates per second.
       feed.nowMs += 250
       for (let i = 0; i < 25; i++) {
         await feed.add(roll(1_000), { likes: roll(2_000) })
@@ -59,7 +59,7 @@ test('pages neither skip nor repeat, whatever is written between them', async ()
   }
 })
 
-test('a page whose scores are no longer kept goes on behind the last activity', async () => {
+test('after its session expires, paging continues after the last activity', async () => {
   for (const ranking of ['hot', 'ties', 'chance', 'broken']) {
     const feed = await feedOf(700, { sessionMs: 1_000 })
     const found = await pagesOf(feed, { ranking }, () => {
@@ -71,12 +71,12 @@ test('a page whose scores are no longer kept goes on behind the last activity', 
   }
 })
 
-test('a session outlasts as many others as are kept, and no more', async () => {
+test('the least recently used session is evicted at the limit', async () => {
   for (const { others, count } of [
     { others: 2, count: 31 },
     { others: 3, count: 30 },
   ]) {
-    const feed = await feedOf(30, { mostSessions: 3 })
+    const feed = await feedOf(30, { maxSessions: 3 })
     const last = await feed.add(0, { likes: -1 })
     const found = await pagesOf(feed, {}, async () => {
       await feed.change(last, { likes: 5_000 })
@@ -88,7 +88,7 @@ test('a session outlasts as many others as are kept, and no more', async () => {
   }
 })
 
-test('scores without a value come last, infinite ones where they belong', async () => {
+test('NaN scores come last, and infinite ones sort normally', async () => {
   const feed = await feedOf(0)
   const likes = [1, 450, 600, 350, 3, 601]
   const ids: string[] = []
@@ -107,10 +107,10 @@ test('scores without a value come last, infinite ones where they belong', async 
   )
 })
 
-test('the place of a page is checked, and good only for its own feed and ranking', async () => {
+test('a cursor is validated, and its session applies only to its own feed and ranking', async () => {
   const feed = await feedOf(60)
-  const ask = (question: Partial<Question>, of = FEED): Promise<RankedPage> =>
-    feed.ranked.read(of, { ranking: 'hot', limit: 5, variables: {}, ...question })
+  const ask = (query: Partial<RankedQuery>, of = FEED): Promise<RankedPage> =>
+    feed.ranked.read(of, { ranking: 'hot', limit: 5, variables: {}, ...query })
   const { next = '' } = await ask({})
   assert.equal((await ask({ after: next })).results.length, 5)
   const other = 'timeline:ann' as typeof FEED

@@ -29,16 +29,16 @@ test('a score reads the activity, the reader and the time', () => {
     'round(dist(-90, 7, 0, 50, "M"))': 6_218,
     'round(dist(0, 13, 0, -77, "N"))': 5_404,
   }
-  const asked = { external: { w_a: 5, deep: { x: 3 }, team: 'red' } }
+  const context = { external: { w_a: 5, deep: { x: 3 }, team: 'red' } }
   for (const [text, value] of Object.entries(expected)) {
-    assert.equal(score(text, photo, asked), value, text)
+    assert.equal(score(text, photo, context), value, text)
   }
   for (const name of ['constructor', '__proto__', 'toString', 'likes.length', 'none']) {
     assert.ok(Number.isNaN(score(`${name} + 0`, photo)), name)
   }
 })
 
-test('defaults stand in for what is missing, or of no use', () => {
+test('defaults replace missing and invalid fields', () => {
   const defaults = { likes: 1, shares: { total: 2 }, kind: 'photo', external: { X: 7 } }
   const value = (text: string, fields = {}, external = {}): number =>
     score({ score: text, defaults }, activity(fields), { external })
@@ -49,7 +49,7 @@ test('defaults stand in for what is missing, or of no use', () => {
   assert.equal(value('kind == "photo"', { kind: 'song' }), 0)
 })
 
-test('chance is the same for the same seed, activity and place', () => {
+test('random numbers depend only on the seed, the activity and the position in the score', () => {
   const photo = activity()
   const drawn = new Set<number>()
   for (let seed = 0; seed < 1_000; seed++) {
@@ -72,7 +72,7 @@ test('chance is the same for the same seed, activity and place', () => {
   assert.notEqual(score('rand()', photo), score('rand()', other))
 })
 
-test('normal chance has the mean 0 and the deviation 1', () => {
+test('rand_normal has mean 0 and standard deviation 1', () => {
   const drawn = Array.from({ length: 3_000 }, (_, seed) =>
     score('rand_normal()', activity(), { seed }),
   )
@@ -129,7 +129,7 @@ const MISTAKES: readonly (readonly [method: unknown, message: RegExp])[] = [
   [{ score: '1', functions: { 'a b': {} } }, /invalid function name a b/],
 ]
 
-test('a wrong ranking is refused when it is configured, with the place and what to do', () => {
+test('an invalid ranking is rejected at configuration, with the position and a hint', () => {
   for (const [method, message] of MISTAKES) {
     assert.throws(
       () => parseRanking('some', method),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { cellOf, compile, compileColumns } from '@tsq/expression'
 
 import type { Activity } from '../../src/activity/activity.ts'
-import { type Asked, type Scored, scoreLanguage } from '../../src/rank/language.ts'
+import { type ScoreContext, type Scored, scoreLanguage } from '../../src/rank/language.ts'
 import { parseRanking } from '../../src/rank/ranking.ts'
 
 export const NOW = 1_782_907_200 // 2026-07-01T12:00:00
@@ -19,7 +19,7 @@ export function activity(fields: Readonly<Record<string, unknown>> = {}): Activi
   }
 }
 
-/** An activity that was posted so many days ago. */
+/** An activity that is `days` old. */
 export function daysAgo(days: number, fields: Readonly<Record<string, unknown>> = {}): Activity {
   const at = new Date((NOW - days * 86_400) * 1_000)
   return activity({ time: at.toISOString().slice(0, -1), ...fields })
@@ -31,15 +31,18 @@ interface Method {
   readonly functions?: unknown
 }
 
-/** The score of an activity, which is the same alone and in columns. */
+/** Scores an activity, and asserts that scalar and columnar evaluation agree. */
 export function score(
   method: string | Method,
   given: Activity = activity(),
-  asked: Partial<Asked> = {},
+  context: Partial<ScoreContext> = {},
 ): number {
   const settings = typeof method === 'string' ? { score: method } : method
   const checked = parseRanking('test', settings).score
-  const scored: Scored = { activity: given, asked: { now: NOW, external: {}, seed: 7, ...asked } }
+  const scored: Scored = {
+    activity: given,
+    context: { now: NOW, external: {}, seed: 7, ...context },
+  }
   const { inputs, run } = compileColumns(checked, 2)
   for (const { read, form, otherwise, cells } of inputs) {
     const cell = cellOf(read(scored), form)
@@ -48,8 +51,8 @@ export function score(
   const [first, second] = run(2)
   assert.ok(Object.is(first, second))
   if (typeof method === 'string') {
-    const alone = compile(method, scoreLanguage(new Map(), {})).evaluate(scored)
-    assert.ok(Object.is(alone, first), `${alone} alone, ${first} in columns`)
+    const scalar = compile(method, scoreLanguage(new Map(), {})).evaluate(scored)
+    assert.ok(Object.is(scalar, first), `${scalar} as a scalar, ${first} in columns`)
   }
   return first!
 }

@@ -1,12 +1,12 @@
-// Two days of a feed that is read, written and scored ahead all the time: what is kept in memory must never show.
+// Simulates two days of reads, writes and cache warming. Caching must never change a result.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { dice, FEED, RankedFeed } from './harness.ts'
+import { seededRandom, FEED, RankedFeed } from './harness.ts'
 
 const HOURS = 48
-/** Every minute is scored anew. One looks at so many of these changes. */
+/** Scores change every minute. The test checks one minute boundary in this many. */
 const EVERY = Number(process.env['TSQ_RANK_EVERY'] ?? 6)
 const SCORES = {
   hot: 'decay_gauss(time) * (likes + 1) + (decay_exp(time) > 0.9 ? 1 : 0)',
@@ -16,9 +16,9 @@ const SCORES = {
 } as const
 const NAMES = ['hot', 'ties', 'mine', 'late'] as const
 
-test('scores kept in memory are those that a plain reader would compute', async () => {
-  const roll = dice(4)
-  const feed = new RankedFeed(SCORES, { mostActivities: 60 })
+test('cached scores equal those computed from scratch', async () => {
+  const roll = seededRandom(4)
+  const feed = new RankedFeed(SCORES, { maxActivities: 60 })
   const ids: string[] = []
   for (let i = 0; i < 25; i++) ids.push(await feed.add(i * 7_200_000, { likes: i % 4 }))
   const write = async (): Promise<void> => {
@@ -42,7 +42,7 @@ test('scores kept in memory are those that a plain reader would compute', async 
       const page = await feed.ranked.read(FEED, { ranking, limit: 100, variables })
       assert.equal(page.rankedAt, Math.floor(feed.nowMs / 60_000) * 60_000)
       const found = page.results.map(({ id, score }) => ({ id, score }))
-      assert.deepEqual(found, await feed.plainly(ranking, page.rankedAt, variables))
+      assert.deepEqual(found, await feed.rankUncached(ranking, page.rankedAt, variables))
     }
   }
 })

@@ -6,7 +6,7 @@ import { ClassicLevel } from 'classic-level'
 
 import { LevelStore } from '../../src/store/level.ts'
 
-test('LevelDB is given no empty value, which would take memory for good', async () => {
+test('empty values are never passed to LevelDB, which would leak memory', async () => {
   using folder = new TempFolder('feeds-level')
   {
     await using store = await LevelStore.open(folder.path)

@@ -1,4 +1,4 @@
-// What every store must do, in each of them.
+// The contract of `Store`, tested against each implementation.
 
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -39,28 +39,24 @@ const ALL = { after: '', before: '\u{10ffff}', limit: 1_000 }
 for (const [name, open] of Object.entries(STORES)) {
   const skip = name === 'postgres' && isWithout
 
-  test(
-    `${name}: values are found by their keys, in the order of the question`,
-    { skip },
-    async () => {
-      await using store = await open()
-      await store.write([
-        ['a', '1'],
-        ['b', ''],
-        ['ä', 'ü\n🙂'],
-      ])
-      assert.deepEqual(await store.get(['ä', 'nothing', 'b', 'a', 'a']), [
-        'ü\n🙂',
-        undefined,
-        '',
-        '1',
-        '1',
-      ])
-      assert.deepEqual(await store.get([]), [])
-    },
-  )
+  test(`${name}: get returns values in the order of the keys`, { skip }, async () => {
+    await using store = await open()
+    await store.write([
+      ['a', '1'],
+      ['b', ''],
+      ['ä', 'ü\n🙂'],
+    ])
+    assert.deepEqual(await store.get(['ä', 'nothing', 'b', 'a', 'a']), [
+      'ü\n🙂',
+      undefined,
+      '',
+      '1',
+      '1',
+    ])
+    assert.deepEqual(await store.get([]), [])
+  })
 
-  test(`${name}: the last change of a key counts`, { skip }, async () => {
+  test(`${name}: the last change of a key wins`, { skip }, async () => {
     await using store = await open()
     await store.write([
       ['a', '1'],
@@ -79,7 +75,7 @@ for (const [name, open] of Object.entries(STORES)) {
     ])
   })
 
-  test(`${name}: a range has neither of its ends`, { skip }, async () => {
+  test(`${name}: both bounds of a range are exclusive`, { skip }, async () => {
     await using store = await open()
     await store.write(['a', 'b', 'c', 'd', 'e'].map((key) => [key, key.toUpperCase()]))
     const range = async (given: object): Promise<string> =>
@@ -95,12 +91,12 @@ for (const [name, open] of Object.entries(STORES)) {
     assert.equal(await range({ after: 'd', before: 'b' }), '')
   })
 
-  test(`${name}: keeps the same as a plain object`, { skip }, async () => {
+  test(`${name}: matches a plain object as a model`, { skip }, async () => {
     const key = fc.constantFrom('a', 'a b', 'a!', 'b', 'é', '\u{ffff}', '🙂')
     const change = fc.tuple(key, fc.option(fc.string(), { nil: undefined }))
-    const question = fc.record({ after: key, before: key, limit: fc.integer({ min: 1, max: 9 }) })
+    const query = fc.record({ after: key, before: key, limit: fc.integer({ min: 1, max: 9 }) })
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(change)), question, async (writes, asked) => {
+      fc.asyncProperty(fc.array(fc.array(change)), query, async (writes, range) => {
         await using store = await open()
         const plain: Record<string, string> = {}
         for (const changes of writes) {
@@ -111,13 +107,13 @@ for (const [name, open] of Object.entries(STORES)) {
           }
         }
         const expected = Object.entries(plain)
-          .filter(([found]) => Buffer.compare(bytes(found), bytes(asked.after)) > 0)
-          .filter(([found]) => Buffer.compare(bytes(found), bytes(asked.before)) < 0)
+          .filter(([found]) => Buffer.compare(bytes(found), bytes(range.after)) > 0)
+          .filter(([found]) => Buffer.compare(bytes(found), bytes(range.before)) < 0)
           .toSorted(([left], [right]) => Buffer.compare(bytes(left), bytes(right)))
-        assert.deepEqual(await store.range(asked), expected.slice(0, asked.limit))
+        assert.deepEqual(await store.range(range), expected.slice(0, range.limit))
         assert.deepEqual(
-          await store.range({ ...asked, isBackward: true }),
-          expected.toReversed().slice(0, asked.limit),
+          await store.range({ ...range, isBackward: true }),
+          expected.toReversed().slice(0, range.limit),
         )
       }),
       { numRuns: name === 'memory' ? 200 : 20 },
@@ -125,17 +121,17 @@ for (const [name, open] of Object.entries(STORES)) {
   })
 }
 
-test('level: what was written is there when it is opened again, and only one may have it open', async () => {
-  const place = path.join(folder, 'again')
-  const store = await LevelStore.open(place)
+test('level: data survives reopening, and the directory is locked while open', async () => {
+  const directory = path.join(folder, 'again')
+  const store = await LevelStore.open(directory)
   await store.write([['a', '1']])
-  await assert.rejects(LevelStore.open(place))
+  await assert.rejects(LevelStore.open(directory))
   await store.close()
-  await using again = await LevelStore.open(place)
+  await using again = await LevelStore.open(directory)
   assert.deepEqual(await again.get(['a']), ['1'])
 })
 
-test('postgres: the service keeps its feeds there', { skip: isWithout }, async () => {
+test('postgres: feeds survive a restart of the service', { skip: isWithout }, async () => {
   await using service = await TestService.start({ postgresUrl: await emptyDatabase() })
   const body = JSON.stringify({ actor: 'anna', verb: 'run', object: 'a' })
   const feed = new URL('/api/v1.0/feed/user/anna/', service.url)

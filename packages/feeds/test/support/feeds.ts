@@ -3,7 +3,7 @@ import type { ConfigTable } from '@tsq/daemon'
 import type { Activity } from '../../src/activity/activity.ts'
 import { type ActivityGroup, readGroups } from '../../src/aggregate/read-groups.ts'
 import { apply } from '../../src/commands/apply.ts'
-import type { Job, Wish } from '../../src/commands/command.ts'
+import type { Job, CommandBody } from '../../src/commands/command.ts'
 import { FanOut } from '../../src/timelines/fan-out.ts'
 import type { FeedId } from '../../src/feed-id.ts'
 import { Groups } from '../../src/groups.ts'
@@ -14,7 +14,7 @@ import { ObservedStore } from '../../src/store/observed.ts'
 import { PulledFeeds } from '../../src/timelines/pulled.ts'
 import { type Page, readEntries } from '../../src/timelines/timeline.ts'
 
-/** Feeds in memory: each command is done with all that follows from it. */
+/** In-memory feeds. Each command runs to completion, including its jobs. */
 export class TestFeeds {
   readonly store = new ObservedStore(new MemoryStore())
   readonly #pulled: PulledFeeds
@@ -26,7 +26,7 @@ export class TestFeeds {
   constructor(limits: Partial<Limits> = {}) {
     this.#limits = { ...DEFAULT_LIMITS, ...limits }
     this.#pulled = new PulledFeeds(this.store, this.#limits.timelineEntries)
-    this.store.tell(this.#pulled)
+    this.store.addObservers(this.#pulled)
     this.#fanOut = new FanOut(this.store, this.#limits)
   }
 
@@ -36,17 +36,17 @@ export class TestFeeds {
     this.#fanOut = new FanOut(this.store, this.#limits, this.#groups)
   }
 
-  async do(...wishes: readonly (Wish & { readonly at?: string })[]): Promise<void> {
-    const commands = wishes.map((wish) => ({ v: 1 as const, at: this.stamps.next(), ...wish }))
+  async do(...bodies: readonly (CommandBody & { readonly at?: string })[]): Promise<void> {
+    const commands = bodies.map((body) => ({ v: 1 as const, at: this.stamps.next(), ...body }))
     await this.finish(await apply(this.store, commands, this.#groups))
   }
 
-  /** Does jobs, and all that follow. */
+  /** Runs jobs and their follow-up jobs. */
   async finish(jobs: readonly Job[]): Promise<void> {
     for (let left = jobs; left.length > 0;) left = await this.#fanOut.run(left)
   }
 
-  /** Adds an activity to `feed`, done at this second, which is also what it says. */
+  /** Adds an activity whose time and text are both `second`. */
   async add(
     feed: string,
     second: number,
@@ -59,7 +59,7 @@ export class TestFeeds {
     return id
   }
 
-  /** What some feeds show after an activity was added, and after each round of jobs that follows. */
+  /** Adds an activity, and returns the contents of the watched feeds before and after each round of jobs. */
   async addInSteps(
     feed: FeedId,
     second: number,
@@ -89,7 +89,7 @@ export class TestFeeds {
     await this.do({ op: 'follow', source: source as FeedId, target: target as FeedId, copy })
   }
 
-  /** The seconds of what is in a feed. */
+  /** The times of a feed's activities, in seconds. */
   async read(feed: string, page: Partial<Page> = {}): Promise<number[]> {
     const pulled = await this.#pulled.of(feed as FeedId)
     const entries = await readEntries(this.store, feed as FeedId, { limit: 100, ...page }, pulled)

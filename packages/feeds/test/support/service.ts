@@ -8,7 +8,7 @@ import type { FeedsOptions } from '../../src/options.ts'
 
 const NSQD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqd.js')
 
-/** An nsqd of its own: ours, or the one that `TSQ_NSQD` names; and feeds that go through it. */
+/** The feeds service with its own nsqd: tsq's, or the binary in `TSQ_NSQD`. */
 export class TestService implements AsyncDisposable {
   readonly folder = new TempFolder('feeds')
   readonly #options: Partial<FeedsOptions>
@@ -30,7 +30,7 @@ export class TestService implements AsyncDisposable {
     return this.#nsqd!
   }
 
-  /** Where clients of Stream look for it. */
+  /** The base URL for Stream's clients. */
   get url(): string {
     return `http://${this.#feeds!.httpAddress}/api/`
   }
@@ -39,7 +39,7 @@ export class TestService implements AsyncDisposable {
     return `http://${this.#feeds!.realtimeAddress}/faye`
   }
 
-  /** @throws {AssertionError} with the answer, unless it is one of success. */
+  /** @throws {AssertionError} with the response body, unless the request succeeds. */
   async send(method: string, what: string, body = {}): Promise<{ readonly id: string }> {
     const answer = await fetch(`${this.url}v1.0/${what}`, { method, body: JSON.stringify(body) })
     assert.ok(answer.ok, await answer.clone().text())

@@ -5,7 +5,7 @@ import { Button, Logo, Notice, Panel, ThemeChoice } from '@tsq/ui'
 import { formatCount } from '@tsq/ui/format'
 import shell from '@tsq/ui/shell.module.css'
 
-import type { FeedAnswer, PulseAnswer, ShownPost } from '../../src/demo/api.ts'
+import type { FeedResponse, PulseResponse, ShownPost } from '../../src/demo/api.ts'
 import styles from './app.module.css'
 import { Feed, type Row } from './feed/feed.tsx'
 import { Live } from './feed/live.tsx'
@@ -23,7 +23,7 @@ import {
 } from './score/scores.ts'
 import { Why } from './score/why.tsx'
 import { Curves, Play, whenIs } from './time/curves.tsx'
-import { HOUR_MS, lookAhead } from './time/leaders.ts'
+import { HOUR_MS, project } from './time/leaders.ts'
 
 const SHOWN = 14
 const COLORS = ['depth', 'in-flight', 'finish', 'deferred', 'deliver', 'timeout'].map(
@@ -49,8 +49,8 @@ export function App() {
           <div className={styles['intro']}>
             <h1>What comes first?</h1>
             <p>
-              A thousand simulated users post, like and follow each other. Here is the feed of one
-              of them, and the score that puts it in order. Change the score, and watch.
+              A thousand simulated users post, like and follow each other. Below are one user&apos;s
+              feed and the score that ranks it. Edit the score to see the order change.
             </p>
           </div>
           {pulse.error === null ? undefined : (
@@ -61,7 +61,7 @@ export function App() {
           {feed.data === undefined ? (
             <p role="status">Loading…</p>
           ) : (
-            <Desk
+            <Workspace
               feed={feed.data}
               nowMs={minuteOf(feed.dataUpdatedAt)}
               onNext={() => setPerson(next ?? '')}
@@ -76,7 +76,7 @@ export function App() {
 }
 
 interface HeaderProps {
-  readonly pulse: PulseAnswer | undefined
+  readonly pulse: PulseResponse | undefined
   readonly isLive: boolean
 }
 
@@ -104,39 +104,39 @@ function Header({ pulse, isLive }: HeaderProps) {
   )
 }
 
-interface DeskProps {
-  readonly feed: FeedAnswer
+interface WorkspaceProps {
+  readonly feed: FeedResponse
   readonly nowMs: number
   readonly onNext: () => void
   readonly onPerson: (name: string) => void
 }
 
-/** Whole minutes, as the service has them: what was computed for one holds until the next. */
+/** Rounds down to a minute, as the service does, so that scores are reused within it. */
 function minuteOf(timeMs: number): number {
   return Math.floor(timeMs / MINUTE_MS) * MINUTE_MS
 }
 
-/** The score and what follows from it. */
-function Desk({ feed, nowMs, onNext, onPerson }: DeskProps) {
+/** The score editor, and the panels that depend on it. */
+function Workspace({ feed, nowMs, onNext, onPerson }: WorkspaceProps) {
   const { person, posts } = feed
   const [{ text, decay, score, error }, change] = useReducer(changed, undefined, firstMethod)
   const [hour, setHour] = useState(0)
   const [chosen, setChosen] = useState<string>()
   const timeMs = nowMs + hour * HOUR_MS
   const ranker = useMemo(() => new Ranker(score, posts), [score, posts])
-  const outlook = useMemo(() => lookAhead(ranker, posts, nowMs), [ranker, posts, nowMs])
-  const colorOf = useColors(outlook.curves.map(({ post }) => post.id))
+  const projection = useMemo(() => project(ranker, posts, nowMs), [ranker, posts, nowMs])
+  const colorOf = useColors(projection.curves.map(({ post }) => post.id))
   const ranked = useMemo(() => ranker.at(timeMs), [ranker, timeMs])
-  const rows = [...ranked.order.subarray(0, SHOWN)].map((row, place): Row => ({
+  const rows = [...ranked.order.subarray(0, SHOWN)].map((row, rank): Row => ({
     post: posts[row]!,
     score: ranked.scores[row]!,
-    lift: row - place,
+    lift: row - rank,
     color: colorOf.get(posts[row]!.id),
   }))
   const first = rows[0]?.post
   const selected = posts.find(({ id }) => id === chosen) ?? first
   return (
-    <div className={styles['desk']}>
+    <div className={styles['workspace']}>
       <Panel title="The score">
         <Editor
           text={text}
@@ -148,7 +148,7 @@ function Desk({ feed, nowMs, onNext, onPerson }: DeskProps) {
         <details>
           <summary>Use it in your own feeds</summary>
           <p className={styles['note']}>
-            In the file that <code>tsq feeds --config</code> names; then read a timeline with{' '}
+            Add this to the file given to <code>tsq feeds --config</code>, then read a timeline with{' '}
             <code>ranking: &apos;mine&apos;</code>.
           </p>
           <pre className={styles['code']}>{configurationOf(score, decay)}</pre>
@@ -163,23 +163,26 @@ function Desk({ feed, nowMs, onNext, onPerson }: DeskProps) {
           <Feed rows={rows} timeMs={timeMs} selected={selected?.id} onSelect={setChosen} />
           <p className={styles['note']}>
             {posts.length === 0 ? 'The users are still being set up. ' : undefined}
-            The best of {posts.length} posts, by {feed.following} people. Arrows say how far the
-            score lifts them above their place in time.
+            The top posts out of {posts.length}, by {feed.following} people. Arrows show the change
+            from chronological order.
           </p>
         </Panel>
       </div>
       <Panel title="The next days" aside={<Play hour={hour} onHour={setHour} />}>
         <Curves
-          curves={outlook.curves.map((curve) => ({ ...curve, color: colorOf.get(curve.post.id)! }))}
-          best={outlook.best}
+          curves={projection.curves.map((curve) => ({
+            ...curve,
+            color: colorOf.get(curve.post.id)!,
+          }))}
+          best={projection.best}
           hour={hour}
           onHour={setHour}
           selected={selected?.id}
           onSelect={setChosen}
         />
         <p className={styles['note']}>
-          {formatCount(outlook.count)} scores, computed in {outlook.tookMs.toFixed(1)} ms by the
-          code that ranks feeds in <code>tsq feeds</code>.
+          {formatCount(projection.count)} scores, computed in {projection.tookMs.toFixed(1)} ms by
+          the code that ranks feeds in <code>tsq feeds</code>.
         </p>
       </Panel>
       {selected === undefined || first === undefined ? undefined : (
@@ -228,9 +231,9 @@ function Explanation({ score, post, first, timeMs, onPerson }: ExplanationProps)
 interface Method {
   readonly text: string
   readonly decay: Decay
-  /** The last one that could be used. */
+  /** The last valid score. */
   readonly score: Score
-  /** What is wrong with the text. */
+  /** The error in `text`, if any. */
   readonly error: ExpressionError | undefined
 }
 

@@ -13,12 +13,12 @@ import {
 } from '../../activity/activity.ts'
 import { targetChanges, withChanges } from '../../activity/content.ts'
 import { activityId } from '../../activity/ids.ts'
-import { addedAt } from '../../activity/place.ts'
+import { addedAt } from '../../activity/membership.ts'
 import { shapedFields } from '../../activity/shape.ts'
-import type { Wish } from '../../commands/command.ts'
+import type { CommandBody } from '../../commands/command.ts'
 import { FeedError, notFound, refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
-import { postedPlace } from '../../store/keys.ts'
+import { postedMembershipKey } from '../../store/keys.ts'
 import { readTexts } from '../../timelines/timeline.ts'
 import { checkOwner, checkTargets } from '../access.ts'
 import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
@@ -42,22 +42,22 @@ export function activityRoutes(context: Context): Route[] {
         path,
         resource: 'activities',
         parameters: ['ids', 'foreign_ids', 'timestamps', ...ENRICHMENT_PARAMETERS],
-        answer: (call) => readMany(context, call),
+        handle: (call) => readMany(context, call),
       }),
     ),
-    route(context, { ...write, path: 'activities/', answer: (call) => replace(context, call) }),
-    route(context, { ...write, path: 'activity/', answer: (call) => change(context, call) }),
+    route(context, { ...write, path: 'activities/', handle: (call) => replace(context, call) }),
+    route(context, { ...write, path: 'activity/', handle: (call) => change(context, call) }),
     route(context, {
       ...write,
       path: 'feed/add_to_many/',
       resource: 'feed',
-      answer: (call) => addToMany(context, call),
+      handle: (call) => addToMany(context, call),
     }),
     route(context, {
       method: 'POST',
       path: 'feed_targets/:slug/:user/activity_to_targets/',
       resource: 'feed_targets',
-      answer: (call) => send(context, call),
+      handle: (call) => send(context, call),
     }),
   ]
 }
@@ -98,7 +98,7 @@ async function readMany(context: Context, call: Call): Promise<string> {
   return `"results":[${results.join(',')}]`
 }
 
-/** An activity that is in no feed is stored all the same, and can be read by its id. */
+/** An activity that is in no feed is still stored, and can be read by its id. */
 async function replace(context: Context, { request }: Call): Promise<string> {
   const { store, limits, queue } = context
   const { activities } = fieldsOf(bodyOf(request), ['activities'])
@@ -110,14 +110,14 @@ async function replace(context: Context, { request }: Call): Promise<string> {
     store,
     given.map(({ id }) => id),
   )
-  const wishes = given.map(({ fields, targets }, at): Wish => {
+  const commands = given.map(({ fields, targets }, at): CommandBody => {
     const { to = [] } = JSON.parse(texts[at] ?? '{}') as Partial<Activity>
     if (targets.some((feed) => !to.includes(feed))) {
       refuse(`activities[${at}]: an update cannot add feeds to "to"; use activity_to_targets`)
     }
     return { op: 'replace', activity: parseNow(context, { ...fields, to }) }
   })
-  await queue.give(wishes)
+  await queue.submit(commands)
   return ''
 }
 
@@ -132,13 +132,13 @@ async function change(context: Context, { request }: Call): Promise<string> {
   ).map((one) => fieldsOf(one, CHANGE_FIELDS, 'a change'))
   const ids = given.map((one) => (one['id'] ? requireId(one['id'], 'activity id') : idOf(one)))
   const old = await readAll(context, ids)
-  const wishes = given.map(({ set = {}, unset = [] }, at): Wish => {
+  const commands = given.map(({ set = {}, unset = [] }, at): CommandBody => {
     const fields = checkChange(set, unset, limits)
     const changes = Object.entries(fields.set).map(([path, value]) => ({ path, value }))
     checkSize(withChanges(old[at]!, changes), limits)
     return { op: 'change', id: ids[at]!, ...fields }
   })
-  await queue.give(wishes)
+  await queue.submit(commands)
   const results = (await readAll(context, ids)).map(responseOf)
   return isBatch
     ? `"activities":${stringifyJson(results)}`
@@ -153,11 +153,11 @@ async function addToMany(context: Context, { request }: Call): Promise<string> {
     refuse('add_to_many does not support "to"; list the feeds in "feeds"')
   const feeds = parseTargets(body['feeds'], limits.feedsPerAdd, 'feeds')
   if (feeds.length === 0) refuse('feeds must not be empty')
-  const wishes: Wish[] = []
+  const commands: CommandBody[] = []
   for (let at = 0; at < feeds.length; at += FEEDS_PER_COMMAND) {
-    wishes.push({ op: 'add', activity, to: feeds.slice(at, at + FEEDS_PER_COMMAND) })
+    commands.push({ op: 'add', activity, to: feeds.slice(at, at + FEEDS_PER_COMMAND) })
   }
-  await queue.give(wishes)
+  await queue.submit(commands)
   return ''
 }
 
@@ -166,18 +166,18 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
   const feed = feedIn(request)
   const body = bodyOf(request)
   const given = listOf(Array.isArray(body) ? body : [body], 'activities', limits.activitiesPerAdd)
-  const asked = given.map((one) => fieldsOf(one, TARGET_FIELDS))
-  const ids = asked.map(idOf)
+  const requests = given.map((one) => fieldsOf(one, TARGET_FIELDS))
+  const ids = requests.map(idOf)
   const old = await readAll(context, ids)
   await Promise.all(ids.map((id) => checkOwner(store, user, id)))
-  const places = await store.get(ids.map((id) => postedPlace(id, feed)))
+  const memberships = await store.get(ids.map((id) => postedMembershipKey(id, feed)))
   // A batch may change one activity several times.
   const latest = new Map<string, readonly FeedId[]>()
   const changes = old.map(({ id, to = [] }, at) => {
-    const targets = newTargets(latest.get(id) ?? to, asked[at]!, feed, limits.targets)
+    const targets = newTargets(latest.get(id) ?? to, requests[at]!, feed, limits.targets)
     checkTargets(groups, user, targets.added)
     // Targets hold an activity only while the feed that sent it does.
-    if (targets.added.length > 0 && addedAt(places[at]) === undefined) {
+    if (targets.added.length > 0 && addedAt(memberships[at]) === undefined) {
       throw new FeedError(
         'DoesNotExistException',
         `activity ${id} was not added to ${feed}; change its targets through the feed that it was added to`,
@@ -186,14 +186,14 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
     latest.set(id, targets.to)
     return targets
   })
-  const wishes = changes.flatMap(({ added, removed }, at): Wish[] => {
+  const commands = changes.flatMap(({ added, removed }, at): CommandBody[] => {
     const { id, foreign_id: foreignId = '' } = old[at]!
     return [
       { op: 'send', feed, id, foreignId, to: added, notTo: removed },
       { op: 'change', id, ...targetChanges(added, removed) },
     ]
   })
-  await queue.give(wishes)
+  await queue.submit(commands)
   const results = changes.map(({ added, removed, to }, at) => ({
     activity: responseOf({ ...old[at]!, to }),
     added,
@@ -207,7 +207,7 @@ async function send(context: Context, { request, user }: Call): Promise<string> 
 function newTargets(
   old: readonly FeedId[],
   given: Record<string, unknown>,
-  home: FeedId,
+  source: FeedId,
   limit: number,
 ): { added: FeedId[]; removed: FeedId[]; to: FeedId[] } {
   const list = (name: string): FeedId[] => parseTargets(given[name], limit, name)
@@ -219,7 +219,7 @@ function newTargets(
   const wanted = isReplaced
     ? list('new_targets')
     : [...old.filter((one) => !removed.includes(one)), ...added]
-  const to = [...new Set(wanted)].filter((one) => one !== home)
+  const to = [...new Set(wanted)].filter((one) => one !== source)
   if (to.length > limit) refuse(`too many feeds in to: ${to.length}, the limit is ${limit}`)
   return {
     to,

@@ -2,11 +2,11 @@ import { stringifyJson } from '@tsq/daemon/json'
 
 import { type Activity, isObject, parseActivity } from '../../activity/activity.ts'
 import { timeOfId } from '../../activity/ids.ts'
-import { addedAt } from '../../activity/place.ts'
+import { addedAt } from '../../activity/membership.ts'
 import { shaped, withOrigin } from '../../activity/shape.ts'
-import type { Wish } from '../../commands/command.ts'
+import type { CommandBody } from '../../commands/command.ts'
 import type { FeedId } from '../../feed-id.ts'
-import { postedPlace, sentPlace } from '../../store/keys.ts'
+import { postedMembershipKey, sentMembershipKey } from '../../store/keys.ts'
 import { readTexts } from '../../timelines/timeline.ts'
 import { checkActor, checkOwner, checkTargets } from '../access.ts'
 import { batchOf, bodyOf, fieldsOf } from '../body.ts'
@@ -37,17 +37,17 @@ export async function addActivities(context: Context, { request, user }: Call): 
     checkActor(user, actor)
     checkTargets(groups, user, to)
   }
-  // Of the same activity twice in a batch, the last counts.
+  // If a batch has the same activity twice, the last one wins.
   const distinct = [...new Map(activities.map((one) => [one.id, one])).values()]
   const ids = distinct.map(({ id }) => id)
-  const [places, texts] = await Promise.all([
-    store.get(ids.map((id) => postedPlace(id, feed))),
+  const [memberships, texts] = await Promise.all([
+    store.get(ids.map((id) => postedMembershipKey(id, feed))),
     readTexts(store, ids),
   ])
-  const wishes = await Promise.all(
-    distinct.map(async (activity, at): Promise<Wish[]> => {
+  const commands = await Promise.all(
+    distinct.map(async (activity, at): Promise<CommandBody[]> => {
       const old = texts[at]
-      const isHere = old !== undefined && addedAt(places[at]) !== undefined
+      const isHere = old !== undefined && addedAt(memberships[at]) !== undefined
       if (isHere && old === stringifyJson(activity)) return []
       if (old !== undefined) await checkOwner(store, user, activity.id)
       const to = (activity.to ?? []).filter((one) => one !== feed)
@@ -60,7 +60,7 @@ export async function addActivities(context: Context, { request, user }: Call): 
       ]
     }),
   )
-  await queue.give(wishes.flat())
+  await queue.submit(commands.flat())
   const results = activities.map((activity) => withOrigin(shaped(stringifyJson(activity))))
   return isBatch ? `"activities":[${results.join(',')}]` : withoutBraces(results[0]!)
 }
@@ -72,9 +72,9 @@ async function retarget(
   { id, foreign_id: foreignId }: Activity,
   targets: readonly FeedId[],
   notTo: readonly FeedId[],
-): Promise<Wish[]> {
-  const places = await store.get(targets.map((one) => sentPlace(id, one)))
-  const to = targets.filter((_, at) => addedAt(places[at]) === undefined)
+): Promise<CommandBody[]> {
+  const memberships = await store.get(targets.map((one) => sentMembershipKey(id, one)))
+  const to = targets.filter((_, at) => addedAt(memberships[at]) === undefined)
   if (to.length + notTo.length === 0) return []
   return [{ op: 'send', feed, id, ...(foreignId !== undefined && { foreignId }), to, notTo }]
 }

@@ -28,7 +28,7 @@ export function feedRoutes(context: Context): Route[] {
       method: 'POST',
       path: 'feed/:slug/:user/',
       resource: 'feed',
-      answer: (call) => addActivities(context, call),
+      handle: (call) => addActivities(context, call),
     }),
     ...['feed/:slug/:user/', 'enrich/feed/:slug/:user/'].map((path) =>
       route(context, {
@@ -37,7 +37,7 @@ export function feedRoutes(context: Context): Route[] {
         resource: 'feed',
         action: (params) => (isMarking(params) ? 'mark' : 'read'),
         parameters: PAGE_PARAMETERS,
-        answer: (call) => readPage(context, call),
+        handle: (call) => readPage(context, call),
       }),
     ),
     route(context, {
@@ -46,16 +46,16 @@ export function feedRoutes(context: Context): Route[] {
       resource: 'feed',
       // `user_id` names the remover for Stream's audit log.
       parameters: ['foreign_id', 'user_id'],
-      answer: (call) => remove(context, call),
+      handle: (call) => remove(context, call),
     }),
   ]
 }
 
 async function readPage(context: Context, call: Call): Promise<string> {
-  const { groups, limits, visits } = context
+  const { groups, limits, activeFeeds } = context
   const { request, params } = call
   const feed = feedIn(request)
-  visits.note(feed)
+  activeFeeds.recordRead(feed)
   const page = pageOf(params, limits.pageSize)
   const ranking = params.text('ranking')
   const { type } = groups.of(feed)
@@ -93,7 +93,7 @@ async function readFlatPage(
   return `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
 }
 
-function pageOf(params: Params, most: number): Page {
+function pageOf(params: Params, max: number): Page {
   const id = (name: string): string | undefined => {
     const text = params.text(name)
     return text && requireId(text, name)
@@ -104,7 +104,7 @@ function pageOf(params: Params, most: number): Page {
   }
   const given = Object.entries(bounds).filter((entry) => entry[1] !== undefined)
   return {
-    limit: params.count('limit', Math.min(DEFAULT_PAGE_SIZE, most), most),
+    limit: params.count('limit', Math.min(DEFAULT_PAGE_SIZE, max), max),
     offset: params.count('offset', 0, MAX_OFFSET),
     ...(Object.fromEntries(given) as Partial<Page>),
   }
@@ -119,6 +119,6 @@ export function requireId(given: unknown, name: string): string {
 async function remove({ queue }: Context, { request, params }: Call): Promise<string> {
   const { id = '' } = request.params
   const which = params.flag('foreign_id') ? { foreignId: id } : { id: requireId(id, 'activity id') }
-  await queue.give([{ op: 'remove', feed: feedIn(request), ...which }])
+  await queue.submit([{ op: 'remove', feed: feedIn(request), ...which }])
   return `"removed":${JSON.stringify(id)}`
 }

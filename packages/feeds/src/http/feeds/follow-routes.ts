@@ -3,7 +3,7 @@ import type { Route } from '@tsq/daemon'
 import { describe, requireFeed } from '../../activity/activity.ts'
 import { isId, timeOfId } from '../../activity/ids.ts'
 import { formatTime } from '../../activity/time.ts'
-import type { Wish } from '../../commands/command.ts'
+import type { CommandBody } from '../../commands/command.ts'
 import { FeedError, forbid, refuse } from '../../feed-error.ts'
 import type { FeedId } from '../../feed-id.ts'
 import { countFollowers, countFollowing, followers, following } from '../../follows/follow.ts'
@@ -12,7 +12,7 @@ import { type Call, type Context, type Endpoint, feedIn, MAX_OFFSET, route } fro
 
 const DEFAULT_COPIED = 100
 const DEFAULT_LISTED = 25
-const MOST_LISTED = 1_000
+const MAX_LISTED = 1_000
 const LIST_PARAMETERS = ['limit', 'offset', 'filter', 'after']
 
 /** Follows, unfollows, and their lists and counts. */
@@ -22,18 +22,18 @@ export function followRoutes(context: Context): Route[] {
     ...['following', 'follows'].flatMap((word): Omit<Endpoint, 'resource'>[] => {
       const path = `feed/:slug/:user/${word}/`
       return [
-        { method: 'POST', path, answer: (call) => followOne(context, call) },
+        { method: 'POST', path, handle: (call) => followOne(context, call) },
         {
           method: 'DELETE',
           path: `${path}:target/`,
           parameters: ['keep_history'],
-          answer: (call) => unfollowOne(context, call),
+          handle: (call) => unfollowOne(context, call),
         },
         {
           method: 'GET',
           path,
           parameters: LIST_PARAMETERS,
-          answer: (call) => list(context, call, following),
+          handle: (call) => list(context, call, following),
         },
       ]
     }),
@@ -41,26 +41,26 @@ export function followRoutes(context: Context): Route[] {
       method: 'GET',
       path: 'feed/:slug/:user/followers/',
       parameters: LIST_PARAMETERS,
-      answer: (call) => list(context, call, followers),
+      handle: (call) => list(context, call, followers),
     },
     {
       method: 'GET',
       path: 'stats/follow/',
       parameters: ['followers', 'following', 'followers_slugs', 'following_slugs'],
-      answer: (call) => statistics(context, call),
+      handle: (call) => statistics(context, call),
     },
     {
       method: 'POST',
       path: 'follow_many/',
       isServerOnly: true,
       parameters: ['activity_copy_limit'],
-      answer: (call) => followMany(context, call),
+      handle: (call) => followMany(context, call),
     },
     {
       method: 'POST',
       path: 'unfollow_many/',
       isServerOnly: true,
-      answer: (call) => unfollowMany(context, call),
+      handle: (call) => unfollowMany(context, call),
     },
   ]
   return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'follower' }))
@@ -69,18 +69,18 @@ export function followRoutes(context: Context): Route[] {
 async function followOne(context: Context, { request, user }: Call): Promise<string> {
   const { queue, groups, limits } = context
   const body = fieldsOf(bodyOf(request), ['target', 'target_token', 'activity_copy_limit'])
-  const wish = follow(context, feedIn(request), body, Math.min(DEFAULT_COPIED, limits.copied))
-  if (user !== undefined && !groups.allows(user, 'follow', wish.target)) {
-    forbid(`the token has no permission to follow ${wish.target}`)
+  const command = follow(context, feedIn(request), body, Math.min(DEFAULT_COPIED, limits.copied))
+  if (user !== undefined && !groups.allows(user, 'follow', command.target)) {
+    forbid(`the token has no permission to follow ${command.target}`)
   }
-  await queue.give([wish])
+  await queue.submit([command])
   return ''
 }
 
 async function unfollowOne({ queue }: Context, { request, params }: Call): Promise<string> {
   const target = requireFeed(request.params['target'])
   const keep = params.flag('keep_history')
-  await queue.give([{ op: 'unfollow', source: feedIn(request), target, keep }])
+  await queue.submit([{ op: 'unfollow', source: feedIn(request), target, keep }])
   return ''
 }
 
@@ -91,21 +91,26 @@ async function followMany(context: Context, { request, params }: Call): Promise<
     Math.min(DEFAULT_COPIED, limits.copied),
     limits.copied,
   )
-  const wishes = batchOf(bodyOf(request), 'follows', limits.followsPerCall, (given) => {
+  const commands = batchOf(bodyOf(request), 'follows', limits.followsPerCall, (given) => {
     const one = fieldsOf(given, ['source', 'target', 'activity_copy_limit'], 'a follow')
     return follow(context, requireFeed(one['source']), one, copied)
   })
-  await queue.give(wishes)
+  await queue.submit(commands)
   return ''
 }
 
 async function unfollowMany({ queue, limits }: Context, { request }: Call): Promise<string> {
-  const wishes = batchOf(bodyOf(request), 'unfollows', limits.followsPerCall, (given): Wish => {
-    const one = fieldsOf(given, ['source', 'target', 'keep_history'], 'an unfollow')
-    const [source, target] = [requireFeed(one['source']), requireFeed(one['target'])]
-    return { op: 'unfollow', source, target, keep: flagOf(one, 'keep_history') }
-  })
-  await queue.give(wishes)
+  const commands = batchOf(
+    bodyOf(request),
+    'unfollows',
+    limits.followsPerCall,
+    (given): CommandBody => {
+      const one = fieldsOf(given, ['source', 'target', 'keep_history'], 'an unfollow')
+      const [source, target] = [requireFeed(one['source']), requireFeed(one['target'])]
+      return { op: 'unfollow', source, target, keep: flagOf(one, 'keep_history') }
+    },
+  )
+  await queue.submit(commands)
   return ''
 }
 
@@ -114,7 +119,7 @@ function follow(
   source: FeedId,
   given: Record<string, unknown>,
   copied: number,
-): Extract<Wish, { op: 'follow' }> {
+): Extract<CommandBody, { op: 'follow' }> {
   const target = requireFeed(given['target'])
   if (source === target) refuse(`${source} cannot follow itself`)
   const { type } = groups.of(target)
@@ -140,7 +145,7 @@ async function list(
 ): Promise<string> {
   const among = params.list('filter').map(requireFeed)
   const after = params.text('after')
-  const limit = params.count('limit', DEFAULT_LISTED, MOST_LISTED)
+  const limit = params.count('limit', DEFAULT_LISTED, MAX_LISTED)
   const follows = await read(store, feedIn(request), {
     limit,
     offset: params.count('offset', 0, MAX_OFFSET),

@@ -11,7 +11,7 @@ import { isMarking, markGroups } from './marking.ts'
 import { enrichmentOf, pageUrl, resultsOf } from './results.ts'
 import type { Call, Context } from '../route.ts'
 
-/** A page of a feed in which activities stand together. Notification feeds say what is new in it, as it was before this reading. */
+/** A page of an aggregated or notification feed. The seen and read state is that from before this request's marks. */
 export async function readGroupPage(
   context: Context,
   call: Call,
@@ -43,11 +43,11 @@ export async function readGroupPage(
   const next =
     last &&
     pageUrl(call, feed, `id_lt=${last.id}&limit=${page.limit}&after=${last.updatedAt}${bounds}`)
-  const answer = `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
-  if (!isNotification) return answer
+  const body = `"results":[${results.join(',')}],"next":${JSON.stringify(next ?? '')}`
+  if (!isNotification) return body
   await markGroups(context, call.params, feed, { all, shown })
   const unmarked = (of: Mark): number => all.filter((group) => !isMarked(of, group)).length
-  return `${answer},"unseen":${unmarked(seen)},"unread":${unmarked(read)}`
+  return `${body},"unseen":${unmarked(seen)},"unread":${unmarked(read)}`
 }
 
 function fieldsOf(group: ActivityGroup): object {
@@ -63,9 +63,9 @@ function fieldsOf(group: ActivityGroup): object {
 }
 
 /**
- * A page begins behind the group that the last one ended with.
+ * A page starts after the last group of the previous page.
  *
- * @param lastStamp says where that group stood, and comes from `next`. It may have moved to the top since, or be gone.
+ * @param lastStamp that group's `updatedAt`, from `next`. The group may since have moved to the top or been removed.
  */
 function startOf(
   all: readonly ActivityGroup[],

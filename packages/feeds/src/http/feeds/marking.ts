@@ -8,7 +8,7 @@ import type { FeedId } from '../../feed-id.ts'
 import { type Params, parseFlag } from '../params.ts'
 import type { Context } from '../route.ts'
 
-/** What can be marked in a feed. */
+/** Builds the marks for one kind of feed. */
 interface Markable {
   readonly shown: readonly { readonly id: string }[]
   readonly all: () => Mark
@@ -36,7 +36,7 @@ export function markGroups(
   })
 }
 
-/** The same for activities that stand alone: a score may ask for it. */
+/** Marks activities of a flat feed. Rankings read the marks as `is_seen` and `is_read`. */
 export async function markActivities(
   context: Context,
   params: Params,
@@ -45,7 +45,7 @@ export async function markActivities(
 ): Promise<void> {
   if (!isMarking(params)) return
   const now = context.stamps.next()
-  // Only the newest marks are kept. Made-up ids in the future would keep out all others for good.
+  // Only the newest marks are kept, so invented ids in the future would displace all others permanently.
   const counts = (id: string): boolean => id < now || shown.some((one) => one.id === id)
   await mark(context, params, feed, {
     shown,
@@ -63,7 +63,7 @@ async function mark(
   const seen = markIn(params, 'mark_seen', markable)
   const read = markIn(params, 'mark_read', markable)
   if (seen === NO_MARK && read === NO_MARK) return
-  await queue.give([{ op: 'mark', feed, seen, read }])
+  await queue.submit([{ op: 'mark', feed, seen, read }])
 }
 
 function markIn(params: Params, name: string, { shown, all, some }: Markable): Mark {

@@ -45,7 +45,7 @@ export async function readRankedPage(
   await markActivities(context, params, feed, page.results)
   const results = page.results.flatMap(({ origin, score }, at) => {
     const text = texts[at]
-    // One may have been removed since the first page.
+    // It may have been removed since the first page.
     if (text === undefined) return []
     const values = inputs[at] === undefined ? '' : `,"score_vars":${inputs[at]}`
     // A score that is not finite becomes null.
@@ -64,7 +64,7 @@ export async function readRankedPage(
 /** The values that went into each score, as JSON. */
 async function scoreInputs(
   { store }: Context,
-  { ranking, asked, marks, results }: RankedPage,
+  { ranking, context, marks, results }: RankedPage,
 ): Promise<(string | undefined)[]> {
   const ids = results.map(({ id }) => id)
   const [texts, counts] = await Promise.all([readTexts(store, ids), store.get(ids.map(countsKey))])
@@ -72,7 +72,7 @@ async function scoreInputs(
     const text = texts[at]
     if (text === undefined) return undefined
     const activity = JSON.parse(text) as Activity
-    const scored = { activity, counts: parseCounts(counts[at]), ...inFeed(entry, marks), asked }
+    const scored = { activity, counts: parseCounts(counts[at]), ...inFeed(entry, marks), context }
     return JSON.stringify(Object.fromEntries(valuesRead(ranking.score, scored)))
   })
 }

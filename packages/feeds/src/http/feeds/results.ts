@@ -119,7 +119,7 @@ export async function resultsOf(
 ): Promise<string[]> {
   const ids = entries.map(({ id }) => id)
   const texts = await activitiesOf(context, ids, enrichment)
-  // One may have been removed since the entries were read.
+  // An activity may have been removed since the entries were read.
   return entries.flatMap(({ origin }, at) => {
     const text = texts[at]
     return text === undefined ? [] : [withOrigin(text, origin)]

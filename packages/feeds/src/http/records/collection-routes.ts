@@ -26,22 +26,22 @@ export function collectionRoutes(context: Context): Route[] {
   const one = { path: 'collections/:collection/:id/' }
   const many = { path: 'collections/', isServerOnly: true }
   const endpoints: Omit<Endpoint, 'resource'>[] = [
-    { method: 'POST', path: 'collections/:collection/', answer: (call) => add(context, call) },
-    { ...one, method: 'GET', answer: (call) => read(context, call) },
-    { ...one, method: 'PUT', answer: (call) => replace(context, call) },
-    { ...one, method: 'DELETE', answer: (call) => drop(context, call) },
-    { ...many, method: 'POST', answer: (call) => upsert(context, call) },
+    { method: 'POST', path: 'collections/:collection/', handle: (call) => add(context, call) },
+    { ...one, method: 'GET', handle: (call) => read(context, call) },
+    { ...one, method: 'PUT', handle: (call) => replace(context, call) },
+    { ...one, method: 'DELETE', handle: (call) => drop(context, call) },
+    { ...many, method: 'POST', handle: (call) => upsert(context, call) },
     {
       ...many,
       method: 'GET',
       parameters: ['foreign_ids'],
-      answer: (call) => select(context, call),
+      handle: (call) => select(context, call),
     },
     {
       ...many,
       method: 'DELETE',
       parameters: ['collection_name', 'ids'],
-      answer: (call) => dropMany(context, call),
+      handle: (call) => dropMany(context, call),
     },
   ]
   return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'collections' }))

@@ -4,7 +4,7 @@ import type { Route } from '@tsq/daemon'
 
 import { parseTargets } from '../../activity/activity.ts'
 import { actorOf } from '../../activity/actors.ts'
-import type { Wish } from '../../commands/command.ts'
+import type { CommandBody } from '../../commands/command.ts'
 import { refuse } from '../../feed-error.ts'
 import { allBy, listPrefix, parseListed, softDeletedBy } from '../../records/reaction.ts'
 import { NAME } from '../../records/record.ts'
@@ -26,13 +26,13 @@ export function privacyRoutes(context: Context): Route[] {
       ...common,
       method: 'POST',
       path: 'data_privacy/delete_activities/',
-      answer: (call) => deleteActivities(context, call),
+      handle: (call) => deleteActivities(context, call),
     }),
     route(context, {
       ...common,
       method: 'POST',
       path: 'data_privacy/delete_reactions/',
-      answer: (call) => deleteReactions(context, call),
+      handle: (call) => deleteReactions(context, call),
     }),
     // JavaScript omits the final slash.
     ...['data_privacy/export_ids/:id', 'data_privacy/export_ids/:id/'].map((path) =>
@@ -40,7 +40,7 @@ export function privacyRoutes(context: Context): Route[] {
         ...common,
         method: 'GET',
         path,
-        answer: (call) => exportIds(context, call),
+        handle: (call) => exportIds(context, call),
       }),
     ),
   ]
@@ -49,12 +49,17 @@ export function privacyRoutes(context: Context): Route[] {
 /** The store knows every feed that has an activity, so `remove_from_feeds` adds nothing. */
 async function deleteActivities({ queue, limits }: Context, { request }: Call): Promise<string> {
   const { activities } = fieldsOf(bodyOf(request), ['activities'])
-  const wishes = batchOf(activities, 'activities', limits.activitiesPerAdd, (given): Wish => {
-    const one = fieldsOf(given, ['id', 'remove_from_feeds'], 'an activity')
-    parseTargets(one['remove_from_feeds'], limits.feedsPerAdd, 'remove_from_feeds')
-    return { op: 'erase', id: requireId(one['id'], 'activity id') }
-  })
-  await queue.apply(wishes)
+  const commands = batchOf(
+    activities,
+    'activities',
+    limits.activitiesPerAdd,
+    (given): CommandBody => {
+      const one = fieldsOf(given, ['id', 'remove_from_feeds'], 'an activity')
+      parseTargets(one['remove_from_feeds'], limits.feedsPerAdd, 'remove_from_feeds')
+      return { op: 'erase', id: requireId(one['id'], 'activity id') }
+    },
+  )
+  await queue.apply(commands)
   return ''
 }
 

@@ -6,7 +6,7 @@ import {
   checkSize,
   describe,
   optionalText,
-  OWN_FIELDS,
+  STANDARD_FIELDS,
   parseTargets,
 } from '../../activity/activity.ts'
 import { REFERENCES_ONLY } from '../../enrich/enrichment.ts'
@@ -41,20 +41,20 @@ const CONTENT_FIELDS = ['data', 'target_feeds', 'target_feeds_extra_data']
 export function reactionRoutes(context: Context): Route[] {
   const path = 'reaction/:id/'
   const endpoints: Omit<Endpoint, 'resource'>[] = [
-    { method: 'POST', path: 'reaction/', answer: (call) => add(context, call) },
-    { method: 'GET', path, answer: (call) => read(context, call) },
-    { method: 'PUT', path, answer: (call) => replace(context, call) },
+    { method: 'POST', path: 'reaction/', handle: (call) => add(context, call) },
+    { method: 'GET', path, handle: (call) => read(context, call) },
+    { method: 'PUT', path, handle: (call) => replace(context, call) },
     {
       method: 'DELETE',
       path,
       parameters: ['soft', 'user_id'],
-      answer: (call) => drop(context, call),
+      handle: (call) => drop(context, call),
     },
     {
       method: 'PUT',
       path: `${path}restore/`,
       parameters: ['user_id'],
-      answer: (call) => restore(context, call),
+      handle: (call) => restore(context, call),
     },
   ]
   return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'reactions' }))
@@ -83,7 +83,9 @@ function contentOf(
   checkTargets(groups, user, targets)
   const extra = requireData(body['target_feeds_extra_data'], limits, 'target_feeds_extra_data')
   checkSize(extra, limits)
-  const reserved = Object.keys(extra).find((name) => OWN_FIELDS.has(name) || name === 'reaction')
+  const reserved = Object.keys(extra).find(
+    (name) => STANDARD_FIELDS.has(name) || name === 'reaction',
+  )
   if (reserved !== undefined) refuse(`target_feeds_extra_data cannot set ${reserved}`)
   return { data: requireData(body['data'], limits), targets, extra }
 }

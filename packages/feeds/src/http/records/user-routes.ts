@@ -29,19 +29,19 @@ export function userRoutes(context: Context): Route[] {
       method: 'POST',
       path: 'user/',
       parameters: ['get_or_create'],
-      answer: (call) => add(context, call),
+      handle: (call) => add(context, call),
     },
     {
       ...one,
       method: 'GET',
       parameters: ['with_follow_counts'],
-      answer: (call) => read(context, call),
+      handle: (call) => read(context, call),
     },
-    { ...one, method: 'PUT', answer: (call) => replace(context, call) },
-    { ...one, method: 'DELETE', answer: (call) => drop(context, call) },
-    { ...many, method: 'POST', answer: (call) => addMany(context, call) },
-    { ...many, method: 'GET', parameters: ['ids'], answer: (call) => readMany(context, call) },
-    { ...many, method: 'DELETE', parameters: ['ids'], answer: (call) => dropMany(context, call) },
+    { ...one, method: 'PUT', handle: (call) => replace(context, call) },
+    { ...one, method: 'DELETE', handle: (call) => drop(context, call) },
+    { ...many, method: 'POST', handle: (call) => addMany(context, call) },
+    { ...many, method: 'GET', parameters: ['ids'], handle: (call) => readMany(context, call) },
+    { ...many, method: 'DELETE', parameters: ['ids'], handle: (call) => dropMany(context, call) },
   ]
   return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'users' }))
 }

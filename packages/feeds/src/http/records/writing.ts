@@ -3,7 +3,7 @@
 import { stringifyJson } from '@tsq/daemon/json'
 
 import { checkDepth, describe, isObject, optionalText } from '../../activity/activity.ts'
-import type { Wish } from '../../commands/command.ts'
+import type { CommandBody } from '../../commands/command.ts'
 import { FeedError, forbid, notFound, refuse } from '../../feed-error.ts'
 import type { Limits } from '../../limits.ts'
 import {
@@ -82,7 +82,7 @@ export async function create<Kind extends RecordKind>(
 ): Promise<Written<Values[Kind]>[]> {
   const names = [...values.keys()]
   const before = await readRecords(store, kind, names)
-  const wishes = names.flatMap((name, at): (Wish & { op: 'put' })[] => {
+  const commands = names.flatMap((name, at): (CommandBody & { op: 'put' })[] => {
     const old = before[at]
     if (old !== undefined) stamps.observe(old.at)
     const put = { op: 'put', kind, name, value: values.get(name)! } as const
@@ -92,8 +92,8 @@ export async function create<Kind extends RecordKind>(
       ? [{ ...put, value: { ...old.value, ...put.value }, created: old.created }]
       : []
   })
-  const given = await queue.apply(wishes)
-  const stampOf = new Map(wishes.map(({ name }, at) => [name, given[at]!]))
+  const given = await queue.apply(commands)
+  const stampOf = new Map(commands.map(({ name }, at) => [name, given[at]!]))
   const after = await readRecords(store, kind, names)
   return names.map((name, at) => {
     const stamp = stampOf.get(name)
@@ -138,13 +138,13 @@ export async function remove(
   names: readonly string[],
 ): Promise<string[]> {
   const records = await readRecords(store, kind, names)
-  const wishes = records.flatMap((record, at): (Wish & { op: 'put' })[] => {
+  const commands = records.flatMap((record, at): (CommandBody & { op: 'put' })[] => {
     if (!isLive(record)) return []
     stamps.observe(record.at)
     return [{ op: 'put', kind, name: names[at]!, created: record.created }]
   })
-  await queue.apply(wishes)
-  return wishes.map(({ name }) => name)
+  await queue.apply(commands)
+  return commands.map(({ name }) => name)
 }
 
 /** Deletes exactly the generation whose owner was checked. */

@@ -1,6 +1,6 @@
 import styles from './feed.module.css'
 
-/** A face for a name: always the same colours and shape. */
+/** Initials on a gradient that is derived from the name. */
 export function Avatar({ name }: { readonly name: string }) {
   let hash = 7
   for (const char of name) hash = Math.imul(hash ^ char.codePointAt(0)!, 0x01_00_01_93) >>> 0

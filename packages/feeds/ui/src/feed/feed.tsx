@@ -5,20 +5,20 @@ import { formatCount, formatSpan } from '@tsq/ui/format'
 import type { ShownPost } from '../../../src/demo/api.ts'
 import { Avatar } from './avatar.tsx'
 import styles from './feed.module.css'
-import { useFlight } from './flight.ts'
+import { useReorderAnimation } from './reorder-animation.ts'
 
 export interface Row {
   readonly post: ShownPost
   readonly score: number
-  /** How many places it is higher than in the order of time. */
+  /** Positions gained compared with chronological order. */
   readonly lift: number
-  /** Of its curve; undefined where it has none. */
+  /** The colour of its curve, if it has one. */
   readonly color: string | undefined
 }
 
 interface FeedProps {
   readonly rows: readonly Row[]
-  /** Posts are as old as they will be then. */
+  /** The time for which the ages of posts are shown. */
   readonly timeMs: number
   readonly selected: string | undefined
   readonly onSelect: (id: string) => void
@@ -26,7 +26,7 @@ interface FeedProps {
 
 export function Feed({ rows, timeMs, selected, onSelect }: FeedProps) {
   const list = useRef<HTMLOListElement>(null)
-  useFlight(list)
+  useReorderAnimation(list)
   const best = Math.max(...rows.map(({ score }) => Math.abs(score)).filter(Number.isFinite), 0)
   return (
     <ol ref={list} className={styles['feed']}>
@@ -42,7 +42,7 @@ export function Feed({ rows, timeMs, selected, onSelect }: FeedProps) {
               {at + 1}
             </span>
             <Avatar name={post.actor} />
-            <span className={styles['said']}>
+            <span className={styles['content']}>
               <span className={styles['head']}>
                 <b>{post.actor}</b>
                 <span>{post.topic}</span>
@@ -83,7 +83,7 @@ function ageOf({ time }: ShownPost, timeMs: number): string {
 
 function Lift({ places }: { readonly places: number }) {
   const words =
-    places === 0 ? 'where time puts it' : `${Math.abs(places)} ${places > 0 ? 'higher' : 'lower'}`
+    places === 0 ? 'same position' : `${Math.abs(places)} ${places > 0 ? 'higher' : 'lower'}`
   return (
     <span
       className={classes(
@@ -91,7 +91,7 @@ function Lift({ places }: { readonly places: number }) {
         places > 0 && styles['higher'],
         places < 0 && styles['lower'],
       )}
-      title={`${words}${places === 0 ? '' : ' than in the order of time'}`}
+      title={`${words} ${places === 0 ? 'as' : 'than'} in chronological order`}
     >
       <span aria-hidden="true">
         {places === 0 ? '–' : `${places > 0 ? '↑' : '↓'}${Math.abs(places)}`}

@@ -2,11 +2,11 @@ import { Suspense, useState } from 'react'
 import { Button, Chart, Panel, Tile, Tiles } from '@tsq/ui'
 import { formatCompact, formatCount, formatDuration, formatRate } from '@tsq/ui/format'
 
-import type { PulseAnswer } from '../../../src/demo/api.ts'
-import { rush } from '../queries.ts'
+import type { PulseResponse } from '../../../src/demo/api.ts'
+import { sendBurst } from '../queries.ts'
 import styles from './pulse.module.css'
 
-/** Seconds over which the numbers are. */
+/** The fan-out rate is averaged over this many seconds. */
 const RECENT = 10
 const milliseconds = (value: number): string => formatDuration(Math.round(value) * 1e6)
 
@@ -15,19 +15,19 @@ const LINES = [
   { priority: 'low', label: 'All others', color: 'requeue' },
 ] as const
 
-/** How posts get from their authors to those who follow them, and how fast. */
-export function Pulse({ pulse }: { readonly pulse: PulseAnswer }) {
+/** The panel with fan-out throughput, lag and backlog. */
+export function Pulse({ pulse }: { readonly pulse: PulseResponse }) {
   const { times, entries, lagMs, waiting, nsqadmin, rushPosts } = pulse
   const lag = (priority: 'high' | 'low'): string => {
     const last = lagMs[priority].at(-1)
     return last === undefined ? '–' : milliseconds(last)
   }
   return (
-    <Panel title="From a post to its readers" aside={<Rush posts={rushPosts} />}>
-      <p className={styles['story']}>
-        A post is one message in the topic <code>feeds.activities</code>. From it follow jobs in two
-        other topics, which put it into the feed of everyone who follows its author: first of those
-        who read these days, then of all others. What a crash interrupts is done again.
+    <Panel title="From a post to its readers" aside={<BurstButton posts={rushPosts} />}>
+      <p className={styles['description']}>
+        A post is one message in the topic <code>feeds.activities</code>. Jobs in two other topics
+        then add it to the feed of each follower: active readers first, then all others. Jobs that a
+        crash interrupts are redelivered.
         {nsqadmin === undefined ? undefined : (
           <>
             {' '}
@@ -79,15 +79,15 @@ function mean(values: readonly number[]): number {
   return recent.reduce((sum, value) => sum + value, 0) / Math.max(1, recent.length)
 }
 
-function Rush({ posts }: { readonly posts: number }) {
+function BurstButton({ posts }: { readonly posts: number }) {
   const [isOn, setIsOn] = useState(false)
   const start = async (): Promise<void> => {
     setIsOn(true)
-    await rush().finally(() => setIsOn(false))
+    await sendBurst().finally(() => setIsOn(false))
   }
   return (
     <Button disabled={isOn} onClick={() => void start()}>
-      {isOn ? 'They post…' : `Have ${posts} people post at once`}
+      {isOn ? 'Posting…' : `Send ${posts} posts at once`}
     </Button>
   )
 }

@@ -3,7 +3,7 @@ import { useId, useRef } from 'react'
 import { classes } from '@tsq/ui'
 
 import styles from './editor.module.css'
-import { piecesOf } from './pieces.ts'
+import { highlight } from './highlight.ts'
 import type { Decay } from './scores.ts'
 
 export const PRESETS = [
@@ -40,7 +40,7 @@ interface EditorProps {
   readonly onDecay: (decay: Decay) => void
 }
 
-/** The score as one writes it. What is wrong is marked while typing. */
+/** The score editor. It highlights syntax and errors while the user types. */
 export function Editor({ text, onText, error, decay, onDecay }: EditorProps) {
   const input = useRef<HTMLTextAreaElement>(null)
   const messageId = useId()
@@ -70,11 +70,11 @@ export function Editor({ text, onText, error, decay, onDecay }: EditorProps) {
       </div>
       <div className={classes(styles['box'], error !== undefined && styles['wrongBox'])}>
         <pre aria-hidden="true" className={styles['shown']}>
-          {piecesOf(text, error?.span).map(({ start, text: piece, kind, isWrong }) => {
+          {highlight(text, error?.span).map(({ start, text: spanText, kind, isWrong }) => {
             const Tag = isWrong ? 'mark' : 'span'
             return (
               <Tag key={start} className={styles[isWrong ? 'wrong' : kind]}>
-                {piece}
+                {spanText}
               </Tag>
             )
           })}
@@ -131,7 +131,7 @@ interface DecayFormProps {
   readonly onDecay: (decay: Decay) => void
 }
 
-/** The settings of the function, as a sentence with gaps. */
+/** The settings of `simple_gauss`, as inputs within a sentence. */
 function DecayForm({ decay, onDecay }: DecayFormProps) {
   const gap = (label: string, value: number, max: number, change: (value: number) => Decay) => (
     <input

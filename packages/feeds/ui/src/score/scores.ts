@@ -1,4 +1,4 @@
-// Scores in the browser, by the code with which the service ranks feeds.
+// Computes scores in the browser, with the service's own ranking code.
 
 import {
   cellOf,
@@ -13,14 +13,14 @@ import {
 import type { Activity } from '../../../src/activity/activity.ts'
 import type { ShownPost } from '../../../src/demo/api.ts'
 import { decayFunction } from '../../../src/rank/decay.ts'
-import { type Asked, type Scored, scoreLanguage } from '../../../src/rank/language.ts'
+import { type ScoreContext, type Scored, scoreLanguage } from '../../../src/rank/language.ts'
 import { orderOf } from '../../../src/rank/order.ts'
 
-/** What `simple_gauss` does. */
+/** The settings of `simple_gauss`. */
 export interface Decay {
-  /** So long nothing decays. */
+  /** There is no decay before this age. */
   readonly offsetDays: number
-  /** So much later `decay` is left. */
+  /** This long after the offset, the value is `decay`. */
   readonly scaleDays: number
   readonly decay: number
 }
@@ -48,13 +48,13 @@ export function configurationOf({ text }: Score, { offsetDays, scaleDays, decay 
     'name = "timeline"',
     '',
     '[groups.ranking.mine]',
-    // In JSON a text is written as in TOML.
+    // A JSON string is also a valid TOML string.
     `score = ${JSON.stringify(text)}`,
     ...(/\bsimple_gauss\b/i.test(text) ? [`functions.simple_gauss = ${gauss}`] : []),
   ].join('\n')
 }
 
-function askedAt(timeMs: number): Asked {
+function contextAt(timeMs: number): ScoreContext {
   return { now: timeMs / 1_000, external: {}, seed: 1 }
 }
 
@@ -62,17 +62,17 @@ function scoredOf(post: ShownPost, timeMs: number): Scored {
   return {
     activity: post as unknown as Activity,
     origin: post.origin,
-    asked: askedAt(timeMs),
+    context: contextAt(timeMs),
   }
 }
 
 export interface Ranked {
   readonly scores: Float64Array
-  /** Places of the posts, the highest score first. */
+  /** Indexes of the posts, highest score first. */
   readonly order: Uint16Array
 }
 
-/** Ranks the same posts for one time after another. */
+/** Ranks a fixed list of posts at different times. */
 export class Ranker {
   readonly #expression: ColumnExpression<Scored>
   readonly #count: number
@@ -89,7 +89,7 @@ export class Ranker {
   }
 
   scoresAt(timeMs: number): Float64Array {
-    const scored = { activity: NO_ACTIVITY, asked: askedAt(timeMs) }
+    const scored = { activity: NO_ACTIVITY, context: contextAt(timeMs) }
     for (const input of this.#expression.inputs.filter(({ isShared }) => isShared)) {
       const cell = cellOf(input.read(scored), input.form)
       input.cells[0] = Number.isNaN(cell) ? input.otherwise : cell
@@ -105,7 +105,7 @@ export class Ranker {
 
 const NO_ACTIVITY: Activity = { id: '', actor: '', verb: '', object: '', time: '' }
 
-/** What each part of a score comes to. */
+/** The value of each subexpression of a score. */
 export function partsOf(score: Score, post: ShownPost, timeMs: number): Explained {
   return explain(score, scoredOf(post, timeMs))
 }

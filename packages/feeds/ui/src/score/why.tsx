@@ -4,11 +4,11 @@ import { formatDate } from '@tsq/ui/format'
 import styles from './why.module.css'
 
 interface WhyProps {
-  /** What is explained, and the best one beside it unless it is that itself. */
+  /** The selected post, and the top post if that is a different one. */
   readonly columns: readonly { readonly title: string; readonly parts: Explained }[]
 }
 
-/** What each part of the score comes to. */
+/** A table with the value of each subexpression of the score. */
 export function Why({ columns }: WhyProps) {
   return (
     <div className={styles['scroll']}>
@@ -50,7 +50,7 @@ interface Row {
   readonly values: readonly (number | string)[]
 }
 
-/** The trees have the same parts. */
+/** All trees have the same structure. */
 function rowsOf(trees: readonly Explained[], depth: number, key = '0'): Row[] {
   const [first] = trees
   if (first === undefined) return []

@@ -13,7 +13,7 @@ const MARGIN = 6
 
 const SCALES = [
   { value: 'score', label: 'Score' },
-  { value: 'share', label: 'Beside the best' },
+  { value: 'share', label: 'Relative to the best' },
 ] as const
 type Scale = (typeof SCALES)[number]['value']
 
@@ -27,10 +27,10 @@ interface CurvesProps {
   readonly onSelect: (id: string) => void
 }
 
-/** Scores of the next days. The slider below takes the feed there. */
+/** Plots scores over the coming days. The slider selects the time at which the feed is ranked. */
 export function Curves({ curves, best, hour, onHour, selected, onSelect }: CurvesProps) {
   const [scale, setScale] = useState<Scale>('score')
-  const shown = scale === 'score' ? curves : curves.map((curve) => besideBest(curve, best))
+  const shown = scale === 'score' ? curves : curves.map((curve) => relativeToBest(curve, best))
   const y = scaleOf(shown)
   return (
     <div className={styles['curves']}>
@@ -95,17 +95,17 @@ export function Curves({ curves, best, hour, onHour, selected, onSelect }: Curve
   )
 }
 
-/** As a share of the highest score, so that one sees who passes whom though all fall. */
-function besideBest<One extends Curve>(curve: One, best: readonly number[]): One {
+/** Divides by the highest score, so that changes of rank stay visible while all scores decay. */
+function relativeToBest<One extends Curve>(curve: One, best: readonly number[]): One {
   return { ...curve, scores: curve.scores.map((score, at) => score / (best[at] || 1)) }
 }
 
 function scaleOf(curves: readonly Curve[]): (score: number) => number {
   const all = curves.flatMap(({ scores }) => scores).filter(Number.isFinite)
-  const least = Math.min(...all)
-  const room = Math.max(...all) - least || 1
+  const min = Math.min(...all)
+  const room = Math.max(...all) - min || 1
   return (score) => {
-    const share = Number.isFinite(score) ? (score - least) / room : 0
+    const share = Number.isFinite(score) ? (score - min) / room : 0
     return Math.round((HEIGHT - MARGIN - share * (HEIGHT - 2 * MARGIN)) * 100) / 100
   }
 }
@@ -125,7 +125,7 @@ interface PlayProps {
   readonly onHour: (hour: number) => void
 }
 
-/** Lets the days go by. */
+/** A button that advances the time slider automatically. */
 export function Play({ hour, onHour }: PlayProps) {
   const [isPlaying, setIsPlaying] = useState(false)
   const step = useEffectEvent(() => {

@@ -1,4 +1,4 @@
-// The scores of the next days, and who will lead then.
+// Projects scores over the coming days, and picks the posts to plot.
 
 import type { ShownPost } from '../../../src/demo/api.ts'
 import { orderOf } from '../../../src/rank/order.ts'
@@ -7,7 +7,7 @@ import type { Ranker } from '../score/scores.ts'
 export const HOUR_MS = 3_600_000
 export const DAYS = 5
 const STEP_HOURS = 2
-const MOST_CURVES = 6
+const MAX_CURVES = 6
 
 export interface Curve {
   readonly post: ShownPost
@@ -15,30 +15,30 @@ export interface Curve {
   readonly scores: readonly number[]
 }
 
-/** From now on, as far as is looked ahead. */
+/** The sample times, in hours from now. */
 export const hours = Array.from(
   { length: (DAYS * 24) / STEP_HOURS + 1 },
   (_, at) => at * STEP_HOURS,
 )
 
-export interface Outlook {
+export interface Projection {
   readonly curves: readonly Curve[]
   /** The highest score at each time. */
   readonly best: readonly number[]
-  /** Scores that were computed for it. */
+  /** The number of scores computed. */
   readonly count: number
   readonly tookMs: number
 }
 
-/** The curves of those that are first now, that will be at the end, and on the way there. */
-export function lookAhead(ranker: Ranker, posts: readonly ShownPost[], nowMs: number): Outlook {
+/** The curves of the posts that lead at the start, the end and the middle of the period. */
+export function project(ranker: Ranker, posts: readonly ShownPost[], nowMs: number): Projection {
   const started = performance.now()
   const scored = hours.map((hour) => ranker.scoresAt(nowMs + hour * HOUR_MS))
   const tookMs = performance.now() - started
   const orders = [scored[0]!, scored.at(-1)!, scored[scored.length >> 1]!].map(orderOf)
   const leaders = new Set<number>()
-  for (let place = 0; place < posts.length && leaders.size < MOST_CURVES; place++) {
-    for (const order of orders) if (leaders.size < MOST_CURVES) leaders.add(order[place]!)
+  for (let rank = 0; rank < posts.length && leaders.size < MAX_CURVES; rank++) {
+    for (const order of orders) if (leaders.size < MAX_CURVES) leaders.add(order[rank]!)
   }
   const curves = [...leaders].map((row) => ({
     post: posts[row]!,
