@@ -9,7 +9,7 @@ export type {
 } from './memberlist.ts'
 export type { MemberlistOptions } from './options.ts'
 export { lan, local, wan } from './presets.ts'
-export type { MemberlistEvents, SharedState } from './program.ts'
+export type { MemberlistEvents, SharedState } from './application-adapter.ts'
 export type { LeaveReason, MessageKind, WarningCode } from './core/application.ts'
 export type { Counters } from './core/counters.ts'
 export type { Member, MemberState } from './core/members/member.ts'

@@ -13,7 +13,11 @@ import { findPrivateAddress, isPublicAddress, listenedAddresses } from './node/i
 import { nodeClock } from './node/node-clock.ts'
 import { type Receiver, Sockets } from './node/sockets.ts'
 import { type MemberlistOptions, type ResolvedOptions, resolveOptions } from './options.ts'
-import { type MemberlistEvents, Program, type SharedState } from './program.ts'
+import {
+  type MemberlistEvents,
+  ApplicationAdapter,
+  type SharedState,
+} from './application-adapter.ts'
 import { MAX_META_BYTES } from './wire/constants.ts'
 import { MAX_SUBJECT_BYTES } from './core/spreading/epidemic.ts'
 import { Keyring } from './wire/layers/keyring.ts'
@@ -24,19 +28,19 @@ const DEFAULT_TIMEOUT_MS = 5_000
 /** A member, or its name. */
 export type MemberOrName = string | { readonly name: string }
 
-/** What a member counted since it started, and how it is now. */
+/** A member's counters and current state. */
 export interface MemberlistStats extends Readonly<Counters> {
-  /** Alive and suspected ones, this one included. */
+  /** Alive and suspected members, including this one. */
   readonly members: number
-  /** 0 is well. */
+  /** 0 is healthy. */
   readonly healthScore: number
-  /** Changes and broadcasts that are still being passed on. */
+  /** Membership updates and broadcasts that are queued for gossip. */
   readonly waitingBroadcasts: number
   readonly droppedMessages: number
 }
 
 export interface BroadcastOptions {
-  /** What it is about, up to 255 bytes. An older broadcast of this member about the same needn't arrive any more. */
+  /** A key of up to 255 bytes. This member's older broadcasts with the same key may be dropped. */
   readonly replaces?: string
 }
 
@@ -45,13 +49,13 @@ export interface TimeoutOptions {
   readonly timeoutMs?: number
 }
 
-/** One member of a cluster, and what it knows of the others. What you hold is running, until it is closed. */
+/** One member of a cluster, with its view of the others. It runs from `create` until `close`. */
 export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncDisposable {
-  /** The keys now in use; change them as its description says. */
+  /** The encryption keys. See {@link Keyring} for how to rotate them. */
   readonly keyring: Keyring
   readonly #meta: () => Uint8Array
   readonly #sockets: Sockets
-  readonly #program: Program
+  readonly #application: ApplicationAdapter
   readonly #core: Core
   #closing: Promise<void> | undefined
 
@@ -60,10 +64,11 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     this.keyring = new Keyring(options.keys)
     this.#meta = (): Uint8Array => checkedMeta(options.meta?.() ?? new Uint8Array())
     this.#sockets = sockets
-    this.#program = new Program(options, (name, ...values) => {
-      // The compiler can't see that name and values belong together.
-      const isHeard = this.emit(name, ...(values as never))
-      if (!isHeard && name === 'warn') warnOfOpenDoor(...(values as MemberlistEvents['warn']))
+    this.#application = new ApplicationAdapter(options, (name, ...values) => {
+      // The compiler cannot correlate the types of `name` and `values`.
+      const hasListeners = this.emit(name, ...(values as never))
+      if (!hasListeners && name === 'warn')
+        warnIfUnencrypted(...(values as MemberlistEvents['warn']))
     })
     const { timing, name, rejoinIntervalMs, seeds, applicationVersion, allowed } = resolved
     const { address, port } = advertisedEndpoint(options, resolved, sockets.port)
@@ -73,7 +78,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
         name,
         addr: parseAddress(address)!,
         port,
-        // Higher than when it ran before, so that others believe it at once.
+        // Higher than in any earlier run, so that other members accept it without a refutation.
         firstIncarnation: Math.floor(Date.now() / 1_000),
         applicationVersion,
         allowed,
@@ -92,27 +97,27 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
         verifyIncoming: options.verifyIncoming ?? true,
         verifyOutgoing: options.verifyOutgoing ?? true,
       },
-      application: this.#program,
+      application: this.#application,
       meta: this.#meta(),
       runId: randomBytes(RUN_ID_BYTES),
     })
     const receiver: Receiver = {
       receivePacket: (packet, from) => {
-        if (!this.#program.isOverrun) this.#core.receivePacket(packet, from)
+        if (!this.#application.isOverrun) this.#core.receivePacket(packet, from)
       },
       accept: (stream, from) => this.#core.accept(stream, from),
     }
-    sockets.start(receiver, ({ message }) => this.#program.onWarning('SOCKET', message))
+    sockets.start(receiver, ({ message }) => this.#application.onWarning('SOCKET', message))
     const bound = formatAddress(parseAddress(resolved.bind.address)!)!
     const open = [address, ...listenedAddresses(bound)].find(isPublicAddress)
     if (this.keyring.isEmpty && open !== undefined) {
       const text = `${open} is public and no encryption keys are set: anyone can read and modify the member list`
-      this.#program.onWarning('NO_ENCRYPTION', text)
+      this.#application.onWarning('NO_ENCRYPTION', text)
     }
   }
 
   /**
-   * Starts a member. It is alone until it joins others or is joined.
+   * Starts a member, as a cluster of one.
    *
    * @throws {MemberlistError} `ERR_OPTION`, `ERR_KEY`, `ERR_TOO_BIG` for meta, `ERR_BIND`
    */
@@ -132,23 +137,23 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     return this.#core.self.toMember()
   }
 
-  /** Where others can join this member, as `host:port`. */
+  /** The advertised address, as `host:port`. Other members can join it. */
   get address(): string {
     const { address, port } = this.#core.self
     return formatEndpoint(address, port)
   }
 
-  /** How slow this process finds itself, from 0, which is well. Higher means that it blames others later. */
+  /** The local health score. 0 is healthy; with a higher score, this member waits longer before suspecting others. */
   get healthScore(): number {
     return this.#core.healthScore
   }
 
-  /** How many bytes `broadcast` takes, less those of `replaces`. */
+  /** The maximum size of a `broadcast` payload and its `replaces` key together. */
   get maxBroadcastBytes(): number {
     return this.#core.maxBroadcastBytes
   }
 
-  /** Alive and suspected members, this one included. With `gone`, also those that died or left lately. */
+  /** Alive and suspected members, including this one. With `gone`, also those that recently died or left. */
   members(which: { readonly gone?: boolean } = {}): Member[] {
     const records = [...this.#core.members.all()]
     return records
@@ -156,14 +161,13 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
       .map((record) => record.toMember())
   }
 
-  /** Also one that died or left lately; `undefined` if there is none of that name. */
+  /** Finds a member by name, even if it recently died or left. */
   member(name: string): Member | undefined {
     return this.#core.members.get(name)?.toMember()
   }
 
   /**
-   * Joins the clusters that these members are in. What can't be reached now is tried again by itself, unless `rejoin` is
-   * `false`.
+   * Joins the clusters of these members. Unreachable targets are retried in the background, unless `rejoin` is `false`.
    *
    * @param targets `host`, `host:port` or `[IPv6]:port`; every address of a host name is joined
    * @throws {MemberlistError} `ERR_JOIN` when none could be joined, apart from this member itself, or when they know
@@ -193,8 +197,8 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Sends a message that every member passes on, and gets once. Within a second or two all have it, but for one in some
-   * thousand; what nobody may miss belongs into `shareState` too. Members written in Go get it, but don't pass it on.
+   * Sends a message that each member receives once and relays. It arrives within a second or two, but misses about one
+   * member in a few thousand, so also put essential data in `shareState`. Go members receive it, but do not relay it.
    *
    * @param bytes at most `maxBroadcastBytes`; copied
    * @throws {MemberlistError} `ERR_TOO_BIG`
@@ -222,7 +226,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Sends a packet to one member. It may get lost, and over some 1,300 bytes more easily.
+   * Sends a UDP packet to one member. It may be lost, especially if it exceeds about 1,300 bytes.
    *
    * @throws {MemberlistError} `ERR_UNKNOWN_MEMBER`, `ERR_TOO_BIG`
    */
@@ -231,7 +235,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Sends up to 20 MiB to one member over a connection of its own. Resolves when the member took them.
+   * Sends up to 20 MiB to one member over a new TCP connection. Resolves when the member has received it.
    *
    * @throws {MemberlistError} `ERR_UNKNOWN_MEMBER`, `ERR_TOO_BIG`, `ERR_CONNECTION`, `ERR_TIMEOUT`
    */
@@ -244,13 +248,13 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     })
   }
 
-  /** Shares state with every member that this one compares tables with. */
+  /** Sets the application state that is exchanged in every state sync. */
   shareState(state: SharedState): void {
-    this.#program.shared = state
+    this.#application.shared = state
   }
 
   /**
-   * Asks the option `meta` again and tells the others. Resolves when that was passed on. After `leave` nobody is told.
+   * Calls the `meta` option again, broadcasts the result, and waits for the broadcast. After `leave` nothing is sent.
    *
    * @throws {MemberlistError} `ERR_TOO_BIG`, `ERR_TIMEOUT`
    */
@@ -258,15 +262,15 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     this.#checkOpen()
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
     const meta = this.#meta()
-    // The others would take it for being back.
+    // An `alive` message would bring this member back.
     if (this.#core.self.state === 'left') return
-    await within(timeoutMs, 'the broadcast did not complete', (done) =>
+    await withTimeout(timeoutMs, 'the broadcast did not complete', (done) =>
       this.#core.updateMeta(meta, done),
     )
   }
 
   /**
-   * Pings a member once, and gives the round trip in milliseconds.
+   * Pings a member once, and returns the round-trip time in milliseconds.
    *
    * @throws {MemberlistError} `ERR_UNKNOWN_MEMBER`, `ERR_TIMEOUT`
    */
@@ -280,43 +284,43 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Tells the others that this member goes, so that they needn't find out. Close it afterwards.
+   * Announces that this member is leaving, so that the others need not detect a failure. Call `close` afterwards.
    *
    * @throws {MemberlistError} `ERR_TIMEOUT`
    */
   async leave(options: TimeoutOptions = {}): Promise<void> {
     this.#checkOpen()
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    await within(timeoutMs, 'the broadcast did not complete', (done) => this.#core.leave(done))
+    await withTimeout(timeoutMs, 'the broadcast did not complete', (done) => this.#core.leave(done))
   }
 
-  /** For metrics; cheap. */
+  /** Cheap enough to call for every metrics scrape. */
   stats(): MemberlistStats {
     return {
       ...this.#core.counters,
       members: this.members().length,
       healthScore: this.#core.healthScore,
       waitingBroadcasts: this.#core.waitingBroadcasts,
-      droppedMessages: this.#program.droppedMessages,
+      droppedMessages: this.#application.droppedMessages,
     }
   }
 
-  /** Stops at once, without telling the others: they notice, or were told by `leave`. No event comes after it. */
+  /** Stops immediately. Without an earlier `leave`, the others see a failure. No events are emitted afterwards. */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
 
   async #shutDown(): Promise<void> {
-    // 1. Nothing is sent any more, and what waits for an answer fails. 2. Nothing is heard. 3. Nothing is told.
+    // In order: stop sending and fail pending requests, stop receiving, stop emitting events.
     this.#core.close()
     await this.#sockets.close()
-    this.#program.close()
+    this.#application.close()
   }
 
   /** Leaves, then closes. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#closing !== undefined) return this.#closing
-    // Who can't be told will notice.
+    // If the announcement times out, the others detect a failure instead.
     await this.leave().catch(() => {})
     await this.close()
   }
@@ -335,8 +339,8 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 }
 
-/** A program that listens to no warnings must hear of this one all the same. */
-function warnOfOpenDoor(text: string, code: WarningCode): void {
+/** The missing-encryption warning must appear even if the application has no `warn` listener. */
+function warnIfUnencrypted(text: string, code: WarningCode): void {
   if (code === 'NO_ENCRYPTION') process.emitWarning(text, { type: 'MemberlistWarning', code })
 }
 
@@ -361,8 +365,8 @@ function advertisedEndpoint(
   throw new MemberlistError('ERR_OPTION', text)
 }
 
-/** Waits for something that calls back, but not for ever. */
-async function within(
+/** Waits for a callback, with a timeout. */
+async function withTimeout(
   timeoutMs: number,
   problem: string,
   start: (done: () => void) => void,

@@ -14,33 +14,33 @@ const DAY_MS = 86_400_000
 
 export interface MemberlistOptions extends Partial<Timing> {
   /**
-   * Must differ between members. A node that starts again had better take a new one, since the old one stays taken until its
-   * death is noticed. By default the host name and some random letters.
+   * Must be unique in the cluster. A restarted node should use a new name, because the old one stays taken until its
+   * failure is detected. By default the host name with a random suffix.
    */
   readonly name?: string
-  /** Where to listen, by UDP and TCP; 0.0.0.0 and port 7946 by default. Port 0 takes any. */
+  /** The UDP and TCP listen address; 0.0.0.0 and port 7946 by default. Port 0 picks a free port. */
   readonly bind?: { readonly address?: string; readonly port?: number }
-  /** The address that others are told, if they must use another one than `bind` says. */
+  /** The address that other members use, if it differs from `bind`. */
   readonly advertise?: { readonly address: string; readonly port?: number }
-  /** What this member says about itself, up to 512 bytes. Asked at the start and by `updateMeta`. */
+  /** Returns this member's metadata, up to 512 bytes. Called at the start and by `updateMeta`. */
   readonly meta?: () => Uint8Array
-  /** Keys of 16, 24 or 32 bytes. The first encrypts, all decrypt. None means that all is sent plain. */
+  /** Keys of 16, 24 or 32 bytes. The first encrypts, and all decrypt. Without keys, traffic is not encrypted. */
   readonly keys?: readonly Uint8Array[]
-  /** Members hear only those with the same label, up to 255 bytes. Keeps clusters apart; it is no secret. */
+  /** Up to 255 bytes. Members accept only traffic with the same label. It separates clusters, but is not a secret. */
   readonly label?: string
-  /** Something in front of this member takes the label off what arrives. */
+  /** Set this if a proxy strips the label from inbound traffic. */
   readonly skipInboundLabelCheck?: boolean
   readonly compression?: boolean
-  /** `false` takes plain messages too, while a running cluster is moved to encryption. */
+  /** `false` also accepts unencrypted messages, for enabling encryption in a running cluster. */
   readonly verifyIncoming?: boolean
-  /** `false` sends plain messages in spite of keys, while a running cluster is moved to encryption. */
+  /** `false` sends unencrypted messages even with keys, for enabling encryption in a running cluster. */
   readonly verifyOutgoing?: boolean
-  /** Ranges such as `10.0.0.0/8` that members must be in. None means that all may join. */
+  /** CIDR ranges, such as `10.0.0.0/8`, that members must be in. By default all may join. */
   readonly allow?: readonly string[]
-  /** How many members there may be; further ones are ignored. */
+  /** The maximum number of members; additional ones are ignored. */
   readonly maxMembers?: number
   /**
-   * Lost members, these seeds and whatever was given to `join` are tried again this often, so that a partition heals.
+   * Dead members, these seeds and the targets of `join` are retried at this interval, so that a partition heals.
    * An address that a member once had is rejoined only if the cluster there has a known member. `false` for never, as
    * in Go.
    */
@@ -50,21 +50,21 @@ export interface MemberlistOptions extends Partial<Timing> {
    * function, a seed that has no other members is assumed to have restarted.
    */
   readonly isRestartOf?: (known: Member, found: Member) => boolean
-  /** Versions of what the program puts into meta, messages and state. Who doesn't understand the others can't join. */
+  /** Versions of the application's metadata, messages and state. A member with an incompatible version cannot join. */
   readonly applicationVersion?: {
     readonly min: number
     readonly max: number
     readonly current: number
   }
-  /** Whether a member may be in the list. Asked for whatever it says about itself. */
+  /** Whether to admit a member. Called when it joins, and for each of its updates. */
   readonly acceptsMember?: (member: Member) => boolean
-  /** Whether two clusters may become one. Asked when this member joins or is joined, with what the other one knows. */
+  /** Whether to merge with another cluster. Called on both sides of a join, with the other side's members. */
   readonly acceptsMerge?: (members: readonly Member[]) => boolean
-  /** Sent with the answer to each probe; the one who probes gets it with its `ping` event. */
+  /** Sent with the ack of each probe. The probing member receives it in its `ping` event. */
   readonly ackPayload?: () => Uint8Array
 }
 
-type Range = readonly [least: number, most: number]
+type Range = readonly [min: number, max: number]
 
 const TIMING: { readonly [Name in Exclude<keyof Timing, 'tcpPings'>]: Range } = {
   probeIntervalMs: [1, DAY_MS],
@@ -117,7 +117,7 @@ export interface ResolvedOptions {
   readonly applicationVersion: readonly [min: number, max: number, current: number]
 }
 
-/** @throws {MemberlistError} `ERR_OPTION`, with all that is wrong */
+/** @throws {MemberlistError} `ERR_OPTION`, listing the invalid options */
 export function resolveOptions(given: MemberlistOptions): ResolvedOptions {
   const problems = [...problemsOfKind(given)]
   if (problems.length > 0) throw new MemberlistError('ERR_OPTION', problems.join('; '))
@@ -159,9 +159,9 @@ function* problemsOfKind(given: MemberlistOptions): Iterable<string> {
   }
 }
 
-function* problemsOfNumber(name: string, value: unknown, [least, most]: Range): Iterable<string> {
-  if (!Number.isInteger(value) || (value as number) < least || (value as number) > most) {
-    yield `invalid ${name}: ${String(value)} is not an integer from ${least} to ${most}`
+function* problemsOfNumber(name: string, value: unknown, [min, max]: Range): Iterable<string> {
+  if (!Number.isInteger(value) || (value as number) < min || (value as number) > max) {
+    yield `invalid ${name}: ${String(value)} is not an integer from ${min} to ${max}`
   }
 }
 

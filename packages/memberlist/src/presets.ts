@@ -17,12 +17,12 @@ const LAN: Timing = {
   deadNodeReclaimMs: 0,
 }
 
-/** For members in one network. */
+/** Timing for a local network. */
 export function lan(): Timing {
   return { ...LAN }
 }
 
-/** For members far from each other. */
+/** Timing for a wide-area network. */
 export function wan(): Timing {
   return {
     ...LAN,
@@ -37,7 +37,7 @@ export function wan(): Timing {
   }
 }
 
-/** For members on one machine. */
+/** Timing for members on one machine. */
 export function local(): Timing {
   return {
     ...LAN,

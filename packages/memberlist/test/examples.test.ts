@@ -10,35 +10,35 @@ import { until } from '@tsq/testing'
 const folder = path.resolve(import.meta.dirname, '../..')
 
 class Chatter {
-  said = ''
+  output = ''
   readonly child: ChildProcess
 
   constructor(...args: readonly string[]) {
     const program = path.join(folder, 'dist/examples/chat.js')
     this.child = spawn(process.execPath, [program, ...args], { stdio: ['pipe', 'pipe', 'inherit'] })
-    this.child.stdout!.on('data', (bytes: Buffer) => (this.said += bytes.toString()))
+    this.child.stdout!.on('data', (bytes: Buffer) => (this.output += bytes.toString()))
   }
 
-  hears(text: string): Promise<void> {
-    return until(`somebody hears ${text}`, () => this.said.includes(text))
+  untilOutput(text: string): Promise<void> {
+    return until(`the output has ${text}`, () => this.output.includes(text))
   }
 }
 
-void test('the chat carries what is said to all, and what is whispered to one', async (t) => {
+void test('the chat example delivers broadcasts and private messages', async (t) => {
   const ann = new Chatter('ann')
   t.after(() => ann.child.kill())
-  await ann.hears('friends join with')
-  const [address = ''] = /127\.0\.0\.1:\d+/.exec(ann.said) ?? []
+  await ann.untilOutput('friends join with')
+  const [address = ''] = /127\.0\.0\.1:\d+/.exec(ann.output) ?? []
   const bob = new Chatter('bob', address)
   t.after(() => bob.child.kill())
-  await ann.hears('* bob is here')
+  await ann.untilOutput('* bob is here')
   ann.child.stdin!.write('hello\n@bob psst\n@eve psst\n')
-  await bob.hears('ann: hello\n')
-  await bob.hears('ann to you: psst\n')
-  await ann.hears('* nobody is called eve')
+  await bob.untilOutput('ann: hello\n')
+  await bob.untilOutput('ann to you: psst\n')
+  await ann.untilOutput('* nobody is called eve')
   const ended = once(bob.child, 'exit')
   bob.child.stdin!.end()
-  await ann.hears('* bob is gone (left)')
+  await ann.untilOutput('* bob is gone (left)')
   assert.deepEqual(await ended, [0, null])
 })
 

@@ -5,12 +5,12 @@ import { test } from 'node:test'
 
 import { Random, until } from '@tsq/testing'
 
-import { start } from './support/started.ts'
+import { start } from './support/start.ts'
 import { all } from './support/vectors.ts'
 
 const SLOW_CONNECTIONS = 200
 
-void test('connections that trickle are closed in time, and others served meanwhile', async (t) => {
+void test('slow connections time out, and others are served meanwhile', async (t) => {
   const list = await start(t, { tcpTimeoutMs: 3_000 })
   const { port } = list.self
   const sockets: Socket[] = []
@@ -32,7 +32,7 @@ void test('connections that trickle are closed in time, and others served meanwh
   assert.equal(list.members().length, 2)
 })
 
-void test('strangers take no more than 256 descriptors', async (t) => {
+void test('inbound connections are limited to 256', async (t) => {
   const list = await start(t, { tcpTimeoutMs: 60_000 })
   let closed = 0
   const sockets = Array.from({ length: 300 }, () => {
@@ -43,7 +43,7 @@ void test('strangers take no more than 256 descriptors', async (t) => {
   await until('the others were closed', () => closed === 300 - 256)
 })
 
-void test('packets of strangers are counted and warned of once, and change nothing', async (t) => {
+void test('invalid packets are counted, cause one warning, and change nothing', async (t) => {
   const list = await start(t, { label: 'ours' })
   const warnings: string[] = []
   list.on('warn', (text, code) => warnings.push(`${code} ${text}`))

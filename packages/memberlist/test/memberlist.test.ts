@@ -7,18 +7,18 @@ import { test } from 'node:test'
 import { until } from '@tsq/testing'
 
 import type { Memberlist, MemberlistErrorCode } from '../src/index.ts'
-import { start, startCluster } from './support/started.ts'
+import { start, startCluster } from './support/start.ts'
 
 function hasCode(code: MemberlistErrorCode): (error: unknown) => boolean {
   return (error) => (error as { code?: string }).code === code
 }
 
-function heardBy(list: Memberlist): string[] {
-  const heard: string[] = []
+function receivedBy(list: Memberlist): string[] {
+  const received: string[] = []
   list.on('message', (bytes, from, kind) => {
-    heard.push(`${kind} ${from?.name}: ${bytes.toString()}`)
+    received.push(`${kind} ${from?.name}: ${bytes.toString()}`)
   })
-  return heard
+  return received
 }
 
 const KEY = Buffer.alloc(32, 'k')
@@ -28,16 +28,16 @@ for (const [what, options] of Object.entries({
   compressed: {},
   'encrypted and labelled': { keys: [KEY], label: 'tests' },
 })) {
-  void test(`members find each other, talk and leave: ${what}`, async (t) => {
+  void test(`members join, exchange messages and leave: ${what}`, async (t) => {
     const [a, b, c] = await startCluster(t, 3, options)
-    const heard = [a!, b!, c!].map(heardBy)
+    const received = [a!, b!, c!].map(receivedBy)
     a!.broadcast(Buffer.from('to all'))
     b!.sendBestEffort(c!.self, Buffer.from('a packet'))
     await b!.sendReliable(a!.self.name, Buffer.alloc(100_000, 'x'))
-    await until('all has arrived', () => heard.flat().length === 4)
-    assert.deepEqual(heard[0], [`stream undefined: ${'x'.repeat(100_000)}`])
-    assert.deepEqual(heard[1], [`broadcast ${a!.self.name}: to all`])
-    assert.deepEqual(heard[2]!.toSorted(), [
+    await until('all has arrived', () => received.flat().length === 4)
+    assert.deepEqual(received[0], [`stream undefined: ${'x'.repeat(100_000)}`])
+    assert.deepEqual(received[1], [`broadcast ${a!.self.name}: to all`])
+    assert.deepEqual(received[2]!.toSorted(), [
       `broadcast ${a!.self.name}: to all`,
       `packet ${b!.self.name}: a packet`,
     ])
@@ -51,7 +51,7 @@ for (const [what, options] of Object.entries({
   })
 }
 
-void test('what a member says about itself reaches the others', async (t) => {
+void test('metadata updates reach other members', async (t) => {
   let role = 'first'
   const a = await start(t, { meta: () => Buffer.from(role) })
   const b = await start(t)
@@ -68,7 +68,7 @@ void test('what a member says about itself reaches the others', async (t) => {
   await assert.rejects(a.updateMeta(), hasCode('ERR_TOO_BIG'))
 })
 
-void test('a member that left does not come back by saying something new', async (t) => {
+void test('updateMeta does not bring back a member that left', async (t) => {
   const a = await start(t)
   const b = await start(t)
   await b.join([a.address])
@@ -80,7 +80,7 @@ void test('a member that left does not come back by saying something new', async
   assert.equal(b.member(a.self.name)!.state, 'left')
 })
 
-void test('state is shared when tables are compared', async (t) => {
+void test('shared state is exchanged in a join', async (t) => {
   const a = await start(t)
   const b = await start(t)
   const merged: string[] = []
@@ -104,7 +104,7 @@ async function cannotJoin(one: Memberlist, other: Memberlist, why: RegExp): Prom
   })
 }
 
-void test('clusters with other labels or keys stay apart, and say why', async (t) => {
+void test('clusters with different labels or keys cannot join, and the error gives the reason', async (t) => {
   const plain = await start(t)
   const encrypted = await start(t, { keys: [KEY] })
   const labelled = await start(t, { label: 'other' })
@@ -114,19 +114,19 @@ void test('clusters with other labels or keys stay apart, and say why', async (t
   assert.equal(plain.members().length, 1)
 })
 
-void test('keys are changed while the cluster runs', async (t) => {
+void test('keys can be rotated in a running cluster', async (t) => {
   const lists = await startCluster(t, 3, { keys: [KEY] })
   const next = Buffer.alloc(16, 'n')
   for (const { keyring } of lists) keyring.add(next)
   for (const { keyring } of lists) keyring.use(next)
-  // Until then packets with the old key may be under way.
+  // The pings flush packets that are still in flight with the old key.
   for (const list of lists) {
     for (const { self } of lists) if (self.name !== list.self.name) await list.ping(self)
   }
   for (const { keyring } of lists) keyring.remove(KEY)
-  const heard = heardBy(lists[2]!)
+  const received = receivedBy(lists[2]!)
   lists[0]!.broadcast(Buffer.from('with the new key'))
-  await until('it has arrived', () => heard.length === 1)
+  await until('it has arrived', () => received.length === 1)
   assert.equal(lists[0]!.stats().rejected, 0)
   assert.throws(() => lists[0]!.keyring.remove(next), hasCode('ERR_KEY'))
   assert.throws(() => lists[0]!.keyring.use(KEY), hasCode('ERR_KEY'))
@@ -144,7 +144,7 @@ void test('a member that stops answering is reported dead', async (t) => {
   }
 })
 
-void test('listeners and functions that throw are told of, and cost nothing else', async (t) => {
+void test('exceptions of listeners and callbacks cause only a warning', async (t) => {
   const a = await start(t, {
     ackPayload: () => {
       throw new Error('no payload')
@@ -169,9 +169,9 @@ void test('errors have a code and say what to do', async (t) => {
   await assert.rejects(a.join('127.0.0.1:1' as never), /join takes a list/)
   assert.deepEqual(await a.join([a.address]), { contacted: 0, failed: [] })
   assert.throws(() => a.sendBestEffort('nobody', Buffer.of(1)), hasCode('ERR_UNKNOWN_MEMBER'))
-  const most = a.maxBroadcastBytes
-  a.broadcast(Buffer.alloc(most))
-  assert.throws(() => a.broadcast(Buffer.alloc(most + 1)), hasCode('ERR_TOO_BIG'))
+  const max = a.maxBroadcastBytes
+  a.broadcast(Buffer.alloc(max))
+  assert.throws(() => a.broadcast(Buffer.alloc(max + 1)), hasCode('ERR_TOO_BIG'))
   await assert.rejects(
     start(t, { bind: { address: '127.0.0.1', port: a.self.port } }),
     hasCode('ERR_BIND'),
@@ -182,7 +182,7 @@ void test('errors have a code and say what to do', async (t) => {
   assert.throws(() => a.broadcast(Buffer.of(1)), hasCode('ERR_CLOSED'))
 })
 
-void test('who listens everywhere, on a public address too, without keys is warned though it listens to no warnings', async (t) => {
+void test('a public address without keys emits a process warning if there is no warn listener', async (t) => {
   const ipv4 = { family: 'IPv4', internal: false }
   const interfaces = {
     public: [{ ...ipv4, address: '203.0.113.5' }],
@@ -202,7 +202,7 @@ void test('who listens everywhere, on a public address too, without keys is warn
   assert.match(message, /^203\.0\.113\.5 is public and no encryption keys are set: /)
 })
 
-void test('options are checked together', async (t) => {
+void test('all invalid options are reported in one error', async (t) => {
   const wrong = {
     name: '',
     probeIntervalMs: 100,

@@ -1,11 +1,11 @@
-// IP addresses as text and as bytes. Members send 4 bytes, 16, or 16 that mean an IPv4 address.
+// Converts IP addresses between text and bytes. Members send 4 bytes, or 16 for IPv6 and IPv4-mapped addresses.
 
 const IPV4_BYTES = 4
 const IPV6_BYTES = 16
 const GROUPS = 8
 const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex')
 
-/** @returns 4 or 16 bytes; 4 for IPv4 mapped into IPv6; `undefined` if it is no IP address */
+/** @returns 4 bytes for IPv4 and IPv4-mapped addresses, 16 for IPv6, `undefined` if invalid */
 export function parseAddress(text: string): Buffer | undefined {
   const bytes = text.includes(':') ? parseIpv6(text) : parseIpv4(text)
   return bytes && withoutMapping(bytes)
@@ -52,7 +52,7 @@ function withoutMapping(bytes: Buffer): Buffer {
   return isMapped ? bytes.subarray(MAPPED_PREFIX.length) : bytes
 }
 
-/** The same text for all forms of an address; `undefined` if these aren't the bytes of one. */
+/** The canonical text of an address; `undefined` for an invalid length. */
 export function formatAddress(addr: Uint8Array): string | undefined {
   const bytes = withoutMapping(Buffer.from(addr.buffer, addr.byteOffset, addr.length))
   if (bytes.length === IPV4_BYTES) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`
@@ -78,7 +78,7 @@ export function formatEndpoint(address: string, port: number): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
 }
 
-/** Addresses written as `10.0.0.0/8`. */
+/** A CIDR range, such as `10.0.0.0/8`. */
 export class AddressRange {
   readonly #first: Buffer
   readonly #bits: number

@@ -7,51 +7,51 @@ export type MessageKind = 'broadcast' | 'packet' | 'stream'
 
 export interface MessageInfo {
   readonly kind: MessageKind
-  /** Who sent it, as far as that can be told. */
+  /** The sender, if it can be identified. */
   readonly from: Member | undefined
 }
 
 export type WarningCode =
-  /** Something arrived that no member sends; it was dropped. */
+  /** An invalid packet or stream was dropped. */
   | 'BAD_PACKET'
   | 'BAD_STREAM'
-  /** A member answers over TCP only: UDP is blocked on the way. */
+  /** A member responds over TCP only, so UDP is probably blocked. */
   | 'UDP_BLOCKED'
-  /** More came or was to be sent than there is room for; some was dropped. */
+  /** A queue or other limit was exceeded, and something was dropped. */
   | 'OVERLOAD'
-  /** A member, or a whole table, was refused. */
+  /** A member or a member list was rejected. */
   | 'REFUSED'
-  /** Comparing tables with a member failed. */
+  /** A state sync with a member failed. */
   | 'PUSH_PULL'
-  /** A function of the program's threw. */
+  /** An application callback threw. */
   | 'CALLBACK'
   | 'NO_ENCRYPTION'
   | 'SOCKET'
 
-/** The program round the core: what it says when asked, and what it is told. */
+/** The callbacks through which the core queries and notifies the application. */
 export interface Application {
-  /** Sent with every answer to a direct probe; empty for none. */
+  /** Sent with every ack of a direct probe; may be empty. */
   ackPayload(): Uint8Array
-  /** What it shares when two members compare their tables; `join` is whether one is just joining. */
+  /** The application's state for a push/pull. `join` is true if it is part of a join. */
   localState(join: boolean): Uint8Array
   mergeState(bytes: Buffer, join: boolean): void
-  /** Whether a member may be in the table. */
+  /** Whether to admit a member. */
   accepts(member: Member): boolean
-  /** Whether two clusters may become one. Asked when either side joins. */
+  /** Whether to merge with another cluster. Called on both sides of a join. */
   acceptsMerge(members: readonly Member[]): boolean
-  /** Whether `found` is `known` after a restart under another name. Undefined if the program cannot tell. */
+  /** Whether `found` is `known` after a restart under another name. Undefined if the application has no such test. */
   readonly isRestartOf?: ((known: Member, found: Member) => boolean) | undefined
 
-  /** Events tell of others, never of this node. */
+  /** Membership events are never about this node. */
   onJoin(member: Member): void
   onLeave(member: Member, reason: LeaveReason): void
   onUpdate(member: Member): void
   /** A second node uses a member's name. */
   onConflict(member: Member, other: Member): void
-  /** How slow this node finds itself: 0 is well. */
+  /** The local health score changed. 0 is healthy. */
   onHealth(score: number): void
   onPing(member: Member, roundTripMs: number, payload: Uint8Array): void
-  /** @param bytes the receiver's own */
+  /** @param bytes owned by the receiver */
   onMessage(bytes: Buffer, info: MessageInfo): void
   onWarning(code: WarningCode, text: string): void
 }

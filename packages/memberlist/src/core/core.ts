@@ -1,5 +1,5 @@
-// One member: the protocol without sockets, timers or chance of its own. What it needs of them is in environment.ts, what
-// it tells the program in application.ts.
+// The protocol of one member, without I/O. Sockets, timers and randomness are injected (environment.ts), and events go
+// out through application.ts.
 
 import { MemberlistError } from '../errors.ts'
 import {
@@ -28,7 +28,7 @@ import { Awareness } from './members/awareness.ts'
 import type { MemberRecord } from './members/member.ts'
 import { Members } from './members/members.ts'
 import { Membership } from './members/membership.ts'
-import { Answers } from './probing/answers.ts'
+import { AckHandlers } from './probing/ack-handlers.ts'
 import { Prober } from './probing/prober.ts'
 import { Responder } from './probing/responder.ts'
 import { Schedule } from './schedule.ts'
@@ -45,28 +45,28 @@ import { Tables } from './streams/tables.ts'
 
 const MAX_USER_BROADCASTS = 4_096
 
-export interface CoreParts {
+export interface CoreContext {
   readonly settings: Settings
   readonly clock: Clock
   readonly random: Random
   readonly network: Network
   readonly envelope: Envelope
   readonly application: Application
-  /** What this node says about itself at first. */
+  /** This node's initial metadata. */
   readonly meta: Uint8Array
-  /** 6 bytes that no other run of any node has. */
+  /** 6 bytes that are unique to this run of this node. */
   readonly runId: Buffer
 }
 
 export class Core {
   readonly counters = newCounters()
   readonly members: Members
-  readonly #parts: CoreParts
+  readonly #context: CoreContext
   readonly #codec: PacketCodec
   readonly #broadcasts: Broadcasts
   readonly #membership: Membership
   readonly #awareness: Awareness
-  readonly #answers: Answers
+  readonly #ackHandlers: AckHandlers
   readonly #sender: Sender
   readonly #gossip: Gossip
   readonly #prober: Prober
@@ -77,25 +77,25 @@ export class Core {
   readonly #joiner: Joiner
   readonly #schedules: readonly Schedule[]
 
-  /** Begins at once; it is alone until it joins or is joined. */
-  constructor(parts: CoreParts) {
-    this.#parts = parts
-    const { settings, clock, random, network, envelope, application } = parts
+  /** Starts immediately, as a cluster of one. */
+  constructor(context: CoreContext) {
+    this.#context = context
+    const { settings, clock, random, network, envelope, application } = context
     const counters = this.counters
     const members = new Members(random)
     this.members = members
     this.#codec = new PacketCodec(envelope)
-    const news = new BroadcastQueue(settings.maxMembers)
+    const updates = new BroadcastQueue(settings.maxMembers)
     const user = new BroadcastQueue(MAX_USER_BROADCASTS)
-    this.#broadcasts = new Broadcasts(news, user, members, settings.retransmitMult)
+    this.#broadcasts = new Broadcasts(updates, user, members, settings.retransmitMult)
     this.#awareness = new Awareness(settings.awarenessMaxMultiplier, (score) =>
       application.onHealth(score),
     )
     const shared = { settings, clock, random, network, members, application, counters }
     const awareness = this.#awareness
-    this.#membership = new Membership({ ...shared, awareness, queue: news }, parts.meta)
+    this.#membership = new Membership({ ...shared, awareness, queue: updates }, context.meta)
     const membership = this.#membership
-    this.#answers = new Answers(clock, random)
+    this.#ackHandlers = new AckHandlers(clock, random)
     this.#sender = new Sender(network, this.#codec, this.#broadcasts, counters)
     this.#gossip = new Gossip(members, this.#sender, settings, clock)
     this.#dialer = new Dialer(clock, network, envelope, counters)
@@ -103,16 +103,16 @@ export class Core {
       ...shared,
       awareness,
       membership,
-      answers: this.#answers,
+      ackHandlers: this.#ackHandlers,
       sender: this.#sender,
     }
     this.#prober = new Prober({
       ...probing,
-      pingByStream: (member, timeoutMs, onAnswer) =>
-        this.#pingByStream(member, timeoutMs, onAnswer),
+      pingByStream: (member, timeoutMs, onResponse) =>
+        this.#pingByStream(member, timeoutMs, onResponse),
     })
     this.#responder = new Responder(probing, this.#prober)
-    this.#epidemic = new Epidemic(user, settings.name, parts.runId)
+    this.#epidemic = new Epidemic(user, settings.name, context.runId)
     const tables = new Tables(members, membership, application)
     this.#joiner = new Joiner({ ...shared, tables, dialer: this.#dialer })
     this.#acceptor = new Acceptor({
@@ -125,7 +125,7 @@ export class Core {
   }
 
   #startSchedules(): Schedule[] {
-    const { settings, clock, random } = this.#parts
+    const { settings, clock, random } = this.#context
     const every = (waitMs: () => number, run: (lateMs: number) => void): Schedule[] =>
       waitMs() > 0 ? [new Schedule(clock, random, waitMs, run)] : []
     return [
@@ -135,11 +135,11 @@ export class Core {
       ),
       ...every(
         () => settings.gossipIntervalMs,
-        () => this.#passOn(),
+        () => this.#gossipTick(),
       ),
       ...every(
         () => this.#joiner.intervalMs(),
-        () => this.#joiner.compare(),
+        () => this.#joiner.syncWithRandomMember(),
       ),
       ...every(
         () => settings.rejoinIntervalMs,
@@ -162,7 +162,7 @@ export class Core {
     return this.#broadcasts.length
   }
 
-  /** How many bytes a broadcast may have, less those of its subject. */
+  /** The maximum size of a broadcast and its subject together. */
   get maxBroadcastBytes(): number {
     return this.#codec.room - COMPOUND_PART_BYTES - this.#epidemic.overhead
   }
@@ -175,12 +175,12 @@ export class Core {
       for (const message of this.#codec.open(packet)) {
         if (message[0] !== MessageType.ping) this.#receive(message, from)
         // The gossip that accompanies a ping for another member is not meant for this one either.
-        else if (!this.#responder.answer(pingBody.decode(message), from)) return
+        else if (!this.#responder.handlePing(pingBody.decode(message), from)) return
       }
     } catch (error) {
       if (!(error instanceof WireError)) throw error
       this.counters.rejected++
-      this.#parts.application.onWarning('BAD_PACKET', `${from.address}: ${error.message}`)
+      this.#context.application.onWarning('BAD_PACKET', `${from.address}: ${error.message}`)
     }
   }
 
@@ -196,16 +196,16 @@ export class Core {
         return this.#responder.relay(indirectPingBody.decode(message), from)
       case MessageType.ack: {
         const { seqNo, payload } = ackBody.decode(message)
-        return this.#answers.acknowledge(seqNo, Buffer.from(payload))
+        return this.#ackHandlers.ack(seqNo, Buffer.from(payload))
       }
       case MessageType.nack:
-        return this.#answers.refuse(nackBody.decode(message).seqNo)
+        return this.#ackHandlers.nack(nackBody.decode(message).seqNo)
       case MessageType.suspect:
         return this.#membership.suspect(suspectBody.decode(message))
       case MessageType.dead:
         return this.#membership.dead(deadBody.decode(message))
       case MessageType.alive: {
-        const { allowed } = this.#parts.settings
+        const { allowed } = this.#context.settings
         const isAllowed = allowed.length === 0 || allowed.some((one) => one.includes(from.address))
         return isAllowed ? this.#membership.alive(aliveBody.decode(message)) : undefined
       }
@@ -216,9 +216,9 @@ export class Core {
     }
   }
 
-  /** @param bytes the program's own from here on */
+  /** @param bytes ownership passes to the application */
   #receiveUser(bytes: Buffer, from: Endpoint, kind: 'packet' | 'stream'): void {
-    const { application } = this.#parts
+    const { application } = this.#context
     if (!Epidemic.isBroadcast(bytes)) {
       return application.onMessage(bytes, { kind, from: this.members.at(from)?.toMember() })
     }
@@ -228,7 +228,7 @@ export class Core {
     application.onMessage(broadcast.bytes, { kind: 'broadcast', from: sender })
   }
 
-  #passOn(): void {
+  #gossipTick(): void {
     if (this.#broadcasts.length > 0) this.#gossip.spread()
   }
 
@@ -236,26 +236,26 @@ export class Core {
     this.#joiner.join(targets, onDone)
   }
 
-  /** Tells the others that this node goes. It keeps answering until it is closed. */
+  /** Announces that this node is leaving. It keeps responding until it is closed. */
   leave(onDone: () => void): void {
     if (this.#membership.hasLeft) return onDone()
-    this.#tellOthers(onDone, (whenTold) => this.#membership.leave(whenTold))
+    this.#broadcastAndWait(onDone, (onSent) => this.#membership.leave(onSent))
   }
 
   /** @param meta at most 512 bytes */
   updateMeta(meta: Uint8Array, onDone: () => void): void {
-    this.#tellOthers(onDone, (whenTold) => this.#membership.update(meta, whenTold))
+    this.#broadcastAndWait(onDone, (onSent) => this.#membership.update(meta, onSent))
   }
 
-  /** Nobody is told by a node that is alone, so it needn't wait. */
-  #tellOthers(onDone: () => void, tell: (whenTold: () => void) => void): void {
+  /** Calls `onDone` when the broadcast completes, or immediately if no other member is alive. */
+  #broadcastAndWait(onDone: () => void, enqueue: (onSent: () => void) => void): void {
     const isAlone = this.members.others.every(({ state }) => state !== 'alive')
-    tell(isAlone ? () => {} : onDone)
+    enqueue(isAlone ? () => {} : onDone)
     if (isAlone) onDone()
   }
 
-  ping(member: MemberRecord, onAnswer: (roundTripMs: number | undefined) => void): void {
-    this.#prober.ping(member, onAnswer)
+  ping(member: MemberRecord, onResponse: (roundTripMs: number | undefined) => void): void {
+    this.#prober.ping(member, onResponse)
   }
 
   /** @throws {MemberlistError} `ERR_TOO_BIG` */
@@ -283,25 +283,25 @@ export class Core {
     onDone: (error: MemberlistError | undefined) => void,
   ): void {
     checkSize(bytes, MAX_USER_BYTES)
-    const { tcpTimeoutMs } = this.#parts.settings
+    const { tcpTimeoutMs } = this.#context.settings
     this.#dialer.call(member, encodeStreamUser(bytes), false, tcpTimeoutMs, (result) =>
       onDone(result instanceof MemberlistError ? result : undefined),
     )
   }
 
-  #pingByStream(member: MemberRecord, timeoutMs: number, onAnswer: () => void): void {
+  #pingByStream(member: MemberRecord, timeoutMs: number, onResponse: () => void): void {
     const seqNo = 0
     const ping = this.#prober.pingFor(member.name, seqNo)
     this.#dialer.call(member, ping, true, timeoutMs, (result) => {
-      if (result !== undefined && 'kind' in result && result.kind === 'ack') onAnswer()
+      if (result !== undefined && 'kind' in result && result.kind === 'ack') onResponse()
     })
   }
 
-  /** Stops without telling anybody. */
+  /** Stops without notifying other members. */
   close(): void {
     for (const schedule of this.#schedules) schedule.stop()
     for (const { suspicion } of this.members.others) suspicion?.cancel()
-    this.#answers.close()
+    this.#ackHandlers.close()
     this.#dialer.close()
     this.#acceptor.close()
   }
@@ -311,7 +311,7 @@ function userMessage(bytes: Uint8Array): Buffer {
   return Buffer.concat([Buffer.of(MessageType.user), bytes])
 }
 
-function checkSize({ length }: Uint8Array, most: number): void {
-  if (length <= most) return
-  throw new MemberlistError('ERR_TOO_BIG', `${length} bytes > ${most}`)
+function checkSize({ length }: Uint8Array, max: number): void {
+  if (length <= max) return
+  throw new MemberlistError('ERR_TOO_BIG', `${length} bytes > ${max}`)
 }

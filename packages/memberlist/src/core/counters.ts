@@ -1,15 +1,15 @@
-/** Counted since the start. */
+/** Totals since the member started. */
 export interface Counters {
   probes: number
   failedProbes: number
-  /** How often a member came under suspicion, by this one or by others. */
+  /** How often a member became suspect, whichever member raised the suspicion. */
   suspicions: number
-  /** How often this member had to say that it is alive. */
+  /** How often this member refuted a claim about itself. */
   refutations: number
-  /** Tables compared with others, at joining and later. */
+  /** Full state syncs that this member started, including joins. */
   pushPulls: number
   failedPushPulls: number
-  /** How long the last one took. */
+  /** The duration of the last successful one. */
   lastPushPullMs: number
   packetsIn: number
   packetsOut: number
@@ -17,7 +17,7 @@ export interface Counters {
   packetBytesOut: number
   streamBytesIn: number
   streamBytesOut: number
-  /** Packets and streams that no member sends. */
+  /** Invalid packets and streams. */
   rejected: number
 }
 

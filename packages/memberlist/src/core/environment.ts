@@ -1,6 +1,6 @@
-// What the core needs of the world. Tests hand in a simulated one.
+// The core's interfaces to time, network and randomness. Tests inject simulated ones.
 
-/** Where a member is reached, by packets and by streams alike. */
+/** A member's address, for both packets and streams. */
 export interface Endpoint {
   /** An IP address as `formatAddress` writes it. */
   readonly address: string
@@ -12,11 +12,11 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** Milliseconds that never go back. */
+  /** Monotonic milliseconds. */
   now(): number
   /**
-   * Calls `run` once, not before `delayMs` have passed. What has arrived from the network by then is handed over first, so
-   * that a process that was stopped doesn't miss answers that came meanwhile.
+   * Calls `run` once, after at least `delayMs`. Pending network input is delivered first, so that a stalled process does
+   * not time out on responses that have already arrived.
    */
   after(delayMs: number, run: () => void): Timer
 }
@@ -26,7 +26,7 @@ export interface Stream {
   write(bytes: Buffer): void
   /** Nothing more will be written. */
   end(): void
-  /** Closes at once, whatever is on its way. */
+  /** Closes immediately, and discards unsent data. */
   abort(): void
 }
 
@@ -38,12 +38,12 @@ export interface StreamListener {
 }
 
 export interface Network {
-  /** Sends a packet and tells nobody if that fails. */
+  /** Sends a packet, and ignores errors. */
   send(packet: Buffer, to: Endpoint): void
   connect(to: Endpoint, listener: StreamListener): Stream
-  /** Finds all addresses of a host name. None means that there are none, or that nobody could be asked. */
+  /** Resolves all addresses of a host name. The list is empty if the lookup fails. */
   resolve(host: string, done: (addresses: readonly string[]) => void): void
 }
 
-/** From 0 up to but not including 1. */
+/** Returns a number in [0, 1). */
 export type Random = () => number

@@ -1,6 +1,6 @@
 import type { Clock, Random, Timer } from './environment.ts'
 
-/** Does something again and again, beginning at a random moment, so that members don't do it in step. */
+/** Runs a task periodically, from a random start so that members are not synchronized. */
 export class Schedule {
   readonly #clock: Clock
   readonly #waitMs: () => number
@@ -9,8 +9,8 @@ export class Schedule {
   #timer: Timer
 
   /**
-   * @param waitMs the time from one run to the next, asked for each time
-   * @param run is told how much later than planned it is
+   * @param waitMs returns the current interval
+   * @param run gets the delay relative to its due time
    */
   constructor(clock: Clock, random: Random, waitMs: () => number, run: (lateMs: number) => void) {
     this.#clock = clock
@@ -28,7 +28,7 @@ export class Schedule {
     const nowMs = this.#clock.now()
     return this.#clock.after(Math.max(0, this.#dueMs - nowMs), () => {
       const lateMs = this.#clock.now() - this.#dueMs
-      // What was missed while the process stood still is not made up for.
+      // Runs that were missed during a stall are skipped.
       this.#dueMs = this.#dueMs + Math.max(this.#waitMs(), lateMs)
       this.#timer = this.#wait()
       this.#run(lateMs)

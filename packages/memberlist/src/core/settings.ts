@@ -1,50 +1,50 @@
 import type { AddressRange } from './address.ts'
 
-/** Times and limits of the protocol, under the names that Go's memberlist has for them. */
+/** The protocol's timing and limits, named as in Go's memberlist. */
 export interface Timing {
   /** How often one other member is probed. */
   readonly probeIntervalMs: number
-  /** How long a probed member may take to answer before others are asked to try. */
+  /** How long to wait for the ack of a direct ping before trying indirect pings. */
   readonly probeTimeoutMs: number
-  /** How many others are asked. */
+  /** How many members are asked for an indirect ping. */
   readonly indirectChecks: number
-  /** Whether a member that doesn't answer packets is also tried over TCP. */
+  /** Whether a member that does not respond over UDP is also pinged over TCP. */
   readonly tcpPings: boolean
-  /** By how much the probe interval may grow while this process finds itself slow. 1 turns that off. */
+  /** The maximum factor by which poor local health lengthens the probe interval. 1 disables that. */
   readonly awarenessMaxMultiplier: number
-  /** The least time a suspected member has to answer: this many probe intervals, more in clusters over 10. */
+  /** The minimum suspicion timeout, in probe intervals. Above 10 members it is multiplied by log10 of their number. */
   readonly suspicionMult: number
-  /** The most time it has, while nobody else suspects it: this many times the least. */
+  /** The suspicion timeout without confirmations from other members, as a multiple of the minimum. */
   readonly suspicionMaxTimeoutMult: number
-  /** How often each change is sent: this many times, and again for every tenfold of members. */
+  /** Each update is sent this many times, multiplied by `ceil(log10(members + 1))`. */
   readonly retransmitMult: number
   readonly gossipIntervalMs: number
-  /** How many members are told changes at each gossip interval. */
+  /** How many members receive gossip in each interval. */
   readonly gossipNodes: number
-  /** How long dead members are still told changes, and remembered. */
+  /** How long dead members stay in the list and receive gossip. */
   readonly gossipToTheDeadMs: number
-  /** How often the whole table is compared with another member. 0 turns that off. */
+  /** How often the full state is synced with a random member. 0 disables that. */
   readonly pushPullIntervalMs: number
   /** How long an exchange over TCP may take. */
   readonly tcpTimeoutMs: number
-  /** After this long the name of a dead member may come back with another address. 0 means when it is forgotten. */
+  /** How long after a member's death its name may be used at another address. With 0, only after it leaves the list. */
   readonly deadNodeReclaimMs: number
 }
 
 export interface Settings extends Timing {
   readonly name: string
-  /** The address that others are told: 4 bytes for IPv4. */
+  /** The advertised address: 4 bytes for IPv4. */
   readonly addr: Buffer
   readonly port: number
-  /** A node that starts again needs a higher one than before; seconds since 1970 are. */
+  /** Must be higher after each restart, as seconds since 1970 are. */
   readonly firstIncarnation: number
-  /** Lowest, highest and present version of what the application puts into meta, messages and state. */
+  /** The minimum, maximum and current version of the application's metadata, messages and state. */
   readonly applicationVersion: readonly [min: number, max: number, current: number]
-  /** Members must have an address in one of these. None means that all may join. */
+  /** Members must have an address in one of these ranges. If empty, all may join. */
   readonly allowed: readonly AddressRange[]
-  /** Further ones are ignored. */
+  /** Additional members are ignored. */
   readonly maxMembers: number
-  /** How often lost members and seeds are tried again, so that a partition heals. 0 turns that off. */
+  /** How often dead members and seeds are retried, so that a partition heals. 0 disables that. */
   readonly rejoinIntervalMs: number
   readonly seeds: readonly string[]
 }

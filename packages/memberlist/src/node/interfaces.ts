@@ -7,12 +7,12 @@ const LOCAL = ['127.0.0.0/8', '169.254.0.0/16', '::1/128', 'fe80::/10']
 const privateRanges = PRIVATE.map((text) => AddressRange.parse(text)!)
 const localRanges = LOCAL.map((text) => AddressRange.parse(text)!)
 
-/** Whether anybody on the internet could reach it. */
+/** Whether the address is outside the private, loopback and link-local ranges. */
 export function isPublicAddress(address: string): boolean {
   return ![...privateRanges, ...localRanges].some((range) => range.includes(address))
 }
 
-/** The addresses at which who listens on `bound` is reached: all of this machine for `0.0.0.0` and `::`. */
+/** The addresses that a socket bound to `bound` listens on: all local ones for `0.0.0.0` and `::`. */
 export function listenedAddresses(bound: string): string[] {
   if (bound !== '0.0.0.0' && bound !== '::') return [bound]
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
@@ -20,9 +20,9 @@ export function listenedAddresses(bound: string): string[] {
 }
 
 /**
- * The first address of this machine that others in its network can reach. IPv4 goes first.
+ * The first private address of this machine. IPv4 is preferred.
  *
- * @param hasIpv6 whether it may be one of IPv6
+ * @param hasIpv6 whether an IPv6 address is acceptable
  */
 export function findPrivateAddress(hasIpv6: boolean): string | undefined {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])

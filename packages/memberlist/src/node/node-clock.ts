@@ -7,8 +7,7 @@ export const nodeClock: Clock = {
   after(delayMs, run): Timer {
     let immediate: NodeJS.Immediate | undefined
     const timeout = setTimeout(() => {
-      // Node runs immediates after it has read from sockets. So an answer that came while the process was busy is seen
-      // before the timer that waits for it.
+      // Node runs immediates after polling sockets, so a response that arrived during a stall is handled before its timeout.
       immediate = setImmediate(run)
     }, Math.ceil(delayMs))
     timeout.unref()

@@ -7,17 +7,17 @@ import { formatAddress, formatEndpoint, parseAddress } from '../core/address.ts'
 import type { Endpoint, Network, Stream, StreamListener } from '../core/environment.ts'
 import { MemberlistError } from '../errors.ts'
 
-/** How often another port is tried when the one that TCP got is taken for UDP. */
+/** Attempts to find an ephemeral port that is free for both TCP and UDP. */
 const MAX_TRIES = 10
 const RECEIVE_BUFFER_BYTES = 2 * 1_024 * 1_024
 
-/** Takes what comes from other members. */
+/** Handles inbound packets and connections. */
 export interface Receiver {
   receivePacket(packet: Buffer, from: Endpoint): void
   accept(stream: Stream, from: Endpoint): StreamListener
 }
 
-/** One port for packets and streams. */
+/** A UDP socket and a TCP server on the same port. */
 export class Sockets implements Network {
   readonly #server: Server
   readonly #packets: PacketSocket
@@ -34,7 +34,7 @@ export class Sockets implements Network {
   }
 
   /**
-   * @param port 0 for any that is free
+   * @param port 0 for an ephemeral port
    * @throws {MemberlistError} `ERR_BIND`
    */
   static async open(address: string, port: number): Promise<Sockets> {
@@ -66,12 +66,12 @@ export class Sockets implements Network {
     return this.#packets.address().port
   }
 
-  /** @param onError is told of errors of the sockets themselves; what was sent may be lost then */
+  /** @param onError called for errors of the listening sockets */
   start(receiver: Receiver, onError: (error: Error) => void): void {
     try {
       this.#packets.setRecvBufferSize(RECEIVE_BUFFER_BYTES)
     } catch {
-      // The system allows only less.
+      // The system's limit is lower; keep the default size.
     }
     this.#packets.on('message', (packet: Buffer, { address, port }: RemoteInfo) => {
       receiver.receivePacket(packet, { address: normalized(address), port })
@@ -81,7 +81,7 @@ export class Sockets implements Network {
     this.#server.on('connection', (socket) => {
       const { remoteAddress, remotePort } = socket
       if (remoteAddress === undefined || remotePort === undefined) {
-        // It is gone already.
+        // The peer has already disconnected.
         socket.destroy()
         return
       }
@@ -103,7 +103,7 @@ export class Sockets implements Network {
   send(packet: Buffer, { address, port }: Endpoint): void {
     if (this.#isClosed) return
     const isOther = this.#isIpv6 && !address.includes(':')
-    // What can't be sent is as good as lost on the way, and probes find that out.
+    // A failed send is treated like packet loss, which probes detect.
     this.#packets.send(packet, port, isOther ? `::ffff:${address}` : address, () => {})
   }
 

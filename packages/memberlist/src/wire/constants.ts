@@ -31,7 +31,7 @@ export const MAX_NAME_BYTES = 512
 export const MAX_LABEL_BYTES = 255
 export const VERSIONS_BYTES = 6
 
-/** What a packet may hold before its label and encryption. */
+/** The maximum size of a gossip packet. */
 export const PACKET_BYTES = 1_400
 export const COMPOUND_HEADER_BYTES = 2
 export const COMPOUND_PART_BYTES = 2
@@ -39,12 +39,12 @@ export const MAX_COMPOUND_PARTS = 255
 
 export const MAX_PUSH_PULL_MEMBERS = 1_048_576
 export const MAX_USER_BYTES = 20 * 1_024 * 1_024
-/** Of a message to one member. UDP carries little more. */
+/** For `sendBestEffort`; close to UDP's own limit. */
 export const MAX_USER_PACKET_BYTES = 60_000
 export const MAX_ENCRYPTED_STREAM_BYTES = 20 * 1_024 * 1_024
 export const MAX_INFLATED_STREAM_BYTES = 40 * 1_024 * 1_024
-/** Go allows a packet 40 MiB too, which would let anyone who sends packets keep a processor busy. */
+/** Go allows 40 MiB for packets too, which lets any sender exhaust a CPU. */
 export const MAX_INFLATED_PACKET_BYTES = 1_024 * 1_024
 
-/** A node whose incarnation came near the end of the number's range could no longer refute. Only forgers send such. */
+/** Near the end of the uint32 range a node could no longer refute. Only forged messages get this high. */
 export const MAX_INCARNATION = 0xffff_0000

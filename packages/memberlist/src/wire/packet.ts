@@ -11,10 +11,10 @@ import {
 } from './constants.ts'
 import { decrypt, encrypt, ENCRYPTION_BYTES } from './layers/encryption.ts'
 import type { Envelope } from './envelope.ts'
-import { encodeLabel, passLabel } from './layers/label.ts'
+import { encodeLabel, checkLabel } from './layers/label.ts'
 import { WireError } from './wire-error.ts'
 
-/** Smaller messages don't get smaller by compression. */
+/** Smaller messages do not benefit from compression. */
 const MIN_COMPRESSED_BYTES = 64
 const MAX_NESTING = 8
 
@@ -27,7 +27,7 @@ export class PacketCodec {
     this.#label = encodeLabel(envelope.label)
   }
 
-  /** How many bytes a compound message may have, less its header. */
+  /** The bytes available for the parts of a compound message. */
   get room(): number {
     const encryption = this.#encrypts ? ENCRYPTION_BYTES : 0
     return PACKET_BYTES - COMPOUND_HEADER_BYTES - this.#label.length - encryption
@@ -37,7 +37,7 @@ export class PacketCodec {
     return this.#envelope.verifyOutgoing && !this.#envelope.keyring.isEmpty
   }
 
-  /** @param isChecked whether to add a checksum, which old members don't know */
+  /** @param isChecked whether to add a checksum, which old members do not support */
   seal(message: Buffer, isChecked: boolean): Buffer {
     const { compresses, keyring, label } = this.#envelope
     let sealed = message
@@ -51,12 +51,12 @@ export class PacketCodec {
   }
 
   /**
-   * Returns the messages in a packet, as views on it or on what was inflated.
+   * Returns the messages in a packet, as views into it or into its decompressed data.
    *
-   * @throws {WireError} when nothing of it can be used
+   * @throws {WireError} if the packet is invalid
    */
   open(packet: Buffer): Buffer[] {
-    const start = passLabel(packet, this.#envelope)
+    const start = checkLabel(packet, this.#envelope)
     if (start === undefined) throw new WireError('a packet ends within its label')
     const messages: Buffer[] = []
     unfold(checkedMessage(this.#decrypt(packet.subarray(start))), messages, {
@@ -79,7 +79,7 @@ export class PacketCodec {
 }
 
 interface Unfolding {
-  /** How many bytes came out of this packet so far. */
+  /** The bytes decompressed from this packet so far. */
   inflated: number
   depth: number
 }
@@ -98,7 +98,7 @@ function unfold(message: Buffer, into: Buffer[], state: Unfolding): void {
     state.inflated += inflated.length
     unfold(inflated, into, state)
   } else {
-    // Parts that are whole count, even if others were cut off.
+    // Complete parts are used even if later ones were truncated.
     for (const part of decodeCompound(message).parts) unfold(part, into, state)
   }
   state.depth--

@@ -1,4 +1,4 @@
-// stream => [label, only from the one who dials]  encrypted( [compressed]( message ) )
+// stream => [label, only from the dialer]  encrypted( [compressed]( message ) )
 //
 // encrypted stream => type(10)  length(uint32)  payload, as in encryption.ts. Type and length are authenticated too.
 
@@ -6,7 +6,7 @@ import { compress } from './layers/compression.ts'
 import { MAX_ENCRYPTED_STREAM_BYTES, MAX_INFLATED_STREAM_BYTES, MessageType } from './constants.ts'
 import { decrypt, encrypt, ENCRYPTION_BYTES } from './layers/encryption.ts'
 import type { Envelope } from './envelope.ts'
-import { encodeLabel, passLabel } from './layers/label.ts'
+import { encodeLabel, checkLabel } from './layers/label.ts'
 import { type StreamMessage, StreamMessageReader } from './messages/stream-messages.ts'
 import { WireError } from './wire-error.ts'
 
@@ -20,7 +20,7 @@ function encryptedHeader(length: number): Buffer {
   return header
 }
 
-/** @param isDialer whether we opened the connection, and so begin it with the label */
+/** @param isDialer whether this node opened the connection, and so must send the label */
 export function sealStream(message: Buffer, envelope: Envelope, isDialer: boolean): Buffer {
   const { label, keyring, compresses, verifyOutgoing } = envelope
   const before = isDialer ? encodeLabel(label) : Buffer.alloc(0)
@@ -40,13 +40,13 @@ export class StreamReader {
   /** Where the label ends. */
   #start: number | undefined
 
-  /** @param isDialer whether we opened the connection; then what comes has no label */
+  /** @param isDialer whether this node opened the connection, in which case the input has no label */
   constructor(envelope: Envelope, isDialer: boolean) {
     this.#envelope = envelope
     if (isDialer) this.#start = 0
   }
 
-  /** Whether anything came so far. */
+  /** Whether any bytes have arrived. */
   get hasBegun(): boolean {
     return this.#length > 0
   }
@@ -54,13 +54,13 @@ export class StreamReader {
   /**
    * Takes the next bytes.
    *
-   * @returns the message, once it is whole
-   * @throws {WireError} when it can never become one
+   * @returns the message, once it is complete
+   * @throws {WireError} if the input is invalid
    */
   push(chunk: Uint8Array): StreamMessage | undefined {
     this.#append(chunk)
     const bytes = this.#bytes.subarray(0, this.#length)
-    this.#start ??= passLabel(bytes, this.#envelope)
+    this.#start ??= checkLabel(bytes, this.#envelope)
     if (this.#start === undefined || this.#start === bytes.length) return undefined
     const rest = bytes.subarray(this.#start)
     if (rest[0] === MessageType.encrypted) return this.#readEncrypted(rest)

@@ -1,7 +1,7 @@
-/** What a peer sent breaks the format. It costs that packet or connection, nothing else. */
+/** A peer sent malformed data. Only that packet or connection is dropped. */
 export class WireError extends Error {
   override readonly name = 'WireError'
 }
 
-/** A label is missing or another cluster's. It gets no answer. */
+/** The label is missing or belongs to another cluster. No error reply is sent. */
 export class LabelError extends WireError {}

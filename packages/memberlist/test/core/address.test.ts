@@ -5,7 +5,7 @@ import { AddressRange, formatAddress, parseAddress } from '../../src/core/addres
 import { parseTarget } from '../../src/core/streams/target.ts'
 import { hex } from '../support/vectors.ts'
 
-void test('addresses become bytes and text again, always the same text', () => {
+void test('addresses round-trip to their canonical text', () => {
   const cases = [
     ['127.0.0.1', '127.0.0.1'],
     ['::ffff:10.1.2.3', '10.1.2.3'],
@@ -38,7 +38,7 @@ void test('addresses become bytes and text again, always the same text', () => {
   assert.equal(formatAddress(Buffer.alloc(5)), undefined)
 })
 
-void test('ranges include what begins with their bits', () => {
+void test('a CIDR range includes the addresses with its prefix', () => {
   const range = AddressRange.parse('10.32.0.0/11')!
   assert.deepEqual(
     ['10.32.0.1', '10.63.255.255', '10.64.0.0', '10.31.0.0', '::1'].map((one) =>
@@ -58,7 +58,7 @@ function parse(text: string): unknown {
   return parseTarget(text, 7_946)
 }
 
-void test('what to join is a host with or without a port', () => {
+void test('a join target is a host with an optional port', () => {
   assert.deepEqual(parse('10.0.0.1'), { host: '10.0.0.1', port: 7_946 })
   assert.deepEqual(parse('peers.internal:80'), { host: 'peers.internal', port: 80 })
   assert.deepEqual(parse('node-1/10.0.0.1:80'), { host: '10.0.0.1', port: 80 })

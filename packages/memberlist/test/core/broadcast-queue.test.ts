@@ -9,7 +9,7 @@ function take(queue: BroadcastQueue, room: number, limit = 3): string[] {
   return queue.take(room, 255, limit).map((message) => message.toString())
 }
 
-void test('what was sent least goes first, of these the longest that fits, then the newest', () => {
+void test('the least transmitted message goes first, then the longest that fits, then the newest', () => {
   const queue = new BroadcastQueue(100)
   for (const message of ['aa', 'bbbb', 'cc', 'dddddd']) queue.add(Buffer.from(message))
   assert.deepEqual(take(queue, 12), ['dddddd', 'cc'])
@@ -19,7 +19,7 @@ void test('what was sent least goes first, of these the longest that fits, then 
   assert.deepEqual(take(queue, ALL), [])
 })
 
-void test('a newer message takes the place of the one with its name', () => {
+void test('a newer message replaces the one with the same name', () => {
   const queue = new BroadcastQueue(100)
   const done: string[] = []
   queue.add(Buffer.from('old'), 'name', () => done.push('old'))
@@ -30,7 +30,7 @@ void test('a newer message takes the place of the one with its name', () => {
   assert.equal(queue.length, 0)
 })
 
-void test('a full queue loses what was sent most', () => {
+void test('a full queue drops the most transmitted message', () => {
   const queue = new BroadcastQueue(3)
   queue.add(Buffer.from('sent'))
   take(queue, ALL)

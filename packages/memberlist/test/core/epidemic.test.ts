@@ -16,7 +16,7 @@ function made(count: number, subject = ''): Buffer[] {
   })
 }
 
-void test('each message is news once, in any order', () => {
+void test('each message is delivered once, in any order', () => {
   const receiver = new Epidemic(new BroadcastQueue(10_000), 'receiver', Buffer.from('other!'))
   const messages = made(3 * WINDOW)
   const receive = (i: number): string | undefined =>
@@ -27,11 +27,11 @@ void test('each message is news once, in any order', () => {
   }
   assert.equal(receive(2_500), '2500')
   assert.equal(receive(2_499), '2499')
-  // Whether that came before is no longer known.
+  // It is outside the deduplication window.
   assert.equal(receive(1_400), undefined)
 })
 
-void test('an older message about the same subject is not news', () => {
+void test('an older message with the same subject is dropped', () => {
   const receiver = new Epidemic(new BroadcastQueue(10_000), 'receiver', Buffer.from('other!'))
   const [first, second, third] = made(3, 'subject')
   assert.ok(receiver.receive(second!))
@@ -39,10 +39,10 @@ void test('an older message about the same subject is not news', () => {
   assert.ok(receiver.receive(third!))
 })
 
-void test('a broadcast reaches nearly all, and each once, even if a third of the packets is lost', () => {
+void test('a broadcast reaches nearly all members exactly once, with 30% packet loss', () => {
   const cluster = new Cluster({ seed: 3, size: 40 })
-  cluster.gather()
-  cluster.network.weather = { ...cluster.network.weather, loss: 0.3 }
+  cluster.joinAll()
+  cluster.network.conditions = { ...cluster.network.conditions, loss: 0.3 }
   const [sender, ...others] = cluster.members
   for (let i = 0; i < 20; i++) {
     sender!.core.broadcast(Buffer.from(`news ${i}`), '')

@@ -1,4 +1,4 @@
-// Every message about a member in every state, with a lower, the same and a higher incarnation than is known.
+// Tests every membership message in every state, with a lower, equal and higher incarnation than the known one.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -28,21 +28,21 @@ const suspect = (node: string, incarnation: number, from = 'accuser'): Buffer =>
 const dead = (node: string, incarnation: number, from = 'accuser'): Buffer =>
   deadBody.encode({ from, incarnation, node })
 
-/** A member that knows of another one, `x`, in a state, at incarnation 5. */
+/** A member whose table has `x` in this state, at incarnation 5. */
 function knowing(state: MemberState): SimulatedMember {
   const cluster = new Cluster({ seed: 1, size: 1 })
   const [member] = cluster.members
-  const hear = (message: Buffer): void => member!.core.receivePacket(message, OTHER)
-  hear(alive('x', KNOWN))
-  if (state === 'suspect') hear(suspect('x', KNOWN))
-  if (state === 'dead') hear(dead('x', KNOWN))
-  if (state === 'left') hear(dead('x', KNOWN, 'x'))
+  const receive = (message: Buffer): void => member!.core.receivePacket(message, OTHER)
+  receive(alive('x', KNOWN))
+  if (state === 'suspect') receive(suspect('x', KNOWN))
+  if (state === 'dead') receive(dead('x', KNOWN))
+  if (state === 'left') receive(dead('x', KNOWN, 'x'))
   assert.equal(member!.core.members.get('x')!.state, state)
   member!.events.length = 0
   return member!
 }
 
-/** What the state becomes, or `-` where nothing happens, for incarnations 4, 5 and 6. */
+/** The next state for incarnations 4, 5 and 6; `-` means no change. */
 const TABLE: Readonly<Record<MemberState, Readonly<Record<string, string>>>> = {
   alive: {
     alive: '- - alive',
@@ -72,7 +72,7 @@ const MESSAGES: Readonly<Record<string, (incarnation: number) => Buffer>> = {
 }
 
 for (const before of STATES) {
-  void test(`what others hear of a member that is ${before}`, () => {
+  void test(`state transitions of a member that is ${before}`, () => {
     for (const [message, results] of Object.entries(TABLE[before])) {
       for (const [i, result] of results.split(' ').entries()) {
         const member = knowing(before)
@@ -85,18 +85,18 @@ for (const before of STATES) {
         assert.equal(known, result === '-' ? KNOWN : incarnation, what)
         const event = result === '-' ? undefined : EVENTS[`${before}>${result}`]
         assert.deepEqual(
-          member.events.map(({ what: told }) => told),
+          member.events.map(({ what: kind }) => kind),
           event === undefined ? [] : [event],
           what,
         )
-        // News about one member takes the place of older news.
+        // An update about a member replaces the queued one.
         assert.equal(member.core.waitingBroadcasts, waiting, what)
       }
     }
   })
 }
 
-void test('what a member hears of itself it refutes, if it is not old', () => {
+void test('a member refutes claims about itself unless they are outdated', () => {
   const addr = Buffer.of(10, 0, 0, 1)
   const cases: readonly (readonly [(incarnation: number) => Buffer, string])[] = [
     [(incarnation) => alive('node-1', incarnation, addr), '5 5 7'],
@@ -118,16 +118,16 @@ void test('what a member hears of itself it refutes, if it is not old', () => {
   }
 })
 
-void test('what makes no sense about a member changes nothing', () => {
+void test('invalid membership messages change nothing', () => {
   const member = knowing('alive')
-  const hear = (message: Buffer): void => member.core.receivePacket(message, OTHER)
-  hear(alive('ghost', 0))
-  hear(alive('', 1))
-  hear(alive('far', 0xffff_ffff))
-  hear(alive('odd', 1, Buffer.alloc(5)))
-  hear(alive('talkative', 1, undefined, 'x'.repeat(513)))
-  hear(suspect('nobody', 1))
-  hear(dead('x', 0xffff_ffff))
+  const receive = (message: Buffer): void => member.core.receivePacket(message, OTHER)
+  receive(alive('ghost', 0))
+  receive(alive('', 1))
+  receive(alive('far', 0xffff_ffff))
+  receive(alive('odd', 1, Buffer.alloc(5)))
+  receive(alive('talkative', 1, undefined, 'x'.repeat(513)))
+  receive(suspect('nobody', 1))
+  receive(dead('x', 0xffff_ffff))
   assert.deepEqual(
     [...member.core.members.all()].map(({ name }) => name),
     ['node-1', 'x'],
@@ -136,7 +136,7 @@ void test('what makes no sense about a member changes nothing', () => {
   assert.deepEqual(member.events, [])
 })
 
-void test('there are no more members than allowed, and only from where they may be', () => {
+void test('members beyond maxMembers are ignored', () => {
   const allowed = { allowed: [], maxMembers: 10 }
   const cluster = new Cluster({ seed: 1, size: 1, settings: allowed })
   const [member] = cluster.members
@@ -147,7 +147,7 @@ void test('there are no more members than allowed, and only from where they may 
   )
 })
 
-void test('who is dead in the table of another is only suspected, and who left is gone', () => {
+void test('a merge only suspects dead members, and accepts that members left', () => {
   const expected: Readonly<Record<MemberState, MemberState>> = {
     alive: 'alive',
     suspect: 'suspect',

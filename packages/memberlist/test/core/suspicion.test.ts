@@ -6,19 +6,19 @@ import { retransmitLimit } from '../../src/core/spreading/broadcast-queue.ts'
 import { lan, local, wan } from '../../src/presets.ts'
 import { VirtualTime } from '../simulation/virtual-time.ts'
 
-function times(enough: number): number[] {
-  return Array.from({ length: enough + 1 }, (_, confirmations) =>
-    timeoutMs({ minMs: 4_000, maxMs: 24_000, enough }, confirmations),
+function times(expectedConfirmations: number): number[] {
+  return Array.from({ length: expectedConfirmations + 1 }, (_, confirmations) =>
+    timeoutMs({ minMs: 4_000, maxMs: 24_000, expectedConfirmations }, confirmations),
   )
 }
 
-void test('who is suspected by more has less time', () => {
+void test('each confirmation shortens the suspicion timeout', () => {
   assert.deepEqual(times(1), [24_000, 4_000])
   assert.deepEqual(times(2), [24_000, 11_381, 4_000])
   assert.deepEqual(times(4), [24_000, 15_386, 10_347, 6_772, 4_000])
 })
 
-void test('times and repeats grow with the cluster as in Go', () => {
+void test('timeouts and retransmissions scale with the cluster as in Go', () => {
   const table = [
     [9, 4_000, 24_000, 30_000, 180_000, 3_000, 4, 2],
     [10, 4_000, 24_000, 30_000, 180_000, 3_000, 8, 4],
@@ -45,25 +45,29 @@ void test('times and repeats grow with the cluster as in Go', () => {
   }
 })
 
-void test('with too few to ask there is only the shortest time', () => {
-  assert.deepEqual(suspicionTimes(lan(), 3), { minMs: 4_000, maxMs: 4_000, enough: 0 })
-  assert.equal(suspicionTimes(lan(), 4).enough, 2)
-  assert.equal(suspicionTimes(wan(), 5).enough, 0)
-  assert.equal(suspicionTimes(local(), 3).enough, 1)
+void test('a cluster too small for confirmations uses the minimum timeout', () => {
+  assert.deepEqual(suspicionTimes(lan(), 3), {
+    minMs: 4_000,
+    maxMs: 4_000,
+    expectedConfirmations: 0,
+  })
+  assert.equal(suspicionTimes(lan(), 4).expectedConfirmations, 2)
+  assert.equal(suspicionTimes(wan(), 5).expectedConfirmations, 0)
+  assert.equal(suspicionTimes(local(), 3).expectedConfirmations, 1)
 })
 
 function suspect(time: VirtualTime, onTimeout: () => void): Suspicion {
   const clock = { now: () => time.nowMs, after: time.after.bind(time) }
-  const allowed = { minMs: 4_000, maxMs: 24_000, enough: 2 }
+  const allowed = { minMs: 4_000, maxMs: 24_000, expectedConfirmations: 2 }
   return new Suspicion(clock, allowed, 'first', 1_000, onTimeout)
 }
 
-void test('each accuser counts once, the first not at all, and no more than are enough', () => {
+void test('confirmations exclude the first accuser and duplicates, and stop at the expected number', () => {
   const time = new VirtualTime()
   let endedAtMs = 0
   const suspicion = suspect(time, () => (endedAtMs = time.nowMs))
-  const news = ['first', 'a', 'a', 'b', 'c'].map((accuser) => suspicion.confirm(accuser))
-  assert.deepEqual(news, [false, true, false, true, false])
+  const isNew = ['first', 'a', 'a', 'b', 'c'].map((accuser) => suspicion.confirm(accuser))
+  assert.deepEqual(isNew, [false, true, false, true, false])
   time.pass(24_000)
   assert.equal(endedAtMs, 4_000)
 })

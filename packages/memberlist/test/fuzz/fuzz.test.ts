@@ -2,6 +2,6 @@ import { test } from 'node:test'
 
 import { fuzz } from './fuzz.ts'
 
-void test('broken packets and streams cost a member nothing but their bytes', () => {
+void test('a member keeps working after malformed packets and streams', () => {
   for (let seed = 1; seed <= 10; seed++) fuzz(seed, 2_000)
 })

@@ -1,4 +1,4 @@
-// Packets and streams that no member sends, given to one that runs.
+// Feeds malformed packets and streams to a running member.
 
 import assert from 'node:assert/strict'
 
@@ -17,14 +17,14 @@ const MAX_MEMBERS = 50
 const vectors = Object.values(all)
 const NOTHING = Buffer.alloc(0)
 
-/** @throws with the seed when a member breaks, or no longer does its work */
+/** @throws with the seed if the member throws or stops responding */
 export function fuzz(seed: number, count: number): void {
   const random = new Random(seed)
   const isEncrypted = random.chance(0.3)
   const keyring = new Keyring(isEncrypted ? [KEY] : [])
   const settings = { maxMembers: MAX_MEMBERS, tcpTimeoutMs: 100 }
   const cluster = new Cluster({ seed, size: 3, settings, envelope: { keyring } })
-  cluster.gather()
+  cluster.joinAll()
   const [target] = cluster.members
   try {
     for (let i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-// The long form: node packages/memberlist/dist/test/fuzz/main.js
+// The long run: node packages/memberlist/dist/test/fuzz/main.js
 
 import { runInParts } from '@tsq/testing'
 

@@ -6,6 +6,6 @@ import { runChaos } from './chaos.ts'
 
 const RUNS = 10
 
-void test('whatever happens to a cluster, its members agree again when it is quiet', () => {
+void test('members converge after random faults', () => {
   for (let seed = SEED; seed < SEED + RUNS; seed++) runChaos(seed, { size: 7, steps: 40 })
 })

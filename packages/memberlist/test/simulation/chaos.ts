@@ -1,4 +1,4 @@
-// A cluster to which everything happens that may happen to one, as a seed says, and what must hold all the while.
+// Injects seeded random faults into a cluster, and checks its invariants throughout.
 
 import assert from 'node:assert/strict'
 
@@ -7,19 +7,19 @@ import { Random } from '@tsq/testing'
 import { lan, local } from '../../src/presets.ts'
 import { Cluster } from './cluster.ts'
 import type { SimulatedMember } from './simulated-member.ts'
-import { FINE } from './simulated-network.ts'
+import { HEALTHY } from './simulated-network.ts'
 
 const REJOIN_MS = 30_000
-/** By then all must agree again: a rejoin, a table or two, and the longest suspicion. */
+/** The time allowed to converge: a rejoin, one or two state syncs, and the longest suspicion. */
 const QUIET_MS = 4 * 60_000
 
 export interface ChaosOptions {
   readonly size: number
-  /** How many things happen. */
+  /** The number of random actions. */
   readonly steps: number
 }
 
-/** @throws with the seed when something does not hold */
+/** @throws with the seed if an invariant is violated */
 export function runChaos(seed: number, options: ChaosOptions): void {
   try {
     new Chaos(seed, options).run(options.steps)
@@ -42,13 +42,13 @@ class Chaos {
   }
 
   run(steps: number): void {
-    this.#cluster.gather()
+    this.#cluster.joinAll()
     for (let i = 0; i < steps; i++) {
       this.#disturb()
       this.#cluster.time.pass(this.#random.below(this.#random.pick([100, 2_000, 20_000])))
       this.#check()
     }
-    this.#cluster.network.weather = FINE
+    this.#cluster.network.conditions = HEALTHY
     this.#cluster.network.isOpen = () => true
     for (const member of this.#leaving) if (!member.isDead) member.kill()
     this.#cluster.time.pass(10_000)
@@ -63,25 +63,25 @@ class Chaos {
     const random = this.#random
     const cluster = this.#cluster
     const member = random.pick(cluster.running)
-    // Who knows nobody but the dead can't be helped, so one seed always runs.
-    const mortal = random.pick(cluster.running.slice(1))
+    // One seed always runs, because a member that knows only dead ones cannot rejoin.
+    const victim = random.pick(cluster.running.slice(1))
     random.weighted<() => void>([
-      [4, () => member.standStill(random.below(8_000))],
-      [2, () => member.stick(random.below(3_000))],
-      [2, () => this.#changeWeather()],
-      [1, () => this.#cut()],
+      [4, () => member.stall(random.below(8_000))],
+      [2, () => member.holdTraffic(random.below(3_000))],
+      [2, () => this.#changeConditions()],
+      [1, () => this.#partition()],
       [2, () => (cluster.network.isOpen = () => true)],
-      [1, () => this.#kill(mortal)],
+      [1, () => this.#kill(victim)],
       [2, () => this.#add()],
-      [1, () => this.#leave(mortal)],
+      [1, () => this.#leave(victim)],
       [2, () => this.#update(member)],
       [2, () => member.core.broadcast(random.bytes(random.below(500)), random.pick(['', 'a']))],
     ])()
   }
 
-  #changeWeather(): void {
+  #changeConditions(): void {
     const random = this.#random
-    this.#cluster.network.weather = {
+    this.#cluster.network.conditions = {
       minDelayMs: random.below(20),
       maxDelayMs: 20 + random.below(300),
       loss: random.pick([0, 0.02, 0.2]),
@@ -89,7 +89,7 @@ class Chaos {
     }
   }
 
-  #cut(): void {
+  #partition(): void {
     const away = new Set(this.#cluster.members.filter(() => this.#random.chance(0.3)))
     const isOneWay = this.#random.chance(0.3)
     this.#cluster.network.isOpen = (from, to) =>
@@ -110,23 +110,26 @@ class Chaos {
     if (!this.#leaving.has(member)) member.core.updateMeta(this.#random.bytes(8), () => {})
   }
 
-  /** Starts a new member, or again one that was killed. */
+  /** Starts a new member, or restarts a killed one. */
   #add(): void {
     const random = this.#random
     const killed = this.#cluster.members.filter(({ isDead }) => isDead)
     const isAgain = killed.length > 0 && random.chance(0.5)
     if (!isAgain && this.#cluster.running.length > 30) return
-    if (!isAgain) return this.#cluster.join(this.#cluster.start(), this.#anybody())
+    if (!isAgain) return this.#cluster.join(this.#cluster.start(), this.#randomMember())
     const { name, core, endpoint } = random.pick(killed)
     const isThere = this.#cluster.running.some((other) => other.name === name)
     if (isThere) return
     const { address, port } = endpoint
     const firstIncarnation = random.pick([1, core.self.incarnation + 1])
     const addr = Buffer.from(address.split('.').map(Number))
-    this.#cluster.join(this.#cluster.start({ name, addr, port, firstIncarnation }), this.#anybody())
+    this.#cluster.join(
+      this.#cluster.start({ name, addr, port, firstIncarnation }),
+      this.#randomMember(),
+    )
   }
 
-  #anybody(): SimulatedMember {
+  #randomMember(): SimulatedMember {
     return this.#random.pick(this.#cluster.running)
   }
 
@@ -157,7 +160,7 @@ class Chaos {
   }
 }
 
-/** Members come, are updated and go; none comes or goes twice. */
+/** Join and leave events must alternate for each member, with updates only in between. */
 function checkEvents({ name, events }: SimulatedMember): void {
   const there = new Set<string>()
   for (const { what, name: other } of events) {

@@ -1,4 +1,4 @@
-// What SWIM's and Lifeguard's papers promise, in simulated clusters.
+// Checks the claims of the SWIM and Lifeguard papers in simulated clusters.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -40,21 +40,21 @@ void test('every member is probed at least once in 2n-1 intervals', () => {
   assert.ok(longest > size && longest <= 2 * size - 1, `${longest}`)
 })
 
-void test('the first to notice a death takes no longer in a large cluster', () => {
+void test('the time to first detection does not grow with the cluster', () => {
   for (const size of [8, 32]) {
     const cluster = new Cluster({ seed: size, size })
-    cluster.gather(60 * SECOND)
+    cluster.joinAll(60 * SECOND)
     let sumMs = 0
     const deaths = 25
     for (let i = 0; i < deaths; i++) {
       const victim = cluster.members[i % size]!
       cluster.network.isOpen = (from, to) => from !== victim && to !== victim
-      const cutAtMs = cluster.time.nowMs
+      const partitionedAtMs = cluster.time.nowMs
       const isSuspected = (): boolean =>
         cluster.members.some(({ core }) => core.members.get(victim.name)!.state === 'suspect')
       assert.ok(cluster.time.passUntil(60 * SECOND, isSuspected))
       // A probe takes a whole interval to fail.
-      sumMs += cluster.time.nowMs - cutAtMs - SECOND
+      sumMs += cluster.time.nowMs - partitionedAtMs - SECOND
       cluster.network.isOpen = () => true
       cluster.waitForAll(60 * SECOND)
       cluster.time.pass(cluster.network.random.below(10 * SECOND))
@@ -64,25 +64,25 @@ void test('the first to notice a death takes no longer in a large cluster', () =
   }
 })
 
-void test('an idle member sends as much in a large cluster as in a small one', () => {
+void test("an idle member's packet rate does not grow with the cluster", () => {
   for (const size of [5, 60]) {
     const timing = { pushPullIntervalMs: 0 }
     const cluster = new Cluster({ seed: size, size, timing })
-    cluster.gather(60 * SECOND)
+    cluster.joinAll(60 * SECOND)
     cluster.time.pass(60 * SECOND)
     const before = cluster.members.map(({ core }) => core.counters.packetsOut)
     cluster.time.pass(200 * SECOND)
     const rates = cluster.members.map(
       ({ core }, i) => (core.counters.packetsOut - before[i]!) / 200,
     )
-    // A ping and, on average, an answer.
+    // One ping and, on average, one ack.
     const mean = rates.reduce((sum, rate) => sum + rate, 0) / size
     assert.ok(Math.abs(mean - 2) < 0.1, `${size} members: ${mean} packets/s`)
     assert.ok(Math.max(...rates) < 2.5, `${Math.max(...rates)}`)
   }
 })
 
-void test('slow members get others killed fifty times less often than with plain SWIM', () => {
+void test('slow members cause fifty times fewer false positives than with plain SWIM', () => {
   const slowness = { size: 24, slow: 3, stuckMs: 16 * SECOND, freeMs: SECOND, lastsMs: 60 * SECOND }
   const count = (timing: object): number =>
     [1, 2].reduce(

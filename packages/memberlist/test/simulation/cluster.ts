@@ -17,7 +17,7 @@ export interface ClusterOptions {
 
 export const PORT = 7_946
 
-/** Members in one process, on a network and a clock of their own. */
+/** Members in one process, on a simulated network and clock. */
 export class Cluster {
   readonly network: SimulatedNetwork
   readonly members: SimulatedMember[] = []
@@ -34,7 +34,7 @@ export class Cluster {
     return this.network.time
   }
 
-  /** Starts one more member, which knows nobody. */
+  /** Starts another member, without joining it. */
   start(changes: Partial<Settings> & { readonly meta?: string } = {}): SimulatedMember {
     const number = ++this.#started
     const addr = Buffer.of(10, 0, number >> 8, number & 0xff)
@@ -70,8 +70,8 @@ export class Cluster {
     member.core.join([formatEndpoint(address, port)], () => {})
   }
 
-  /** Lets all join the first, and waits until all see all. */
-  gather(withinMs = 30_000): void {
+  /** Joins all members to the first, and waits for convergence. */
+  joinAll(withinMs = 30_000): void {
     for (const member of this.members.slice(1)) this.join(member)
     this.waitForAll(withinMs)
   }
@@ -80,15 +80,15 @@ export class Cluster {
     return this.members.filter(({ isDead }) => !isDead)
   }
 
-  /** Waits until every running member sees exactly those who run. */
+  /** Waits until every running member sees exactly the running members. */
   waitForAll(withinMs: number): void {
     const stepMs = Math.max(10, this.members.length)
-    if (this.time.passUntil(withinMs, () => this.isWhole(), stepMs)) return
+    if (this.time.passUntil(withinMs, () => this.isConverged(), stepMs)) return
     const seen = this.running.map((member) => `${member.name}: ${member.sees().join(' ')}`)
-    throw new Error(`after ${withinMs} ms not all see all:\n${seen.join('\n')}`)
+    throw new Error(`not converged after ${withinMs} ms:\n${seen.join('\n')}`)
   }
 
-  isWhole(): boolean {
+  isConverged(): boolean {
     const { running } = this
     const names = new Set(running.map(({ name }) => name))
     return running.every(({ core }) => {

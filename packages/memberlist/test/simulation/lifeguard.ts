@@ -1,17 +1,17 @@
-// How many members that are well are declared dead because others are slow, with Lifeguard and with plain SWIM. Slow ones
-// get and send nothing for a while, then all at once, as in Lifeguard's paper.
+// Counts healthy members that are declared dead because others are slow, with Lifeguard and with plain SWIM. As in the
+// Lifeguard paper, a slow member's traffic is held back for a while and then released at once.
 
 import type { Timing } from '../../src/core/settings.ts'
 import { Cluster } from './cluster.ts'
 
-/** What remains without Lifeguard: one timeout for all suspicions, and a probe interval that stays. */
+/** Disables Lifeguard: the suspicion timeout and the probe interval are fixed. */
 export const PLAIN_SWIM: Partial<Timing> = { awarenessMaxMultiplier: 1, suspicionMaxTimeoutMult: 1 }
 
 export interface SlownessOptions {
   readonly seed: number
   readonly size: number
   readonly slow: number
-  /** How long the slow ones are stuck, and how long they are free in between. */
+  /** How long the slow members' traffic is held back, and how long it flows in between. */
   readonly stuckMs: number
   readonly freeMs: number
   readonly lastsMs: number
@@ -19,21 +19,21 @@ export interface SlownessOptions {
 }
 
 export interface FalsePositives {
-  /** Deaths of members that were well all the time, as members that were well saw them. */
+  /** False deaths of healthy members, as reported by healthy members. */
   readonly atHealthy: number
-  /** As all saw them. */
+  /** The same, as reported by all members. */
   readonly atAll: number
 }
 
 export function countFalsePositives(options: SlownessOptions): FalsePositives {
   const { seed, size, slow, stuckMs, freeMs, lastsMs, timing } = options
   const cluster = new Cluster({ seed, size, timing })
-  cluster.gather(120_000)
+  cluster.joinAll(120_000)
   const slowOnes = cluster.members.slice(0, slow)
   const slowNames = new Set(slowOnes.map(({ name }) => name))
   const endMs = cluster.time.nowMs + lastsMs
   while (cluster.time.nowMs < endMs) {
-    for (const member of slowOnes) member.stick(stuckMs)
+    for (const member of slowOnes) member.holdTraffic(stuckMs)
     cluster.time.pass(stuckMs + freeMs)
   }
   cluster.time.pass(60_000)

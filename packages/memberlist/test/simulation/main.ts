@@ -1,4 +1,4 @@
-// The long form of the random simulation: node packages/memberlist/dist/test/simulation/main.js
+// The long run of the random simulation: node packages/memberlist/dist/test/simulation/main.js
 
 import { runInParts } from '@tsq/testing'
 

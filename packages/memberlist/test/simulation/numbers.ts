@@ -1,4 +1,4 @@
-// Numbers of simulated clusters for docs/benchmarks.md: node packages/memberlist/dist/test/simulation/numbers.js [seed]
+// Measures simulated clusters for docs/benchmarks.md: node packages/memberlist/dist/test/simulation/numbers.js [seed]
 
 import { Cluster } from './cluster.ts'
 import { countFalsePositives, PLAIN_SWIM } from './lifeguard.ts'
@@ -7,7 +7,7 @@ const SECOND = 1_000
 const HOUR = 3_600 * SECOND
 const seed = Number(process.argv[2] ?? 1)
 
-function tell(text: string): void {
+function print(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
@@ -15,11 +15,11 @@ function seconds(ms: number): string {
   return `${(ms / SECOND).toFixed(1)} s`
 }
 
-/** Joins many at once, kills some, and looks at what the rest send. */
+/** Measures convergence after a mass join, the idle packet rate, and failure detection time. */
 function growAndShrink(size: number): void {
-  // The first member takes a few hundred connections at a time. The rest try again, as they do outside of tests.
+  // The seed accepts only a few hundred connections at a time. The other members retry, as in production.
   const cluster = new Cluster({ seed, size, settings: { rejoinIntervalMs: 30 * SECOND } })
-  cluster.gather(600 * SECOND)
+  cluster.joinAll(600 * SECOND)
   const joinedMs = cluster.time.nowMs
   cluster.time.pass(60 * SECOND)
   const before = cluster.network.packets
@@ -33,7 +33,7 @@ function growAndShrink(size: number): void {
     found.push(cluster.time.nowMs - killedAtMs)
   }
   const deaths = found.toSorted((a, b) => a - b).map(seconds)
-  tell(
+  print(
     `${size} members: all see all after ${seconds(joinedMs)}, a death after ${deaths.join(', ')}, ` +
       `${rate.toFixed(2)} packets/s each`,
   )
@@ -42,10 +42,10 @@ function growAndShrink(size: number): void {
 
 function idleDay(): void {
   const cluster = new Cluster({ seed, size: 10 })
-  cluster.gather()
+  cluster.joinAll()
   cluster.time.pass(24 * HOUR)
   const leaves = cluster.members.reduce((sum, member) => sum + member.count('leave'), 0)
-  tell(`24 idle hours of 10 members: ${leaves} false deaths`)
+  print(`24 idle hours of 10 members: ${leaves} false deaths`)
   cluster.close()
 }
 
@@ -61,14 +61,14 @@ function slowMembers(): void {
     }
     const plain = countFalsePositives({ ...slowness, timing: PLAIN_SWIM })
     const lifeguard = countFalsePositives({ ...slowness, timing: {} })
-    tell(
+    print(
       `${slow} slow of 128 for two minutes: false deaths with plain SWIM ${plain.atAll}, ` +
         `at healthy members ${plain.atHealthy}; with Lifeguard ${lifeguard.atAll}, ${lifeguard.atHealthy}`,
     )
   }
 }
 
-tell(`seed ${seed}`)
+print(`seed ${seed}`)
 for (const size of [10, 100, 1_000]) growAndShrink(size)
 idleDay()
 slowMembers()

@@ -11,7 +11,7 @@ const MINUTE = 60 * SECOND
 /** Three members that joined the first, of which the one at `index` is killed. */
 function clusterWithout(index: number): { cluster: Cluster; addr: Buffer } {
   const cluster = new Cluster({ seed: 7, size: 3, settings: { rejoinIntervalMs: 30 * SECOND } })
-  cluster.gather()
+  cluster.joinAll()
   cluster.time.pass(10 * SECOND)
   const victim = cluster.members[index]!
   victim.kill()
@@ -34,7 +34,7 @@ for (const afterMs of [0, 15 * SECOND, 75 * SECOND, 10 * MINUTE]) {
       cluster.time.pass(afterMs)
       const staging = cluster.start({ name: 'staging-1', addr })
       if (strangers === 2) cluster.join(cluster.start({ name: 'staging-2' }), staging)
-      // News to spread, while the dead member still gets gossip.
+      // Creates an update to gossip while the dead member is still a target.
       if (afterMs > 0) cluster.join(cluster.start(), cluster.members[1])
       cluster.time.pass(5 * MINUTE)
       for (const member of cluster.running)
@@ -63,7 +63,7 @@ void test('a member that restarts under its name, and has no seed, is rejoined',
 void test("joining with a dead member's name succeeds exactly if the others release it", () => {
   for (const deadNodeReclaimMs of [0, SECOND]) {
     const cluster = new Cluster({ seed: 3, size: 3, timing: { deadNodeReclaimMs } })
-    cluster.gather()
+    cluster.joinAll()
     cluster.members[2]!.kill()
     cluster.time.pass(15 * SECOND)
     let result: JoinResult | undefined
@@ -78,7 +78,7 @@ void test("joining with a dead member's name succeeds exactly if the others rele
 
 void test('another cluster stays apart if it takes the address between the two connections of a rejoin', () => {
   const cluster = new Cluster({ seed: 7, size: 2, settings: { rejoinIntervalMs: 30 * SECOND } })
-  cluster.gather()
+  cluster.joinAll()
   const [seed, member] = cluster.members as [SimulatedMember, SimulatedMember]
   const { addr } = seed.core.self
   seed.kill()
@@ -101,10 +101,10 @@ void test('another cluster stays apart if it takes the address between the two c
   assert.deepEqual([clustersSeenBy(member), clustersSeenBy(staging!)], [['node'], ['staging']])
 })
 
-void test('a comparison does not merge with a node that only has the name of a member', () => {
+void test('a periodic sync does not merge with a node that only has the name of a member', () => {
   const timing = { probeIntervalMs: 0, pushPullIntervalMs: SECOND }
   const cluster = new Cluster({ seed: 7, size: 3, timing })
-  cluster.gather()
+  cluster.joinAll()
   cluster.time.pass(MINUTE)
   const victim = cluster.members[2]!
   victim.kill()

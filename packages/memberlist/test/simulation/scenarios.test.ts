@@ -7,28 +7,28 @@ import { Cluster } from './cluster.ts'
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
 
-void test('a cut between two halves heals by itself, however long it was', () => {
-  for (const cutMs of [10 * SECOND, MINUTE, 10 * MINUTE]) {
+void test('a partition heals, however long it lasted', () => {
+  for (const partitionMs of [10 * SECOND, MINUTE, 10 * MINUTE]) {
     const cluster = new Cluster({
-      seed: cutMs,
+      seed: partitionMs,
       size: 6,
       timing: local(),
       settings: { rejoinIntervalMs: 30 * SECOND },
     })
-    cluster.gather()
+    cluster.joinAll()
     const half = new Set(cluster.members.slice(0, 3))
     cluster.network.isOpen = (from, to) => half.has(from) === half.has(to)
-    cluster.time.pass(cutMs)
+    cluster.time.pass(partitionMs)
     const isCutOff = cluster.members.every((member) => member.sees().length === 3)
-    assert.equal(isCutOff, cutMs >= MINUTE)
+    assert.equal(isCutOff, partitionMs >= MINUTE)
     cluster.network.isOpen = () => true
     cluster.waitForAll(32 * SECOND)
   }
 })
 
-void test('without rejoining, a cut that outlasts the memory of the dead never heals, as in Go', () => {
+void test('without rejoin, a partition that outlasts gossipToTheDeadMs never heals, as in Go', () => {
   const cluster = new Cluster({ seed: 5, size: 4, timing: local() })
-  cluster.gather()
+  cluster.joinAll()
   const [first, second] = cluster.members
   cluster.network.isOpen = (from, to) =>
     [first, second].includes(from) === [first, second].includes(to)
@@ -40,9 +40,9 @@ void test('without rejoining, a cut that outlasts the memory of the dead never h
   cluster.waitForAll(20 * SECOND)
 })
 
-void test('a member that one other cannot reach is asked by the rest, and lives', () => {
+void test('indirect pings keep a member alive that one peer cannot reach', () => {
   const cluster = new Cluster({ seed: 6, size: 5, timing: { tcpPings: false } })
-  cluster.gather()
+  cluster.joinAll()
   const [a, b] = cluster.members
   cluster.network.isOpen = (from, to) => !(from === a && to === b)
   cluster.time.pass(10 * MINUTE)
@@ -52,9 +52,9 @@ void test('a member that one other cannot reach is asked by the rest, and lives'
   )
 })
 
-void test('a member that only TCP reaches lives, and a warning says so', () => {
+void test('a member that is reachable only over TCP stays alive, with a warning', () => {
   const cluster = new Cluster({ seed: 7, size: 3 })
-  cluster.gather()
+  cluster.joinAll()
   const [deaf, ...others] = cluster.members
   cluster.network.isOpen = (_from, to, way) => way === 'stream' || to !== deaf
   cluster.time.pass(5 * MINUTE)
@@ -65,15 +65,15 @@ void test('a member that only TCP reaches lives, and a warning says so', () => {
   assert.ok(others[0]!.warnings.some((text) => text.startsWith('UDP_BLOCKED node-1 responds')))
 })
 
-void test('standing still for three seconds kills nobody, and is blamed on oneself', () => {
-  for (const stillMs of [SECOND, 3 * SECOND]) {
-    const cluster = new Cluster({ seed: stillMs, size: 5 })
-    cluster.gather()
+void test("a three-second stall causes no deaths, and raises only the stalled member's health score", () => {
+  for (const stallMs of [SECOND, 3 * SECOND]) {
+    const cluster = new Cluster({ seed: stallMs, size: 5 })
+    cluster.joinAll()
     const [slow, ...others] = cluster.members
     for (let i = 0; i < 10; i++) {
-      slow!.standStill(stillMs)
-      cluster.time.pass(stillMs)
-      if (stillMs > SECOND) assert.ok(slow!.core.healthScore > 0)
+      slow!.stall(stallMs)
+      cluster.time.pass(stallMs)
+      if (stallMs > SECOND) assert.ok(slow!.core.healthScore > 0)
       cluster.time.pass(20 * SECOND)
     }
     assert.equal(
@@ -84,29 +84,29 @@ void test('standing still for three seconds kills nobody, and is blamed on onese
   }
 })
 
-void test('answers that were lost while it stood still are blamed on nobody else', () => {
+void test('acks lost during a stall do not count as failed probes', () => {
   const cluster = new Cluster({ seed: 16, size: 5 })
-  cluster.gather()
-  // A probe is under way a third of the time.
-  cluster.network.weather = { ...cluster.network.weather, minDelayMs: 150, maxDelayMs: 200 }
+  cluster.joinAll()
+  // A probe is in flight a third of the time.
+  cluster.network.conditions = { ...cluster.network.conditions, minDelayMs: 150, maxDelayMs: 200 }
   const [slow] = cluster.members
   for (let i = 0; i < 30; i++) {
-    slow!.standStill(2_500, true)
+    slow!.stall(2_500, true)
     cluster.time.pass(10 * SECOND + 37 * i)
   }
   assert.equal(slow!.core.counters.failedProbes, 0)
 })
 
-void test('halves find each other again though the seed is dead', () => {
-  for (const cutMs of [30 * SECOND, 10 * MINUTE]) {
+void test('a partition heals even if the seed is dead', () => {
+  for (const partitionMs of [30 * SECOND, 10 * MINUTE]) {
     const settings = { rejoinIntervalMs: 30 * SECOND }
-    const cluster = new Cluster({ seed: cutMs, size: 5, timing: local(), settings })
-    cluster.gather()
+    const cluster = new Cluster({ seed: partitionMs, size: 5, timing: local(), settings })
+    cluster.joinAll()
     cluster.members[0]!.kill()
     cluster.waitForAll(30 * SECOND)
     const half = new Set(cluster.members.slice(1, 3))
     cluster.network.isOpen = (from, to) => half.has(from) === half.has(to)
-    cluster.time.pass(cutMs)
+    cluster.time.pass(partitionMs)
     assert.ok(cluster.running.every((member) => member.sees().length === 2))
     cluster.network.isOpen = () => true
     // The dead seed is among those that are tried.
@@ -117,7 +117,7 @@ void test('halves find each other again though the seed is dead', () => {
 void test('a seed that left and starts again is found by the others', () => {
   const settings = { rejoinIntervalMs: 30 * SECOND }
   const cluster = new Cluster({ seed: 17, size: 4, settings })
-  cluster.gather()
+  cluster.joinAll()
   const [seed] = cluster.members
   const { name, endpoint, core } = seed!
   core.leave(() => {})
@@ -127,11 +127,11 @@ void test('a seed that left and starts again is found by the others', () => {
   cluster.waitForAll(32 * SECOND)
 })
 
-void test('who stood still for long declares nobody dead, and is back at once', () => {
+void test('after a long stall, a member declares no one dead and rejoins quickly', () => {
   const cluster = new Cluster({ seed: 8, size: 5 })
-  cluster.gather()
+  cluster.joinAll()
   const [slow, ...others] = cluster.members
-  slow!.standStill(15 * SECOND)
+  slow!.stall(15 * SECOND)
   cluster.time.pass(15 * SECOND)
   assert.ok(others.every((member) => member.count('leave') === 1))
   cluster.waitForAll(2 * SECOND)
@@ -139,13 +139,13 @@ void test('who stood still for long declares nobody dead, and is back at once', 
   assert.equal(slow!.count('leave'), 0)
 })
 
-void test('a member that leaves is told from one that dies', () => {
+void test('a graceful leave is distinguished from a failure', () => {
   const cluster = new Cluster({ seed: 9, size: 5 })
-  cluster.gather()
+  cluster.joinAll()
   const [leaver] = cluster.members
-  let isTold = false
-  leaver!.core.leave(() => (isTold = true))
-  assert.ok(cluster.time.passUntil(2 * SECOND, () => isTold))
+  let isAnnounced = false
+  leaver!.core.leave(() => (isAnnounced = true))
+  assert.ok(cluster.time.passUntil(2 * SECOND, () => isAnnounced))
   leaver!.kill()
   cluster.waitForAll(100)
   for (const { events } of cluster.running) {
@@ -158,19 +158,19 @@ void test('a member that leaves is told from one that dies', () => {
 
 void test('a full queue does not keep a member from leaving', () => {
   const cluster = new Cluster({ seed: 10, size: 5 })
-  cluster.gather()
+  cluster.joinAll()
   const [leaver] = cluster.members
   for (let i = 0; i < 5_000; i++) leaver!.core.broadcast(Buffer.alloc(1_000, i), '')
-  let isTold = false
-  leaver!.core.leave(() => (isTold = true))
-  assert.ok(cluster.time.passUntil(5 * SECOND, () => isTold))
+  let isAnnounced = false
+  leaver!.core.leave(() => (isAnnounced = true))
+  assert.ok(cluster.time.passUntil(5 * SECOND, () => isAnnounced))
   leaver!.kill()
   cluster.waitForAll(100)
 })
 
 void test('a name that is taken is refused, until its owner leaves', () => {
   const cluster = new Cluster({ seed: 11, size: 3 })
-  cluster.gather()
+  cluster.joinAll()
   const [first, second] = cluster.members
   const impostor = cluster.start({ name: second!.name })
   cluster.join(impostor)
@@ -185,10 +185,10 @@ void test('a name that is taken is refused, until its owner leaves', () => {
   assert.equal(first!.core.members.get(second!.name)!.address, impostor.endpoint.address)
 })
 
-void test('the name of a dead member may come back elsewhere after the time that is set', () => {
+void test("a dead member's name can be used at another address after deadNodeReclaimMs", () => {
   const timing = { deadNodeReclaimMs: 10 * SECOND }
   const cluster = new Cluster({ seed: 12, size: 4, timing })
-  cluster.gather()
+  cluster.joinAll()
   const [first, , victim] = cluster.members
   victim!.kill()
   cluster.waitForAll(10 * SECOND)
@@ -201,9 +201,9 @@ void test('the name of a dead member may come back elsewhere after the time that
   cluster.waitForAll(5 * SECOND)
 })
 
-void test('a member that starts again at once is never missed, and its new meta is seen', () => {
+void test('a quick restart causes no leave event, and its new metadata is seen', () => {
   const cluster = new Cluster({ seed: 13, size: 4 })
-  cluster.gather()
+  cluster.joinAll()
   const [first, , killed] = cluster.members
   const { name, endpoint, core } = killed!
   killed!.kill()
@@ -216,9 +216,9 @@ void test('a member that starts again at once is never missed, and its new meta 
   assert.equal(first!.core.members.get(name)!.meta.toString(), 'new')
 })
 
-void test('versions that others do not understand keep a member out', () => {
+void test('a member with an incompatible application version cannot join', () => {
   const cluster = new Cluster({ seed: 14, size: 3, settings: { applicationVersion: [1, 2, 2] } })
-  cluster.gather()
+  cluster.joinAll()
   const stranger = cluster.start({ applicationVersion: [3, 3, 3] })
   const result: string[] = []
   stranger.core.join(['10.0.0.1'], ({ failed }) => {
@@ -232,7 +232,7 @@ void test('versions that others do not understand keep a member out', () => {
   )
 })
 
-void test('programs can refuse members, and to merge with others', () => {
+void test('the application can reject members and merges', () => {
   const cluster = new Cluster({ seed: 15, size: 3 })
   const [first, second, third] = cluster.members
   first!.accepts = ({ name }) => name !== 'node-2'

@@ -13,7 +13,7 @@ export interface SeenEvent {
   readonly reason?: LeaveReason
 }
 
-/** One member of a simulated cluster, which can stand still, be cut off and be killed. */
+/** One member of a simulated cluster. It can be stalled, partitioned and killed. */
 export class SimulatedMember {
   readonly core: Core
   readonly events: SeenEvent[] = []
@@ -22,15 +22,15 @@ export class SimulatedMember {
   readonly endpoint: Endpoint
   meta: Buffer
   isDead = false
-  /** What the program shares with those it compares tables with. */
+  /** The application state for a push/pull. */
   shared = ''
   readonly merged: string[] = []
   accepts: (member: Member) => boolean = () => true
   acceptsMerge: (members: readonly Member[]) => boolean = () => true
   readonly #network: SimulatedNetwork
-  /** While it stands still, what happens to it waits here: what arrives before what was due. */
+  /** Input and timers that are held during a stall. Input is delivered first. */
   #held: { arrivals: (() => void)[]; timers: (() => void)[] } | undefined
-  /** While its network is stuck, nothing comes in or goes out, and its clock goes on. */
+  /** Traffic that is held in both directions, while timers keep running. */
   #stuck: { packets: (() => void)[] } | undefined
 
   constructor(
@@ -104,7 +104,7 @@ export class SimulatedMember {
     }
   }
 
-  /** Runs what arrives for this member, later if it stands still. */
+  /** Delivers input, after the stall if there is one. */
   arrive(run: () => void): void {
     if (this.isDead) return
     if (this.#held === undefined) this.whenFree(run)
@@ -126,11 +126,11 @@ export class SimulatedMember {
   }
 
   /**
-   * Stands still as a process that is stopped, or whose event loop is busy.
+   * Stalls like a stopped process or a blocked event loop.
    *
-   * @param isDeaf whether what arrives meanwhile is lost, as when there is more than the system keeps
+   * @param isDeaf whether input is lost meanwhile, as when the socket buffer overflows
    */
-  standStill(forMs: number, isDeaf = false): void {
+  stall(forMs: number, isDeaf = false): void {
     if (this.#held !== undefined) return
     const held = { arrivals: [] as (() => void)[], timers: [] as (() => void)[] }
     this.#held = held
@@ -140,8 +140,8 @@ export class SimulatedMember {
     })
   }
 
-  /** Packets neither leave nor arrive for a while, then all at once. */
-  stick(forMs: number): void {
+  /** Holds back traffic in both directions, then releases it at once. */
+  holdTraffic(forMs: number): void {
     if (this.#stuck !== undefined) return
     const { packets } = (this.#stuck = { packets: [] as (() => void)[] })
     this.#network.time.after(forMs, () => {
@@ -155,7 +155,7 @@ export class SimulatedMember {
     this.#network.remove(this)
   }
 
-  /** Those it thinks alive or suspected, itself included. */
+  /** The names of alive and suspected members in its table, including itself. */
   sees(): string[] {
     const there = [...this.core.members.all()].filter(({ isGone }) => !isGone)
     return there.map(({ name }) => name).toSorted()

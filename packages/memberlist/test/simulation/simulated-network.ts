@@ -5,15 +5,15 @@ import { formatEndpoint } from '../../src/core/address.ts'
 import type { SimulatedMember } from './simulated-member.ts'
 import { VirtualTime } from './virtual-time.ts'
 
-export interface Weather {
+export interface NetworkConditions {
   readonly minDelayMs: number
   readonly maxDelayMs: number
-  /** Shares of the packets. Streams lose and repeat nothing. */
+  /** The fractions of packets that are lost and duplicated. Streams are reliable. */
   readonly loss: number
   readonly repeated: number
 }
 
-export const FINE: Weather = { minDelayMs: 0.1, maxDelayMs: 1, loss: 0, repeated: 0 }
+export const HEALTHY: NetworkConditions = { minDelayMs: 0.1, maxDelayMs: 1, loss: 0, repeated: 0 }
 
 type Way = 'packet' | 'stream'
 
@@ -21,9 +21,9 @@ export class SimulatedNetwork {
   readonly time = new VirtualTime()
   readonly random: Random
   readonly names = new Map<string, string[]>()
-  weather = FINE
+  conditions = HEALTHY
   packets = 0
-  /** Whether something from one member reaches another. */
+  /** Whether traffic from one member reaches another. */
   isOpen: (from: SimulatedMember, to: SimulatedMember, way: Way) => boolean = () => true
   readonly #members = new Map<string, SimulatedMember>()
 
@@ -44,14 +44,14 @@ export class SimulatedNetwork {
   }
 
   #delayMs(): number {
-    const { minDelayMs, maxDelayMs } = this.weather
+    const { minDelayMs, maxDelayMs } = this.conditions
     return minDelayMs + this.random.next() * (maxDelayMs - minDelayMs)
   }
 
   send(from: SimulatedMember, packet: Buffer, to: Endpoint): void {
     this.packets++
-    if (this.random.chance(this.weather.loss)) return
-    const copies = this.random.chance(this.weather.repeated) ? 2 : 1
+    if (this.random.chance(this.conditions.loss)) return
+    const copies = this.random.chance(this.conditions.repeated) ? 2 : 1
     for (let i = 0; i < copies; i++) {
       this.time.after(this.#delayMs(), () => {
         const target = this.#at(to)
@@ -61,7 +61,7 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Connects after a round trip. Where nobody is the connection is refused, and over a cut nothing comes back. */
+  /** Connects after a round trip. An unused address refuses the connection, and across a partition it hangs. */
   connect(from: SimulatedMember, to: Endpoint, listener: StreamListener): Stream {
     const dialer = new StreamEnd(this, from, listener)
     this.time.after(2 * this.#delayMs(), () => {
@@ -127,7 +127,7 @@ class StreamEnd implements Stream {
     const bytes = Buffer.concat(this.#written)
     const hasEnded = this.#hasEnded
     this.#written = []
-    // All is written in one turn, so what is sent later can't overtake it.
+    // Each side writes everything in one turn, so random delays cannot reorder it.
     this.#network.later(() => peer.#owner.arrive(() => peer.#receive(bytes, hasEnded)))
   }
 

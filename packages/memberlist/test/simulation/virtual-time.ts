@@ -2,15 +2,15 @@ import type { Timer } from '../../src/core/environment.ts'
 
 interface Event extends Timer {
   readonly dueMs: number
-  /** Of two that are due together, the first made comes first. */
+  /** Breaks ties between equal due times, in creation order. */
   readonly order: number
   run: (() => void) | undefined
 }
 
-/** Time that passes as fast as what happens in it can be worked out. */
+/** A discrete-event clock. */
 export class VirtualTime {
   nowMs = 0
-  /** A heap: what is due first is first. */
+  /** A min-heap by due time. */
   readonly #events: Event[] = []
   #order = 0
 
@@ -25,9 +25,9 @@ export class VirtualTime {
     return event
   }
 
-  /** Lets time pass until `done` says so, or for `mostMs`. Returns whether it said so. */
-  passUntil(mostMs: number, done: () => boolean, stepMs = 10): boolean {
-    const endMs = this.nowMs + mostMs
+  /** Advances until `done` is true, for at most `maxMs`. Returns whether it became true. */
+  passUntil(maxMs: number, done: () => boolean, stepMs = 10): boolean {
+    const endMs = this.nowMs + maxMs
     while (!done()) {
       if (this.nowMs >= endMs) return false
       this.pass(Math.min(stepMs, endMs - this.nowMs))
@@ -49,31 +49,31 @@ export class VirtualTime {
 
   #push(event: Event): void {
     const events = this.#events
-    let place = events.length
+    let index = events.length
     events.push(event)
-    while (place > 0) {
-      const parent = (place - 1) >> 1
+    while (index > 0) {
+      const parent = (index - 1) >> 1
       if (!isBefore(event, events[parent]!)) break
-      events[place] = events[parent]!
-      place = parent
+      events[index] = events[parent]!
+      index = parent
     }
-    events[place] = event
+    events[index] = event
   }
 
   #shift(): void {
     const events = this.#events
     const last = events.pop()!
     if (events.length === 0) return
-    let place = 0
+    let index = 0
     for (;;) {
-      let child = 2 * place + 1
+      let child = 2 * index + 1
       if (child >= events.length) break
       if (child + 1 < events.length && isBefore(events[child + 1]!, events[child]!)) child++
       if (!isBefore(events[child]!, last)) break
-      events[place] = events[child]!
-      place = child
+      events[index] = events[child]!
+      index = child
     }
-    events[place] = last
+    events[index] = last
   }
 }
 

@@ -1,4 +1,4 @@
-// Bytes that members written in Go sent each other: nodeA, nodeB and nodeC on 127.0.0.1, ports 17900 to 17902.
+// Traffic captured between Go members: nodeA, nodeB and nodeC on 127.0.0.1, ports 17900 to 17902.
 
 export const KEY = hex('000102030405060708090a0b0c0d0e0f')
 export const LOOPBACK = Buffer.of(127, 0, 0, 1)
@@ -36,7 +36,7 @@ export const suspectedPing =
   aa536f75726365506f7274cd45ec0383a446726f6da56e6f646541ab496e6361726e6174696f6e02a44e6f6465a56e6f646543`)
 export const leave = hex(`0c 2c95aadb 05 83 a446726f6d a56e6f646542
   ab496e6361726e6174696f6e 01 a44e6f6465 a56e6f646542`)
-/** Version 0.1.5 doesn't say who says it. */
+/** Version 0.1.5 sends an empty `From`. */
 export const oldLeave = hex(`0c 2d4cc3f4 05 83 a446726f6d a0
   ab496e6361726e6174696f6e 01 a44e6f6465 a56e6f646542`)
 export const userBroadcast = hex('0c a7077cd3 08 68656c6c6f2d62726f616463617374')

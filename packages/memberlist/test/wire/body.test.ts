@@ -21,7 +21,7 @@ const port = fc.nat(0xffff)
 const uint32 = fc.nat(0xffff_ffff)
 const PLAIN = { noNullPrototype: true }
 
-void test('bodies are read as they were written', () => {
+void test('bodies round-trip', () => {
   const alive = fc.record(
     {
       addr: bytes(16),
@@ -71,7 +71,7 @@ void test('bodies are read as they were written', () => {
   )
 })
 
-void test('what is cut short is never taken for whole', () => {
+void test('truncated bodies are never accepted', () => {
   const record = pushPullRecordBody.encode({
     addr: Buffer.of(127, 0, 0, 1),
     incarnation: 70_000,
@@ -93,7 +93,7 @@ function seqNo(form: string): number {
   return nackBody.decode(hex(`0b 81 a5 5365714e6f ${form}`)).seqNo
 }
 
-void test('other forms of the same are understood, as Go does', () => {
+void test('alternative msgpack encodings are accepted, as in Go', () => {
   for (const form of ['07', 'cc 07', 'cd 0007', 'ce 00000007', 'cf 0000000000000007']) {
     assert.equal(seqNo(form), 7, form)
   }
@@ -103,13 +103,13 @@ void test('other forms of the same are understood, as Go does', () => {
   assert.throws(() => seqNo('ff'), /-1 is not from 0/)
   assert.throws(() => seqNo('cf 0000000100000000'), /4294967296 is not from 0/)
   assert.throws(() => seqNo('a1 07'), /expected a number/)
-  // A text of the newer kind, bytes of the newer kind, and a map with a longer count.
+  // The newer str8 and bin8 types, and a map32.
   assert.equal(nackBody.decode(hex('0b df00000001 d9 05 5365714e6f 07')).seqNo, 0)
   assert.equal(nackBody.decode(hex('0b df00000001 a5 5365714e6f 07')).seqNo, 7)
   assert.deepEqual(ackBody.decode(hex('02 81 a7 5061796c6f6164 c4 02 abcd')).payload, hex('abcd'))
 })
 
-void test('unknown fields are passed over, whatever is in them', () => {
+void test('unknown fields of any type are skipped', () => {
   const unknown = ['c0', 'ca 00000000', 'cb 0000000000000000', '92 01 a161', '81 a161 93 010203']
   for (const value of [
     ...unknown,

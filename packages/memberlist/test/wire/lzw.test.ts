@@ -8,12 +8,12 @@ import { hex } from '../support/vectors.ts'
 
 const MANY = 100_000_000
 
-void test('nothing, and one byte', () => {
+void test('empty and one-byte inputs have the expected encoding', () => {
   assert.deepEqual(deflateLzw(Buffer.alloc(0)), hex('00 03 02'))
   assert.deepEqual(deflateLzw(Buffer.from('A')), hex('00 83 04 04'))
 })
 
-void test('what is compressed comes out again', () => {
+void test('compression round-trips', () => {
   const few = fc.uint8Array({ minLength: 0, maxLength: 3_000, max: 3 })
   const any = fc.uint8Array({ minLength: 0, maxLength: 3_000 })
   fc.assert(
@@ -25,7 +25,7 @@ void test('what is compressed comes out again', () => {
   )
 })
 
-void test('a decoder that is not told to clear its full table goes on with it', () => {
+void test('the decoder keeps using a full table if no clear code arrives', () => {
   // 9 bits for each of the first 254 codes, then 10, 11 and 12; the encoder here never clears.
   const codes = Array.from({ length: 6_000 }, (_, i) => i % 256)
   let bits = ''
@@ -42,7 +42,7 @@ void test('a decoder that is not told to clear its full table goes on with it', 
   assert.ok(inflateLzw(bytes.toReversed(), MANY).equals(Buffer.from(codes)))
 })
 
-void test('a bomb is given up at its limit, and what is cut short or wrong is an error', () => {
+void test('a decompression bomb stops at the limit, and truncated or invalid input throws', () => {
   const limit = 40 * 1_024 * 1_024
   const bomb = deflateLzw(Buffer.alloc(limit + 1))
   assert.ok(bomb.length < 100_000)

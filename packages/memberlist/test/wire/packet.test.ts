@@ -12,7 +12,7 @@ import { ack, hex, KEY, ping } from '../support/vectors.ts'
 
 const plain = new PacketCodec(envelopeWith())
 
-void test('compound and compressed messages may be in each other', () => {
+void test('compound and compressed messages can be nested', () => {
   const inner = compress(encodeCompound([ping, ack]))
   assert.deepEqual(plain.open(encodeCompound([ack, inner, ping])), [ack, ping, ack, ping])
   let deep: Buffer = ack
@@ -20,7 +20,7 @@ void test('compound and compressed messages may be in each other', () => {
   assert.throws(() => plain.open(deep), /nested more than 8 deep/)
 })
 
-void test('a checksum counts only outside, and must match', () => {
+void test('only an outermost checksum is verified, and it must match', () => {
   const checked = withChecksum(ping)
   assert.deepEqual(plain.open(checked), [ping])
   assert.deepEqual(plain.open(encodeCompound([checked])), [checked])
@@ -29,7 +29,7 @@ void test('a checksum counts only outside, and must match', () => {
   assert.throws(() => plain.open(checked.subarray(0, 3)), /a checksum is truncated/)
 })
 
-void test('no more than 255 parts go into one, and those that are whole come out', () => {
+void test('a compound has at most 255 parts, and complete parts survive truncation', () => {
   assert.equal(plain.open(encodeCompound(Array<Buffer>(255).fill(ack))).length, 255)
   assert.throws(() => encodeCompound(Array<Buffer>(256).fill(ack)), /256 parts > 255/)
   const cut = encodeCompound([ping, ack]).subarray(0, -1)
@@ -37,7 +37,7 @@ void test('no more than 255 parts go into one, and those that are whole come out
   assert.throws(() => plain.open(hex('07 05 0001')), /ends within its lengths/)
 })
 
-void test('one packet inflates to a mebibyte at most, all its parts together', () => {
+void test('all parts of a packet together inflate to at most 1 MiB', () => {
   const half = compress(Buffer.alloc(600_000, ack))
   assert.equal(plain.open(half).length, 1)
   assert.throws(
@@ -46,7 +46,7 @@ void test('one packet inflates to a mebibyte at most, all its parts together', (
   )
 })
 
-void test('a label must be there, and the same', () => {
+void test('the label must be present and match', () => {
   const labelled = new PacketCodec(envelopeWith({ tag: 'tsq' }))
   assert.throws(() => labelled.open(ack), /missing label, expected "tsq"/)
   assert.throws(
@@ -72,7 +72,7 @@ void test('a cluster moves to encryption in two steps', () => {
   assert.throws(() => strict.open(ack), /unknown encryption version 2: the message is unencrypted/)
 })
 
-void test('what is encrypted and empty, or badly padded, is an error', () => {
+void test('empty, truncated or badly padded encrypted packets are rejected', () => {
   const strict = new PacketCodec(envelopeWith({ keyring: new Keyring([KEY]) }))
   const none = Buffer.alloc(0)
   assert.throws(() => strict.open(encrypt(none, KEY, none)), /a message is empty/)

@@ -22,7 +22,7 @@ for (const [what, envelope] of Object.entries({
   compressed: envelopeWith({ compresses: true }),
   'with all layers': envelopeWith({ keyring: new Keyring([KEY]), tag: 'tsq', compresses: true }),
 })) {
-  void test(`a stream may arrive in any pieces: ${what}`, () => {
+  void test(`a stream may arrive in chunks of any size: ${what}`, () => {
     const whole = { join: true, records, userState: Buffer.from('state') }
     const sealed = sealStream(encodePushPull(whole), envelope, true)
     for (const size of [1, 7, 100, sealed.length]) {
@@ -36,7 +36,7 @@ for (const [what, envelope] of Object.entries({
   })
 }
 
-void test('lengths that lie are refused before anything is kept for them', () => {
+void test('excessive lengths are rejected before memory is allocated', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['06 83 a44a6f696e c3 a54e6f646573 ce ffffffff', /4294967295 is not from 0/],
     ['06 83 a44a6f696e c3 a54e6f646573 d2 7fffffff ac5573657253746174654c656e 06', /a table of/],

@@ -33,7 +33,7 @@ function check<T extends object>(
   assert.deepEqual(body.decode(bytes), value)
 }
 
-void test('messages are the bytes that Go writes, and are read from them', () => {
+void test('messages encode to and decode from the bytes that Go writes', () => {
   const noSource = { sourceAddr: Buffer.alloc(0), sourceNode: '', sourcePort: 0 }
   check(messages.pingBody, ping, vectors.ping)
   check(messages.pingBody, { ...ping, ...noSource }, vectors.oldPing)
@@ -59,7 +59,7 @@ void test('a packet has its checksum outside and its parts inside', () => {
   assert.deepEqual(compressing.open(vectors.compressedUser), [user])
 })
 
-void test('accusations, and a suspect that is told so with its ping', () => {
+void test('suspect, dead and user messages match Go, including a suspect sent with a ping', () => {
   const accusation = { from: 'nodeB', incarnation: 2, node: 'nodeC' }
   assert.deepEqual(withChecksum(messages.suspectBody.encode(accusation)), vectors.suspect)
   const parts = [
@@ -117,14 +117,14 @@ void test('streams: a table, a user message, an error, and all layers at once', 
   const sealed = sealStream(encodeStreamUser(bytes), whole, true)
   assert.equal(sealed.length, vectors.labelledStream.length)
   assert.deepEqual(new StreamReader(whole, false).push(sealed), user)
-  // What is encrypted is Go's to the byte as well.
+  // The plaintext matches Go's byte for byte too.
   const extra = vectors.labelledStream.subarray(5, 10)
   const text = (stream: Buffer): Buffer =>
     decrypt(stream.subarray(10), [vectors.KEY], Buffer.concat([extra, Buffer.from('tsq')]))
   assert.deepEqual(text(sealed), text(vectors.labelledStream))
 })
 
-void test('numbers over 127 in headers of streams have a sign, and are read without one too', () => {
+void test('stream headers write integers over 127 as signed, and also read unsigned ones', () => {
   const state = Buffer.alloc(300, 'x')
   const sent = encodePushPull({ join: false, records: [], userState: state })
   assert.ok(sent.includes(vectors.hex('ac5573657253746174654c656e d1 012c')))

@@ -1,11 +1,11 @@
-/** How slow this node finds itself. 0 is well; the probe interval is multiplied by one more than the score. */
+/** Lifeguard's local health score. 0 is healthy; the probe interval is multiplied by the score plus one. */
 export class Awareness {
-  readonly #most: number
+  readonly #max: number
   readonly #onChange: (score: number) => void
   #score = 0
 
   constructor(maxMultiplier: number, onChange: (score: number) => void) {
-    this.#most = maxMultiplier - 1
+    this.#max = maxMultiplier - 1
     this.#onChange = onChange
   }
 
@@ -14,7 +14,7 @@ export class Awareness {
   }
 
   change(by: number): void {
-    const score = Math.min(this.#most, Math.max(0, this.#score + by))
+    const score = Math.min(this.#max, Math.max(0, this.#score + by))
     if (score === this.#score) return
     this.#score = score
     this.#onChange(score)

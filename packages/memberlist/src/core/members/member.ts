@@ -3,23 +3,23 @@ import { formatAddress } from '../address.ts'
 import type { Alive, PushPullRecord } from '../../wire/messages/bodies.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** In the order of their numbers on the wire. */
+/** The index is the state's number on the wire. */
 export const STATES = ['alive', 'suspect', 'dead', 'left'] as const
 export type MemberState = (typeof STATES)[number]
 
-/** What a program sees of a member: how it was when it was asked for. */
+/** A snapshot of a member. */
 export interface Member {
   readonly name: string
   readonly address: string
   readonly port: number
-  /** What the member says about itself, up to 512 bytes. */
+  /** The member's metadata, up to 512 bytes. */
   readonly meta: Uint8Array
   readonly state: MemberState
-  /** Grows whenever the member says something new about itself. */
+  /** Increases when the member updates its metadata or refutes a suspicion. */
   readonly incarnation: number
 }
 
-/** What this node knows of one member, itself included. */
+/** The mutable state of one member, which may be this node. */
 export class MemberRecord implements Endpoint {
   readonly name: string
   /** As the member sent it. Go compares these bytes, so they are passed on unchanged. */
@@ -33,8 +33,8 @@ export class MemberRecord implements Endpoint {
   changedAtMs: number
   /** Set while suspected. */
   suspicion: Suspicion | undefined = undefined
-  /** Of gossip; see `Gossip`. */
-  toldInRound = 0
+  /** The last `Gossip` round in which it was a target. */
+  gossipRound = 0
 
   constructor(alive: Alive, address: string, nowMs: number) {
     this.name = alive.node
@@ -82,7 +82,7 @@ export function membersIn(records: readonly PushPullRecord[]): Member[] {
   )
 }
 
-/** What a record of a table or an `alive` says of a member we may not know. */
+/** Builds a `Member` from an `alive` message or a push/pull record. */
 export function asMember(alive: Alive, state: MemberState): Member {
   const { node, port, meta, incarnation } = alive
   const address = formatAddress(alive.addr) ?? ''

@@ -4,12 +4,12 @@ import type { MemberRecord } from './member.ts'
 
 const MAX_FORMER = 128
 
-/** All that this node knows of, by name, by address, and in the order in which they are probed. */
+/** The member table, indexed by name and by address, with the probe order. */
 export class Members {
   readonly #random: Random
   readonly #byName = new Map<string, MemberRecord>()
   readonly #byEndpoint = new Map<string, MemberRecord>()
-  /** Members that were removed from the table, by address, the latest last. The dead ones may be behind a partition. */
+  /** Members that were removed from the table, by address, oldest first. The dead ones may only be partitioned. */
   readonly #former = new Map<string, MemberRecord>()
   /** All but this node. */
   #others: MemberRecord[] = []
@@ -19,7 +19,7 @@ export class Members {
     this.#random = random
   }
 
-  /** How many are known, this node and the dead included. Timeouts and repeats depend on it. */
+  /** Includes this node and dead members. Timeouts and retransmissions scale with it. */
   get size(): number {
     return this.#byName.size
   }
@@ -54,14 +54,14 @@ export class Members {
     this.#byName.set(record.name, record)
   }
 
-  /** Adds a member at a random place, so that those who join together aren't probed together. */
+  /** Inserts at a random position, so that members that join together are not probed together. */
   add(record: MemberRecord): void {
     this.#byName.set(record.name, record)
     this.#setEndpoint(record)
-    const place = this.#below(this.#others.length + 1)
-    const moved = this.#others[place]
+    const index = this.#randomIndex(this.#others.length + 1)
+    const moved = this.#others[index]
     if (moved !== undefined) this.#others.push(moved)
-    this.#others[place] = record
+    this.#others[index] = record
   }
 
   move(record: MemberRecord, addr: Buffer, address: string, port: number): void {
@@ -79,9 +79,9 @@ export class Members {
   }
 
   /**
-   * The next member to probe. Each comes once in a round, in an order that changes with every round.
+   * The next member to probe. Each is probed once per round, and the order is shuffled between rounds.
    *
-   * @param isForgotten asked of each member between two rounds
+   * @param isForgotten selects the members to remove between rounds
    */
   nextToProbe(isForgotten: (record: MemberRecord) => boolean): MemberRecord | undefined {
     for (let checked = 0; checked <= this.#others.length; checked++) {
@@ -111,7 +111,7 @@ export class Members {
     if (this.#byEndpoint.has(endpoint)) return
     this.#former.set(endpoint, record)
     if (this.#former.size <= MAX_FORMER) return
-    // Members that left go first: only the dead are searched for.
+    // Evict members that left first: rejoin tries only the dead.
     const entries = [...this.#former]
     const [oldest] = entries.find(([, { state }]) => state === 'left') ?? entries[0]!
     this.#former.delete(oldest)
@@ -123,7 +123,7 @@ export class Members {
     if (this.#byEndpoint.get(endpoint) === record) this.#byEndpoint.delete(endpoint)
   }
 
-  /** Up to `count` random ones of the others that `fits` accepts. */
+  /** Picks up to `count` random other members that match `fits`. */
   pick(count: number, fits: (record: MemberRecord) => boolean): MemberRecord[] {
     const all = this.#others
     if (all.length < 3 * count) {
@@ -133,7 +133,7 @@ export class Members {
     }
     const picked: MemberRecord[] = []
     for (let draws = 3 * all.length; draws > 0 && picked.length < count; draws--) {
-      const record = all[this.#below(all.length)]!
+      const record = all[this.#randomIndex(all.length)]!
       if (!picked.includes(record) && fits(record)) picked.push(record)
     }
     return picked
@@ -141,14 +141,14 @@ export class Members {
 
   #shuffle(records: MemberRecord[], count: number): void {
     for (let i = count - 1; i > 0; i--) {
-      const other = this.#below(i + 1)
+      const other = this.#randomIndex(i + 1)
       const swapped = records[i]!
       records[i] = records[other]!
       records[other] = swapped
     }
   }
 
-  #below(limit: number): number {
+  #randomIndex(limit: number): number {
     return Math.floor(this.#random() * limit)
   }
 }

@@ -1,4 +1,4 @@
-// The rules by which members come and go. Every `alive`, `suspect` and `dead` ends here, from whichever way it came.
+// SWIM's membership state machine. It handles every `alive`, `suspect` and `dead`, from gossip, push/pull or a local probe.
 
 import type { Application } from '../application.ts'
 import { formatAddress, formatEndpoint } from '../address.ts'
@@ -27,7 +27,7 @@ import { asMember, MemberRecord, STATES } from './member.ts'
 import type { Members } from './members.ts'
 import { Suspicion, suspicionTimes } from './suspicion.ts'
 
-export interface MembershipParts {
+export interface MembershipContext {
   readonly settings: Settings
   readonly clock: Clock
   readonly members: Members
@@ -38,14 +38,14 @@ export interface MembershipParts {
 }
 
 export class Membership {
-  readonly #parts: MembershipParts
+  readonly #context: MembershipContext
   readonly #self: MemberRecord
   #isLeaving = false
 
   /** @param meta at most 512 bytes */
-  constructor(parts: MembershipParts, meta: Uint8Array) {
-    this.#parts = parts
-    const { settings, clock, members } = parts
+  constructor(context: MembershipContext, meta: Uint8Array) {
+    this.#context = context
+    const { settings, clock, members } = context
     const self: Alive = {
       addr: settings.addr,
       incarnation: settings.firstIncarnation,
@@ -58,7 +58,7 @@ export class Membership {
     this.#self.incarnation = settings.firstIncarnation
     this.#self.state = 'alive'
     members.addSelf(this.#self)
-    this.#spread(this.#self)
+    this.#broadcastAlive(this.#self)
   }
 
   get self(): MemberRecord {
@@ -69,39 +69,39 @@ export class Membership {
     return this.#isLeaving
   }
 
-  /** Says something new about this node. */
+  /** Broadcasts new metadata for this node. */
   update(meta: Uint8Array, onDone: () => void): void {
     this.#self.meta = Buffer.from(meta)
     this.#self.incarnation++
-    this.#spread(this.#self, onDone)
+    this.#broadcastAlive(this.#self, onDone)
   }
 
   leave(onDone: () => void): void {
     this.#isLeaving = true
     const { name, incarnation } = this.#self
-    this.#self.enter('left', this.#parts.clock.now())
+    this.#self.enter('left', this.#context.clock.now())
     const message = deadBody.encode({ from: name, incarnation, node: name })
-    this.#parts.queue.add(message, name, onDone)
+    this.#context.queue.add(message, name, onDone)
   }
 
   alive(alive: Alive): void {
-    const { members, clock } = this.#parts
-    if (alive.node === this.#self.name) return this.#hearOfSelf(alive)
+    const { members, clock } = this.#context
+    if (alive.node === this.#self.name) return this.#handleOwnAlive(alive)
     const record = members.get(alive.node)
-    // Most of what is heard is known already.
+    // Fast path: most gossip is already known.
     if (record !== undefined && isOld(alive, record)) return
     const address = formatAddress(alive.addr)
     if (address === undefined || !this.#isPlausible(alive)) return
-    // Port 0 comes from members that speak version 1: there all have one port.
+    // Members of protocol version 1 send port 0, because all of them use the same port.
     const port = alive.port === 0 ? this.#self.port : alive.port
     const hasMoved = record !== undefined && (record.address !== address || record.port !== port)
     if (record !== undefined && hasMoved && !this.#mayMove(record)) {
-      this.#parts.application.onConflict(record.toMember(), asMember({ ...alive, port }, 'alive'))
+      this.#context.application.onConflict(record.toMember(), asMember({ ...alive, port }, 'alive'))
       return
     }
     if (!hasMoved && alive.incarnation <= (record?.incarnation ?? 0)) return
     if ((record === undefined || hasMoved) && !this.#isAllowed(alive, address)) return
-    if (!this.#parts.application.accepts(asMember({ ...alive, port }, 'alive'))) return
+    if (!this.#context.application.accepts(asMember({ ...alive, port }, 'alive'))) return
     if (record === undefined) {
       const added = new MemberRecord({ ...alive, port }, address, clock.now())
       members.add(added)
@@ -113,7 +113,7 @@ export class Membership {
   }
 
   #accept(record: MemberRecord, alive: Alive): void {
-    const { clock, application } = this.#parts
+    const { clock, application } = this.#context
     record.suspicion?.cancel()
     record.suspicion = undefined
     const wasGone = record.isGone
@@ -122,18 +122,18 @@ export class Membership {
     if (isChanged) record.meta = Buffer.from(alive.meta)
     if (!record.versions.equals(alive.vsn)) record.versions = Buffer.from(alive.vsn)
     if (record.state !== 'alive') record.enter('alive', clock.now())
-    this.#spread(record)
+    this.#broadcastAlive(record)
     if (wasGone) application.onJoin(record.toMember())
     else if (isChanged) application.onUpdate(record.toMember())
   }
 
-  /** Others may still know how this node was before it started again. */
-  #hearOfSelf({ incarnation, meta, vsn, addr, port }: Alive): void {
+  /** Handles an `alive` with this node's name, which may describe it before a restart. */
+  #handleOwnAlive({ incarnation, meta, vsn, addr, port }: Alive): void {
     const self = this.#self
     if (this.#isLeaving) return
     if (formatAddress(addr) !== self.address || (port !== self.port && port !== 0)) {
       const other = asMember({ addr, incarnation, meta, node: self.name, port, vsn }, 'alive')
-      this.#parts.application.onConflict(self.toMember(), other)
+      this.#context.application.onConflict(self.toMember(), other)
       return
     }
     if (incarnation < self.incarnation) return
@@ -142,7 +142,7 @@ export class Membership {
   }
 
   suspect(accusation: Accusation): void {
-    const { members, clock, settings, queue, counters } = this.#parts
+    const { members, clock, settings, queue, counters } = this.#context
     const { node, incarnation, from } = accusation
     const record = members.get(node)
     if (record === undefined || incarnation < record.incarnation) return
@@ -163,7 +163,7 @@ export class Membership {
   }
 
   dead(accusation: Accusation): void {
-    const { members, clock, queue, application } = this.#parts
+    const { members, clock, queue, application } = this.#context
     const { node, incarnation, from } = accusation
     const record = members.get(node)
     if (record === undefined || incarnation < record.incarnation || record.isGone) return
@@ -173,13 +173,13 @@ export class Membership {
     record.suspicion = undefined
     queue.add(deadBody.encode(accusation), node)
     record.incarnation = incarnation
-    // Version 0.1.5 leaves without saying who says so.
+    // Go memberlist 0.1.5 leaves with an empty `from`.
     const reason = from === node || from === '' ? 'left' : 'dead'
     record.enter(reason, clock.now())
     application.onLeave(record.toMember(), reason)
   }
 
-  /** Takes over another member's table. What it thinks dead is only suspected, so that it can answer. */
+  /** Merges another member's table. Its dead members are only suspected, so that they can refute. */
   merge(records: readonly PushPullRecord[]): void {
     for (const { name: node, state, ...record } of records) {
       const { incarnation } = record
@@ -190,16 +190,16 @@ export class Membership {
   }
 
   #refute(accused: number): void {
-    const { awareness, counters } = this.#parts
+    const { awareness, counters } = this.#context
     const next = Math.max(this.#self.incarnation, accused) + 1
     this.#self.incarnation = Math.min(next, MAX_INCARNATION)
     counters.refutations++
     awareness.change(1)
-    this.#spread(this.#self)
+    this.#broadcastAlive(this.#self)
   }
 
-  #spread(record: MemberRecord, onDone?: () => void): void {
-    this.#parts.queue.add(aliveBody.encode(record.toAlive()), record.name, onDone)
+  #broadcastAlive(record: MemberRecord, onDone?: () => void): void {
+    this.#context.queue.add(aliveBody.encode(record.toAlive()), record.name, onDone)
   }
 
   #isPlausible({ node, meta, vsn, incarnation }: Alive): boolean {
@@ -211,13 +211,13 @@ export class Membership {
 
   #mayMove(record: MemberRecord): boolean {
     if (record.state === 'left') return true
-    const { deadNodeReclaimMs } = this.#parts.settings
-    const goneMs = this.#parts.clock.now() - record.changedAtMs
+    const { deadNodeReclaimMs } = this.#context.settings
+    const goneMs = this.#context.clock.now() - record.changedAtMs
     return record.state === 'dead' && deadNodeReclaimMs > 0 && goneMs > deadNodeReclaimMs
   }
 
   #isAllowed({ node, port }: Alive, address: string): boolean {
-    const { settings, members, application } = this.#parts
+    const { settings, members, application } = this.#context
     const { allowed, maxMembers } = settings
     const endpoint = formatEndpoint(address, port)
     if (allowed.length > 0 && !allowed.some((range) => range.includes(address))) {

@@ -2,12 +2,12 @@ import type { Clock, Timer } from '../environment.ts'
 import type { Timing } from '../settings.ts'
 
 export interface SuspicionTimes {
-  /** How long a member has when enough others suspect it too. */
+  /** The timeout once all expected confirmations have arrived. */
   readonly minMs: number
-  /** How long it has while nobody else does. */
+  /** The timeout without confirmations. */
   readonly maxMs: number
-  /** How many others are enough. */
-  readonly enough: number
+  /** The number of confirmations that reduces the timeout to `minMs`. */
+  readonly expectedConfirmations: number
 }
 
 /** @param size how many members are known, the dead included */
@@ -16,19 +16,26 @@ export function suspicionTimes(timing: Timing, size: number): SuspicionTimes {
   const scale = Math.floor(1_000 * Math.max(1, Math.log10(Math.max(1, size)))) / 1_000
   const minMs = suspicionMult * scale * probeIntervalMs
   const wanted = suspicionMult - 2
-  // Without that many others to ask, waiting for them would only cost time.
-  const enough = size - 2 < wanted ? 0 : Math.max(0, wanted)
-  return { minMs, maxMs: enough === 0 ? minMs : suspicionMaxTimeoutMult * minMs, enough }
+  // Expect no confirmations if the cluster is too small to provide them.
+  const expectedConfirmations = size - 2 < wanted ? 0 : Math.max(0, wanted)
+  return {
+    minMs,
+    maxMs: expectedConfirmations === 0 ? minMs : suspicionMaxTimeoutMult * minMs,
+    expectedConfirmations,
+  }
 }
 
-/** How long a member has in all when `confirmations` others suspect it too. */
-export function timeoutMs({ minMs, maxMs, enough }: SuspicionTimes, confirmations: number): number {
-  if (enough === 0) return minMs
-  const share = Math.log(confirmations + 1) / Math.log(enough + 1)
+/** The total timeout after this many confirmations by other members. */
+export function timeoutMs(
+  { minMs, maxMs, expectedConfirmations }: SuspicionTimes,
+  confirmations: number,
+): number {
+  if (expectedConfirmations === 0) return minMs
+  const share = Math.log(confirmations + 1) / Math.log(expectedConfirmations + 1)
   return Math.max(minMs, Math.floor(maxMs - (maxMs - minMs) * share))
 }
 
-/** The time that a suspected member has to say that it is alive. */
+/** The timer within which a suspected member must refute. */
 export class Suspicion {
   readonly #clock: Clock
   readonly #times: SuspicionTimes
@@ -38,7 +45,7 @@ export class Suspicion {
   readonly #onTimeout: () => void
   #timer: Timer
 
-  /** @param graceMs is added when this process stood still as the time ran out, since an answer may be on its way */
+  /** @param graceMs extends the timer if this process was stalled when it expired, since a refutation may be in flight */
   constructor(
     clock: Clock,
     times: SuspicionTimes,
@@ -55,9 +62,10 @@ export class Suspicion {
     this.#timer = this.#waitUntil(this.#startedAtMs + timeoutMs(times, 0))
   }
 
-  /** Takes note that another member suspects it. Returns whether that was news. */
+  /** Records that another member suspects it too. Returns whether that was a new confirmation. */
   confirm(accuser: string): boolean {
-    if (this.#accusers.size > this.#times.enough || this.#accusers.has(accuser)) return false
+    if (this.#accusers.size > this.#times.expectedConfirmations || this.#accusers.has(accuser))
+      return false
     this.#accusers.add(accuser)
     this.cancel()
     const allowedMs = timeoutMs(this.#times, this.#accusers.size - 1)

@@ -1,4 +1,4 @@
-// Finds out whether members live: a ping, then pings by others and one over TCP, then suspicion.
+// SWIM's failure detector: a direct ping, then indirect pings and a TCP ping, then suspicion.
 
 import { PROTOCOL_WITH_NACK, PROTOCOL_WITH_TCP_PING } from '../../wire/constants.ts'
 import { indirectPingBody, pingBody, suspectBody } from '../../wire/messages/bodies.ts'
@@ -11,51 +11,51 @@ import type { Members } from '../members/members.ts'
 import type { Membership } from '../members/membership.ts'
 import type { Settings } from '../settings.ts'
 import type { Sender } from '../spreading/sender.ts'
-import type { Answers } from './answers.ts'
+import type { AckHandlers } from './ack-handlers.ts'
 
-export interface ProberParts {
+export interface ProberContext {
   readonly settings: Settings
   readonly clock: Clock
   readonly members: Members
   readonly membership: Membership
   readonly awareness: Awareness
-  readonly answers: Answers
+  readonly ackHandlers: AckHandlers
   readonly sender: Sender
   readonly application: Application
   readonly counters: Counters
-  /** Pings a member over TCP. Calls back at most once, and only if it answers. */
-  readonly pingByStream: (member: MemberRecord, timeoutMs: number, onAnswer: () => void) => void
+  /** Pings a member over TCP. Calls back at most once, and only on an ack. */
+  readonly pingByStream: (member: MemberRecord, timeoutMs: number, onResponse: () => void) => void
 }
 
 interface Probe {
   readonly target: MemberRecord
-  /** As it was when the probe began; what it says meanwhile counts more. */
+  /** The target's incarnation at the start, so that a refutation during the probe overrides its result. */
   readonly incarnation: number
   readonly startedAtMs: number
   readonly intervalMs: number
   seqNo: number
-  patience: Timer | undefined
+  ackTimer: Timer | undefined
   isIndirect: boolean
   nacksExpected: number
   nacks: number
-  isAnsweredByStream: boolean
+  isAckedOverTcp: boolean
 }
 
 export class Prober {
-  readonly #parts: ProberParts
+  readonly #context: ProberContext
   #isProbing = false
 
-  constructor(parts: ProberParts) {
-    this.#parts = parts
+  constructor(context: ProberContext) {
+    this.#context = context
   }
 
   /**
-   * Probes the next member, unless the last probe still waits.
+   * Probes the next member, unless a probe is still running.
    *
-   * @param lateMs how long this process stood still
+   * @param lateMs how long this process was stalled
    */
   probeNext(lateMs: number): void {
-    const { members, clock, settings, awareness } = this.#parts
+    const { members, clock, settings, awareness } = this.#context
     if (this.#isProbing) return
     if (lateMs > settings.probeTimeoutMs) awareness.change(1)
     const target = members.nextToProbe(
@@ -64,13 +64,13 @@ export class Prober {
     if (target !== undefined) this.#begin(target)
   }
 
-  /** Pings a member once, for its round trip. */
-  ping(target: MemberRecord, onAnswer: (roundTripMs: number | undefined) => void): void {
-    const { answers, clock, settings, sender } = this.#parts
+  /** Pings a member once, to measure the round-trip time. */
+  ping(target: MemberRecord, onResponse: (roundTripMs: number | undefined) => void): void {
+    const { ackHandlers, clock, settings, sender } = this.#context
     const startedAtMs = clock.now()
-    const seqNo = answers.expect(settings.probeTimeoutMs, {
-      onAck: () => onAnswer(clock.now() - startedAtMs),
-      onTimeout: () => onAnswer(undefined),
+    const seqNo = ackHandlers.expect(settings.probeTimeoutMs, {
+      onAck: () => onResponse(clock.now() - startedAtMs),
+      onTimeout: () => onResponse(undefined),
     })
     sender.send(this.pingFor(target.name, seqNo), target)
   }
@@ -80,12 +80,12 @@ export class Prober {
   }
 
   #source(): { sourceAddr: Buffer; sourceNode: string; sourcePort: number } {
-    const { addr, name, port } = this.#parts.settings
+    const { addr, name, port } = this.#context.settings
     return { sourceAddr: addr, sourceNode: name, sourcePort: port }
   }
 
   #begin(target: MemberRecord): void {
-    const { awareness, answers, clock, counters, sender, settings } = this.#parts
+    const { awareness, ackHandlers, clock, counters, sender, settings } = this.#context
     this.#isProbing = true
     counters.probes++
     const probe: Probe = {
@@ -94,30 +94,30 @@ export class Prober {
       startedAtMs: clock.now(),
       intervalMs: settings.probeIntervalMs * (awareness.score + 1),
       seqNo: 0,
-      patience: undefined,
+      ackTimer: undefined,
       isIndirect: false,
       nacksExpected: 0,
       nacks: 0,
-      isAnsweredByStream: false,
+      isAckedOverTcp: false,
     }
-    probe.seqNo = answers.expect(probe.intervalMs, {
+    probe.seqNo = ackHandlers.expect(probe.intervalMs, {
       onAck: (payload) => this.#succeed(probe, payload),
       onNack: () => probe.nacks++,
       onTimeout: () => this.#conclude(probe),
     })
-    probe.patience = clock.after(settings.probeTimeoutMs, () => this.#askOthers(probe))
+    probe.ackTimer = clock.after(settings.probeTimeoutMs, () => this.#probeIndirectly(probe))
     const ping = this.pingFor(target.name, probe.seqNo)
     if (target.state === 'alive') sender.send(ping, target)
     else sender.sendTo(target, [ping, this.#accusation(probe)])
   }
 
-  /** A suspected member hears of it with the ping, so that it can object at once. */
+  /** Sent with the ping to a suspected member, so that it can refute at once (Lifeguard's buddy system). */
   #accusation({ target, incarnation }: Probe): Buffer {
-    return suspectBody.encode({ from: this.#parts.settings.name, incarnation, node: target.name })
+    return suspectBody.encode({ from: this.#context.settings.name, incarnation, node: target.name })
   }
 
   #succeed(probe: Probe, payload: Buffer): void {
-    const { awareness, application, clock } = this.#parts
+    const { awareness, application, clock } = this.#context
     this.#end(probe)
     awareness.change(-1)
     if (probe.isIndirect) return
@@ -125,13 +125,13 @@ export class Prober {
   }
 
   #end(probe: Probe): void {
-    probe.patience?.cancel()
+    probe.ackTimer?.cancel()
     this.#isProbing = false
   }
 
-  #askOthers(probe: Probe): void {
-    const { members, settings, sender, pingByStream } = this.#parts
-    if (this.#wasStopped(probe, settings.probeTimeoutMs)) return
+  #probeIndirectly(probe: Probe): void {
+    const { members, settings, sender, pingByStream } = this.#context
+    if (this.#abandonIfStalled(probe, settings.probeTimeoutMs)) return
     const { target, seqNo } = probe
     probe.isIndirect = true
     const helpers = members.pick(
@@ -147,32 +147,32 @@ export class Prober {
     }
     if (!settings.tcpPings || target.maxProtocol < PROTOCOL_WITH_TCP_PING) return
     const leftMs = probe.intervalMs - settings.probeTimeoutMs
-    pingByStream(target, leftMs, () => (probe.isAnsweredByStream = true))
+    pingByStream(target, leftMs, () => (probe.isAckedOverTcp = true))
   }
 
   #conclude(probe: Probe): void {
-    const { awareness, application, counters, membership, settings } = this.#parts
-    if (this.#wasStopped(probe, probe.intervalMs)) return
+    const { awareness, application, counters, membership, settings } = this.#context
+    if (this.#abandonIfStalled(probe, probe.intervalMs)) return
     this.#end(probe)
     const { target, incarnation, nacksExpected, nacks } = probe
-    if (probe.isAnsweredByStream) {
+    if (probe.isAckedOverTcp) {
       awareness.change(-1)
       const text = `${target.name} responds over TCP but not over UDP; check whether UDP is blocked`
       application.onWarning('UDP_BLOCKED', text)
       return
     }
     counters.failedProbes++
-    // Helpers that say nothing at all mean that the fault may be here.
+    // Missing nacks suggest that this node is the faulty one.
     awareness.change(nacksExpected > 0 ? Math.max(0, nacksExpected - nacks) : 1)
     membership.suspect({ from: settings.name, incarnation, node: target.name })
   }
 
-  /** Gives up a probe whose answers were missed because this process stood still. It blames itself. */
-  #wasStopped(probe: Probe, afterMs: number): boolean {
-    const { clock, answers, awareness, settings } = this.#parts
+  /** If this process was stalled, abandons the probe and raises the local health score instead of suspecting the target. */
+  #abandonIfStalled(probe: Probe, afterMs: number): boolean {
+    const { clock, ackHandlers, awareness, settings } = this.#context
     const lateMs = clock.now() - probe.startedAtMs - afterMs
     if (lateMs <= settings.probeTimeoutMs) return false
-    answers.forget(probe.seqNo)
+    ackHandlers.forget(probe.seqNo)
     this.#end(probe)
     awareness.change(1)
     return true

@@ -1,4 +1,4 @@
-// Messages that are passed on to random members a limited number of times each.
+// A queue of gossip messages, each of which is retransmitted a limited number of times.
 
 import { COMPOUND_PART_BYTES } from '../../wire/constants.ts'
 
@@ -11,22 +11,22 @@ interface Queued {
   sent: number
 }
 
-/** How often a message is passed on in a cluster of `size`. */
+/** How often a message is transmitted in a cluster of `size`. */
 export function retransmitLimit(retransmitMult: number, size: number): number {
   return retransmitMult * Math.ceil(Math.log10(size + 1))
 }
 
 export class BroadcastQueue {
-  readonly #most: number
-  /** By how often they were sent, and in each tier by length, then age; the longest and newest is last. */
+  readonly #max: number
+  /** Indexed by transmit count. Each tier is sorted by length, then by age: the longest and newest is last. */
   readonly #tiers: Queued[][] = []
   readonly #named = new Map<string, Queued>()
   #length = 0
   #nextId = 0
 
-  /** @param most further messages push out those that were sent most often */
-  constructor(most: number) {
-    this.#most = most
+  /** @param max the capacity. When it is reached, the most transmitted message is dropped. */
+  constructor(max: number) {
+    this.#max = max
   }
 
   get length(): number {
@@ -34,15 +34,13 @@ export class BroadcastQueue {
   }
 
   /**
-   * Adds a message.
-   *
-   * @param name replaces the message of the same name that waits
-   * @param onDone called when it was sent as often as it should be, or was replaced
+   * @param name replaces a queued message of the same name
+   * @param onDone called when the message leaves the queue: fully transmitted, replaced or dropped
    */
   add(message: Buffer, name?: string, onDone?: () => void): void {
     const replaced = name === undefined ? undefined : this.#named.get(name)
     if (replaced !== undefined) this.#remove(replaced)
-    if (this.#length === this.#most) this.#removeMostSent()
+    if (this.#length === this.#max) this.#removeMostSent()
     const queued = { message, name, id: this.#nextId++, onDone, sent: 0 }
     if (name !== undefined) this.#named.set(name, queued)
     this.#insert(queued)
@@ -52,18 +50,18 @@ export class BroadcastQueue {
   /**
    * Picks messages for one packet: those sent least often first, and of these the longest that fits.
    *
-   * @param room for messages and two bytes each
-   * @param most how many
-   * @param limit after how many times each is dropped
+   * @param room the available bytes; each message needs two more than its length
+   * @param max the maximum number of messages
+   * @param limit the number of transmissions after which a message is removed
    */
-  take(room: number, most: number, limit: number): Buffer[] {
+  take(room: number, max: number, limit: number): Buffer[] {
     if (this.#length === 0) return []
     const picked: Queued[] = []
     let left = room
     for (const tier of this.#tiers) {
-      while (picked.length < most) {
-        const place = placeIn(tier, left - COMPOUND_PART_BYTES + 1, -1) - 1
-        const [queued] = place < 0 ? [] : tier.splice(place, 1)
+      while (picked.length < max) {
+        const index = lowerBound(tier, left - COMPOUND_PART_BYTES + 1, -1) - 1
+        const [queued] = index < 0 ? [] : tier.splice(index, 1)
         if (queued === undefined) break
         picked.push(queued)
         left -= queued.message.length + COMPOUND_PART_BYTES
@@ -80,12 +78,12 @@ export class BroadcastQueue {
   #insert(queued: Queued): void {
     while (this.#tiers.length <= queued.sent) this.#tiers.push([])
     const tier = this.#tiers[queued.sent]!
-    tier.splice(placeIn(tier, queued.message.length, queued.id), 0, queued)
+    tier.splice(lowerBound(tier, queued.message.length, queued.id), 0, queued)
   }
 
   #remove(queued: Queued): void {
     const tier = this.#tiers[queued.sent]!
-    tier.splice(placeIn(tier, queued.message.length, queued.id), 1)
+    tier.splice(lowerBound(tier, queued.message.length, queued.id), 1)
     this.#forget(queued)
   }
 
@@ -103,8 +101,8 @@ export class BroadcastQueue {
   }
 }
 
-/** The place of the first message that is as long as this and as new, or longer. */
-function placeIn(tier: readonly Queued[], length: number, id: number): number {
+/** Binary search for the first message that does not sort before this length and id. */
+function lowerBound(tier: readonly Queued[], length: number, id: number): number {
   let low = 0
   let high = tier.length
   while (low < high) {

@@ -2,41 +2,41 @@ import { MAX_COMPOUND_PARTS } from '../../wire/constants.ts'
 import type { Members } from '../members/members.ts'
 import { type BroadcastQueue, retransmitLimit } from './broadcast-queue.ts'
 
-/** All that waits to be passed on. News of members goes before messages of the program. */
+/** Both gossip queues. Membership updates take priority over application messages. */
 export class Broadcasts {
-  readonly news: BroadcastQueue
+  readonly updates: BroadcastQueue
   readonly user: BroadcastQueue
   readonly #members: Members
   readonly #retransmitMult: number
 
   constructor(
-    news: BroadcastQueue,
+    updates: BroadcastQueue,
     user: BroadcastQueue,
     members: Members,
     retransmitMult: number,
   ) {
-    this.news = news
+    this.updates = updates
     this.user = user
     this.#members = members
     this.#retransmitMult = retransmitMult
   }
 
   get length(): number {
-    return this.news.length + this.user.length
+    return this.updates.length + this.user.length
   }
 
   /**
    * Picks what fits into one packet.
    *
-   * @param room for messages and two bytes each
-   * @param besides how many other messages are in the packet
+   * @param room the available bytes; each message needs two more than its length
+   * @param reservedParts the number of messages that are already in the packet
    */
-  take(room: number, besides = 0): Buffer[] {
+  take(room: number, reservedParts = 0): Buffer[] {
     if (this.length === 0) return []
     const limit = retransmitLimit(this.#retransmitMult, this.#members.size)
-    const most = MAX_COMPOUND_PARTS - besides
-    const news = this.news.take(room, most, limit)
-    const left = news.reduce((sum, { length }) => sum - length - 2, room)
-    return [...news, ...this.user.take(left, most - news.length, limit)]
+    const max = MAX_COMPOUND_PARTS - reservedParts
+    const updates = this.updates.take(room, max, limit)
+    const left = updates.reduce((sum, { length }) => sum - length - 2, room)
+    return [...updates, ...this.user.take(left, max - updates.length, limit)]
   }
 }

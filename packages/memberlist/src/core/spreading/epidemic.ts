@@ -1,29 +1,29 @@
-// Messages of the program that reach every member. Go's members don't pass on each other's messages, so one of theirs
-// reaches only a few. Ours carry who sent them and a number, are passed on once by every one of our members, and look
-// like any other message to Go's.
+// Application broadcasts that reach every member. Go's memberlist does not relay user messages, so they reach only a
+// few members. These carry an origin and a sequence number, and each member of this implementation relays them once.
+// To Go members they are ordinary user messages.
 
 import { MessageType } from '../../wire/constants.ts'
 import type { BroadcastQueue } from './broadcast-queue.ts'
 
-/** 0xc1 begins nothing in msgpack, JSON or text. */
+/** No msgpack, JSON or UTF-8 text starts with 0xc1. */
 const MAGIC = Buffer.from([0xc1, 0x74, 0x73, 0x71, 0x01])
 const ORIGIN_BYTES = 6
 const HEADER_BYTES = MAGIC.length + ORIGIN_BYTES + 4 + 1
 export const MAX_SUBJECT_BYTES = 255
-/** How far behind the newest message of an origin another may be without being taken for an old one. */
+/** Messages that are this far behind their origin's newest sequence number are treated as duplicates. */
 const WINDOW = 1_024
 const MAX_ORIGINS = 4_096
 const MAX_SUBJECTS = 1_024
 
-/** What was received from one run of one node. */
+/** The deduplication state for one run of one node. */
 class Origin {
   #newest = 0
   readonly #seen = new Uint8Array(WINDOW)
-  /** The newest message about each subject. */
+  /** The newest sequence number of each subject. */
   readonly #subjects = new Map<string, number>()
 
-  /** Returns whether a message was not received before, and none that replaces it. */
-  isNews(sequence: number, subject: string): boolean {
+  /** Records a message, and returns whether it is neither a duplicate nor superseded. */
+  isNew(sequence: number, subject: string): boolean {
     if (sequence + WINDOW <= this.#newest) return false
     if (sequence > this.#newest) {
       const first = Math.max(this.#newest + 1, sequence - WINDOW + 1)
@@ -54,14 +54,14 @@ export class Epidemic {
   readonly #origins = new Map<string, Origin>()
   #sequence = 0
 
-  /** @param self differs between nodes, and between runs of one; 6 bytes */
+  /** @param self 6 bytes that are unique to this run of this node */
   constructor(queue: BroadcastQueue, name: string, self: Buffer) {
     this.#queue = queue
     this.#sender = Buffer.from(name)
     this.#self = self
   }
 
-  /** How many bytes a broadcast needs besides its own and its subject's. */
+  /** The bytes that a broadcast needs in addition to its payload and subject. */
   get overhead(): number {
     return 1 + HEADER_BYTES + 1 + this.#sender.length
   }
@@ -70,7 +70,7 @@ export class Epidemic {
     return bytes.length >= MAGIC.length && bytes.subarray(0, MAGIC.length).equals(MAGIC)
   }
 
-  /** @param subject at most 255 bytes. A newer message about it replaces this one; '' for none. */
+  /** @param subject at most 255 bytes, or '' for none. A newer message with the same subject replaces this one. */
   send(bytes: Uint8Array, subject: string): void {
     const header = Buffer.alloc(4 + 1)
     header.writeUInt32BE(++this.#sequence)
@@ -84,14 +84,14 @@ export class Epidemic {
       this.#sender,
       bytes,
     ])
-    this.#pass(message, this.#self, subject)
+    this.#enqueue(message, this.#self, subject)
   }
 
   /**
-   * Takes what may be a broadcast, and passes it on if it is new.
+   * Parses a broadcast, and relays it if it is new.
    *
-   * @param message what `isBroadcast`, without its type byte
-   * @returns what the program gets, `undefined` if it had that before
+   * @param message without its type byte; `isBroadcast` must be true for it
+   * @returns `undefined` if it is malformed, a duplicate or superseded
    */
   receive(message: Buffer): { readonly bytes: Buffer; readonly sender: string } | undefined {
     const originAt = MAGIC.length
@@ -103,15 +103,15 @@ export class Epidemic {
     const bytesAt = senderAt + 1 + (message[senderAt] ?? 0)
     if (bytesAt > message.length || origin.equals(this.#self)) return undefined
     const subject = message.toString('utf8', subjectAt, senderAt)
-    if (!this.#originOf(origin.toString('latin1')).isNews(sequence, subject)) return undefined
-    this.#pass(message, origin, subject)
+    if (!this.#originOf(origin.toString('latin1')).isNew(sequence, subject)) return undefined
+    this.#enqueue(message, origin, subject)
     return {
       bytes: message.subarray(bytesAt),
       sender: message.toString('utf8', senderAt + 1, bytesAt),
     }
   }
 
-  #pass(message: Buffer, origin: Buffer, subject: string): void {
+  #enqueue(message: Buffer, origin: Buffer, subject: string): void {
     const name = subject === '' ? undefined : `${origin.toString('latin1')}${subject}`
     this.#queue.add(Buffer.concat([Buffer.of(MessageType.user), message]), name)
   }

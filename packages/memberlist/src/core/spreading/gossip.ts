@@ -6,8 +6,8 @@ import type { Settings } from '../settings.ts'
 import type { Sender } from './sender.ts'
 
 /**
- * Tells a few members at a time what is new. Go takes random ones each time, and now and then misses a member until tables
- * are compared. Here they are random too, but all have their turn before one is told again.
+ * Sends queued updates to a few members at a time. Go picks them independently each time, and occasionally misses a
+ * member until the next push/pull. Here they are random too, but each is picked once per round.
  */
 export class Gossip {
   readonly #members: Members
@@ -27,11 +27,11 @@ export class Gossip {
     for (const member of this.#nextTargets()) {
       if (member.state === 'dead') this.#reportDeathTo(member)
       else if (!this.#sender.gossipTo(member)) return
-      member.toldInRound = this.#round
+      member.gossipRound = this.#round
     }
   }
 
-  /** It can refute that. Other news is withheld, because another cluster may have the address by now. */
+  /** Lets the member refute its death. It gets no other gossip, because another cluster may have the address by now. */
   #reportDeathTo(member: MemberRecord): void {
     const { name: node, incarnation } = member
     this.#sender.sendTo(member, [deadBody.encode({ from: this.#settings.name, incarnation, node })])
@@ -41,20 +41,20 @@ export class Gossip {
     const { gossipNodes } = this.#settings
     const targets = this.#members.pick(
       gossipNodes,
-      (member) => member.toldInRound !== this.#round && this.#isTold(member),
+      (member) => member.gossipRound !== this.#round && this.#isEligible(member),
     )
     const missing = gossipNodes - targets.length
     if (missing === 0) return targets
     this.#round++
     const others = this.#members.pick(
       missing,
-      (member) => !targets.includes(member) && this.#isTold(member),
+      (member) => !targets.includes(member) && this.#isEligible(member),
     )
     return [...targets, ...others]
   }
 
-  /** Those who died lately are told too: they may live and want to object. */
-  #isTold({ state, changedAtMs }: MemberRecord): boolean {
+  /** Recently dead members are included, because they may be alive and refute. */
+  #isEligible({ state, changedAtMs }: MemberRecord): boolean {
     if (state === 'alive' || state === 'suspect') return true
     return state === 'dead' && this.#clock.now() - changedAtMs <= this.#settings.gossipToTheDeadMs
   }

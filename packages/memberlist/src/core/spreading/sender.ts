@@ -19,7 +19,7 @@ export class Sender {
     this.#counters = counters
   }
 
-  /** Sends a message, and as much of what waits to be passed on as fits beside it. */
+  /** Sends a message, and piggybacks as many queued broadcasts as fit. */
   send(message: Buffer, to: Endpoint): void {
     const room = this.#codec.room - message.length - COMPOUND_PART_BYTES
     const others = this.#broadcasts.take(room, 1)
@@ -27,18 +27,18 @@ export class Sender {
     this.#sendPacket(whole, to, false)
   }
 
-  /** Sends a message by itself, to whomever. */
+  /** Sends a message without piggybacking. */
   sendAlone(message: Buffer, to: Endpoint): void {
     this.#sendPacket(message, to, false)
   }
 
-  /** Sends messages in one packet, with a checksum if the member knows them. */
+  /** Sends messages in one packet, with a checksum if the member supports it. */
   sendTo(member: MemberRecord, messages: readonly Buffer[]): void {
     const whole = messages.length === 1 ? messages[0]! : encodeCompound(messages)
     this.#sendPacket(whole, member, member.maxProtocol >= PROTOCOL_WITH_CHECKSUM)
   }
 
-  /** Passes on what waits. Returns whether there was anything. */
+  /** Sends queued broadcasts, and returns whether there were any. */
   gossipTo(member: MemberRecord): boolean {
     const messages = this.#broadcasts.take(this.#codec.room)
     if (messages.length === 0) return false

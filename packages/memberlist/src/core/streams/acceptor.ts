@@ -9,15 +9,15 @@ import type { Clock, Endpoint, Stream, StreamListener, Timer } from '../environm
 import type { Settings } from '../settings.ts'
 import type { Tables } from './tables.ts'
 
-/** Few, since each takes a descriptor that the program may need, and strangers can open them. nsqd keeps as many free. */
+/** Low, because unauthenticated peers can open them and each takes a file descriptor. nsqd reserves this many. */
 const MAX_STREAMS = 256
-/** Of all connections together, while their messages aren't whole. */
+/** Bytes buffered for incomplete messages, summed over all connections. */
 const MAX_WAITING_BYTES = 128 * 1_024 * 1_024
-/** Refusals tell strangers something about us, so they get few. */
+/** Error replies reveal information to unauthenticated peers, so they are rate-limited. */
 const REFUSAL_INTERVAL_MS = 100
 const NO_PAYLOAD = Buffer.alloc(0)
 
-export interface AcceptorParts {
+export interface AcceptorContext {
   readonly settings: Settings
   readonly clock: Clock
   readonly envelope: Envelope
@@ -36,19 +36,19 @@ interface Call {
   isAnswered: boolean
 }
 
-/** Answers the connections of other members. */
+/** Serves inbound connections. */
 export class Acceptor {
-  readonly #parts: AcceptorParts
+  readonly #context: AcceptorContext
   readonly #calls = new Set<Call>()
   #waitingBytes = 0
   #refusedAtMs = -REFUSAL_INTERVAL_MS
 
-  constructor(parts: AcceptorParts) {
-    this.#parts = parts
+  constructor(context: AcceptorContext) {
+    this.#context = context
   }
 
   accept(stream: Stream, from: Endpoint): StreamListener {
-    const { envelope, application } = this.#parts
+    const { envelope, application } = this.#context
     if (this.#calls.size >= MAX_STREAMS) {
       application.onWarning('OVERLOAD', `over ${MAX_STREAMS} connections; refusing new ones`)
       stream.abort()
@@ -76,7 +76,7 @@ export class Acceptor {
   }
 
   #deadline(stream: Stream): Timer {
-    return this.#parts.clock.after(this.#parts.settings.tcpTimeoutMs, () => stream.abort())
+    return this.#context.clock.after(this.#context.settings.tcpTimeoutMs, () => stream.abort())
   }
 
   #release(call: Call): void {
@@ -86,12 +86,12 @@ export class Acceptor {
 
   #read(call: Call, chunk: Buffer): void {
     if (call.isAnswered) return
-    this.#parts.counters.streamBytesIn += chunk.length
+    this.#context.counters.streamBytesIn += chunk.length
     call.bytes += chunk.length
     this.#waitingBytes += chunk.length
     if (this.#waitingBytes > MAX_WAITING_BYTES) {
       const text = `over ${MAX_WAITING_BYTES} bytes buffered for incomplete messages; closing a connection`
-      this.#parts.application.onWarning('OVERLOAD', text)
+      this.#context.application.onWarning('OVERLOAD', text)
       call.stream.abort()
       return
     }
@@ -109,7 +109,7 @@ export class Acceptor {
   }
 
   #handle(call: Call, message: StreamMessage): void {
-    const { tables, settings, application } = this.#parts
+    const { tables, settings, application } = this.#context
     if (message.kind === 'pushPull') {
       call.timer.cancel()
       call.timer = this.#deadline(call.stream)
@@ -123,21 +123,21 @@ export class Acceptor {
       this.#answer(call, ackBody.encode({ payload: NO_PAYLOAD, seqNo: message.ping.seqNo }))
     } else if (message.kind === 'user') {
       call.stream.end()
-      if (message.bytes.length > 0) this.#parts.onUserMessage(message.bytes, call.from)
+      if (message.bytes.length > 0) this.#context.onUserMessage(message.bytes, call.from)
     } else {
       call.stream.abort()
     }
   }
 
   #answer(call: Call, message: Buffer): void {
-    const sealed = sealStream(message, this.#parts.envelope, false)
-    this.#parts.counters.streamBytesOut += sealed.length
+    const sealed = sealStream(message, this.#context.envelope, false)
+    this.#context.counters.streamBytesOut += sealed.length
     call.stream.write(sealed)
     call.stream.end()
   }
 
   #refuse(call: Call, error: Error): void {
-    const { clock, counters, application } = this.#parts
+    const { clock, counters, application } = this.#context
     call.isAnswered = true
     this.#release(call)
     counters.rejected++

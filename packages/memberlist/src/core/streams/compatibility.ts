@@ -1,7 +1,7 @@
 import type { PushPullRecord } from '../../wire/messages/bodies.ts'
 import { type MemberRecord, STATES } from '../members/member.ts'
 
-/** Where the lowest, highest and present version stand in a member's six bytes. */
+/** The offsets of the minimum, maximum and current version in a member's six version bytes. */
 const KINDS = [
   { what: 'protocol', min: 0, max: 1, current: 2 },
   { what: 'application', min: 3, max: 4, current: 5 },
@@ -13,8 +13,8 @@ interface Versioned {
   readonly versions: Uint8Array
 }
 
-/** Says why two tables can't be merged: some member speaks a version that another alive one doesn't understand. */
-export function whyIncompatible(
+/** Returns an error text if any member uses a version that some alive member does not support. */
+export function findVersionConflict(
   theirs: readonly PushPullRecord[],
   ours: Iterable<MemberRecord>,
 ): string | undefined {
@@ -27,16 +27,16 @@ export function whyIncompatible(
     all.push({ name, isAlive: state === 'alive', versions })
   }
   for (const { what, min, max, current } of KINDS) {
-    let least = 0
-    let most = 0xff
+    let lowest = 0
+    let highest = 0xff
     for (const { isAlive, versions } of all) {
       if (!isAlive || versions.length < 5) continue
-      least = Math.max(least, versions[min]!)
-      most = Math.min(most, versions[max]!)
+      lowest = Math.max(lowest, versions[min]!)
+      highest = Math.min(highest, versions[max]!)
     }
     for (const { name, versions } of all) {
       const version = versions[current] ?? 0
-      if (version >= least && version <= most) continue
+      if (version >= lowest && version <= highest) continue
       return `${name} uses ${what} version ${version}, which not all members support`
     }
   }

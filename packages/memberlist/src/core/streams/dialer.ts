@@ -16,7 +16,7 @@ interface Call {
   timer: Timer | undefined
 }
 
-/** Sends messages over connections of their own. */
+/** Sends each message over a new outbound connection. */
 export class Dialer {
   readonly #clock: Clock
   readonly #network: Network
@@ -33,15 +33,15 @@ export class Dialer {
   }
 
   /**
-   * Sends a message and waits until the other side answers or closes.
+   * Sends a message and waits until the peer responds or closes.
    *
-   * @param hasAnswer whether there will be one; if not, closing means that the message was taken
-   * @param onDone called once, with the answer, `undefined` for none, or what went wrong
+   * @param expectsResponse whether a response is expected; if not, a clean close means success
+   * @param onDone called once, with the response, an error, or `undefined` if no response is expected
    */
   call(
     to: Endpoint,
     message: Buffer,
-    hasAnswer: boolean,
+    expectsResponse: boolean,
     timeoutMs: number,
     onDone: (result: StreamResult) => void,
   ): void {
@@ -57,7 +57,7 @@ export class Dialer {
     call.stream = this.#network.connect(to, {
       onBytes: (chunk) => this.#read(call, chunk),
       onClose: (error) => {
-        const isTaken = error === undefined && !hasAnswer
+        const isTaken = error === undefined && !expectsResponse
         const text = error?.message ?? 'closed without a response; check that label and keys match'
         const failure = new MemberlistError('ERR_CONNECTION', `${where}: ${text}`, error)
         this.#finish(call, isTaken ? undefined : failure)
@@ -66,7 +66,7 @@ export class Dialer {
     const sealed = sealStream(message, this.#envelope, true)
     this.#counters.streamBytesOut += sealed.length
     call.stream.write(sealed)
-    if (!hasAnswer) call.stream.end()
+    if (!expectsResponse) call.stream.end()
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-// Compares tables with other members: to join, now and then to catch what gossip missed, and to find again who was lost.
+// Starts push/pull state syncs: to join, periodically to repair what gossip missed, and to rejoin after a partition.
 
 import { MemberlistError } from '../../errors.ts'
 import type { PushPullRecord } from '../../wire/messages/bodies.ts'
@@ -15,10 +15,10 @@ import { isOwnCluster, overlaps } from './recognition.ts'
 import type { Tables } from './tables.ts'
 import { parseTarget } from './target.ts'
 
-const MAX_AT_ONCE = 8
+const MAX_CONCURRENT_JOINS = 8
 const MAX_SEEDS = 64
-/** Of those that were lost, how many are tried at a time. */
-const MAX_TRIED_AGAIN = 4
+/** The sample size of a rejoin: for dead members, for seeds, and for the addresses of each seed. */
+const REJOIN_SAMPLE_SIZE = 4
 
 export interface JoinResult {
   /** How many addresses were joined. */
@@ -26,7 +26,7 @@ export interface JoinResult {
   readonly failed: readonly { readonly target: string; readonly error: MemberlistError }[]
 }
 
-export interface JoinerParts {
+export interface JoinerContext {
   readonly settings: Settings
   readonly clock: Clock
   readonly random: Random
@@ -49,13 +49,13 @@ type Found = readonly Member[] | MemberlistError
 type Expected = readonly PushPullRecord[] | undefined
 
 export class Joiner {
-  readonly #parts: JoinerParts
-  /** What the program wants to be joined, now and whenever it is lost. */
+  readonly #context: JoinerContext
+  /** The targets that the application gave. They are retried whenever they are not members. */
   readonly #seeds: Set<string>
 
-  constructor(parts: JoinerParts) {
-    this.#parts = parts
-    this.#seeds = new Set(parts.settings.seeds)
+  constructor(context: JoinerContext) {
+    this.#context = context
+    this.#seeds = new Set(context.settings.seeds)
   }
 
   /** Joins every address of every target, `[name/]host[:port]`. */
@@ -68,7 +68,7 @@ export class Joiner {
       let open = 1
       const next = (): void => {
         open--
-        while (open < MAX_AT_ONCE && waiting.length > 0) {
+        while (open < MAX_CONCURRENT_JOINS && waiting.length > 0) {
           const endpoint = waiting.shift()!
           open++
           this.#joinOne(endpoint, (error) => {
@@ -101,9 +101,9 @@ export class Joiner {
     }
   }
 
-  /** Gives the addresses of a target, without our own. */
+  /** Resolves a target's addresses, excluding this node's own. */
   #resolve(target: string, onDone: (result: Endpoint[] | MemberlistError) => void): void {
-    const { settings, network } = this.#parts
+    const { settings, network } = this.#context
     const parsed = parseTarget(target, settings.port)
     if (parsed === undefined) {
       const text = `${JSON.stringify(target)} is not a valid address; expected host, host:port or [IPv6]:port`
@@ -123,7 +123,7 @@ export class Joiner {
   }
 
   #isSelf({ address, port }: Endpoint): boolean {
-    const { addr, port: ownPort } = this.#parts.settings
+    const { addr, port: ownPort } = this.#context.settings
     return port === ownPort && address === formatAddress(addr)
   }
 
@@ -141,7 +141,7 @@ export class Joiner {
   }
 
   #nameConflict(to: Endpoint, found: readonly Member[]): MemberlistError | undefined {
-    const { name } = this.#parts.settings
+    const { name } = this.#context.settings
     const other = found.find((member) => member.name === name && member.state !== 'left')
     if (other === undefined || this.#isSelf(other)) return undefined
     const holder = `${other.state} member at ${formatEndpoint(other.address, other.port)}`
@@ -152,19 +152,19 @@ export class Joiner {
   /**
    * Exchanges tables with one node.
    *
-   * @param expected the members that the node may be; undefined to join whoever responds. Each side checks the table
+   * @param expected the members that the node may be; undefined to join any node. Each side checks the table
    * that it receives on this connection, so nothing is merged if another node has the address by now.
    */
   #pushPull(to: Endpoint, expected: Expected, onDone: (result: Found) => void): void {
-    const { clock, dialer, tables, settings, counters } = this.#parts
+    const { clock, dialer, tables, settings, counters } = this.#context
     const startedAtMs = clock.now()
     dialer.call(
       to,
       tables.encode(expected === undefined, expected),
       true,
       settings.tcpTimeoutMs,
-      (answer) => {
-        const result = this.#merge(to, expected, answer)
+      (response) => {
+        const result = this.#merge(to, expected, response)
         if (result instanceof MemberlistError) {
           counters.failedPushPulls++
         } else {
@@ -176,35 +176,35 @@ export class Joiner {
     )
   }
 
-  #merge(to: Endpoint, expected: Expected, answer: StreamResult): Found {
-    const table = tableIn(to, answer)
+  #merge(to: Endpoint, expected: Expected, response: StreamResult): Found {
+    const table = tableIn(to, response)
     if (table instanceof MemberlistError) return table
     const join = expected === undefined
     const found = membersIn(table.records)
     const problem =
       join || overlaps(membersIn(expected), found)
-        ? this.#parts.tables.merge({ ...table, join })
+        ? this.#context.tables.merge({ ...table, join })
         : `the address no longer belongs to ${expected.map(({ name }) => name).join(' or ')}`
     return problem === undefined ? found : cannotJoin(to, problem)
   }
 
   /** Reads another node's member list by offering an empty one, so that neither side merges anything. */
   #readTable(to: Endpoint, onDone: (result: PushPull | MemberlistError) => void): void {
-    const { dialer, settings } = this.#parts
+    const { dialer, settings } = this.#context
     const empty = encodePushPull({ join: false, records: [], userState: Buffer.alloc(0) })
-    dialer.call(to, empty, true, settings.tcpTimeoutMs, (answer) => onDone(tableIn(to, answer)))
+    dialer.call(to, empty, true, settings.tcpTimeoutMs, (response) => onDone(tableIn(to, response)))
   }
 
-  /** The time between two comparisons. It grows with the cluster, since a table does too. */
+  /** The push/pull interval. It grows with the cluster, as the table does. */
   intervalMs(): number {
-    const { settings, members } = this.#parts
+    const { settings, members } = this.#context
     const times = members.size <= 32 ? 1 : Math.ceil(Math.log2(members.size) - 5) + 1
     return settings.pushPullIntervalMs * times
   }
 
-  /** Compares tables with a random member. */
-  compare(): void {
-    const { members, application } = this.#parts
+  /** Syncs state with a random alive member. */
+  syncWithRandomMember(): void {
+    const { members, application } = this.#context
     const [member] = members.pick(1, ({ state }) => state === 'alive')
     if (member === undefined) return
     this.#pushPull(member, [member.toPushPull()], (result) => {
@@ -213,30 +213,30 @@ export class Joiner {
   }
 
   /**
-   * Tries some members that were lost, and some seeds that aren't members. After a long cut both sides have forgotten each
-   * other, and nothing else would bring them together. Failures are what is expected here, so nobody hears of them.
+   * Retries some dead members, and some seeds that are not members. After a long partition both sides have removed each
+   * other, so nothing else would reconnect them. Failures are expected, and are not reported.
    */
   rejoin(): void {
-    const { members } = this.#parts
+    const { members } = this.#context
     const dead = [...members.others, ...members.former].filter(({ state }) => state === 'dead')
-    for (const endpoint of this.#some(dead)) this.#tryAgain(endpoint, false)
-    for (const seed of this.#some([...this.#seeds])) {
+    for (const endpoint of this.#sample(dead)) this.#retry(endpoint, false)
+    for (const seed of this.#sample([...this.#seeds])) {
       this.#resolve(seed, (result) => {
         if (result instanceof MemberlistError) return
-        for (const endpoint of this.#some(result)) this.#tryAgain(endpoint, true)
+        for (const endpoint of this.#sample(result)) this.#retry(endpoint, true)
       })
     }
   }
 
-  #tryAgain(endpoint: Endpoint, isSeed: boolean): void {
-    const { members, application } = this.#parts
+  #retry(endpoint: Endpoint, isSeed: boolean): void {
+    const { members, application } = this.#context
     if (members.at(endpoint)?.isGone === false) return
-    // The first contact with a seed is what the program asked for.
+    // The first contact with a seed needs no check, because the application asked for it.
     if (!members.hasKnown(endpoint)) return this.#pushPull(endpoint, undefined, () => {})
     this.#readTable(endpoint, (table) => {
       if (table instanceof MemberlistError) return
       const found = membersIn(table.records)
-      if (isOwnCluster(this.#parts, found, endpoint, isSeed)) {
+      if (isOwnCluster(this.#context, found, endpoint, isSeed)) {
         if (application.acceptsMerge(found)) this.#pushPull(endpoint, table.records, () => {})
         return
       }
@@ -250,21 +250,21 @@ export class Joiner {
     })
   }
 
-  #some<T>(items: readonly T[]): T[] {
+  #sample<T>(items: readonly T[]): T[] {
     const left = [...items]
-    const some: T[] = []
-    while (some.length < MAX_TRIED_AGAIN && left.length > 0) {
-      some.push(...left.splice(Math.floor(this.#parts.random() * left.length), 1))
+    const sample: T[] = []
+    while (sample.length < REJOIN_SAMPLE_SIZE && left.length > 0) {
+      sample.push(...left.splice(Math.floor(this.#context.random() * left.length), 1))
     }
-    return some
+    return sample
   }
 }
 
-function tableIn(from: Endpoint, answer: StreamResult): PushPull | MemberlistError {
-  if (answer instanceof MemberlistError) return answer
-  if (answer?.kind === 'pushPull') return answer.pushPull
+function tableIn(from: Endpoint, response: StreamResult): PushPull | MemberlistError {
+  if (response instanceof MemberlistError) return response
+  if (response?.kind === 'pushPull') return response.pushPull
   const where = formatEndpoint(from.address, from.port)
-  const text = `${where} answered with ${answer?.kind ?? 'nothing'} instead of its member list`
+  const text = `${where} answered with ${response?.kind ?? 'nothing'} instead of its member list`
   return new MemberlistError('ERR_CONNECTION', text)
 }
 

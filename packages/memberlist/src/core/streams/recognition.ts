@@ -1,4 +1,4 @@
-// Addresses are reused, so whoever responds at the address of a lost member may belong to another cluster.
+// Addresses are reused, so the node at a dead member's address may belong to another cluster.
 
 import type { Application } from '../application.ts'
 import type { Endpoint } from '../environment.ts'
@@ -10,7 +10,7 @@ type Identity = Pick<Member, 'name' | 'address' | 'port'>
 /**
  * Whether a member list that was read from `endpoint` belongs to the cluster of this node.
  *
- * @param isSeed whether the program named the address, rather than gossip.
+ * @param isSeed whether the address came from the application rather than from gossip.
  */
 export function isOwnCluster(
   { members, application }: { readonly members: Members; readonly application: Application },

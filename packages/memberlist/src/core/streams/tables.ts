@@ -5,10 +5,10 @@ import type { Application } from '../application.ts'
 import { membersIn } from '../members/member.ts'
 import type { Members } from '../members/members.ts'
 import type { Membership } from '../members/membership.ts'
-import { whyIncompatible } from './compatibility.ts'
+import { findVersionConflict } from './compatibility.ts'
 import { overlaps } from './recognition.ts'
 
-/** The tables that two members compare. */
+/** Encodes and merges the member tables that a push/pull exchanges. */
 export class Tables {
   readonly #members: Members
   readonly #membership: Membership
@@ -20,7 +20,7 @@ export class Tables {
     this.#application = application
   }
 
-  /** @param addressees the receiver is one of these. They are added if need be, so that it finds itself in the table. */
+  /** @param addressees the receiver is one of these. They are added if missing, so that it finds itself in the table. */
   encode(join: boolean, addressees: readonly PushPullRecord[] = []): Buffer {
     const records = Array.from(this.#members.all(), (record) => record.toPushPull())
     for (const addressee of addressees) {
@@ -35,9 +35,9 @@ export class Tables {
     return overlaps([this.#membership.self], membersIn(records))
   }
 
-  /** Merges another member's table into ours, or says why not; then nothing was merged. */
+  /** Merges another member's table, or returns the reason for rejecting all of it. */
   merge({ join, records, userState }: PushPull): string | undefined {
-    const problem = whyIncompatible(records, this.#members.all())
+    const problem = findVersionConflict(records, this.#members.all())
     if (problem !== undefined) return problem
     if (join && !this.#application.acceptsMerge(membersIn(records))) {
       return 'the application rejected the merge'

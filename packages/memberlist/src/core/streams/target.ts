@@ -6,18 +6,18 @@ export interface Target {
 }
 
 /**
- * Reads `[name/]host[:port]`, where a host is a name or an IP address, that of IPv6 in brackets if a port follows. The name
- * is Go's way to say who is expected there; it is not needed.
+ * Parses `[name/]host[:port]`. The host is a DNS name or an IP address, with IPv6 in brackets if a port follows. Go uses
+ * the name for the expected member; it is ignored here.
  */
 export function parseTarget(text: string, defaultPort: number): Target | undefined {
   const slash = text.indexOf('/')
   if (slash === 0) return undefined
-  const place = text.slice(slash + 1)
-  if (place.includes(':') && parseAddress(place) !== undefined) {
-    return { host: place, port: defaultPort }
+  const hostPort = text.slice(slash + 1)
+  if (hostPort.includes(':') && parseAddress(hostPort) !== undefined) {
+    return { host: hostPort, port: defaultPort }
   }
   const [, bracketed, plain, digits] =
-    /^(?:\[([^\]]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(place) ?? []
+    /^(?:\[([^\]]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(hostPort) ?? []
   const host = bracketed ?? plain
   const port = digits === undefined ? defaultPort : Number(digits)
   return host === undefined || port === 0 || port > 0xffff ? undefined : { host, port }

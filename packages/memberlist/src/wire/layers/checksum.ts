@@ -15,7 +15,7 @@ export function withChecksum(message: Uint8Array): Buffer {
 }
 
 /**
- * Returns the message in it; one without a checksum is returned as it is.
+ * Verifies and strips the checksum. A message without one is returned unchanged.
  *
  * @throws {WireError}
  */

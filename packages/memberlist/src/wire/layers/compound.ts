@@ -21,13 +21,13 @@ export function encodeCompound(parts: readonly Uint8Array[]): Buffer {
 }
 
 export interface Compound {
-  /** Views on the message. */
+  /** Views into the message. */
   readonly parts: readonly Buffer[]
-  /** How many parts the header promised that aren't there. */
+  /** The number of parts lost to truncation. */
   readonly missing: number
 }
 
-/** @throws {WireError} when not even the lengths are whole */
+/** @throws {WireError} if the header is truncated */
 export function decodeCompound(message: Buffer): Compound {
   const count = message[1]
   const header = COMPOUND_HEADER_BYTES + COMPOUND_PART_BYTES * (count ?? 0)

@@ -10,13 +10,13 @@ export function compress(message: Uint8Array): Buffer {
 
 /**
  * @param message type byte included
- * @param most how many bytes may come out
+ * @param max the maximum size of the output
  * @throws {WireError}
  */
-export function decompress(message: Buffer, most: number): Buffer {
+export function decompress(message: Buffer, max: number): Buffer {
   const { algo, buf } = compressedBody.decode(message)
   if (algo !== LZW) throw new WireError(`unknown compression ${algo}`)
-  const inflated = inflateLzw(buf, most)
+  const inflated = inflateLzw(buf, max)
   if (inflated.length === 0) throw new WireError('compressed payload is empty')
   return inflated
 }

@@ -1,6 +1,6 @@
 // encrypted => version(uint8)  nonce(12 bytes)  ciphertext  tag(16 bytes)
 //
-// Version 0 pads the text to blocks of 16 bytes, version 1 does not. Version 1 is sent, both are read.
+// Version 0 pads the plaintext to blocks of 16 bytes, version 1 does not. Version 1 is sent, both are read.
 
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 
@@ -21,17 +21,17 @@ function cipherFor(key: Uint8Array): Gcm {
 }
 
 /**
- * @param extra is authenticated too, without being sent
+ * @param aad additional authenticated data
  * @param nonce must never be used twice with one key
  */
 export function encrypt(
   text: Uint8Array,
   key: Uint8Array,
-  extra: Uint8Array,
+  aad: Uint8Array,
   nonce: Uint8Array = randomBytes(NONCE_BYTES),
 ): Buffer {
   const cipher = createCipheriv(cipherFor(key), key, nonce, { authTagLength: TAG_BYTES })
-  cipher.setAAD(extra)
+  cipher.setAAD(aad)
   const sealed = cipher.update(text)
   cipher.final()
   return Buffer.concat([Buffer.of(VERSION), nonce, sealed, cipher.getAuthTag()])
@@ -42,7 +42,7 @@ export function encrypt(
  *
  * @throws {WireError}
  */
-export function decrypt(payload: Buffer, keys: readonly Uint8Array[], extra: Uint8Array): Buffer {
+export function decrypt(payload: Buffer, keys: readonly Uint8Array[], aad: Uint8Array): Buffer {
   const version = payload[0]
   if (version !== VERSION && version !== PADDED_VERSION) {
     throw new WireError(
@@ -51,17 +51,17 @@ export function decrypt(payload: Buffer, keys: readonly Uint8Array[], extra: Uin
   }
   if (payload.length < ENCRYPTION_BYTES) throw new WireError('encrypted bytes are truncated')
   for (const key of keys) {
-    const text = decryptWith(payload, key, extra)
+    const text = decryptWith(payload, key, aad)
     if (text !== undefined) return version === PADDED_VERSION ? withoutPadding(text) : text
   }
   throw new WireError('no installed key can decrypt the message')
 }
 
-function decryptWith(payload: Buffer, key: Uint8Array, extra: Uint8Array): Buffer | undefined {
+function decryptWith(payload: Buffer, key: Uint8Array, aad: Uint8Array): Buffer | undefined {
   const nonce = payload.subarray(1, HEADER_BYTES)
   const end = payload.length - TAG_BYTES
   const decipher = createDecipheriv(cipherFor(key), key, nonce, { authTagLength: TAG_BYTES })
-  decipher.setAAD(extra)
+  decipher.setAAD(aad)
   decipher.setAuthTag(payload.subarray(end))
   const text = decipher.update(payload.subarray(HEADER_BYTES, end))
   try {

@@ -6,8 +6,8 @@ const KEY_BYTES = [16, 24, 32]
 const MAX_KEYS = 64
 
 /**
- * The keys that members share. The first encrypts; all decrypt. To change keys, add the new one at every member, then use
- * it at every member, then remove the old one at every member.
+ * The encryption keys of a cluster. The first encrypts, and all decrypt. To rotate, `add` the new key on every member,
+ * then `use` it on every member, then `remove` the old one on every member.
  */
 export class Keyring {
   #keys: readonly Buffer[] = []
@@ -24,13 +24,13 @@ export class Keyring {
     return this.#keys.length === 0
   }
 
-  /** The key that encrypts, then the others. */
+  /** The primary key, which encrypts, followed by the others. */
   get keys(): readonly Buffer[] {
     return this.#keys
   }
 
   /**
-   * Adds a key that decrypts from now on. One that is there already stays where it is.
+   * Adds a key for decryption. Adding an existing key has no effect.
    *
    * @throws {MemberlistError} `ERR_KEY`
    */
@@ -62,9 +62,9 @@ export class Keyring {
   }
 
   /**
-   * Forgets a key. One that isn't there is no error.
+   * Removes a key. An unknown key is ignored.
    *
-   * @throws {MemberlistError} `ERR_KEY` for the key that encrypts
+   * @throws {MemberlistError} `ERR_KEY` for the primary key
    */
   remove(key: Uint8Array): void {
     const found = this.#find(key)

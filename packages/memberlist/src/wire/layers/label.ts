@@ -1,4 +1,4 @@
-// labelled => type(244)  length(uint8)  label  what follows
+// labelled => type(244)  length(uint8)  label  payload
 
 import { MessageType } from '../constants.ts'
 import { LabelError } from '../wire-error.ts'
@@ -12,17 +12,17 @@ export function encodeLabel(label: Buffer): Buffer {
 
 export interface LabelOptions {
   readonly label: Buffer
-  /** Something before us takes the label off, so that none may arrive. */
+  /** A proxy strips the label, so inbound traffic must not have one. */
   readonly isStripped: boolean
 }
 
 /**
  * Checks the label at the front.
  *
- * @returns where what follows begins; `undefined` when more bytes are needed
- * @throws {LabelError} when it is another one
+ * @returns the offset of the payload; `undefined` if more bytes are needed
+ * @throws {LabelError} if the label does not match
  */
-export function passLabel(bytes: Buffer, { label, isStripped }: LabelOptions): number | undefined {
+export function checkLabel(bytes: Buffer, { label, isStripped }: LabelOptions): number | undefined {
   if (bytes.length === 0) return undefined
   if (bytes[0] !== MessageType.labelled) {
     if (label.length === 0 || isStripped) return 0

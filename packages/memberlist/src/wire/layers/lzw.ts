@@ -7,13 +7,13 @@ const END = 257
 const FIRST_WIDTH = 9
 const MAX_WIDTH = 12
 const MAX_CODE = (1 << MAX_WIDTH) - 1
-/** Four places a code, so that a search is short. */
+/** Four slots per code keep the probe sequences short. */
 const HASH_SIZE = 4 << MAX_WIDTH
 const HASH_MASK = HASH_SIZE - 1
 
 /** Cells of `match << 20 | byte << 12 | code`, plus one so that 0 is free. Cleared before each use. */
 const hashed = new Uint32Array(HASH_SIZE)
-/** Where the text of each code begins in what was inflated so far, and how long it is. */
+/** The offset and length of each code's text in the output so far. */
 const starts = new Uint32Array(MAX_CODE + 1)
 const lengths = new Uint32Array(MAX_CODE + 1)
 
@@ -24,8 +24,8 @@ class BitWriter {
   #bits = 0
   #count = 0
 
-  constructor(most: number) {
-    this.#bytes = Buffer.allocUnsafe(most)
+  constructor(max: number) {
+    this.#bytes = Buffer.allocUnsafe(max)
   }
 
   write(code: number, width: number): void {
@@ -45,7 +45,7 @@ class BitWriter {
 }
 
 export function deflateLzw(input: Uint8Array): Buffer {
-  // Every byte costs at most one code, and a clear comes once in 3,800.
+  // Each byte costs at most one 12-bit code, plus a clear code about every 3,800 codes.
   const output = new BitWriter(Math.ceil(input.length * 1.6) + 16)
   output.write(CLEAR, FIRST_WIDTH)
   let width = FIRST_WIDTH
@@ -89,11 +89,11 @@ export function deflateLzw(input: Uint8Array): Buffer {
 }
 
 /**
- * @param most how many bytes may come out
+ * @param max the maximum size of the output
  * @throws {WireError}
  */
-export function inflateLzw(input: Uint8Array, most: number): Buffer {
-  let output: Buffer = Buffer.allocUnsafe(Math.min(most, Math.max(256, 4 * input.length)))
+export function inflateLzw(input: Uint8Array, max: number): Buffer {
+  let output: Buffer = Buffer.allocUnsafe(Math.min(max, Math.max(256, 4 * input.length)))
   let size = 0
   let width = FIRST_WIDTH
   let highest = END
@@ -125,8 +125,8 @@ export function inflateLzw(input: Uint8Array, most: number): Buffer {
       lengths[highest] = lastLength + 1
     }
     const length = code < CLEAR ? 1 : lengths[code]!
-    if (size + length > most) throw new WireError(`more than ${most} bytes when inflated`)
-    if (size + length > output.length) output = grown(output, size, size + length, most)
+    if (size + length > max) throw new WireError(`more than ${max} bytes when inflated`)
+    if (size + length > output.length) output = grown(output, size, size + length, max)
     if (code < CLEAR) {
       output[size] = code
     } else {
@@ -149,8 +149,8 @@ export function inflateLzw(input: Uint8Array, most: number): Buffer {
   }
 }
 
-function grown(output: Buffer, size: number, needed: number, most: number): Buffer {
-  const larger = Buffer.allocUnsafe(Math.min(most, Math.max(needed, 2 * output.length)))
+function grown(output: Buffer, size: number, needed: number, max: number): Buffer {
+  const larger = Buffer.allocUnsafe(Math.min(max, Math.max(needed, 2 * output.length)))
   larger.set(output.subarray(0, size))
   return larger
 }

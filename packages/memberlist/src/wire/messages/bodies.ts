@@ -1,9 +1,9 @@
-// The bodies of all messages. Fields stand in the order in which they are sent.
+// The bodies of all messages. Fields are listed in wire order.
 
 import { Body, boolean, bytes, int, optional, text, uint16, uint32, uint8 } from './body.ts'
 import { MessageType } from '../constants.ts'
 
-/** Where answers go. Old members leave it out and mean the address that the packet came from. */
+/** The reply address. Old members omit it, and expect the reply at the packet's source address. */
 export interface Source {
   readonly sourceAddr: Uint8Array
   readonly sourceNode: string
@@ -16,7 +16,7 @@ export interface Ping extends Source {
 }
 
 export interface IndirectPing extends Source {
-  /** Whether the prober wants to hear that there was no answer. */
+  /** Whether the prober wants a nack if the target does not respond. */
   readonly nack: boolean
   readonly node: string
   readonly port: number
@@ -33,7 +33,7 @@ export interface Nack {
   readonly seqNo: number
 }
 
-/** `suspect` and `dead`. A dead one whose `from` is itself has left. */
+/** The body of `suspect` and `dead`. A `dead` whose `from` equals `node` means that the member left. */
 export interface Accusation {
   readonly from: string
   readonly incarnation: number
@@ -41,13 +41,13 @@ export interface Accusation {
 }
 
 export interface Alive {
-  /** 4 bytes, or 16 of IPv6 or of IPv4 mapped into it. */
+  /** 4 bytes, or 16 for IPv6 and IPv4-mapped addresses. */
   readonly addr: Uint8Array
   readonly incarnation: number
   readonly meta: Uint8Array
   readonly node: string
   readonly port: number
-  /** The protocol's lowest, highest and present version, then the same of the application. */
+  /** The protocol's minimum, maximum and current version, then the application's. */
   readonly vsn: Uint8Array
 }
 
@@ -63,7 +63,7 @@ export interface PushPullRecord {
   readonly meta: Uint8Array
   readonly name: string
   readonly port: number
-  /** A place in `STATES`. */
+  /** An index into `STATES`. */
   readonly state: number
   readonly vsn: Uint8Array
 }
@@ -116,7 +116,7 @@ export const pushPullRecordBody = new Body<PushPullRecord>(undefined, {
   vsn: bytes,
 })
 
-/** Before the bytes of a user message over TCP. Over UDP they follow the type byte at once. */
+/** Precedes a user message over TCP. Over UDP the payload directly follows the type byte. */
 export const userHeaderBody = new Body<{ readonly userMsgLen: number }>(MessageType.user, {
   userMsgLen: int,
 })

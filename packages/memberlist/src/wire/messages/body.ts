@@ -3,7 +3,7 @@ import { WireError } from '../wire-error.ts'
 
 /** How one field of a body is written and read. */
 export interface Field<T> {
-  /** What it is where the peer leaves it out. */
+  /** The value of an omitted field. */
   readonly zero: T
   /** Whether it is left out when it is zero or empty. */
   readonly isOptional?: boolean
@@ -33,12 +33,12 @@ export const boolean: Field<boolean> = {
   read: (reader) => reader.boolean(),
 }
 
-function unsigned(most: number): Field<number> {
+function unsigned(max: number): Field<number> {
   return {
     zero: 0,
     isZero: (value) => value === 0,
     write: (writer, value) => writer.unsigned(value),
-    read: (reader) => reader.integer(most),
+    read: (reader) => reader.integer(max),
   }
 }
 
@@ -46,7 +46,7 @@ export const uint8 = unsigned(0xff)
 export const uint16 = unsigned(0xffff)
 export const uint32 = unsigned(0xffff_ffff)
 
-/** Go's `int`, which has a sign on the wire. */
+/** Go's `int`, which is signed on the wire. */
 export const int: Field<number> = {
   ...uint32,
   write: (writer, value) => writer.signed(value),
@@ -66,7 +66,7 @@ interface NamedField<T> {
 
 const writer = new Writer()
 
-/** The shape of one kind of message: a map whose keys are Go's field names, which are ours with a capital. */
+/** The codec for one message type: a msgpack map whose keys are the capitalized field names, as in Go. */
 export class Body<T extends object> {
   readonly #type: number | undefined
   readonly #fields: readonly NamedField<T>[]
@@ -118,7 +118,7 @@ export class Body<T extends object> {
     return reader.isShort ? undefined : (value as T)
   }
 
-  /** Moves past the next key if it is one of ours. It mostly stands where we would write it. */
+  /** Consumes the next key if it is a known field. It tries the expected position first. */
   #nextField(reader: Reader, i: number): NamedField<T> | undefined {
     const expected = this.#fields[i]
     if (expected !== undefined && reader.skipIfNext(expected.key)) return expected

@@ -1,10 +1,10 @@
-// The part of msgpack that Go's memberlist writes: maps with text keys, and one old "raw" family for text and bytes alike.
+// The subset of msgpack that Go's memberlist writes: maps with string keys, and the old "raw" type for strings and bytes.
 
 import { WireError } from '../wire-error.ts'
 
 const FIRST_BYTES = 1_024
 const MAX_FIELDS = 64
-/** How many values an unknown field may have inside. */
+/** The maximum number of nested values in an unknown field. */
 const MAX_SKIPPED = 1_024
 const TWO_POW_32 = 4_294_967_296
 const EMPTY = Buffer.alloc(0)
@@ -53,7 +53,7 @@ export class Writer {
     }
   }
 
-  /** Go's `int`, never negative here: 200 is written with two bytes and a sign. */
+  /** Go's `int`, never negative here. It uses the signed types, so 200 takes an int16. */
   signed(value: number): void {
     if (value < 0x80) return this.byte(value)
     if (value < 0x8000) {
@@ -96,7 +96,7 @@ export class Writer {
     }
   }
 
-  /** Gives a copy of what was written, and begins anew. */
+  /** Returns a copy of the output, and resets the writer. */
   take(): Buffer {
     const taken = Buffer.from(this.#bytes.subarray(0, this.#length))
     this.#length = 0
@@ -114,15 +114,15 @@ export class Writer {
 }
 
 /**
- * Reads values from the front of some bytes. Where they end too soon, `isShort` is set and every value from there on is
- * empty or zero. What can't be right however it goes on is a `WireError`.
+ * Reads values sequentially. At the end of the input, `isShort` is set and all further values are empty or zero.
+ * Malformed input throws a `WireError`.
  */
 export class Reader {
   readonly #bytes: Buffer
   #at: number
   #isShort = false
 
-  /** @param bytes borrowed; what is read from them as bytes is a view on them. */
+  /** @param bytes borrowed; `raw` returns views into it. */
   constructor(bytes: Buffer, at = 0) {
     this.#bytes = bytes
     this.#at = at
@@ -156,10 +156,10 @@ export class Reader {
     return true
   }
 
-  /** @throws {WireError} when the number is no whole one from 0 to `most` */
-  integer(most: number): number {
+  /** @throws {WireError} unless it is an integer from 0 to `max` */
+  integer(max: number): number {
     const value = this.#anyInteger()
-    if (value > most || value < 0) throw new WireError(`${value} is not from 0 to ${most}`)
+    if (value > max || value < 0) throw new WireError(`${value} is not from 0 to ${max}`)
     return value
   }
 

@@ -1,4 +1,4 @@
-// What goes over TCP. A connection carries one message each way.
+// The TCP messages. A connection carries one message in each direction.
 
 import {
   MAX_INFLATED_STREAM_BYTES,
@@ -24,7 +24,7 @@ import { Reader } from './msgpack.ts'
 import { WireError } from '../wire-error.ts'
 
 export interface PushPull {
-  /** Whether the one who began wants to join, not just to compare. */
+  /** Whether this sync is a join rather than a periodic one. */
   readonly join: boolean
   readonly records: readonly PushPullRecord[]
   readonly userState: Uint8Array
@@ -51,14 +51,14 @@ export function encodeStreamUser(bytes: Uint8Array): Buffer {
   return Buffer.concat([userHeaderBody.encode({ userMsgLen: bytes.length }), bytes])
 }
 
-/** Reads one message that arrives piece by piece. */
+/** Parses one message incrementally. */
 export class StreamMessageReader {
   #at = 1
   #header: PushPullHeader | undefined
   readonly #records: PushPullRecord[] = []
 
   /**
-   * @param bytes all of it so far. What is returned borrows from them.
+   * @param bytes all input so far. The result borrows from it.
    * @returns `undefined` while more bytes are needed
    * @throws {WireError}
    */
@@ -93,7 +93,7 @@ export class StreamMessageReader {
     throw new WireError(`invalid stream message type ${type}`)
   }
 
-  /** Records are read once, however many pieces they come in. */
+  /** Keeps its position between calls, so that each record is parsed only once. */
   #readPushPull(bytes: Buffer, reader: Reader): StreamMessage | undefined {
     if (this.#header === undefined) {
       this.#header = pushPullHeaderBody.read(reader)

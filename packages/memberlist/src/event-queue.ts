@@ -1,24 +1,24 @@
 const MAX_MESSAGES = 1_024
 const MAX_MESSAGE_BYTES = 64 * 1_024 * 1_024
 const MAX_WAITING = 16_384
-/** After this long packets are read again, so that slow callbacks don't keep answers to probes waiting. */
+/** The queue yields to the event loop after this long, so that slow listeners do not delay acks. */
 const SLICE_MS = 5
 
 interface Delivery {
   readonly run: () => void
-  /** Of a message; `undefined` for events. */
+  /** The size of a message; `undefined` for events. */
   readonly bytes: number | undefined
 }
 
-/** What the program is told, one at a time and in order, while the member itself goes on. */
-export class Deliveries {
+/** Delivers events and messages to the application asynchronously, one at a time and in order. */
+export class EventQueue {
   readonly #waiting: Delivery[] = []
   #next = 0
   #messages = 0
   #messageBytes = 0
   #immediate: NodeJS.Immediate | undefined
 
-  /** Whether so much waits that nothing should come in that could become more. */
+  /** Whether the backlog is so large that input, which could add to it, should be dropped. */
   get isFull(): boolean {
     return this.#waiting.length - this.#next >= MAX_WAITING
   }
@@ -28,7 +28,7 @@ export class Deliveries {
     this.#push({ run, bytes: undefined })
   }
 
-  /** Adds a message. Returns `false` if there is no room, and drops it. */
+  /** Adds a message, or drops it and returns `false` if the queue is full. */
   addMessage(run: () => void, bytes: number): boolean {
     if (this.#messages >= MAX_MESSAGES) return false
     if (this.#messageBytes + bytes > MAX_MESSAGE_BYTES) return false

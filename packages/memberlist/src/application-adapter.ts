@@ -6,34 +6,34 @@ import type {
   WarningCode,
 } from './core/application.ts'
 import type { Member } from './core/members/member.ts'
-import { Deliveries } from './deliveries.ts'
+import { EventQueue } from './event-queue.ts'
 import type { MemberlistOptions } from './options.ts'
-import { Warnings } from './warnings.ts'
+import { WarningLimiter } from './warning-limiter.ts'
 import { MAX_META_BYTES, MAX_USER_BYTES } from './wire/constants.ts'
 
-/** What members share whenever two of them compare their tables, at joining and now and then. */
+/** Application state that two members exchange in a state sync: at a join, and periodically. */
 export interface SharedState {
-  /** What this member tells; keep it small. `join` is whether one of the two is just joining. */
+  /** Returns this member's state; keep it small. `join` is true if the sync is part of a join. */
   readonly local: (join: boolean) => Uint8Array
   readonly merge: (bytes: Uint8Array, join: boolean) => void
 }
 
 export interface MemberlistEvents {
-  /** A member came, or is back. Events are about others, never about this member itself. */
+  /** A member joined or came back. Membership events are never about this member. */
   readonly join: [member: Member]
-  /** `dead` if it stopped answering; it may come back. `left` if it said so. */
+  /** `dead` if it stopped responding, and may come back. `left` if it announced its departure. */
   readonly leave: [member: Member, reason: LeaveReason]
-  /** A member says something else about itself. */
+  /** A member's metadata changed. */
   readonly update: [member: Member]
   /** A second node uses a member's name, and is ignored. */
   readonly conflict: [member: Member, other: Member]
-  /** How slow this process finds itself: 0 is well, 7 very slow. */
+  /** The local health score changed: 0 is healthy, and 7 is the default maximum. */
   readonly health: [score: number]
-  /** A member answered a probe. */
+  /** A member acknowledged a direct probe. */
   readonly ping: [member: Member, roundTripMs: number, payload: Uint8Array]
-  /** Somebody sent a message; `from` is undefined where that can't be told. */
+  /** A message arrived. `from` is undefined if the sender cannot be identified. */
   readonly message: [bytes: Buffer, from: Member | undefined, kind: MessageKind]
-  /** Something is wrong that needs no answer. Of each code one is told in 10 s. */
+  /** A non-fatal problem. Each code is emitted at most once in 10 s. */
   readonly warn: [text: string, code: WarningCode]
 }
 
@@ -44,30 +44,30 @@ type Emit = <Name extends keyof MemberlistEvents>(
 
 const NOTHING = Buffer.alloc(0)
 
-/** The program as the core sees it: its functions can't throw, and its listeners can't hold up the core. */
-export class Program implements Application {
+/** Isolates the core from application code: it catches the exceptions of callbacks, and queues events for listeners. */
+export class ApplicationAdapter implements Application {
   shared: SharedState | undefined
   droppedMessages = 0
   readonly #options: MemberlistOptions
   readonly #emit: Emit
-  readonly #deliveries = new Deliveries()
-  readonly #warnings: Warnings
+  readonly #events = new EventQueue()
+  readonly #warnings: WarningLimiter
 
   constructor(options: MemberlistOptions, emit: Emit) {
     this.#options = options
     this.#emit = emit
-    this.#warnings = new Warnings((text, code) => this.#tell('warn', text, code))
+    this.#warnings = new WarningLimiter((text, code) => this.#enqueue('warn', text, code))
   }
 
-  /** Whether packets should be dropped, since its listeners are far behind. */
+  /** Whether packets should be dropped, because the listeners are far behind. */
   get isOverrun(): boolean {
-    if (!this.#deliveries.isFull) return false
+    if (!this.#events.isFull) return false
     this.onWarning('OVERLOAD', 'event listeners are too slow; dropping packets')
     return true
   }
 
   close(): void {
-    this.#deliveries.close()
+    this.#events.close()
   }
 
   ackPayload(): Uint8Array {
@@ -86,20 +86,22 @@ export class Program implements Application {
   mergeState(bytes: Buffer, join: boolean): void {
     const { shared } = this
     if (shared === undefined) return
-    this.#ask('shareState merge', () => shared.merge(bytes, join), undefined)
+    this.#callSafely('shareState merge', () => shared.merge(bytes, join), undefined)
   }
 
   accepts(member: Member): boolean {
     const { acceptsMember } = this.#options
     return (
-      acceptsMember === undefined || this.#ask('acceptsMember', () => acceptsMember(member), false)
+      acceptsMember === undefined ||
+      this.#callSafely('acceptsMember', () => acceptsMember(member), false)
     )
   }
 
   acceptsMerge(members: readonly Member[]): boolean {
     const { acceptsMerge } = this.#options
     return (
-      acceptsMerge === undefined || this.#ask('acceptsMerge', () => acceptsMerge(members), false)
+      acceptsMerge === undefined ||
+      this.#callSafely('acceptsMerge', () => acceptsMerge(members), false)
     )
   }
 
@@ -107,36 +109,36 @@ export class Program implements Application {
     const { isRestartOf } = this.#options
     return (
       isRestartOf &&
-      ((known, found) => this.#ask('isRestartOf', () => isRestartOf(known, found), false))
+      ((known, found) => this.#callSafely('isRestartOf', () => isRestartOf(known, found), false))
     )
   }
 
   onJoin(member: Member): void {
-    this.#tell('join', member)
+    this.#enqueue('join', member)
   }
 
   onLeave(member: Member, reason: LeaveReason): void {
-    this.#tell('leave', member, reason)
+    this.#enqueue('leave', member, reason)
   }
 
   onUpdate(member: Member): void {
-    this.#tell('update', member)
+    this.#enqueue('update', member)
   }
 
   onConflict(member: Member, other: Member): void {
-    this.#tell('conflict', member, other)
+    this.#enqueue('conflict', member, other)
   }
 
   onHealth(score: number): void {
-    this.#tell('health', score)
+    this.#enqueue('health', score)
   }
 
   onPing(member: Member, roundTripMs: number, payload: Uint8Array): void {
-    this.#tell('ping', member, roundTripMs, payload)
+    this.#enqueue('ping', member, roundTripMs, payload)
   }
 
   onMessage(bytes: Buffer, { from, kind }: MessageInfo): void {
-    const hasRoom = this.#deliveries.addMessage(
+    const hasRoom = this.#events.addMessage(
       () => this.#run('message', bytes, from, kind),
       bytes.length,
     )
@@ -149,32 +151,35 @@ export class Program implements Application {
     this.#warnings.add(code, text)
   }
 
-  #tell<Name extends keyof MemberlistEvents>(name: Name, ...values: MemberlistEvents[Name]): void {
-    this.#deliveries.add(() => this.#run(name, ...values))
+  #enqueue<Name extends keyof MemberlistEvents>(
+    name: Name,
+    ...values: MemberlistEvents[Name]
+  ): void {
+    this.#events.add(() => this.#run(name, ...values))
   }
 
   #run<Name extends keyof MemberlistEvents>(name: Name, ...values: MemberlistEvents[Name]): void {
     try {
       this.#emit(name, ...values)
     } catch (error) {
-      // A listener for warnings that throws can't be told so.
+      // Reporting the failure of a `warn` listener would call it again.
       if (name !== 'warn') this.#warnOfThrown(`a listener of "${name}"`, error)
     }
   }
 
-  #bytes(what: string, most: number, run: () => Uint8Array): Uint8Array {
-    const bytes = this.#ask(what, run, NOTHING)
-    if (bytes.length <= most) return bytes
-    this.onWarning('CALLBACK', `${what} returned ${bytes.length} bytes > ${most}; none are sent`)
+  #bytes(what: string, max: number, run: () => Uint8Array): Uint8Array {
+    const bytes = this.#callSafely(what, run, NOTHING)
+    if (bytes.length <= max) return bytes
+    this.onWarning('CALLBACK', `${what} returned ${bytes.length} bytes > ${max}; none are sent`)
     return NOTHING
   }
 
-  #ask<T>(what: string, run: () => T, otherwise: T): T {
+  #callSafely<T>(what: string, run: () => T, fallback: T): T {
     try {
       return run()
     } catch (error) {
       this.#warnOfThrown(what, error)
-      return otherwise
+      return fallback
     }
   }
 

@@ -3,18 +3,18 @@ import { test } from 'node:test'
 
 import { Cluster } from './cluster.ts'
 
-void test('members that join one all find each other', () => {
+void test('members that join the same seed discover each other', () => {
   const cluster = new Cluster({ seed: 1, size: 10 })
-  cluster.gather(500)
+  cluster.joinAll(500)
   for (const member of cluster.members) {
     assert.equal(member.count('join'), 9)
     assert.deepEqual(member.warnings, [])
   }
 })
 
-void test('a death is noticed by all, once, within seconds', () => {
+void test('every member detects a failure once, within seconds', () => {
   const cluster = new Cluster({ seed: 2, size: 10 })
-  cluster.gather()
+  cluster.joinAll()
   const [victim] = cluster.members.slice(4)
   victim!.kill()
   const killedAtMs = cluster.time.nowMs
@@ -30,9 +30,9 @@ void test('a death is noticed by all, once, within seconds', () => {
   }
 })
 
-void test('nothing happens in an idle hour', () => {
+void test('an idle cluster emits no events in an hour', () => {
   const cluster = new Cluster({ seed: 3, size: 5 })
-  cluster.gather()
+  cluster.joinAll()
   for (const { events } of cluster.members) events.length = 0
   cluster.time.pass(3_600_000)
   for (const { events, warnings } of cluster.members) assert.deepEqual([...events, ...warnings], [])
