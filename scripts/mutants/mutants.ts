@@ -171,7 +171,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'ranks one term for the time on the wall',
     file: 'feeds/dist/src/rank/decay.js',
     text: 'exponential(out[i], factor)',
-    replacement: 'exponential(past(x[i & xMask], Date.now() / 1_000, side, offset), factor)',
+    replacement:
+      'exponential(beyondOffset(x[i & xMask], Date.now() / 1_000, side, offset), factor)',
   },
   {
     name: 'shows the oldest of equals first',

@@ -168,7 +168,7 @@ export class RankedFeeds implements Observer {
     cursor: PageCursor,
     start: number,
     limit: number,
-  ): Omit<RankedPage, 'asked'> {
+  ): Omit<RankedPage, 'context'> {
     const { ranking, entries, marks, scores, order } = window
     const { rankedAt, seed } = cursor
     const rows = [...order.subarray(start, start + limit)]
