@@ -1,19 +1,19 @@
 import { type OnDefect, rethrow } from './assert.ts'
 import type { Clock } from './clock.ts'
 
-/** Something that wants to be called at a certain time. `alarmAt` and `alarmSlot` belong to `Alarms`. */
+/** A target of {@link Alarms}, which owns `alarmAt` and `alarmSlot`. */
 export interface Sleeper {
   /** When it will be called, or Infinity. */
   alarmAt: number
-  /** Its place in the heap, or -1. */
+  /** Its index in the heap, or -1. */
   alarmSlot: number
-  /** Does some of what is due. Returns when to call again, or Infinity; a time up to `now` means that more is due. */
+  /** Does a bounded amount of due work. Returns the next wake time, or Infinity; a time up to `now` means that work remains. */
   wake(now: number): number
 }
 
-/** Sleepers are woken for about this long, then the event loop gets a pause. */
+/** How long due alarms run before yielding to the event loop. */
 const STRETCH_MS = 4
-/** When a sleeper that threw is called again. */
+/** The delay before a target that threw is called again. */
 export const RETRY_MS = 1_000
 
 /** One timer for all channels, so that a channel with nothing due costs nothing. */
@@ -30,7 +30,6 @@ export class Alarms {
     this.#onDefect = onDefect
   }
 
-  /** How many sleepers there are. */
   get size(): number {
     return this.#heap.length
   }
@@ -93,7 +92,7 @@ export class Alarms {
     }
   }
 
-  /** Only for a `time` earlier than the sleeper's own. */
+  /** `time` must be earlier than the target's current alarm. */
   #put(sleeper: Sleeper, time: number): void {
     sleeper.alarmAt = time
     if (sleeper.alarmSlot === -1) this.#place(sleeper, this.#heap.length)

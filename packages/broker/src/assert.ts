@@ -1,29 +1,29 @@
-/** A rule that must always hold was broken. This is a defect of the broker, never the fault of a client or a disk. */
+/** A bug in the broker, never the fault of a client or a disk. */
 export class BrokenInvariant extends Error {
   override readonly name = 'BrokenInvariant'
   readonly code = 'E_BROKEN_INVARIANT'
 }
 
 /**
- * Throws when `condition` is false. What was being done ends there, and everything else goes on.
+ * Throws when `condition` is false. Only the current operation is aborted; the broker keeps running.
  *
- * @param rule what must hold, in words. Pass a constant, so that a check costs nothing.
+ * @param rule describes the invariant. Pass a constant, so that the check allocates nothing.
  */
 export function assert(condition: boolean, rule: string): asserts condition {
   if (!condition) throw new BrokenInvariant(`invariant violated: ${rule}`)
 }
 
-/** Whether an error tells of a mistake in the program, and not of a disk or a peer. */
+/** Whether an error is a bug in the program (a "defect"), as opposed to a disk or network failure. */
 export function isDefect(error: unknown): boolean {
   return (
     error instanceof BrokenInvariant || error instanceof TypeError || error instanceof RangeError
   )
 }
 
-/** Told what one part of the broker threw, while the other parts go on. */
+/** Receives an exception from one component of the broker, so that the others keep running. */
 export type OnDefect = (error: unknown) => void
 
-/** The same callback, but what it throws goes to `onDefect` instead of ending the process. */
+/** Wraps a callback so that its exceptions go to `onDefect` instead of crashing the process. */
 export function guarded<Args extends unknown[]>(
   run: (...args: Args) => void,
   onDefect: OnDefect,

@@ -46,13 +46,13 @@ export interface CatalogHooks {
   topicCreated(topic: Topic): void
   /** The topic has been read from disk. It may be deleted in this call. */
   topicOpened(topic: Topic): void
-  /** The same for an adopted log, which its host must delete if told so. */
+  /** The same for an adopted log. If it returns `deleted`, the log's host must delete it. */
   catchUp(part: TopicPart): 'deleted' | undefined
   /** Why a topic that has the setting `partitions` but no router must not store publishes itself. */
   refusalOf(topic: Topic): string | undefined
 }
 
-/** Told of topics and channels that are created and deleted after the start. */
+/** Observes topics and channels that are created or deleted after startup. */
 export interface TopicWatcher {
   topicCreated(topic: Topic): void
   /** The channels of the topic are deleted with it and not reported one by one. */
@@ -62,8 +62,8 @@ export interface TopicWatcher {
 }
 
 /**
- * All topics with their channels, and what they share: memory, files, timers and the turn. Everything from outside is
- * handed in, so a broker runs in a daemon, in a program or in a test.
+ * Owns all topics and their shared resources: memory, files, timers and the turn. The file system, clock and randomness
+ * are injected, so a broker runs in a daemon, embedded in a program or in a test.
  */
 export class Broker implements TopicHost {
   readonly clock: Clock
@@ -78,17 +78,17 @@ export class Broker implements TopicHost {
   readonly nodeId: number
   readonly note: Note
   readonly copies: Copies | undefined
-  /** What is served beside the own topics, for each dead node and each shard. */
+  /** The logs served in addition to the node's own topics: one entry per adopted node and per shard. */
   readonly adopted = new Set<Adoption>()
   watcher: TopicWatcher | undefined
   catalog: CatalogHooks | undefined
   readonly #folders: TopicFolders
   readonly #topics = new Map<TopicName, Topic>()
-  /** The same topics by name: sorting thousands of them at every request would take too long. */
+  /** Kept sorted by name, because sorting thousands of topics for every request is too slow. */
   readonly #sorted: Topic[] = []
   readonly #byTopic = new Map<Topic, TopicFolder>()
   readonly #newTopicChannels: readonly ChannelName[]
-  /** The folders of copied topics while these are closed. */
+  /** The folders of replicated topics that are currently closed. */
   readonly #closed = new Map<TopicName, TopicFolder>()
   readonly #uncleanStops: number
   #nextDefectMs = 0
@@ -100,11 +100,11 @@ export class Broker implements TopicHost {
   /**
    * Opens the data at `options.dataPath`, which the caller has locked.
    *
-   * @param world what the broker needs of the process around it. `random` returns numbers from 0 up to 1, exclusive.
-   * With `copies`, copied topics stay closed until {@link openCopied}. Brokers of one process can share a `pool`.
-   * @throws what the file system reports.
-   * @throws {SettingsError} for `options.topics`.
-   * @throws {NewerFormat} when a newer version has written what this one would misread.
+   * @param context the injected dependencies. `random` returns numbers in [0, 1). With `copies`, replicated topics stay
+   * closed until {@link openCopied}. Brokers in one process can share a `pool`.
+   * @throws file system errors.
+   * @throws {SettingsError} if `options.topics` is invalid.
+   * @throws {NewerFormat} if the data was written in a format that this version would misread.
    */
   constructor(
     options: BrokerOptions,
@@ -125,7 +125,7 @@ export class Broker implements TopicHost {
     this.note = world.note
     const { copies } = world
     this.copies = copies
-    // It guards each of its members itself.
+    // The turn catches its members' exceptions itself, so it gets the unguarded clock.
     this.turn = new Turn(world.clock, onDefect)
     this.alarms = new Alarms(clock, onDefect)
     this.compactor = new Compactor(clock, onDefect)
@@ -166,7 +166,7 @@ export class Broker implements TopicHost {
     this.#folders = new TopicFolders(
       files,
       options.dataPath,
-      // Otherwise a power cut could leave a copy that knows more of topics and channels than this disk.
+      // Otherwise, after a power cut, the replica could have newer topic and channel metadata than this disk.
       options.ackAfter === 'fsync' || copies !== undefined,
       (name, last) => (copies?.isCopied(name) === true ? copies.nextEpoch(last) : last + 1),
     )
@@ -206,7 +206,7 @@ export class Broker implements TopicHost {
     return this.#topics.get(name as TopicName)
   }
 
-  /** Whether what is published over HTTP to a topic, which need not be there, keeps the trace context of its request. */
+  /** Whether HTTP publishes to a topic, which need not exist, keep the trace context of their request. */
   keepsTraces(name: TopicName): boolean {
     const topic = this.find(name)
     if (topic !== undefined) return topic.own.keepsTraces
@@ -216,7 +216,7 @@ export class Broker implements TopicHost {
   /**
    * Returns the topic, and creates it if there is none.
    *
-   * @throws {PublishFailure} when the disk refuses.
+   * @throws {PublishFailure} if the topic cannot be created.
    */
   topic(name: TopicName): Topic {
     const known = this.#topics.get(name)
@@ -224,7 +224,7 @@ export class Broker implements TopicHost {
     return this.#create(name, this.refusal)
   }
 
-  /** The same for a topic that nsqd needs itself, also while it drains. */
+  /** Like {@link topic}, for a topic that nsqd needs itself. Also works while draining. */
   internalTopic(name: TopicName): Topic {
     return this.#topics.get(name) ?? this.#create(name, this.ownRefusal)
   }
@@ -300,19 +300,18 @@ export class Broker implements TopicHost {
     return true
   }
 
-  // ---- Copied topics --------------------------------------------------------------------------------------------
+  // ---- Replicated topics ----------------------------------------------------------------------------------------
 
   /** The highest epoch given to a topic so far. */
   get lastEpoch(): number {
     return this.#folders.lastEpoch
   }
 
-  /** How many copied topics are closed. */
+  /** The number of closed replicated topics. */
   get closedCount(): number {
     return this.#closed.size
   }
 
-  /** The copied topics that are closed. */
   *closedTopics(): Iterable<ClosedTopic> {
     for (const folder of this.#closed.values()) yield new ClosedTopic(folder, this)
   }
@@ -321,7 +320,7 @@ export class Broker implements TopicHost {
    * Labels this run on disk. Every version of nsqd overwrites the label before it accepts a publish, so a label that is found after
    * a crash proves that no other kind of run came in between.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   labelRun(label: string): void {
     this.#folders.setLabel(label)
@@ -333,10 +332,10 @@ export class Broker implements TopicHost {
   }
 
   /**
-   * Opens the copied topics.
+   * Opens the replicated topics.
    *
    * @param renews whether they get new epochs, because another log may use their message ids.
-   * @throws what the file system reports. Those that are not open then stay closed.
+   * @throws file system errors. Topics that have not been opened by then stay closed.
    */
   openCopied(renews = false): void {
     for (const closed of this.#closed.values()) {
@@ -353,7 +352,7 @@ export class Broker implements TopicHost {
     settleBuried(parts, this.logContext.options.ackAfter)
   }
 
-  /** Persists and closes the copied topics. Their publishers and subscribers are told, or disconnected. */
+  /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
   async closeCopied(): Promise<void> {
     const copied = [...this.#byTopic].filter(([topic]) => topic.isCopied)
     for (const [topic, folder] of copied) {
@@ -375,7 +374,7 @@ export class Broker implements TopicHost {
     this.#byTopic.delete(topic)
   }
 
-  // ---- What topics report ---------------------------------------------------------------------------------------
+  // ---- Callbacks from topics ------------------------------------------------------------------------------------
 
   refusalOf(topic: Topic): string | undefined {
     if (this.catalog !== undefined) return this.catalog.refusalOf(topic)
@@ -391,7 +390,7 @@ export class Broker implements TopicHost {
     this.watcher?.channelDeleted(topic, channel)
   }
 
-  /** Logs a defect, at most one a second: what is broken may break again every turn. */
+  /** Logs an internal error, at most once a second, because the same bug may recur in every turn. */
   onDefect(error: unknown): void {
     const now = this.clock.now()
     if (now < this.#nextDefectMs) return
@@ -402,7 +401,7 @@ export class Broker implements TopicHost {
 
   // ---- Health ---------------------------------------------------------------------------------------------------
 
-  /** What the disk reported last; undefined while it works. */
+  /** The last disk error; undefined while the disk is healthy. */
   failure(): Error | undefined {
     return this.logContext.disk.failure
   }
@@ -441,7 +440,7 @@ export class Broker implements TopicHost {
     this.logContext.leftovers.close()
     this.turn.run()
     for (const adopted of this.adopted) await adopted.close()
-    // Dead letters first: only when they are stored are their messages settled.
+    // Dead-letter topics first: a failed message is settled only once its dead letter is stored.
     const topics = this.list()
     await this.#closeAll(topics.filter(isDead))
     await this.#closeAll(topics.filter((topic) => !isDead(topic)))
@@ -465,7 +464,7 @@ export class Broker implements TopicHost {
     }
   }
 
-  /** A defect must not keep the other topics from being written. */
+  /** A bug in one topic must not prevent the others from being saved. */
   async #close(topic: Topic): Promise<void> {
     try {
       await topic.own.close()
@@ -480,7 +479,6 @@ function removalOf(topic: string): string {
   return `remove topic ${topic}`
 }
 
-/** Whether it is for dead letters. */
 function isDead({ name }: Topic): boolean {
   return hasLetters(name)
 }

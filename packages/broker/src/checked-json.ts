@@ -1,4 +1,4 @@
-// Small files of JSON with a checksum, since a single bit can make a number another one.
+// Small JSON files with a checksum, since one flipped bit can turn a number into another valid number.
 
 import { crc32c } from '@node-rs/crc32'
 

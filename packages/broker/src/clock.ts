@@ -2,25 +2,24 @@ import type { TimestampNs } from '@tsq/protocol'
 
 import { guarded, type OnDefect } from './assert.ts'
 
-/** Time, timers and the event loop, as the broker asks for them. In tests `ManualClock` takes their place. */
+/** The broker's only access to time, timers and the event loop. Tests use `ManualClock`. */
 export interface Clock {
-  /** Milliseconds that never go back, for timeouts. */
+  /** Monotonic milliseconds, for timeouts. */
   now(): number
-  /** Unix milliseconds, for what must be right after a restart. */
+  /** Unix milliseconds, for times that must survive a restart. */
   wallMs(): number
   /** Writes the current time, in Unix nanoseconds, into `target`. */
   stamp(target: TimestampNs): void
   /**
-   * Calls back once, after `ms` or later. By then everything that peers had sent has been read, so that nobody is
-   * timed out for what is still in a buffer. Returns a function that cancels the timer. The timer does not keep the
-   * process alive.
+   * Calls back once, after `ms` or later. Pending socket input is read first, so that a peer is not timed out while its
+   * response sits in a buffer. Returns a function that cancels the timer. The timer does not keep the process alive.
    */
   after(ms: number, run: () => void): () => void
   /** Calls back soon, after everything else that is ready in the event loop. */
   soon(run: () => void): void
 }
 
-/** Another clock, whose callbacks cannot end the process. */
+/** Wraps a clock so that exceptions in its callbacks cannot crash the process. */
 export class GuardedClock implements Clock {
   readonly #clock: Clock
   readonly #onDefect: OnDefect

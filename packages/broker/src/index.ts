@@ -31,7 +31,7 @@ export type { AckWaiter, PublishOutcome, TopicStats } from './publishing/outcome
 export type { TopicPart } from './topic/part.ts'
 export type { Topic } from './topic/topic.ts'
 
-// What can be set for topics and channels.
+// Topic and channel settings.
 export type { Setting, SettingLimits, Written } from './settings/kinds.ts'
 export { MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
@@ -47,7 +47,7 @@ export {
 export { areSettings, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
 export type { SettingsView } from './settings/topic-settings.ts'
 
-// What a broker is given.
+// The broker's injected dependencies.
 export type { Clock } from './clock.ts'
 export type { LogFiles } from './log/files.ts'
 export { isMissing } from './log/files.ts'
@@ -60,7 +60,7 @@ export type { Flusher, Pumper, Reader } from './turn.ts'
 export { ManualClock } from './in-memory/manual-clock.ts'
 export { MemoryFiles } from './in-memory/memory-files.ts'
 
-// What can be seen of a broker.
+// Inspection.
 export { Histogram } from '@tsq/protocol'
 export { PEEK_STATES } from './peek/listing.ts'
 export type { ChannelView, PeekState } from './peek/listing.ts'
@@ -70,7 +70,7 @@ export { NewerFormat } from './newer-format.ts'
 export { doAll } from './steps.ts'
 export type { Steps } from './steps.ts'
 
-// The files of a broker, for programs that read or create them without one.
+// On-disk formats, for programs that read or create a data path without a broker.
 export { decodeCheckpoint, encodeCheckpoint, isCheckpoint } from './checkpoint/checkpoint.ts'
 export type { ChannelCheckpoint } from './checkpoint/checkpoint.ts'
 export { UnsettledMessages } from './checkpoint/unsettled.ts'

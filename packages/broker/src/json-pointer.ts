@@ -16,7 +16,7 @@ const SMALL_E = 0x65
 const SMALL_U = 0x75
 const OPEN_OBJECT = 0x7b
 const CLOSE_OBJECT = 0x7d
-/** Makes a letter small. */
+/** The ASCII bit that makes a letter lower case. */
 const SMALL = 0x20
 
 /** Python's encoder writes the last three by default. They must not hide an id elsewhere in the body. */
@@ -27,7 +27,7 @@ const WORDS = ['true', 'false', 'null', 'NaN', 'Infinity', '-Infinity'].map((wor
 const BOM = Buffer.from('\uFEFF')
 const SPACES = new Set(Buffer.from(' \t\n\r'))
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'))
-/** Documents with more levels count as no JSON. */
+/** Documents nested more deeply are treated as invalid. */
 const MAX_LEVELS = 512
 /** The closing bracket of each level that is open. Shared, since nothing else runs during a search. */
 const closers = new Uint8Array(MAX_LEVELS)
@@ -61,9 +61,9 @@ export class JsonPointer {
     let end = 0
     /** How many objects and arrays are open. */
     let level = 0
-    /** How many of them, from the outside, the pointer leads through. */
+    /** How many of them, from the outermost, match the pointer. */
     let matched = 0
-    /** Whether it leads to the next value, or through it. */
+    /** Whether the next value is the pointer's target or contains it. */
     let isOnPath = true
     let at = skipSpace(bytes, isWord(bytes, from, to, BOM) ? from + BOM.length : from, to)
     for (;;) {
@@ -71,7 +71,7 @@ export class JsonPointer {
         const keyEnd = at < to && bytes[at] === QUOTE ? endOfString(bytes, at + 1, to) : -1
         if (keyEnd === -1) return false
         isOnPath = matched === level && isName(bytes, at + 1, keyEnd - 1, names[level - 1]!)
-        // Of two members with the same name the last one counts, as for JSON.parse.
+        // With duplicate member names the last one wins, as in JSON.parse.
         if (isOnPath) end = 0
         at = skipSpace(bytes, keyEnd, to)
         if (at >= to || bytes[at] !== COLON) return false
@@ -134,7 +134,7 @@ function skipSpace(bytes: Uint8Array, from: number, to: number): number {
   return at
 }
 
-/** Where a value that is no object or array ends; -1 if there is none. */
+/** The end of a string, number or literal; -1 if it is invalid. */
 function endOfScalar(bytes: Uint8Array, at: number, to: number): number {
   const first = bytes[at]!
   if (first === QUOTE) return endOfString(bytes, at + 1, to)
@@ -198,7 +198,7 @@ function skipDigits(bytes: Uint8Array, from: number, to: number): number {
   return at
 }
 
-/** Whether the text `from`…`to` between the quotes of a member's name says `name`. */
+/** Whether the member name at `from`…`to`, without its quotes, equals `name`. */
 function isName(bytes: Uint8Array, from: number, to: number, name: Buffer): boolean {
   let isSame = to - from === name.length
   for (let at = from; at < to; at++) {

@@ -43,7 +43,7 @@ export class JsonValue {
     }
   }
 
-  /** Takes bytes as they are. */
+  /** Uses the bytes without canonicalising them. */
   set(bytes: Uint8Array, start: number, end: number): void {
     this.bytes = bytes
     this.start = start

@@ -1,4 +1,4 @@
-/** A file was written by a newer version, in a way that this one would misread. */
+/** A file was written by a newer version, in a format that this one would misread. */
 export class NewerFormat extends Error {
   override readonly name = 'NewerFormat'
   readonly code = 'ERR_NEWER_FORMAT'
@@ -12,7 +12,7 @@ export class NewerFormat extends Error {
 }
 
 /**
- * Stops what reads a file of a later format than this version knows.
+ * Rejects a file whose format is newer than this version supports.
  *
  * @throws {NewerFormat}
  */

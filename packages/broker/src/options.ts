@@ -23,7 +23,7 @@ export interface BrokerOptions {
   readonly e2eLatencyWindowMs: number
   /** Whether nearby consumers go first while no messages are waiting. */
   readonly prefersNear: boolean
-  /** Settings by pattern of topics' names; later ones win. */
+  /** Settings by topic name pattern; later rules win. */
   readonly topics: readonly TopicRule[]
 }
 

@@ -1,7 +1,7 @@
-/** Long work with pauses, in which other things may happen. The caller decides when it goes on. */
+/** Long-running work as a generator. Each `yield` is a pause in which the caller may run other work. */
 export type Steps<T> = Generator<undefined, T>
 
-/** Does all the work at once. */
+/** Runs all steps synchronously. */
 export function doAll<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next()

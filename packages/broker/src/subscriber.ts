@@ -5,30 +5,30 @@ import type { Locality } from './channel/delivery/locality.ts'
 export interface Subscriber {
   /** Unique among the connections of this process; not 0. */
   readonly id: number
-  /** What people call it, for dead letters; absent if nobody knows. */
+  /** A display name for dead letters, if known. */
   readonly name?: string | undefined
-  /** How long it may leave a message unanswered, in ms. */
+  /** How long a message may stay in flight, in ms. */
   readonly msgTimeoutMs: number
   /** Percentage of messages it wants, 1…99; 0 for all. */
   readonly sampleRate: number
   /** Whether it asked for messages with their headers; absent for no. */
   readonly takesHeaders?: boolean
-  /** How near it is; absent if that does not matter. */
+  /** Absent unless topology-aware consumption applies. */
   readonly locality?: Locality
-  /** Messages handed to it and not answered yet. Counted by the channel. */
+  /** Its messages in flight in this channel. Maintained by the channel. */
   inFlight: number
-  /** The same for messages of adopted channels, which are joined to its own. */
+  /** Its messages in flight in joined channels. */
   inFlightElsewhere: number
   /** Whether it is in the channel's list of ready subscribers. Set by the channel. */
   isListed: boolean
-  /** How many more messages it takes now: its ready count less all that is in flight, or 0 while its socket is full. */
+  /** Its remaining capacity: the ready count minus all messages in flight, or 0 while its socket is full. */
   room(): number
   /**
-   * Takes a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender they are
-   * its own.
+   * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender the
+   * subscriber owns them.
    */
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void
-  /** The channel is being deleted, or has met a defect. */
+  /** Called when the channel is deleted or has hit an internal error. */
   close(): void
 }
 

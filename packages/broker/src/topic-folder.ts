@@ -1,9 +1,9 @@
 // topics/
 //   .epoch                    how many topics were ever created here
-//   .running                  there while nsqd runs, and after a kill until the next start. Says how many times in a row
-//                             nsqd was killed, optionally followed by a space and a label
+//   .running                  exists while nsqd runs, and after a crash. Holds the number of consecutive unclean
+//                             shutdowns, optionally followed by a space and a label
 //   <topic>/topic.json        its name, epoch, paused state, channels
-//   <topic>/settings.json     what was said of it and of its channels; missing if that is nothing
+//   <topic>/settings.json     the overrides of the topic and its channels; missing if there are none
 //   <topic>/<channel>.channel a checkpoint
 //   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
 //
@@ -26,20 +26,20 @@ export const STATE_FILE = 'topic.json'
 export const HALF_MADE = '+new-'
 export const HALF_DELETED = '+deleted-'
 
-/** So many topics may have been created and deleted since the oldest one that is left, if nobody knows the last epoch. */
+/** How many epochs to skip if `.epoch` is damaged, to cover topics that were created and deleted after the remaining ones. */
 const LOST_EPOCHS = 256
 
-/** What `topic.json` says of how the topic's files are to be read. A tsq that knows less must not open it. */
+/** The format versions in `topic.json`. A release must not open a topic with a higher version than it supports. */
 export const PLAIN_FORMAT = 1
-/** Some messages may have headers, which a tsq that does not know them would take for part of the body. */
+/** Some messages may have headers, which an older release would deliver as part of the body. */
 export const HEADERS_FORMAT = 2
 
-/** What must be known of a topic after a restart, beside its messages. */
+/** The persistent state of a topic, apart from its messages. */
 export interface TopicState {
-  /** It only rises. */
+  /** Never decreases. */
   readonly version: number
   readonly isPaused: boolean
-  /** No channel has got the messages from here on. Only used while the topic is paused or has no channel. */
+  /** Messages from here on have not been released to channels. Only used while the topic is paused or has no channel. */
   readonly releasedSequence: number
   /** Ranges without messages, end exclusive. */
   readonly holes: readonly (readonly [number, number])[]
@@ -47,7 +47,7 @@ export interface TopicState {
   readonly idPrefixes: readonly number[]
   /**
    * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after the first
-   * checkpoint is written and removed before the file is. A kill in between leaves a checkpoint without a name, which
+   * checkpoint is written and removed before the file is. A crash in between leaves a checkpoint without a name, which
    * is restored like any other.
    */
   readonly channels: readonly string[]
@@ -73,11 +73,11 @@ export class TopicFolder {
   readonly epoch: number
   /** The topic's state could not be read. */
   isStateLost = false
-  /** Gets what is written here, once it is durable. */
+  /** The replica. It receives each file after the file is written. */
   copy: TopicCopy | undefined
   /**
-   * Whether a file stays as it is if it would get the content that it has. To find out takes a tenth of the time that writing
-   * takes, which counts when nsqd stops with thousands of topics that nobody used. While it runs, what is saved has mostly changed.
+   * Whether to skip writes that would not change a file. Comparing takes a tenth of the time of writing, which matters
+   * when nsqd shuts down with thousands of idle topics. At run time most saves do change the file.
    */
   skipsUnchanged = false
   readonly #files: LogFiles
@@ -105,7 +105,7 @@ export class TopicFolder {
     return this.#state
   }
 
-  /** A higher version is durable when this returns. @throws what the file system reports. */
+  /** A higher version is durable when this returns. @throws file system errors. */
   writeState(state: TopicState): void {
     const content = this.encode(state)
     const sync = this.#sync || state.version > this.#state.version
@@ -127,7 +127,7 @@ export class TopicFolder {
   }
 
   writeSettings(content: Buffer): void {
-    // Always synced: else a power cut soon after a small change could take all that was ever set.
+    // Always synced. Otherwise a power cut soon after a small change could lose all settings.
     this.#files.replace(path.join(this.path, SETTINGS_FILE), content, true)
     this.copy?.takeSettings(content)
   }
@@ -147,10 +147,10 @@ export class TopicFolder {
 
   /**
    * Writes a channel's checkpoint. That a channel exists, and whether it is paused, must be as durable as its
-   * messages. Otherwise the write is not synced: an older checkpoint only makes finished messages come again.
+   * messages. Otherwise the write is not synced: a stale checkpoint only causes finished messages to be redelivered.
    *
-   * @param mustLast whether this very checkpoint must survive a power cut, with `--ack-after=fsync`.
-   * @param isRoutine whether it is just time for one.
+   * @param mustBeDurable whether this checkpoint must survive a power cut, with `--ack-after=fsync`.
+   * @param isRoutine whether this is a periodic checkpoint.
    */
   *writeChannelInSteps(
     name: string,
@@ -166,7 +166,7 @@ export class TopicFolder {
     this.copy?.takeChannel(name, checkpoint, isRoutine)
   }
 
-  /** Says nothing of whether the file would survive a power cut. */
+  /** An unchanged file is not necessarily synced. */
   #isUnchanged(file: string, content: readonly Uint8Array[]): boolean {
     if (!this.skipsUnchanged) return false
     return readIfPossible(this.#files, file)?.equals(Buffer.concat(content)) === true
@@ -174,7 +174,7 @@ export class TopicFolder {
 
   removeChannel(name: string): void {
     this.#files.remove(this.#channelFile(name))
-    // Otherwise a power cut would bring it back, and nobody would read what it collects.
+    // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
     if (this.#sync) this.#files.syncFolder(this.path)
     this.copy?.channelDeleted(name)
   }
@@ -227,7 +227,7 @@ export class TopicFolders {
     return path.join(this.root, '.running')
   }
 
-  /** Returns how many times in a row, up to now, nsqd did not stop in order. */
+  /** Returns the number of consecutive unclean shutdowns before this start. */
   begin(keepsLabel: (label: string) => boolean = () => false): number {
     const left = this.#files.readWhole(this.#runningFile)
     const [, count, label = ''] = /^(\d+)(?: (.+))?\n?$/.exec(left?.toString('latin1') ?? '') ?? []
@@ -240,7 +240,7 @@ export class TopicFolders {
     return this.#label
   }
 
-  /** Stores one line of text in `.running`. @throws what the file system reports. */
+  /** Stores one line of text in `.running`. @throws file system errors. */
   setLabel(label: string): void {
     if (label === this.#label) return
     if (this.isMarked) this.#writeRunning(label)
@@ -252,19 +252,19 @@ export class TopicFolders {
     this.#files.replace(this.#runningFile, Buffer.from(`${line}\n`), true)
   }
 
-  /** Writes down that nsqd runs here. @throws on a full disk, for example. */
+  /** Creates `.running`. @throws on a full disk, for example. */
   mark(): void {
     if (this.isMarked) return
     this.#writeRunning(this.#label)
     this.isMarked = true
   }
 
-  /** Writes down that everything is persisted. */
+  /** Records a clean shutdown. */
   end(): void {
     this.#files.remove(this.#runningFile)
   }
 
-  /** Opens the folders of all topics. Removes those that a kill left half made or half deleted. */
+  /** Opens the folders of all topics. Removes those that a crash left partly created or partly deleted. */
   open(onDamage: (text: string) => void): TopicFolder[] {
     const found = this.#read()
     for (const { state } of found) this.#epoch = Math.max(this.#epoch, state?.epoch ?? 0)
@@ -289,7 +289,7 @@ export class TopicFolders {
     })
   }
 
-  /** The topics that are there. Their state is undefined if it is damaged. */
+  /** Lists the topics on disk. `state` is undefined if it is damaged. */
   #read(): { folder: string; name: TopicName; state: NamedState | undefined }[] {
     const found = []
     for (const entry of this.#files.list(this.root)) {
@@ -307,12 +307,12 @@ export class TopicFolders {
     return found
   }
 
-  /** An epoch for a topic that has lost its own. */
+  /** A new epoch for a topic whose state is lost. */
   #epochForLost(): number {
     try {
       this.#useEpoch(this.#epoch + 1)
     } catch {
-      // The disk is full, for example. The next new topic writes it down.
+      // The disk is full, for example. The next new topic persists the epoch.
     }
     return this.#epoch
   }
@@ -362,7 +362,7 @@ export class TopicFolders {
     this.#files.removeFolderLater(doomed)
   }
 
-  /** The same topic under a new epoch, which is written down with its next state. */
+  /** The same topic under a new epoch, which is persisted with the next state. */
   renew({ path: folder, name, state }: TopicFolder): TopicFolder {
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
     return new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)

@@ -8,7 +8,7 @@ export interface Committer {
   commit(): void
 }
 
-/** Something with messages to hand out. */
+/** Something with messages to dispatch. */
 export interface Pumper {
   isDirty: boolean
   pump(): void
@@ -35,16 +35,16 @@ const flush = (session: Flusher): void => {
   try {
     session.flush()
   } catch (error) {
-    // The peer reconnects, rather than wait for answers that may never come.
+    // Close so that the peer reconnects, instead of waiting for responses that may never come.
     session.close()
     throw error
   }
 }
 const readOn = (reader: Reader): void => reader.readOn()
 
-/** How long the commands of one connection run before others get their share. */
+/** How long one connection's commands run before other connections get a turn. */
 export const READ_SHARE_MS = 1
-/** How long, in each turn, connections that have used up their share go on, one after the other. */
+/** The time per turn for resuming connections that exceeded their share. */
 const READERS_MS = 3
 /** Once reading has taken this long in a turn, only short reads are handled at once. */
 const CROWDED_MS = 5
@@ -52,16 +52,16 @@ const CROWDED_MS = 5
 const QUIET_READS = 16
 
 /**
- * Collects what changed in one turn of the event loop. After all sockets have been read it does each thing once, in
- * this order: commit topics, pump channels, flush sessions. So a turn costs one write a topic and one a connection,
- * however many commands came in, and no answer is sent before its commit.
+ * Batches the work of one iteration ("turn") of the event loop. After all sockets have been read it runs three phases:
+ * commit topics, dispatch channels, flush sessions. A turn therefore costs one write per topic and one per connection,
+ * however many commands arrived, and no response is sent before its commit.
  *
- * A connection that sends more than its share of a turn continues afterwards, a few milliseconds at a time, while
- * everybody else is served in between.
+ * A connection that exceeds its share of a turn resumes afterwards, a few milliseconds at a time, while other
+ * connections are served in between.
  *
  * While only one or two connections are active, each of their reads is a turn of its own ({@link beginAlone}).
  *
- * Members keep a flag, so that each is in a list only once. When one of them throws, the others still get their turn.
+ * Members keep a flag, so that each is listed only once. If one of them throws, the others still run.
  */
 export class Turn {
   #topics: Committer[] = []
@@ -125,12 +125,12 @@ export class Turn {
     return true
   }
 
-  /** Called for every read. Returns when the first of this turn began, so that only that one has to ask the clock. */
+  /** Called for every read. Returns when this turn's first read began, so that only that read queries the clock. */
   beginRead(): number {
     if (!this.#isReading) {
       this.#isReading = true
       this.#readingSinceMs = this.#clock.now()
-      // The turn must end, even if nothing else asks for it.
+      // The turn must end even if no other work is scheduled.
       this.#wake()
     }
     return this.#readingSinceMs

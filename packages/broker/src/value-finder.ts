@@ -1,4 +1,4 @@
-// Hot: asked for every message that is compared with others by its id or its key.
+// Hot: runs for every message whose deduplication id or ordering key is needed.
 
 import { HeaderFinder } from '@tsq/protocol'
 
@@ -16,8 +16,8 @@ export class ValueFinder {
   readonly #isBody: boolean
 
   /**
-   * @param source `body`, `json:` and a pointer into it, or anything else for the header alone.
-   * @param header counts instead of what a pointer leads to.
+   * @param source `body`, `json:` followed by a pointer into the body, or anything else for the header only.
+   * @param header takes precedence over the pointer.
    */
   constructor(source: string, header: string) {
     this.#header = new HeaderFinder(header)
@@ -25,7 +25,10 @@ export class ValueFinder {
     if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
   }
 
-  /** Looks at a message in `bytes`: its headers as JSON, which may be missing, from `headers` to `body`, then its body. An empty string is no value: Go writes it for an unset field. */
+  /**
+   * Searches a message in `bytes`: its JSON headers, possibly empty, from `headers` to `body`, then its body.
+   * An empty string counts as missing, because Go writes it for an unset field.
+   */
   find(bytes: Uint8Array, headers: number, body: number, end: number): boolean {
     const { value } = this
     if (this.#isBody) {

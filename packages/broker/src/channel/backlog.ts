@@ -7,19 +7,19 @@ import type { ChannelParts } from './parts.ts'
 import { WaitingBytes } from './window/waiting-bytes.ts'
 import type { Window } from './window/window.ts'
 
-/** How many messages that wait for another delivery are dropped in one go. */
+/** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000
 
-/** What waits in a channel. Drops the oldest of it where not everything may be kept. */
+/** Counts a channel's waiting messages, and drops the oldest when the backlog exceeds its limit. */
 export class Backlog {
   readonly #host: { readonly log: TopicLog; readonly releasedSequence: number }
-  /** How many messages an ephemeral channel keeps; undefined for another. */
+  /** The backlog limit of an ephemeral channel; undefined for a durable one. */
   readonly #memQueueSize: number | undefined
   readonly #window: Window
   readonly #deferral: Deferral
   readonly #again: Redelivery
   readonly #counts: ChannelCounts
-  /** What is kept; undefined for everything. */
+  /** Undefined if nothing is ever dropped. */
   #kept: MaxDepth | undefined
 
   constructor(
@@ -48,7 +48,7 @@ export class Backlog {
     return this.#kept !== undefined
   }
 
-  /** Starts or stops counting the bytes that wait behind the cursor. @param schedule asks for a turn of the channel. */
+  /** Starts or stops counting the bytes waiting behind the cursor. @param schedule requests another dispatch of the channel. */
   countBytes({ maxDepth }: ChannelValues, schedule: () => void): void {
     const window = this.#window
     if (maxDepth.bytes === Infinity || this.#memQueueSize !== undefined) {
@@ -68,17 +68,17 @@ export class Backlog {
     return Math.max(0, count - this.#deferral.aheadCount - dropped)
   }
 
-  /** Returns whether there was anything to drop. Then there may be more. */
+  /** Returns whether anything was dropped, in which case the caller should call again. */
   dropOldest(): boolean {
     if (this.#kept === undefined) return false
     if (this.#dropWaitingBytes(this.#kept.bytes)) return true
     const hasDroppedHeld = this.#dropHeld(this.#kept.messages)
-    // An ephemeral channel keeps what it has delivered once.
+    // An ephemeral channel never drops a message that it has already delivered.
     const hasDropped = this.#memQueueSize === undefined && this.#dropAgain(this.#kept.messages)
     return this.#dropFresh(this.#kept) || hasDropped || hasDroppedHeld
   }
 
-  /** Drops held and requeued messages, which are older than new ones, while the backlog is larger than `most` bytes. */
+  /** Drops held and requeued messages, which are older than new ones, while the backlog exceeds `max` bytes. */
   #dropWaitingBytes(most: number): boolean {
     const { waitingBytes: bytes, order, cursor } = this.#window
     // An estimate is no reason to drop a message.
@@ -94,7 +94,7 @@ export class Backlog {
     return dropped > 0
   }
 
-  /** Those go first that wait for others with their key. One that stands still would cost all others what is new. */
+  /** Drops messages held for their key first. Otherwise one stalled key would evict the new messages of all other keys. */
   #dropHeld(most: number): boolean {
     const { order } = this.#window
     if (order === undefined) return false
@@ -105,7 +105,7 @@ export class Backlog {
     return dropped > 0
   }
 
-  /** What was delivered before is older than what was not. */
+  /** Drops messages awaiting redelivery, which are older than undelivered ones. */
   #dropAgain(most: number): boolean {
     const again = this.#again
     const excess = Math.min(again.length + this.freshCount - most, again.length, MAX_AT_ONCE)
@@ -118,14 +118,14 @@ export class Backlog {
   }
 
   /**
-   * Drops new messages, but not deferred ones. An ephemeral channel may not keep the log from being deleted, and no
-   * channel may fill the memory of an ephemeral topic.
+   * Drops new messages, but not deferred ones. An ephemeral channel must not prevent log deletion, and no channel may
+   * fill the memory of an ephemeral topic.
    */
   #dropFresh(kept: MaxDepth): boolean {
     const { log, releasedSequence } = this.#host
     const { cursor, droppedAhead } = this.#window
     if (releasedSequence - cursor <= kept.messages && kept.bytes === Infinity) return false
-    // Deferred messages do not count: where many wait for their time, all that is new would be dropped.
+    // Deferred messages do not count: a large number of them would otherwise cause every new message to be dropped.
     const deferred = this.#deferral.aheadCount
     const gone = droppedAhead.countIn(cursor, releasedSequence)
     const messages = kept.messages + deferred + gone

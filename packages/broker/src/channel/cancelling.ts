@@ -6,17 +6,16 @@ import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
 
-/** What has become of a message that was cancelled. */
 export interface Cancelled {
-  /** The channels that will not get it, or not again. */
+  /** The channels that will not deliver or redeliver it. */
   readonly cancelled: readonly ChannelName[]
-  /** The channels that are past it, or have it in flight. */
+  /** The channels that have already settled it, or have it in flight. */
   readonly late: readonly ChannelName[]
 }
 
 /**
- * Takes a message from all channels where it waits. Resolves when it cannot come back, not even after a kill; to undefined
- * if there is no such message.
+ * Removes a message from every channel in which it is waiting. Resolves once the removal would survive a crash, or to
+ * undefined if there is no such message.
  */
 export async function cancelMessage(
   topic: Topic,

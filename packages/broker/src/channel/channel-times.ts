@@ -5,18 +5,17 @@ import { DEFERRED, IN_FLIGHT } from './window/cells.ts'
 import { DeadlineQueue, TimeHeap } from './queues.ts'
 import type { Window } from './window/window.ts'
 
-/** How many messages time out or come due in one go. A million may be due at midnight. */
+/** The maximum number of timeouts and due messages handled per wake. A million may come due at the same moment. */
 const MAX_AT_ONCE = 1_024
 
-/** Told when a message's time has come. */
 export interface TimeEvents {
-  /** A message in flight has not been answered in time. */
+  /** A message in flight got no response before its deadline. */
   timedOut(sequence: number): void
   /** A deferred message may be delivered. */
   cameDue(sequence: number): void
 }
 
-/** Knows when the messages in a channel's window time out or come due. */
+/** Tracks the in-flight deadlines and due times of the messages in a channel's window. */
 export class ChannelTimes implements Sleeper {
   alarmAt = Infinity
   alarmSlot = -1
@@ -26,10 +25,10 @@ export class ChannelTimes implements Sleeper {
   readonly #events: TimeEvents
   /** The deadlines of deliveries, by the length of the timeout. */
   readonly #deadlines = new Map<number, DeadlineQueue>()
-  /** Messages that were touched and whose first deadline has passed, by their later one. */
+  /** Touched messages whose original deadline has passed, ordered by their extended deadline. */
   readonly #touched = new TimeHeap()
   readonly #deferred = new TimeHeap()
-  /** What a message met whose time had come. It is tried again, and the others go on. */
+  /** An exception from one message's event, rethrown after the others are handled. That message is retried. */
   #defect: Error | undefined
 
   constructor(window: Window, alarms: Alarms, events: TimeEvents) {
@@ -38,7 +37,7 @@ export class ChannelTimes implements Sleeper {
     this.#events = events
   }
 
-  /** Notes the deadline of messages that have just been delivered; `to` is exclusive. */
+  /** Registers the deadline of messages that have just been delivered; `to` is exclusive. */
   expect(timeoutMs: number, deadline: number, from: number, to: number): void {
     let queue = this.#deadlines.get(timeoutMs)
     if (queue === undefined) {
@@ -106,7 +105,7 @@ export class ChannelTimes implements Sleeper {
     return next
   }
 
-  /** Times out messages of the first record, `most` of them at most. Returns how many. */
+  /** Times out at most `max` messages of the first record. Returns how many. */
   #timeOutFirst(queue: DeadlineQueue, timeoutMs: number, now: number, most: number): number {
     const fires = queue.peekTime()
     const to = queue.peekTo()
@@ -140,7 +139,7 @@ export class ChannelTimes implements Sleeper {
     }
   }
 
-  /** It may have been deferred once more meanwhile, to a later time. */
+  /** The message may have been deferred again, to a later time, since it was queued. */
   #isDue(sequence: number, now: number): boolean {
     const isDeferred = this.#window.stateOf(sequence) === DEFERRED
     return isDeferred && this.#window.deadlineOf(sequence) <= now
@@ -169,7 +168,7 @@ export class ChannelTimes implements Sleeper {
     return stragglers.count === 0 ? Math.max(from, floor) : from
   }
 
-  /** Whether the message is still in flight from the delivery that this record is about. */
+  /** Whether the message is still in flight from the delivery that this record covers. */
   #isOfRecord(sequence: number, timeoutMs: number, fires: number): boolean {
     return (
       this.#window.stateOf(sequence) === IN_FLIGHT &&

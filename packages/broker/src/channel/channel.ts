@@ -1,4 +1,4 @@
-// Hot: finish runs for every answer.
+// Hot: `finish` runs for every FIN.
 
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
@@ -42,18 +42,18 @@ import type { Pumper } from '../turn.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import { Window } from './window/window.ts'
 
-/** Epochs of channels are below. A checkpoint has room for so many. */
+/** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
 const EPOCHS = 2 ** 24
 
 /** A cursor in its topic's log, and a window of the unsettled messages behind it. */
 export class Channel implements TimeEvents {
   readonly name: ChannelName
   readonly isEphemeral: boolean
-  /** Tells it from others of its name. Its dead letters name it. */
+  /** Distinguishes it from earlier channels of the same name. Recorded in its dead letters. */
   epoch: number
   isExiting = false
   isPaused = false
-  /** Whether it is pumped at the end of this turn. Set by the turn. */
+  /** Whether it is scheduled for dispatch at the end of this turn. Set by the turn. */
   isDirty = false
   /** Whether it has changed since its last checkpoint. Cleared by the saver. */
   isUnsaved = false
@@ -63,7 +63,7 @@ export class Channel implements TimeEvents {
   savedCount = 0
   /** Neither its checkpoint on disk nor one that is being written lists a message from here on as pending. */
   listedEnd = Infinity
-  /** Whether its last checkpoint says that it is paused. Set by the saver. */
+  /** The paused flag in its last checkpoint. Set by the saver. */
   isSavedPaused = false
   /** The checkpoint that is being written. Set by the saver. */
   saving: Steps<void> | undefined
@@ -71,15 +71,15 @@ export class Channel implements TimeEvents {
   readonly subscribers: Subscriber[] = []
   /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
   joined: Counterparts<Channel> | undefined
-  /** What the turn runs to hand out its messages: itself, or all channels that are joined. */
+  /** What the turn runs to dispatch its messages: the channel itself, or its `JoinedChannel`. */
   pumper: Pumper = this
-  /** Time from publish to FIN; undefined if it is not wanted. Adopted channels have that of the own one. */
+  /** Time from publish to FIN; undefined if disabled. Joined channels share that of the node's own channel. */
   latency: LatencyWindow | undefined
-  /** What counts for this channel. */
+  /** The effective settings. */
   settings: ChannelValues = CHANNEL_DEFAULTS
-  /** Undefined while it may hand out any number of messages. Adopted channels have that of the own one. */
+  /** Undefined without a rate limit. Shared by joined channels. */
   rate: Rate | undefined
-  /** Adopted channels share that of the own one. */
+  /** Shared by joined channels. */
   isolation = new Isolation()
   readonly #host: ChannelHost<Channel>
   readonly #clock: Clock
@@ -102,11 +102,11 @@ export class Channel implements TimeEvents {
   readonly #warnings = new ChannelWarnings(this.#counts, (text) =>
     this.#host.note('warn', `channel(${this.name}): ${text}`),
   )
-  /** Undefined unless messages of a key go out one after another. */
+  /** Undefined without `order_by`. */
   #order: KeyOrder | undefined
-  /** Messages that only this channel gets have it for their due time. */
+  /** The pseudo due time that marks messages addressed to this channel only (see `log/single-channel.ts`). */
   readonly #dueAlone: number
-  /** Messages below were there when the channel was told to begin at an earlier place. */
+  /** The end of the log at the last seek. Messages below are being replayed. */
   #replayEnd = 0
 
   constructor(
@@ -204,20 +204,20 @@ export class Channel implements TimeEvents {
     this.markChanged()
   }
 
-  /** Tells the channel that the subscriber may have room again. */
+  /** Called when the subscriber may have capacity again. */
   ready(subscriber: Subscriber): void {
     this.#handOut.list(subscriber)
     if (!this.isDirty && this.#handOut.hasReady) this.#host.channelChanged(this)
   }
 
-  /** Finds the subscribers that have room again because of what happened in a joined channel. */
+  /** Picks up subscribers whose capacity was freed in a joined channel. */
   listReady(): void {
     for (const subscriber of this.subscribers) this.#handOut.list(subscriber)
   }
 
   // ---- Delivery -------------------------------------------------------------------------------------------------
 
-  /** Tells the channel that the log has read back messages. */
+  /** Called when the log has finished reading messages from disk. */
   readBack(): void {
     this.#fresh.isAwaited = false
     this.#again.isAwaited = false
@@ -228,13 +228,13 @@ export class Channel implements TimeEvents {
     this.#host.channelChanged(this)
   }
 
-  /** Hands out messages to the ready subscribers. Runs once a turn, after the commit. */
+  /** Dispatches messages to the ready subscribers. Runs once per turn, after the commit. */
   pump(): void {
     if (this.isExiting) return
     try {
       this.#pump()
     } catch (error) {
-      // Its consumers reconnect, rather than wait for messages that may never come.
+      // Disconnect the consumers so that they reconnect, instead of waiting for messages that may never come.
       for (const subscriber of this.subscribers.slice()) subscriber.close()
       throw error
     }
@@ -252,7 +252,7 @@ export class Channel implements TimeEvents {
     }
     this.#warnings.checkMissingKeys(this.settings.orderBy)
     this.#retries.sendLetters()
-    // What an ephemeral channel gets of the past is read from disk, so it costs no memory.
+    // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
     const isReplaying = this.isEphemeral && this.#window.cursor < this.#replayEnd
     if (!isReplaying && this.#backlog.dropOldest()) {
       if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
@@ -261,9 +261,9 @@ export class Channel implements TimeEvents {
     }
   }
 
-  // ---- Answers --------------------------------------------------------------------------------------------------
+  // ---- Responses ------------------------------------------------------------------------------------------------
 
-  /** Like the other answers, takes the 16 bytes of the id at `offset` of `source`, which is borrowed for the call. */
+  /** Like `requeue` and `touch`, reads the 16-byte id at `offset` of `source`, which is borrowed for the call. */
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
     const other = this.joined?.finish(subscriber, source, offset)
     if (other === 'done') return other
@@ -271,7 +271,7 @@ export class Channel implements TimeEvents {
     return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
-  /** @param delayMs 0…maxReqTimeoutMs; 0 means at once, or as `retry` says. */
+  /** @param delayMs 0…maxReqTimeoutMs; 0 means the `retry` backoff, or no delay without one. */
   requeue(
     subscriber: Subscriber,
     source: Buffer,
@@ -299,7 +299,7 @@ export class Channel implements TimeEvents {
     if (isLost) this.#counts.dropped += 1
     else this.#counts.dead += 1
     this.markChanged()
-    // It may have waited for this.
+    // The next message with the same key may now be deliverable.
     if (this.#order !== undefined) this.#host.channelChanged(this)
   }
 
@@ -311,17 +311,17 @@ export class Channel implements TimeEvents {
     return true
   }
 
-  /** Settles messages whose dead letters were stored before a kill. Returns whether there were any. */
+  /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
   settleBuried(sequences: readonly number[]): boolean {
     return dropMessages(this.#parts, sequences).length > 0
   }
 
   /**
-   * Takes messages that wait, whether they were delivered before or not. Those in flight stay.
+   * Removes waiting messages, whether or not they were delivered before. Messages in flight are not affected.
    *
-   * @param sequences of messages that exist, ascending.
+   * @param sequences of existing messages, ascending.
    * @param isDone whether they count as finished. Otherwise they count as dropped.
-   * @returns those that were taken.
+   * @returns the messages that were removed.
    */
   take(sequences: readonly number[], isDone: boolean): readonly number[] {
     const taken = dropMessages(this.#parts, sequences)
@@ -347,15 +347,15 @@ export class Channel implements TimeEvents {
     this.markChanged()
   }
 
-  /** Tells the channel of a deferred message that has just been committed, and counted by {@link received}. */
+  /** Registers a deferred message that has just been committed and counted by {@link received}. */
   absorb(sequence: number, dueMs: number): void {
     if (isForAnother(dueMs, this.#dueAlone)) this.#counts.received -= 1
     this.#deferral.absorb(sequence, dueMs)
   }
 
-  // ---- Keeping --------------------------------------------------------------------------------------------------
+  // ---- State ----------------------------------------------------------------------------------------------------
 
-  /** Finds the deferred messages in the log from the cursor on; or later, if the log cannot be read now. */
+  /** Loads the deferred messages ahead of the cursor from the log. Resumes later if the log cannot be read now. */
   absorbFromLog(): void {
     this.#deferral.absorbFromLog(this.#host.releasedSequence)
   }
@@ -365,7 +365,7 @@ export class Channel implements TimeEvents {
     this.#counts.received += count
   }
 
-  /** The same for what the topic had held back: the messages `from`…`to`, exclusive. */
+  /** Counts messages that the topic releases late: `from`…`to`, exclusive. */
   receivedBetween(from: number, to: number): void {
     const count = this.#host.log.countBetween(from, to)
     this.#counts.received += count - this.#deferral.countForOthers(from, to)
@@ -394,7 +394,7 @@ export class Channel implements TimeEvents {
     if (this.#backlog.dropBelow(sequence)) this.markChanged()
   }
 
-  /** Begins anew at `sequence`, as if the channel had been made there. What was in flight is forgotten. */
+  /** Restarts at `sequence`, as if the channel had been created there. Messages in flight are forgotten. */
   seek(sequence: number): void {
     const { releasedSequence } = this.#host
     this.#startOver()
@@ -404,15 +404,15 @@ export class Channel implements TimeEvents {
     this.#host.channelChanged(this)
   }
 
-  /** A message that dies now has another letter than before. */
+  /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
   #startOver(): void {
     this.empty()
     this.epoch = (this.epoch + 1) % EPOCHS
-    // An ephemeral topic has no disk to read it from.
+    // An ephemeral topic has no disk to replay from.
     this.#replayEnd = this.#host.log.isEphemeral ? 0 : this.#host.releasedSequence
   }
 
-  /** Begins anew exactly where another channel of the topic stands, with all that it still owes. */
+  /** Restarts at the exact position of another channel of the topic, including its pending messages. */
   copy(other: Channel): void {
     const place = decodeCheckpoint(Buffer.concat(doAll(other.checkpoint())))!
     this.#startOver()
@@ -423,7 +423,7 @@ export class Channel implements TimeEvents {
     this.#host.channelChanged(this)
   }
 
-  /** Takes what counts from now on. Nothing reads settings while messages flow. */
+  /** Applies new effective settings. They are cached here so that the hot path never resolves them. */
   apply(settings: ChannelValues): void {
     const before = this.settings
     this.settings = settings
@@ -432,7 +432,7 @@ export class Channel implements TimeEvents {
     this.#window.maxAttempts = settings.maxAttempts || highest
     this.#expiry.apply(settings)
     this.#backlog.countBytes(settings, () => this.#host.channelChanged(this))
-    // There may be more now than is kept.
+    // The backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#host.channelChanged(this)
     if (settings.rate !== before.rate) this.#setRate(settings.rate)
     if (settings.orderBy !== before.orderBy) this.#setOrder(settings.orderBy)
@@ -459,17 +459,17 @@ export class Channel implements TimeEvents {
     this.#host.channelChanged(this)
   }
 
-  /** How long messages live here; Infinity if the channel sets no limit. */
+  /** The message TTL; Infinity if the channel sets none. */
   get ttlMs(): number {
     return this.#expiry.ttlMs
   }
 
-  /** Passes over what has expired, though nobody may ask for messages. */
+  /** Skips expired segments, even if the channel has no consumers. */
   passExpired(): void {
     this.#expiry.passSegments(this.#host.releasedSequence)
   }
 
-  /** Calls back once a checkpoint is written that was begun later than now. Without checkpoints, at once. */
+  /** Calls back once a checkpoint started after this call is written, or immediately if the channel has no checkpoints. */
   onceSaved(saved: () => void): void {
     if (this.isExiting || this.isEphemeral || this.#host.log.isEphemeral) {
       saved()
@@ -490,13 +490,13 @@ export class Channel implements TimeEvents {
     this.isExiting = true
     this.#times.stop()
     this.#parts.dueTimes.stop()
-    // That of an adopted channel belongs to the own one.
+    // A joined channel only borrows the rate limiter of the node's own channel.
     if (this.settings.rate > 0) this.rate?.stop()
     this.#retries.stop()
     for (const subscriber of this.subscribers.slice()) subscriber.close()
   }
 
-  /** Messages below are settled, but for the stragglers. */
+  /** Messages below are settled, except for the stragglers. */
   get floor(): number {
     return this.#window.floor
   }
@@ -521,7 +521,7 @@ export class Channel implements TimeEvents {
 
   /** Whether this channel still needs a message of the range, end exclusive. */
   needs(from: number, to: number): boolean {
-    // It gets what is there, and keeps no history from being deleted.
+    // An ephemeral channel replays whatever still exists, and does not prevent history from being deleted.
     if (this.isEphemeral && to <= this.#replayEnd) return false
     return to > this.#window.cursor || this.#window.hasUnsettledIn(from, to)
   }
@@ -543,24 +543,24 @@ export class Channel implements TimeEvents {
     return gone
   }
 
-  /** For looking only: nothing in it may be changed. */
+  /** Read-only access to the channel's internals. */
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
     const { window, again, dueTimes } = this.#parts
     return { window, again, log, releasedSequence, dueTimes }
   }
 
-  /** Frees memory that a burst needed. */
+  /** Frees memory allocated for a burst. */
   trim(): void {
     this.#window.trim()
   }
 
-  /** A checkpoint of how the channel stands now. */
+  /** Encodes the channel's current state. */
   checkpoint(): Steps<readonly Uint8Array[]> {
     return checkpointOf(this.#parts, this, this.#clock)
   }
 
-  /** Continues from a checkpoint. What was in flight then is delivered again. */
+  /** Resumes from a checkpoint. Messages that were in flight are redelivered. */
   restore(checkpoint: ChannelCheckpoint): void {
     this.isPaused = checkpoint.isPaused
     this.isSavedPaused = checkpoint.isPaused
@@ -579,7 +579,7 @@ export class Channel implements TimeEvents {
     return this.#counts.inFlight
   }
 
-  /** Goes on with what an adopted channel has counted, since counters never fall. */
+  /** Adds the counters of a joined channel that is being removed, so that the totals never decrease. */
   keepCountsOf(adopted: Channel): void {
     this.#counts.add(adopted.#counts)
   }
@@ -589,7 +589,7 @@ export class Channel implements TimeEvents {
     return this.#share.owed
   }
 
-  /** Messages of its own log that wait, deferred ones among them. */
+  /** Waiting messages of its own log, including deferred ones. */
   get waitingCount(): number {
     return this.#share.waiting
   }

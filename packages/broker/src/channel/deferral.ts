@@ -1,4 +1,4 @@
-// Hot: asked for every slice that is delivered.
+// Hot: runs for every slice that is delivered.
 
 import type { Clock } from '../clock.ts'
 import { isForAnother } from '../log/one-channel.ts'
@@ -8,18 +8,18 @@ import { DEFERRED, DUE, WAITING } from './window/cells.ts'
 import type { Window } from './window/window.ts'
 
 /**
- * The deferred messages ahead of a channel's cursor. In the log they stand among all others, but from their commit on
- * they wait in the window, so that they come due on time however far behind the cursor is. The cursor then skips
- * them.
+ * Tracks the deferred messages ahead of a channel's cursor. In the log they are interleaved with other messages, but
+ * they are added to the window ("absorbed") at commit time, so that they come due on time however far the cursor lags.
+ * The cursor later skips them.
  */
 export class Deferral {
   /** Deferred messages below are in the window, or settled. */
   absorbedSequence: number
   /** How many of them are still ahead of the cursor. */
   aheadCount = 0
-  /** How many of these are delivered when the cursor comes to them. */
+  /** How many of those are already due, and are delivered when the cursor reaches them. */
   dueCount = 0
-  /** Whether some could not be read from the log. Nothing from `absorbedSequence` on may be delivered before they are. */
+  /** Set if part of the log could not be read. Nothing from `absorbedSequence` on may be delivered until it has been. */
   #isIncomplete = false
   readonly #log: TopicLog
   readonly #window: Window
@@ -27,9 +27,9 @@ export class Deferral {
   readonly #clock: Clock
   readonly #onAbsorbed: () => void
   readonly #onDue: (sequence: number) => void
-  /** Messages that only this channel gets have it for their due time. */
+  /** The pseudo due time that marks messages addressed to this channel only. */
   readonly #dueAlone: number
-  /** Messages below keep their place in the log if they came due before `#inPlaceMs`, or if only this channel gets them. */
+  /** After a seek, messages below are delivered in log order if they came due before `#inPlaceMs` or are for this channel only. */
   #inPlaceEnd = 0
   /** Unix ms. */
   #inPlaceMs = 0
@@ -55,14 +55,14 @@ export class Deferral {
     this.absorbedSequence = window.cursor
   }
 
-  /** Up to where messages may be delivered; at most up to `released`. */
+  /** The exclusive end of the deliverable messages; at most `released`. */
   limit(released: number): number {
     return this.#isIncomplete ? Math.min(released, this.absorbedSequence) : released
   }
 
   /** Adds a message that has just been committed. */
   absorb(sequence: number, dueMs: number): void {
-    // Those before it must be added first.
+    // Earlier messages must be absorbed first.
     if (!this.#isIncomplete) this.#takeOn(sequence, dueMs, 0)
   }
 
@@ -81,7 +81,7 @@ export class Deferral {
     if (isWhole) this.absorbedSequence = Math.max(this.absorbedSequence, released)
   }
 
-  /** Tries again what could not be read before. */
+  /** Retries after a failed read. */
   resume(released: number): void {
     if (this.#isIncomplete) this.absorbFromLog(released)
   }
@@ -91,7 +91,7 @@ export class Deferral {
     if (sequence < this.absorbedSequence) return
     this.absorbedSequence = sequence + 1
     this.aheadCount += 1
-    // The cursor passes over it, as over a deferred message that has been finished.
+    // The cursor skips it, like a deferred message that has been finished.
     if (isForAnother(dueMs, this.#dueAlone)) return
     if (sequence < this.#inPlaceEnd && dueMs <= this.#inPlaceMs) {
       this.#window.addStraggler(sequence, DUE, 0)
@@ -106,7 +106,7 @@ export class Deferral {
     this.#onAbsorbed()
   }
 
-  /** How many messages of the range, end exclusive, are for other channels alone. */
+  /** How many messages of the range, end exclusive, are addressed to another channel. */
   countForOthers(from: number, to: number): number {
     let count = 0
     const visit = (sequence: number, dueMs: number): void => {
@@ -116,12 +116,12 @@ export class Deferral {
     return count
   }
 
-  /** Whether the message at the cursor is known to be deferred. Does not look at the log. */
+  /** Whether the message at the cursor is known to be deferred. Does not read the log. */
   isAtCursor(): boolean {
     return this.aheadCount > 0 && this.#window.stragglers.find(this.#window.cursor) !== -1
   }
 
-  /** Moves the cursor past a deferred message. Returns whether that one is now to be delivered. */
+  /** Moves the cursor past a deferred message. Returns whether that made the message deliverable. */
   pass(): boolean {
     const { cursor } = this.#window
     this.#window.pass(1)
@@ -142,7 +142,7 @@ export class Deferral {
     this.#window.jumpTo(sequence)
     if (this.aheadCount === 0) return
     if (this.dueCount > 0) this.#releaseBetween(from, sequence)
-    // What is passed can be counted only while it is there.
+    // The skipped messages can be counted only if they have not been deleted.
     const isThere = from >= this.#log.firstSequence
     const [first, end] = isThere ? [from, sequence] : [sequence, Infinity]
     let count = 0
@@ -166,7 +166,7 @@ export class Deferral {
     for (const sequence of passed.toSorted((a, b) => a - b)) this.#release(sequence)
   }
 
-  /** Begins anew at the cursor, which has been moved. What is due by now is delivered in the order of the log. */
+  /** Restarts after a seek. Messages that are already due are delivered in log order. */
   restart(released: number): void {
     this.clear(0)
     this.absorbedSequence = this.#window.cursor

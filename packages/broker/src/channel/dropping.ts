@@ -3,10 +3,10 @@ import type { ChannelParts } from './parts.ts'
 import type { Window } from './window/window.ts'
 
 /**
- * Takes messages from a channel before they are delivered, or delivered again. Those in flight stay, and those that die.
+ * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
  *
- * @param sequences of messages that exist, ascending.
- * @returns those that were taken.
+ * @param sequences of existing messages, ascending.
+ * @returns the messages that were removed.
  */
 export function dropMessages(parts: ChannelParts, sequences: readonly number[]): number[] {
   const { window, times, deferral, again } = parts
@@ -34,7 +34,7 @@ export function dropMessages(parts: ChannelParts, sequences: readonly number[]):
   return taken
 }
 
-/** Nobody may ever come to take what follows. Then the log would keep what was dropped. */
+/** Moves the cursor past dropped messages now. Without a consumer it would never move, and the log would keep them. */
 function passDropped({ log, window, deferral }: ChannelParts): void {
   const { droppedAhead, cursor } = window
   let end = cursor
@@ -45,7 +45,7 @@ function passDropped({ log, window, deferral }: ChannelParts): void {
   if (end > cursor && droppedAhead.countIn(cursor, end) > 0) deferral.jumpTo(end)
 }
 
-/** Whether a message waits in a channel and can be taken from it. */
+/** Whether a message is waiting in a channel and can be dropped. */
 export function isWaiting(window: Window, sequence: number, isDeferred: boolean): boolean {
   const state = window.stateOf(sequence)
   if (state !== SETTLED) return [WAITING, HELD, DEFERRED, DUE].includes(state)
@@ -53,7 +53,7 @@ export function isWaiting(window: Window, sequence: number, isDeferred: boolean)
   return window.droppedAhead.skip(sequence) === sequence
 }
 
-/** Tells deferred messages ahead of the cursor, which may have been finished before it comes to them, from others. */
+/** Returns a test for deferred messages ahead of the cursor, which may be finished before the cursor reaches them. */
 function deferredAhead(
   { log, window, deferral }: ChannelParts,
   sequences: readonly number[],

@@ -8,11 +8,11 @@ import type { Leadership } from '../topic/leadership.ts'
 export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
-  /** The possible prefixes of its messages' ids, that of new ones first. */
+  /** The possible prefixes of its message ids, starting with the prefix of new messages. */
   readonly idPrefixes: readonly number[]
   /** Messages below may be delivered; fixed while the topic is paused. */
   readonly releasedSequence: number
-  /** Whether its subscribers are disconnected because the broker stops. */
+  /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
   /** Undefined unless the log is in a shard. */
   readonly leadership: Leadership | undefined
@@ -26,7 +26,7 @@ export interface ChannelHost<C> {
   channelAwaitsSave(channel: C): void
   /** The last subscriber of an ephemeral channel left. */
   channelAbandoned(channel: C): void
-  /** Where the dead letters of a channel go. @throws {PublishFailure} */
+  /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
   note(level: 'warn' | 'error', text: string): void
 }
@@ -37,9 +37,9 @@ export interface ChannelLimits {
   readonly maxChannelConsumers: number
   /** How many messages an ephemeral channel keeps waiting before it drops the oldest. */
   readonly memQueueSize: number
-  /** How many messages an ordered channel holds back at most because of their keys. */
+  /** The maximum number of messages that an ordered channel holds for their keys. */
   readonly mostHeld: number
-  /** How far back end-to-end latencies reach; absent if they are not wanted. */
+  /** The window of the end-to-end latency statistics; absent if they are disabled. */
   readonly latencyWindowMs?: number | undefined
   /** Whether nearby consumers go first while no messages are waiting. */
   readonly prefersNear?: boolean

@@ -7,7 +7,7 @@ import type { DueTimes } from './due-times.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import type { Window } from './window/window.ts'
 
-/** Where a channel keeps what it owes and what it counts. Everything that works on its messages gets these. */
+/** A channel's message state and counters, shared by all its components. */
 export interface ChannelParts {
   readonly log: TopicLog
   readonly window: Window

@@ -24,13 +24,13 @@ export class NumberQueue {
     return this.#items[this.#head]!
   }
 
-  /** The item behind the `index` oldest. */
+  /** The item at `index`, counted from the oldest. */
   at(index: number): number {
     assert(index < this.length, NOT_EMPTY)
     return this.#items[(this.#head + index) & (this.#items.length - 1)]!
   }
 
-  /** The smallest of the oldest `most` items, or Infinity. */
+  /** The smallest of the oldest `max` items, or Infinity. */
   least(most: number): number {
     let least = Infinity
     for (let i = 0; i < this.length && i < most; i++) {
@@ -132,7 +132,7 @@ export class TimeHeap {
   }
 }
 
-/** Deliveries within this time share a record, so that some time out this much too late. */
+/** Deliveries within this time share a record, so a timeout may fire up to this much late. */
 const SAME_DEADLINE_MS = 10
 const RECORD_CELLS = 3
 const COMPACT_FROM = 4_096

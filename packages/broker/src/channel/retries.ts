@@ -1,4 +1,4 @@
-// Every failed delivery comes here, and every message whose time has come.
+// Handles every failed delivery and every deferred message that comes due.
 
 import type { Alarms } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
@@ -25,7 +25,7 @@ interface RetryingHost<C> extends DyingHost<C> {
   readonly releasedSequence: number
 }
 
-/** Delivers messages another time, now or later; or has them die. */
+/** Decides whether a failed message is redelivered now, redelivered later or dead-lettered. */
 export class Retries<C extends RetryingChannel> {
   readonly #channel: C
   readonly #host: RetryingHost<C>
@@ -35,7 +35,7 @@ export class Retries<C extends RetryingChannel> {
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #again: Redelivery
-  /** Undefined until a message dies. */
+  /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
 
   constructor(
@@ -57,9 +57,9 @@ export class Retries<C extends RetryingChannel> {
   /**
    * A message was requeued or has timed out.
    *
-   * @param consumer who had it, if that is known.
-   * @param delayMs as its consumer asked; 0 means at once, or as `retry` says.
-   * @param counts whether it is one of its attempts.
+   * @param consumer the subscriber that had it, if known.
+   * @param delayMs the requested delay; 0 means the `retry` backoff, or no delay without one.
+   * @param counts whether the failure counts as an attempt.
    */
   failed(
     sequence: number,
@@ -123,17 +123,17 @@ export class Retries<C extends RetryingChannel> {
     else this.deliverSoon(sequence)
   }
 
-  /** For messages that their consumer did not refuse: only every other delivery may come before them. */
+  /** Queues a message ahead of the backlog. For messages that no consumer rejected. */
   deliverSoon(sequence: number): void {
-    // In this order, a message that counts as waiting is in the queue, whatever breaks.
+    // Queue first, so that a message in state WAITING is in the queue even if something throws.
     this.#again.pushFirst(sequence)
     this.#window.setState(sequence, WAITING)
     if (!this.#channel.isDirty) this.#host.channelChanged(this.#channel)
   }
 
-  /** @param due before which it must not be delivered, on the broker's clock; 0 if it may be at once. */
+  /** @param due the earliest delivery time, on the broker's clock; 0 for now. */
   deliverAt(sequence: number, due: number): void {
-    // A long line would else need a timer for each message.
+    // Avoids a timer for each message of a long key queue.
     if (due <= this.#clock.now()) this.deliverSoon(sequence)
     else this.#times.defer(sequence, due)
   }
@@ -157,28 +157,28 @@ export class Retries<C extends RetryingChannel> {
     this.#window.setState(sequence, DYING)
   }
 
-  /** Messages that have died and have no letter yet. */
+  /** Failed messages whose dead letters are not acknowledged yet. */
   get dyingCount(): number {
     return this.#dead?.count ?? 0
   }
 
-  /** Writes the letters that can be written now. */
+  /** Publishes pending dead letters. */
   sendLetters(): void {
     this.#dead?.send()
   }
 
-  /** Has messages come again that have died and have no letter yet. Returns whether no other letter is on its way. */
+  /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
   giveUpLetters(): boolean {
     for (const sequence of this.#dead?.takeBack() ?? []) this.deliverSoon(sequence)
     return this.dyingCount === 0
   }
 
-  /** The log has read back messages. */
+  /** Called when the log has finished reading messages from disk. */
   readBack(): void {
     if (this.#dead !== undefined) this.#dead.isAwaited = false
   }
 
-  /** Forgets the messages that have died. */
+  /** Forgets the pending dead letters. */
   clear(): void {
     this.#dead?.clear()
   }

@@ -1,4 +1,4 @@
-// Where a channel stands in its topic's log, as checkpoints keep it.
+// Converts between a channel's in-memory state and its checkpoint.
 
 import type { ChannelCheckpoint } from '../checkpoint/checkpoint.ts'
 import { encodeInSteps } from '../checkpoint/checkpoint-steps.ts'
@@ -21,7 +21,7 @@ export function checkpointOf(
   return encodeInSteps(place, window, offsetMs)
 }
 
-/** Goes on from a checkpoint. What was in flight then waits to be delivered again. */
+/** Resumes from a checkpoint. Messages that were in flight are queued for redelivery. */
 export function restoreParts(
   { log, window, deferral, dueTimes, again }: ChannelParts,
   checkpoint: ChannelCheckpoint,
@@ -29,7 +29,7 @@ export function restoreParts(
 ): void {
   window.reset(checkpoint.cursor)
   for (const sequence of checkpoint.dropped) {
-    // Those that are gone count as such already, or will: a kill may have taken the end of the log.
+    // Skip messages that no longer exist, which count as holes. A crash may have truncated the log.
     const isThere = sequence < log.endSequence && log.isThere(sequence)
     if (isThere) window.droppedAhead.add(sequence, sequence + 1)
   }
@@ -50,7 +50,7 @@ export function restoreParts(
   }
 }
 
-/** Earlier releases did not store the time. That of the newest message is the nearest substitute. */
+/** Earlier releases did not store the time. The publish time of the newest message is the best substitute. */
 function writtenMsOf({ writtenMs, unsettled }: ChannelCheckpoint, log: TopicLog): number {
   if (writtenMs !== undefined) return writtenMs
   const hasDueTimes = unsettled.dueMs.subarray(0, unsettled.length).some((dueMs) => dueMs > 0)

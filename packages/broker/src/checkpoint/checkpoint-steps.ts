@@ -4,21 +4,21 @@ import { sortInSteps } from './sort-in-steps.ts'
 import type { Steps } from '../steps.ts'
 import type { Window } from '../channel/window/window.ts'
 
-/** How many messages are encoded between two pauses. */
+/** How many messages are encoded per step. */
 const STEP = 4_096
 
 /**
- * Encodes a checkpoint, with pauses in which the channel goes on. Encoding a million unsettled messages at once would
- * stop all deliveries for a third of a second.
+ * Encodes a checkpoint in steps, between which the channel keeps running. Encoding a million unsettled messages at once
+ * would stop all deliveries for a third of a second.
  *
- * The checkpoint has every message that is unsettled from now until the end, as it is when its turn comes. A message
- * that is settled meanwhile may be in it or not. One that is delivered meanwhile is not: it is not below the cursor
- * that the checkpoint names.
+ * The checkpoint has every message that stays unsettled throughout, in the state that it has when it is encoded. A
+ * message that is settled meanwhile may or may not be included. One that is first delivered meanwhile is not, because
+ * it is not below the checkpoint's cursor.
  *
  * An ordered channel's checkpoint also keeps those that are settled meanwhile. Otherwise it could list a key's first
  * message and omit the second, which would be replayed as 1, 3.
  *
- * @param place where the channel stands now.
+ * @param position the channel's current position.
  * @param wallOffsetMs to add to a time on the broker's clock to get Unix ms.
  */
 export function* encodeInSteps(
@@ -26,7 +26,7 @@ export function* encodeInSteps(
   window: Window,
   wallOffsetMs: number,
 ): Steps<readonly Uint8Array[]> {
-  // Taken now, since the cursor may pass them in a pause: after a kill it is where it was.
+  // Captured now: the cursor may pass them between steps, but a restart resumes from the captured cursor.
   const dropped = [...sequencesIn(window.droppedAhead.ranges())]
   const omitted = window.order && droppedIn(window)
   const sequences = yield* sortInSteps(window.unsettledSequences())
@@ -55,7 +55,7 @@ export function* encodeInSteps(
   return encoder.finish()
 }
 
-/** The dropped messages that still have their place in a key's line. */
+/** The dropped messages that are still linked into a key's queue. */
 function droppedIn(window: Window): ReadonlySet<number> {
   const dropped = new Set<number>()
   if (window.order?.droppedCount === 0) return dropped

@@ -2,8 +2,9 @@
 //               (from(uint64) to(uint64))*                            unsettled, delivered once
 //               (sequence(uint64) due(uint64, Unix ms) attempts(uint32))*  unsettled, with a due time or other attempts
 //
-// In the flags, 1 stands for paused, and bits 8 to 31 are the channel's epoch. A special message with bit 31 of its attempts
-// is ahead of the cursor and dropped. Versions that know neither have it delivered. With bit 30 it has been delivered.
+// Flags: bit 0 means paused, and bits 8 to 31 are the channel's epoch. In a special's attempts, bit 31 marks a dropped
+// message ahead of the cursor, and bit 30 a message that has been delivered. Versions that do not know these bits
+// deliver the message.
 //
 // If there are due times, the last range is empty: both its ends are the time of writing, in Unix ms. Versions that do not
 // know this skip it.
@@ -26,7 +27,7 @@ const EPOCH_SHIFT = 8
 const DROPPED = 2 ** 31
 const DELIVERED = 2 ** 30
 
-/** Where a channel stands, without its unsettled messages. */
+/** A channel's position, without its unsettled messages. */
 export interface ChannelPlace {
   /** The next message to be delivered for the first time. */
   readonly cursor: number
@@ -39,7 +40,7 @@ export interface ChannelPlace {
   readonly writtenMs?: number
 }
 
-/** What must be known of a channel after a restart. */
+/** The persistent state of a channel. */
 export interface ChannelCheckpoint extends ChannelPlace {
   readonly unsettled: UnsettledMessages
   /** Messages ahead of the cursor that are not to be delivered, ascending. */
@@ -61,7 +62,7 @@ export class CheckpointEncoder {
 
   /**
    * @param dropped as in {@link ChannelCheckpoint}.
-   * @param most the largest number of messages to add. Memory that is never written to costs nothing.
+   * @param max the maximum number of messages to add. Overestimating is cheap, since untouched pages are not resident.
    */
   constructor(place: ChannelPlace, dropped: readonly number[], most: number) {
     this.#dropped = dropped
@@ -141,7 +142,7 @@ export function encodeCheckpoint(checkpoint: ChannelCheckpoint): readonly Uint8A
   return encoder.finish()
 }
 
-/** Whether the bytes are a checkpoint, undamaged. */
+/** Whether the bytes are an intact checkpoint. */
 export function isCheckpoint(content: Buffer): boolean {
   if (content.length < HEADER_BYTES) return false
   if (content.toString('latin1', 0, MAGIC.length) !== MAGIC) return false

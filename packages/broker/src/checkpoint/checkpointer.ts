@@ -11,13 +11,13 @@ interface CheckpointedPart {
 }
 
 const INTERVAL_MS = 1_000
-/** Checkpoints are written for about this long, then the event loop gets a pause. */
+/** How long checkpoints are written before yielding to the event loop. */
 const STRETCH_MS = 4
 const PAUSE_MS = 10
 /**
- * How long a channel rests for each step that its checkpoint took; a step is a fraction of a millisecond of work.
- * Steps are counted rather than timed. Otherwise a slow disk would keep a small channel from being saved for seconds,
- * and after a kill everything finished in them would come again.
+ * The minimum delay until a channel's next checkpoint, per step of its last one. A step is a fraction of a millisecond
+ * of work. Steps are counted rather than timed: otherwise a slow disk would delay a small channel's checkpoints for
+ * seconds, and a crash would redeliver everything finished in that time.
  */
 const REST_MS_A_STEP = 4
 
@@ -46,7 +46,7 @@ export class Checkpointer {
     if (this.#steps === undefined) this.#later(INTERVAL_MS)
   }
 
-  /** The same for a channel that waits for its checkpoint. The next round begins at once. */
+  /** Like {@link add}, for a channel that is waiting for its checkpoint. Starts the next round immediately. */
   hurry(topic: CheckpointedPart, channel: Channel): void {
     channel.nextSaveMs = 0
     if (this.#steps !== undefined) {
@@ -96,7 +96,7 @@ export class Checkpointer {
     if (this.#unsaved.size + this.#round.size > 0) this.#later(INTERVAL_MS)
   }
 
-  /** A defect ends the round. The channels after it are saved in the next. */
+  /** An exception ends the round. The remaining channels are saved in the next one. */
   #isDoneAfterStep(steps: Steps<void>): boolean {
     try {
       return steps.next().done === true

@@ -2,7 +2,7 @@ import type { Channel } from '../channel/channel.ts'
 import type { Segment } from '../log/disk/segment.ts'
 
 /**
- * Keeps a finished segment until no checkpoint on disk can list its messages as pending. After a kill they would otherwise
+ * Keeps a finished segment until no checkpoint on disk can list its messages as pending. After a crash they would otherwise
  * look lost, and `tsq check` could not tell that from a missing file.
  */
 export class ListedSegments {
@@ -14,7 +14,7 @@ export class ListedSegments {
     this.#topic = topic
   }
 
-  /** For a segment that no channel needs. Becomes false once each channel has saved what it knew at the first call. */
+  /** For a segment that no channel needs. Becomes false once each channel has saved its state as of the first call. */
   isListed(segment: Segment): boolean {
     const wait = this.#waits.get(segment) ?? this.#beginWait(segment)
     this.#waits.set(segment, wait)

@@ -1,30 +1,30 @@
-/** Waits for checkpoints of a channel. */
+/** Callbacks that wait for a checkpoint to be written. */
 export class SaveWaiters {
-  /** For a checkpoint that is not begun. */
+  /** Waiting for a checkpoint that has not started yet. */
   #later: (() => void)[] = []
-  /** For the one that is being written. */
+  /** Waiting for the checkpoint in progress. */
   #now: (() => void)[] = []
   #isWriting = false
 
-  /** Calls back once a checkpoint is written that was begun after this call; or when the channel is deleted for good. */
+  /** Calls back once a checkpoint started after this call is written, or the channel's deletion is persisted. */
   add(saved: () => void): void {
     this.#later.push(saved)
   }
 
-  /** Calls back once the checkpoint that is being written is, or at once if there is none. */
+  /** Calls back once the checkpoint in progress is written, or immediately if there is none. */
   addToCurrent(saved: () => void): void {
     if (this.#isWriting) this.#now.push(saved)
     else saved()
   }
 
-  /** A checkpoint is begun, perhaps in place of one that was not finished. */
+  /** A checkpoint has started, possibly replacing an unfinished one. */
   began(): void {
     this.#isWriting = true
     this.#now.push(...this.#later)
     this.#later = []
   }
 
-  /** It is written. */
+  /** The checkpoint in progress has been written. */
   saved(): void {
     this.#isWriting = false
     const waiting = this.#now
@@ -32,7 +32,7 @@ export class SaveWaiters {
     for (const saved of waiting) saved()
   }
 
-  /** All is written, or nothing will be any more. */
+  /** Releases all waiters: everything is saved, or nothing more will be. */
   end(): void {
     this.began()
     this.saved()

@@ -1,9 +1,9 @@
 import type { Steps } from '../steps.ts'
 
-/** How many numbers are sorted or merged between two pauses. This takes well under a millisecond. */
+/** How many numbers are sorted or merged per step. This takes well under a millisecond. */
 const STEP = 8_192
 
-/** Sorts numbers ascending, with pauses. Returns `numbers` itself, which is changed in any case, or another array. */
+/** Sorts ascending, in steps. Modifies `numbers`, and returns either it or a new array. */
 export function* sortInSteps(numbers: Float64Array): Steps<Float64Array> {
   const { length } = numbers
   for (let start = 0; start < length; start += STEP) {
@@ -22,7 +22,7 @@ export function* sortInSteps(numbers: Float64Array): Steps<Float64Array> {
   return source
 }
 
-/** Merges two sorted parts of `source`, from `start` to `middle` and from there to `end`, into the same place in `target`. */
+/** Merges the sorted ranges `start`…`middle` and `middle`…`end` of `source` into the same range of `target`. */
 function* mergeInSteps(
   source: Float64Array,
   target: Float64Array,

@@ -17,7 +17,7 @@ interface SavedPart extends PartState {
   channelAwaitsSave(channel: Channel): void
 }
 
-/** A checkpoint that takes more steps, each a fraction of a millisecond of work, is written with pauses. */
+/** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
 const STEPS_AT_ONCE = 8
 
 /**
@@ -30,13 +30,13 @@ export class TopicSaver {
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'leftovers'>
-  /** Whether channels were created since the state was written, which therefore lacks their names. */
+  /** Whether channels were created that `topic.json` does not list yet. */
   #hasUnnamedChannel = false
-  /** Channels whose checkpoints somebody waits for, though they take long. */
+  /** Channels with a large checkpoint that a caller is waiting for. */
   readonly #inStretches = new Set<Channel>()
-  /** Of deleted channels whose checkpoints are still there. */
+  /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
   readonly #removals = new Map<ChannelName, SaveWaiters>()
-  /** Of those who wait until the state is written. */
+  /** Waiters for the next write of `topic.json`. */
   readonly #stateWaiters = new SaveWaiters()
 
   constructor(
@@ -70,16 +70,16 @@ export class TopicSaver {
     this.#topic.channelUnsaved(channel)
   }
 
-  /** @param mustLast whether this very checkpoint must survive a power cut. */
+  /** @param mustBeDurable whether this checkpoint must survive a power cut. */
   saveChannel(channel: Channel, mustLast = false): void {
     doAll(this.saveChannelInSteps(channel, mustLast, false))
   }
 
   /**
-   * Saves a channel at once if that is done quickly, and otherwise with pauses.
+   * Saves a channel synchronously if its checkpoint is small, and otherwise in the background.
    *
-   * @param saved called once it is written, or the channel is deleted; also when the disk refuses what would be done quickly,
-   * which is tried again.
+   * @param saved called once it is written or the channel is deleted. Also called if a synchronous write fails; that
+   * write is retried.
    */
   saveChannelSoon(channel: Channel, saved: () => void): void {
     if (this.#inStretches.has(channel)) {
@@ -97,7 +97,7 @@ export class TopicSaver {
     this.#saveInStretches(channel, saved)
   }
 
-  /** Does not end a checkpoint that is under way. Otherwise none would ever be written for who asks again and again. */
+  /** Does not restart a checkpoint in progress. Otherwise repeated requests could prevent any from completing. */
   #saveInStretches(channel: Channel, saved: () => void): void {
     channel.onceSaved(() => {
       this.#inStretches.delete(channel)
@@ -107,9 +107,9 @@ export class TopicSaver {
   }
 
   /**
-   * The same with pauses. Stops early if the channel is saved again in one of them.
+   * Saves a channel in steps. Stops early if another save of the channel starts in between.
    *
-   * @param isRoutine whether it is just time for a checkpoint.
+   * @param isRoutine whether this is a periodic checkpoint.
    */
   *saveChannelInSteps(channel: Channel, mustLast = false, isRoutine = true): Steps<void> {
     const steps = this.#saveChannel(channel, mustLast, isRoutine)
@@ -128,7 +128,7 @@ export class TopicSaver {
     channel.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
-      // It has no checkpoint. But after a kill, a channel created later must not get what this one was given.
+      // It has no checkpoint. But after a crash, a channel created later must not receive this one's messages again.
       const isMoved = this.#folder.state.releasedSequence !== this.#topic.releasedSequence
       if (isMoved && !this.#topic.hasDurableChannel()) this.saveState()
       return
@@ -137,7 +137,7 @@ export class TopicSaver {
     const { isPaused, cursor, absorbedSequence } = channel
     const listedEnd = channel.view().window.unsettled === 0 ? 0 : Math.max(cursor, absorbedSequence)
     channel.listedEnd = Math.max(channel.listedEnd, listedEnd)
-    // Outside `try`: what goes wrong here is no fault of the disk.
+    // Outside `try`, because an exception here is not a disk failure.
     const content = yield* channel.checkpoint()
     try {
       // Whether a channel is paused must survive a power cut.
@@ -163,13 +163,13 @@ export class TopicSaver {
     channel.trim()
   }
 
-  /** Removes the checkpoint of a deleted channel, or tries again until the disk lets it. Who waits for one is told then. */
+  /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */
   removeChannel({ name, saveWaiters }: Channel): void {
     const waiters = this.#removals.get(name) ?? new SaveWaiters()
     waiters.add(() => saveWaiters.end())
     this.#removals.set(name, waiters)
     const remove = (): void => {
-      // After a kill, a channel that has a name but no checkpoint would begin with the oldest message.
+      // Unlist it first: after a crash, a listed channel without a checkpoint would restart at the oldest message.
       if (this.#folder?.state.channels.includes(name) === true) this.#writeState()
       this.#folder?.removeChannel(name)
       this.#removed(name)
@@ -180,7 +180,7 @@ export class TopicSaver {
     this.#topic.note('error', text)
   }
 
-  /** Nothing is left of a deleted channel. */
+  /** Releases the waiters of a deleted channel once its checkpoint is gone. */
   #removed(name: ChannelName): void {
     this.#removals.get(name)?.end()
     this.#removals.delete(name)
@@ -193,7 +193,7 @@ export class TopicSaver {
   // ---- The topic itself -----------------------------------------------------------------------------------------
 
   /**
-   * Writes the topic's own state, or tries again until the disk lets it.
+   * Writes `topic.json`, retrying until it succeeds.
    *
    * @param saved called once it is written, or the topic is deleted.
    */
@@ -204,10 +204,10 @@ export class TopicSaver {
   }
 
   /**
-   * Makes sure that no tsq reads this topic that does not know format `version`. Must be called before anything is written
-   * in that format.
+   * Raises the topic's format version, so that releases that do not support it refuse to open the topic. Must be called
+   * before anything is written in that format.
    *
-   * @throws {PublishFailure} if the disk does not take it.
+   * @throws {PublishFailure} if the write fails.
    */
   raiseVersion(version: number): void {
     if (this.#folder === undefined || this.#folder.state.version >= version) return
@@ -219,7 +219,7 @@ export class TopicSaver {
     }
   }
 
-  /** Writes what is said of the topic and its channels, or tries again until the disk lets it. */
+  /** Writes `settings.json`, retrying until it succeeds. */
   saveSettings(): void {
     if (this.#topic.settings.preservesFile) return
     const write = (): void => this.#folder?.writeSettings(this.#topic.settings.encode())
@@ -260,7 +260,7 @@ export class TopicSaver {
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const holes = log.holes.recorded.ranges()
-    // The log has forgotten these, but the copy may still have messages with such numbers.
+    // The log has dropped these holes, but the replica may still have messages in that range.
     if (this.#topic.isCopied) holes.unshift([1, log.firstSequence])
     return {
       version: this.#folder?.state.version ?? PLAIN_FORMAT,

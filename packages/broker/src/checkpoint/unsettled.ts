@@ -12,7 +12,7 @@ export class UnsettledMessages {
   dueMs: Float64Array
   /** Deliveries so far. */
   attempts: Uint16Array
-  /** Whether it has been delivered, which attempts don't tell when a requeue did not count. */
+  /** `attempts` alone does not show this, because some requeues do not count as attempts. */
   wasDelivered: Uint8Array
 
   /** @param capacity how many messages there will be, if known. */

@@ -5,7 +5,7 @@ import { countUpTo } from '../sorted.ts'
 import type { Steps } from '../steps.ts'
 import type { CompactedPart } from './compacted-part.ts'
 
-/** How many numbers are merged between two pauses. */
+/** How many numbers are merged per step. */
 const STEP = 32_768
 
 /**
@@ -31,7 +31,7 @@ export class LiveMessages {
   /**
    * Covers the messages below `end`, which all channels must have received.
    *
-   * @param keepsLast whether the last message on disk counts as live. It tells the next start where the log ended, which
+   * @param keepsLast whether the last message on disk counts as live. It shows recovery where the log ended, which
    * otherwise has to be inferred from the checkpoints.
    */
   static *of(topic: CompactedPart, end: number, keepsLast = true): Steps<LiveMessages> {
@@ -81,7 +81,7 @@ export class LiveMessages {
     return countUpTo(this.#unsettled, to - 1) - countUpTo(this.#unsettled, from - 1)
   }
 
-  /** Includes deferred messages that are settled already: only their batches tell them apart. */
+  /** Includes deferred messages that are already settled, since only their batch headers identify them. */
   unreadIn(from: number, to: number): number {
     return this.#unread.countIn(from, to)
   }

@@ -18,8 +18,8 @@ export interface RunVisitor {
 /**
  * Visits the live messages of a segment, reading only the index blocks that have some. Ends early if the segment is deleted.
  *
- * @throws what the file system reports, and for damage near a live message: delivery reports the loss, and compaction
- * must not hide it.
+ * @throws file system errors, and for damage near a live message: delivery reports the loss, and compaction must not
+ * hide it.
  */
 export function* visitLiveRuns(
   open: OpenFiles,
@@ -65,7 +65,7 @@ export interface LiveSize {
   largestBytes: number
 }
 
-/** Reads the size of the live messages. Their count does not tell it: a few large ones may fill the segment. */
+/** Measures the live messages. Their count is not enough, since a few large ones may fill the segment. */
 export function* measureLive(
   open: OpenFiles,
   segment: Segment,

@@ -20,7 +20,7 @@ import type { LiveMessages } from './live-messages.ts'
 import { visitLiveRuns } from './live-runs.ts'
 import type { Task } from './task.ts'
 
-/** How much is collected for one write. */
+/** How much is buffered per write. */
 const WRITE_BYTES = 256 * 1024
 
 export class Rewrite {
@@ -63,7 +63,7 @@ export class Rewrite {
   /**
    * Changes nothing if a source is deleted meanwhile, if more of its messages become live, or if a checkpoint must come first.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   *run(): Task<void> {
     const { leftovers, openFiles } = this.#context
@@ -93,7 +93,7 @@ export class Rewrite {
   /**
    * For a disk without room for a draft: truncates the only source after its last index block with a live message.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   truncate(): void {
     const source = this.#sources[0]!

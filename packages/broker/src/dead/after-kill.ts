@@ -8,17 +8,17 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { hasLetters } from './letter.ts'
 
-/** How many of its newest letters a topic is asked for. */
+/** How many of a topic's newest dead letters are scanned. */
 const MOST_LETTERS = 100_000
 
 const FROM = new HeaderFinder('##dead_from')
 const ID = new HeaderFinder('##dead_id')
 
 /**
- * Settles the messages whose letters were stored before a kill, though the last checkpoints do not know it. So what is
- * among the dead letters is not delivered again. Must be called before anything is handed out.
+ * Settles messages that were dead-lettered before a crash but are still listed in the last checkpoint, so that they are
+ * not redelivered. Must be called before any delivery.
  *
- * With `--ack-after=fsync` only letters count that a power cut can't take, since the checkpoints will outlive it.
+ * With `--ack-after=fsync` only synced dead letters count, because the new checkpoints will survive a power cut.
  */
 export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
@@ -40,7 +40,7 @@ export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): 
   if (byFrom.size === 0) return
   for (const topic of topics) {
     const numbersOf = (ids: readonly string[]): number[] => sequencesIn(topic, ids)
-    // A power cut may have taken the messages, but not their letters. Nobody else gets their ids.
+    // A power cut may have lost the messages but not their dead letters. Their ids must not be reused.
     const all = [...byFrom].filter(([from]) => from.startsWith(`${topic.name}/`))
     const last = numbersOf(all.flatMap(([, ids]) => ids)).at(-1) ?? 0
     topic.log.resumeBehind(last + 1, 0)
@@ -54,7 +54,7 @@ export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): 
   }
 }
 
-/** The numbers of a topic's messages, ascending. */
+/** The sequence numbers of the ids that belong to this topic, ascending. */
 function sequencesIn({ log, idPrefixes }: TopicPart, ids: readonly string[]): number[] {
   const end = log.committedSequence
   return ids

@@ -11,17 +11,17 @@ import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishi
 import type { Subscriber } from '../subscriber.ts'
 import { writeLetter } from './letter.ts'
 
-/** How many letters are written in one turn. */
+/** The maximum number of dead letters written per turn. */
 const MOST_AT_ONCE = 1_024
 /**
- * How many letters there may be whose messages a checkpoint still names. After a kill twice as many are looked at, so
- * that none of these messages comes again.
+ * The maximum number of dead letters whose messages are still listed in a checkpoint. Recovery scans twice as many, so
+ * that none of these messages is redelivered after a crash.
  */
 const MOST_UNSAVED = 50_000
-/** How many numbers the queues hold of each message. */
+/** The number of queue entries per message. */
 const FIELDS = 4
 
-/** Letters from here on stay in the log of their topic. */
+/** Prevents the deletion of dead letters from this sequence number on. */
 export interface Hold {
   from: number
 }
@@ -37,53 +37,53 @@ export interface DeadLetterTopic {
   }
 }
 
-/** What dead letters need of their channel. */
+/** What dead-lettering needs of the source channel. */
 export interface DyingChannel {
   readonly name: ChannelName
   readonly epoch: number
-  /** The letter of a message is stored, or the message is lost. */
+  /** Called when a message's dead letter is stored, or the message turns out to be lost. */
   settleDead(sequence: number, isLost: boolean): void
-  /** Settles a message that is too old by now. It has no letter. */
+  /** Settles the message without a dead letter if it has expired. Returns whether it did. */
   settleExpired(chunk: Chunk, sequence: number, offset: number): boolean
-  /** Calls back once a checkpoint is written that was begun later than now. */
+  /** Calls back once a checkpoint started after this call is written. */
   onceSaved(saved: () => void): void
 }
 
-/** What they need of its topic. */
+/** What dead-lettering needs of the source topic. */
 export interface DyingHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
-  /** Where the letters of a channel go. @throws {PublishFailure} */
+  /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
-  /** Has the channel call {@link DeadLetters.send} soon. */
+  /** Schedules a call of {@link DeadLetters.send}. */
   channelChanged(channel: C): void
-  /** No more letters are written before the channel has another checkpoint. */
+  /** Requests a checkpoint soon. No more dead letters are written until then. */
   channelAwaitsSave(channel: C): void
 }
 
 /**
- * Brings messages that failed too often to the dead letters of their channel. A message is settled once its letter is
- * acknowledged; until then it is owed, and a letter that could not be stored is tried again.
+ * Publishes messages that used up their attempts to the channel's dead-letter topic. A message stays pending until its
+ * dead letter is acknowledged. Failed publishes are retried.
  */
 export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
   alarmAt = Infinity
   alarmSlot = -1
-  /** Whether it waits for the log to read back a message. */
+  /** Set while a message is being read from disk. */
   isAwaited = false
   readonly #channel: C
   readonly #host: DyingHost<C>
   readonly #window: Window
   readonly #clock: Clock
   readonly #alarms: Alarms
-  /** Of each message without a letter: its number, why it failed, when, and the id of its consumer. */
+  /** For each message without a dead letter yet: sequence number, failure reason, failure time and consumer id. */
   readonly #waiting = new NumberQueue()
-  /** The same of messages whose letter is written but not acknowledged, with the number of the letter before it. */
+  /** The same for unacknowledged dead letters, each preceded by the dead letter's sequence number. */
   readonly #sent = new NumberQueue()
-  /** What the consumers in these queues are called, by id. */
+  /** The names of the consumers in these queues, by id. */
   readonly #consumers = new Map<number, string>()
   #topic: DeadLetterTopic | undefined
   #hold: Hold = { from: Infinity }
-  /** How many letters have been written for messages that the last checkpoint may still name. */
+  /** The number of dead letters whose messages may still be listed in the last checkpoint. */
   #unsaved = 0
   #retryAt = 0
 
@@ -104,7 +104,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     return this.#waiting.length / FIELDS + this.#sent.length / (FIELDS + 1)
   }
 
-  /** Takes on a message, whose state must be `DYING`. @param consumer who failed it. */
+  /** Adds a message, whose state must be `DYING`. @param consumer the subscriber of its last delivery. */
   add(sequence: number, why: Failure, consumer: Subscriber | undefined): void {
     if (this.count === 0) this.#consumers.clear()
     if (consumer?.name !== undefined && !this.#consumers.has(consumer.id)) {
@@ -117,7 +117,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     this.#host.channelChanged(this.#channel)
   }
 
-  /** Writes the letters that can be written now. */
+  /** Publishes pending dead letters. */
   send(): void {
     if (this.#waiting.length === 0 || this.isAwaited) return
     if (this.#clock.now() < this.#retryAt) return
@@ -130,7 +130,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     }
   }
 
-  /** The topic may have been deleted and made again. */
+  /** The dead-letter topic may have been deleted and recreated. */
   #moveTo(topic: DeadLetterTopic): void {
     if (topic === this.#topic) return
     this.acked()
@@ -175,7 +175,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
       this.#host.channelChanged(this.#channel)
   }
 
-  /** Asks the log for a message. Returns false if it is lost. */
+  /** Starts to read a message from disk. If the message is lost, settles it and returns false. */
   #isComing(sequence: number): boolean {
     const { log } = this.#host
     if (log.isThere(sequence)) {
@@ -188,7 +188,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     return false
   }
 
-  /** Settles the messages whose letters are acknowledged. */
+  /** Settles the messages whose dead letters are acknowledged. */
   acked(): void {
     const sent = this.#sent
     let settled = 0
@@ -233,7 +233,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     return Infinity
   }
 
-  /** Gives up the letters that are not written yet. Returns their messages. */
+  /** Cancels the dead letters that are not written yet. Returns their messages. */
   takeBack(): readonly number[] {
     const messages: number[] = []
     while (this.#waiting.length > 0) {
@@ -243,7 +243,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     return messages
   }
 
-  /** Forgets all messages. What becomes of their letters does not matter any more. */
+  /** Forgets all messages, including those whose dead letters are unacknowledged. */
   clear(): void {
     this.#unsaved -= this.#sent.length / (FIELDS + 1)
     this.#waiting.clear()

@@ -1,4 +1,4 @@
-// Which letters of a pile are meant.
+// Selects dead letters by id, failure reason or a value in the body.
 
 import {
   extensionBytesAt,
@@ -19,7 +19,7 @@ const DEAD_ID = new HeaderFinder('##dead_id')
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
 
-/** What `where=` may say. */
+/** The syntax of `where=`, for error messages. */
 export const WHERE = 'json:/path=value'
 
 /** A value in the body. */
@@ -28,7 +28,7 @@ export interface Where {
   readonly value: string
 }
 
-/** Returns undefined if the text is not as {@link WHERE} says. */
+/** Returns undefined unless the text has the form {@link WHERE}. */
 export function parseWhere(text: string): Where | undefined {
   const equals = text.indexOf('=')
   const pointer = text.slice(0, equals)
@@ -36,19 +36,19 @@ export function parseWhere(text: string): Where | undefined {
   return { pointer: pointer.slice(POINTER.length), value: text.slice(equals + 1) }
 }
 
-/** What text that {@link parseWhere} refuses must be, with the limit that it exceeds. */
+/** Describes the expected syntax for text that {@link parseWhere} rejects, including any limit that it exceeds. */
 export function expectedWhere(text: string): string {
   return `${WHERE}${pointerHint(text.split('=', 1)[0]!) || ', such as json:/customer/id=c7'}`
 }
 
-/** Returns undefined if no delivery fails like that. */
+/** Returns undefined for an unknown failure reason. */
 export function parseFailure(text: string): Failure | undefined {
   return FAILURES.find((known) => known === text)
 }
 
-/** What is undefined does not matter. */
+/** Undefined criteria match everything. */
 export interface LetterChoice {
-  /** Of letters, or of the messages that died. */
+  /** Ids of dead letters or of their original messages. */
   readonly ids?: ReadonlySet<string> | undefined
   readonly where?: Where | undefined
   readonly why?: Failure | undefined
@@ -64,14 +64,14 @@ export class LetterFilter {
     this.#choice = choice
     const { where } = choice
     if (where !== undefined) this.#pointer = new JsonPointer(where.pointer)
-    // A user need not know whether a number or a string is in the body.
+    // Matches both the string and the number, so that users need not know the JSON type.
     const value = where?.value ?? ''
     const spellings = [JSON.stringify(value)]
     if (JSON_NUMBER.test(value) || JSON_STRING.test(value)) spellings.push(value)
     this.#values = new Set(spellings.map((json) => canonical(Buffer.from(json))))
   }
 
-  /** Whether all letters are meant. */
+  /** Whether it matches every dead letter. */
   get isOpen(): boolean {
     const { ids, where, why } = this.#choice
     return ids === undefined && where === undefined && why === undefined

@@ -1,4 +1,4 @@
-// What a dead letter is called and what it says.
+// The naming of dead-letter topics and the format of dead letters.
 
 import { crc32c } from '@node-rs/crc32'
 import {
@@ -18,7 +18,7 @@ import {
 
 import type { Failure } from '../channel/failures.ts'
 
-/** The channel that keeps dead letters until somebody looks after them. */
+/** The channel that retains dead letters until they are returned or dropped. */
 export const KEPT = 'kept' as ChannelName
 export const DEAD = '.dead'
 const KEPT_NAME_BYTES = 50
@@ -26,7 +26,8 @@ const KEPT_NAME_BYTES = 50
 /**
  * The topic for the dead letters of a channel. Undefined if the topic or the channel is ephemeral.
  *
- * `orders.eu` and `billing` must not share it with `orders` and `eu.billing`, so it has a sum where the channel has a dot.
+ * `orders.eu`/`billing` and `orders`/`eu.billing` must get different topics, so a channel name with a dot adds a hash
+ * suffix. So does a name that would be too long.
  */
 export function deadTopicName(topic: string, channel: string): TopicName | undefined {
   const from = `${topic}.${channel}`
@@ -37,28 +38,27 @@ export function deadTopicName(topic: string, channel: string): TopicName | undef
   return parseTopicName(`${from.slice(0, KEPT_NAME_BYTES)}-${sum}${DEAD}`)
 }
 
-/** Whether a topic of this name is for dead letters. */
 export function hasLetters(topic: string): boolean {
   return topic.endsWith(DEAD)
 }
 
-/** What a dead letter says of the message's end. */
+/** The failure details recorded in a dead letter's headers. */
 export interface Death {
   /** The topic and the channel, as `orders/billing`. */
   readonly from: string
-  /** Of the channel. A message that dies again after a seek has another letter. */
+  /** The channel's epoch. A message that fails again after a seek gets a new dead letter. */
   readonly epoch: number
   readonly attempts: number
   readonly atMs: number
   readonly why: Failure
-  /** The consumer that failed it; undefined if nobody knows. */
+  /** The consumer of the last delivery, if known. */
   readonly by: string | undefined
 }
 
-/** Begin the names of headers that only dead letters have. */
+/** The prefix of the headers that only dead letters have. */
 const OF_DEATH = '##dead_'
 
-/** Makes a dead letter of the message at `start`: length(uint16) JSON body, as PUB_EXT has it. */
+/** Builds a dead letter from the message at `start`, in PUB_EXT format: length(uint16) JSON body. */
 export function writeLetter(
   frames: Buffer,
   start: number,
@@ -83,11 +83,11 @@ export interface Message {
   readonly hasHeaders: boolean
 }
 
-/** Makes the message again that the letter at `start` is about. It is not deferred once more. */
+/** Rebuilds the original message from the dead letter at `start`, without its original delay. */
 export function readMessage(frames: Buffer, start: number, hasHeaders: boolean): Message {
   const bytes = changeHeaders(frames, start, hasHeaders, isOfLetter, {})
   const body = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
-  // `{}`. Without headers the topic stays as older versions know it.
+  // The headers are `{}`. Omitting them keeps the topic in the format that older versions can read.
   if (body === HEADERS_LENGTH_BYTES + 2) return { bytes: bytes.subarray(body), hasHeaders: false }
   return { bytes, hasHeaders: true }
 }

@@ -15,21 +15,21 @@ import type { Topic } from '../topic/topic.ts'
 import { KEPT, readMessage } from './letter.ts'
 import { deadIdOf, type LetterChoice, LetterFilter } from './letter-filter.ts'
 
-/** How many letters are looked at between two pauses. */
+/** How many dead letters are processed per step. */
 const STEP = 512
-/** How much of the letters a list shows. */
+/** The maximum total size of a listing. */
 const MAX_LIST_BYTES = 4 * 1024 * 1024
 
-/** Does long work with pauses. */
+/** Runs stepwise work in time slices. */
 export type RunSteps = <T>(steps: Steps<T>) => Promise<T>
 
-/** How many letters were taken, and how many are left that were meant too. */
+/** How many dead letters were removed, and how many matching ones remain. */
 export interface Taken {
   readonly count: number
   readonly left: number
 }
 
-/** A letter that is taken out of the pile. */
+/** A dead letter that is being removed from the queue. */
 interface Claimed {
   readonly kept: Channel
   readonly dead: TopicPart
@@ -42,25 +42,22 @@ interface Returned {
   readonly sequence: number
 }
 
-/** Takes a letter, or returns false: then it and all that follow stay. */
+/** Claims a dead letter, or returns false to leave it and all later ones. */
 type Take = (letter: Claimed, frame: FoundFrame) => boolean
 
-/**
- * The dead letters of a channel that wait for somebody to look after them. Those that are in flight to a consumer are
- * left to it.
- */
+/** Lists, drops and returns the waiting dead letters of a channel. Dead letters in flight to a consumer are skipped. */
 export class Pile {
-  /** Adopted ones first, since their letters are older. */
+  /** Adopted parts first, since their dead letters are older. */
   readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
 
-  /** @param dead the topic that has the letters. */
+  /** @param dead the dead-letter topic. */
   constructor(dead: Topic, run: RunSteps) {
     this.#parts = dead.partsOldestFirst
     this.#run = run
   }
 
-  /** Shows the oldest letters. */
+  /** Lists the oldest matching dead letters. */
   async list(
     choice: LetterChoice,
     { limit, maxBytes }: PeekLimits,
@@ -81,7 +78,7 @@ export class Pile {
     return { messages, left }
   }
 
-  /** Throws the oldest letters away. Resolves when they cannot come back, not even after a kill. */
+  /** Drops the oldest matching dead letters. Resolves once the removal would survive a crash. */
   async drop(choice: LetterChoice, limit: number): Promise<Taken> {
     const letters: Claimed[] = []
     try {
@@ -101,8 +98,8 @@ export class Pile {
   }
 
   /**
-   * Publishes the messages of the oldest letters again, for one channel alone, and then takes these letters away. Resolves
-   * when they cannot come back, not even after a kill. A kill before that may leave letters whose messages were returned.
+   * Republishes the oldest matching dead letters to one channel only, then removes them. Resolves once the removal
+   * would survive a crash. An earlier crash may leave dead letters whose messages were already returned.
    *
    * @throws {PublishFailure} if none could be returned.
    */
@@ -151,7 +148,7 @@ export class Pile {
     }
   }
 
-  /** Visits the letters that are meant, oldest first. Returns how many were not taken. */
+  /** Visits the matching dead letters, oldest first. Returns how many were not claimed. */
   *#visit(choice: LetterChoice, take: Take): Steps<number> {
     const filter = new LetterFilter(choice)
     let meant = 0
@@ -160,7 +157,7 @@ export class Pile {
     for (const dead of this.#parts) {
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
-      // These need not be read to be counted.
+      // Without a filter they can be counted without being read.
       if (filter.isOpen) meant += kept.owedCount - kept.inFlightCount - dead.returning.size
       yield* eachWaiting(dead, kept, (sequence, frame) => {
         if (!filter.matches(frame)) return true
@@ -174,13 +171,13 @@ export class Pile {
   }
 }
 
-/** The partition that a letter came from. Undefined for one from before the topic was partitioned or recreated, which is routed by its key. */
+/** The partition that a dead letter came from. Undefined if it predates partitioning or recreation; it is then routed by its key. */
 function partitionOf({ parts }: Topic, { dead }: Claimed, id = ''): TopicPart | undefined {
   const part = dead.leadership && parts.find(({ leadership }) => leadership === dead.leadership)
   return part !== undefined && sequenceOf(part, id) !== undefined ? part : undefined
 }
 
-/** Looks at each letter that waits, those that were delivered before first, until `look` returns false. */
+/** Visits each waiting dead letter, previously delivered ones first, until `predicate` returns false. */
 function* eachWaiting(
   dead: TopicPart,
   kept: Channel,
@@ -188,7 +185,7 @@ function* eachWaiting(
 ): Steps<void> {
   const { window, log } = kept.view()
   const reader = new LogReader(log, Infinity)
-  /** Where the letters continue behind the one that was visited last. */
+  /** The next sequence number to visit. */
   let next = 0
   const visit = (sequence: number): boolean => {
     next = sequence + 1
@@ -212,7 +209,7 @@ function* eachWaiting(
   }
   for (;;) {
     fresh = log.holes.skip(fresh)
-    // Asked again each time, since more may die meanwhile.
+    // Read on each iteration, since more dead letters may arrive between steps.
     if (fresh >= kept.view().releasedSequence || !visit(fresh)) return
     fresh = next
     yield* pause()
@@ -232,7 +229,7 @@ function settled({ intake, sequence }: Returned): Promise<void> {
   })
 }
 
-/** Takes letters out of the pile. Returns how many were still there. */
+/** Removes dead letters from the queue. Returns how many were still there. */
 function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<number> {
   let count = 0
   for (let start = 0; start < letters.length; start += STEP) {
@@ -251,7 +248,7 @@ function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<numbe
   return count
 }
 
-/** Waits for checkpoints that are begun later than now. */
+/** Waits for checkpoints started after this call. */
 async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = [...new Set(letters.map(({ kept }) => kept))]
   await Promise.all(channels.map((kept) => new Promise<void>((resolve) => kept.onceSaved(resolve))))

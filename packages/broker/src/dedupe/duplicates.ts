@@ -1,4 +1,4 @@
-// Hot: asked for every publish to a topic with `dedupe_by`.
+// Hot: runs for every publish to a topic with `dedupe_by`.
 
 import { HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
@@ -13,7 +13,7 @@ const SIZE_BYTES = 4
 
 export type DedupeSettings = Pick<TopicValues, 'dedupeBy' | 'dedupeForMs' | 'dedupeCount'>
 
-/** Knows which publishes to a topic are repeated. */
+/** Detects duplicate publishes to a topic. */
 export class Duplicates {
   /** Messages that were not stored, since others with the same id were. */
   count = 0
@@ -24,9 +24,9 @@ export class Duplicates {
   readonly #random: () => number
   readonly #id: ValueFinder
   #settings: DedupeSettings
-  /** Made for the first id, since many topics are idle. */
+  /** Created for the first id, since many topics are idle. */
   #ids: PublishedIds | undefined
-  /** Whether the message that was looked at last has an id. */
+  /** Whether the last message checked has an id. */
   #hasId = false
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
@@ -36,7 +36,7 @@ export class Duplicates {
     this.#id = new ValueFinder(settings.dedupeBy, '##id')
   }
 
-  /** Takes other limits. Returns false if that takes another object: ids of one kind say nothing about those of another. */
+  /** Applies new settings. Returns false if they need a new instance, because `dedupe_by` or `dedupe_count` changed. */
   change(settings: DedupeSettings): boolean {
     const { dedupeBy, dedupeCount } = this.#settings
     if (settings.dedupeBy !== dedupeBy || settings.dedupeCount !== dedupeCount) return false
@@ -46,8 +46,8 @@ export class Duplicates {
   }
 
   /**
-   * Looks at a message before it is published: the body in `source` from `start` to `end`. Returns the sequence number of
-   * the first one with the same id, or 0 if it is new or has no id.
+   * Checks a message before it is published. Its body is in `source` from `start` to `end`. Returns the sequence number
+   * of the first message with the same id, or 0 if it is new or has no id.
    */
   firstOf(source: Buffer, start: number, end: number): number {
     return this.#firstOf(source, start, start, end, this.#clock.now())
@@ -60,7 +60,7 @@ export class Duplicates {
     return this.#firstOf(source, headers, body, end, this.#clock.now())
   }
 
-  /** The message that was looked at last is stored under this number. */
+  /** Records that the last message checked was stored under this sequence number. */
   stored(sequence: number): void {
     if (!this.#hasId) this.missingCount += 1
     this.#add(sequence, this.#clock.now())
@@ -75,9 +75,9 @@ export class Duplicates {
   /**
    * Publishes those messages of a checked MPUB body that are new.
    *
-   * @param next the number that the first one gets.
-   * @param append stores `count` messages, which lie in `source` from `start` on.
-   * @returns the lowest number of a message that makes another one a duplicate; Infinity if there are none.
+   * @param next the sequence number that the first new message gets.
+   * @param append stores `count` messages, which begin at `start` in `source`.
+   * @returns the lowest sequence number among the originals of the duplicates; Infinity if there are none.
    */
   publishNew(
     source: Buffer,
@@ -103,7 +103,7 @@ export class Duplicates {
         const end = body + readUint32(source, at)
         const first = this.#firstOf(source, body, body, end, nowMs)
         if (first === 0) {
-          // At once, since the next one may be the same.
+          // Added immediately, since the next message in the batch may be its duplicate.
           this.#add(sequence, nowMs)
           if (!this.#hasId) missing += 1
           sequence += 1
@@ -125,7 +125,7 @@ export class Duplicates {
     return lowest
   }
 
-  /** Takes the id of a message that is in the log since before the start. Its headers, if any, end where its body begins. */
+  /** Adds the id of a message found in the log at startup. Its headers, if any, end where its body begins. */
   restore(
     sequence: number,
     publishedMs: number,

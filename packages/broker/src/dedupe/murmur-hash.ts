@@ -67,7 +67,7 @@ function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
 }
 
-/** A word that ends at `to` at the latest. What is missing counts as 0. */
+/** Reads a word that may be cut off at `to`, padded with zeros. */
 function lastWord(bytes: Uint8Array, at: number, to: number): number {
   if (at + 4 <= to) return wordAt(bytes, at)
   let word = 0

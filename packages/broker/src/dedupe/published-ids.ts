@@ -1,31 +1,31 @@
-// Hot: asked for every message that has an id.
+// Hot: runs for every message that has an id.
 
 import { murmurHash } from './murmur-hash.ts'
 
 const TWO_32 = 2 ** 32
 const HASH_WORDS = 4
-/** Room for so many ids at first. Large arrays make the garbage collector run, and there may be thousands of idle topics. */
+/** Starts small: large arrays trigger garbage collection, and there may be thousands of idle topics. */
 const FIRST_CAPACITY = 2_048
-/** Places in the table for each id. */
+/** Table slots per id. */
 const TABLE_FACTOR = 2
-/** Ids expire together if they came within this part of the time that they last. */
+/** The lifetime is divided into this many slices. The ids of one slice expire together. */
 const SLICES = 1_024
-/** How many expired ids are removed for each new one at most. */
+/** The maximum number of expired ids removed per lookup. */
 const MAX_REMOVED = 64
 
-/** Ids that came within a short time. */
+/** Ids that arrived close together. */
 interface Slice {
   readonly firstNumber: number
   readonly untilMs: number
 }
 
 /**
- * The ids published lately, and the messages that had them first. Takes 28 bytes an id: hashes of 128 bits and sequence
- * numbers lie in a ring in order of arrival, and a hash table knows their places in it. Both have room for a few at first, and
- * then at once for all: memory that was never touched costs nothing, and little has to be copied.
+ * Maps recently published ids to the sequence number of their first message, in 28 bytes per id. A ring holds 128-bit
+ * hashes and sequence numbers in arrival order, and a hash table indexes the ring. Both start small and then grow to
+ * full size in one step: untouched pages are not resident, and little has to be copied.
  */
 export class PublishedIds {
-  /** How long an id counts, in ms. */
+  /** How long an id is remembered, in ms. */
   lastForMs: number
   readonly #most: number
   readonly #seed: number
@@ -33,26 +33,26 @@ export class PublishedIds {
   #hashes = new Uint32Array(0)
   /** The low 32 bits of the sequence numbers. */
   #sequences = new Uint32Array(0)
-  /** Open addressing. Each slot has a place in the ring plus 1, or 0. */
+  /** Open addressing. Each slot holds a ring index plus 1, or 0 if it is empty. */
   #table = new Uint32Array(0)
-  /** Ids are numbered as they come. The ring has those from `oldest` to `next`, exclusive. */
+  /** Ids are numbered in arrival order. The ring holds those from `oldest` to `next`, exclusive. */
   #oldest = 0
   #next = 0
-  /** Ids below no longer count. */
+  /** Ids below have expired. */
   #expired = 0
   readonly #slices: Slice[] = []
-  /** The highest sequence number. Those of a batch that was refused are given again. */
+  /** The highest sequence number seen. The numbers of a rejected batch are reused. */
   #lastSequence = 0
-  /** The hash that was looked for last, and where the table has it or would have it. */
+  /** The hash of the last lookup, and its slot in the table. */
   readonly #hash = new Uint32Array(HASH_WORDS)
   #slot = 0
 
   /**
-   * @param count of ids at most. After that the oldest one goes for each new one.
-   * @param seed of the hashes, 32 bits, so that nobody can know which ids collide.
+   * @param count the maximum number of ids. Beyond it, each new id evicts the oldest.
+   * @param seed a 32-bit hash seed, so that id collisions cannot be predicted.
    */
   constructor(count: number, lastForMs: number, seed: number) {
-    // One more, since the oldest one goes before the newest is looked for.
+    // One extra, because the oldest id is evicted before the new one is looked up.
     this.#most = count + 1
     this.lastForMs = lastForMs
     this.#seed = seed
@@ -81,8 +81,8 @@ export class PublishedIds {
   }
 
   /**
-   * Looks for the id in the bytes `from`…`to` (exclusive). Returns the sequence number of the message that had it first,
-   * or 0. Then {@link add} may follow.
+   * Looks up the id in the bytes `from`…`to` (exclusive). Returns the sequence number of its first message, or 0, in
+   * which case {@link add} may follow.
    */
   find(bytes: Uint8Array, from: number, to: number, nowMs: number): number {
     this.#expire(nowMs)
@@ -91,13 +91,13 @@ export class PublishedIds {
     return place === -1 || this.#numberOf(place) < this.#expired ? 0 : this.#sequenceAt(place)
   }
 
-  /** Adds the id that was looked for last. Sequence numbers rise, but for those that are forgotten. */
+  /** Adds the id of the last lookup. Sequence numbers must increase, except after {@link forget}. */
   add(sequence: number, nowMs: number): void {
     const place = this.#next % this.#capacity
     this.#hashes.set(this.#hash, place * HASH_WORDS)
     this.#sequences[place] = sequence
     if (sequence > this.#lastSequence) this.#lastSequence = sequence
-    // If the same id has expired but is still here, the table leaves it for this one.
+    // Overwrites the table entry of an expired occurrence of the same id.
     this.#table[this.#slot] = place + 1
     const slice = this.#slices.at(-1)
     if (slice === undefined || nowMs >= slice.untilMs) {
@@ -146,7 +146,7 @@ export class PublishedIds {
 
   // ---- The table ------------------------------------------------------------------------------------------------
 
-  /** Where the ring has the hash, or -1. Sets `slot`. */
+  /** The ring index of the hash, or -1. Sets `slot`. */
   #look(): number {
     const table = this.#table
     const hashes = this.#hashes
@@ -174,7 +174,7 @@ export class PublishedIds {
     return slot + 1 === this.#table.length ? 0 : slot + 1
   }
 
-  /** Takes out the entry for this place in the ring, if there is one. Those behind it move up, so that they are still found. */
+  /** Removes the table entry for a ring index, if any, by backward-shift deletion. */
   #removeFromTable(place: number): void {
     const table = this.#table
     let gap = this.#homeOf(this.#hashes[place * HASH_WORDS]!)
@@ -194,7 +194,7 @@ export class PublishedIds {
     table[gap] = 0
   }
 
-  /** How many slots there are from one on to another. */
+  /** The number of slots from `from` forward to `to`, wrapping around. */
   #distance(from: number, to: number): number {
     return to >= from ? to - from : to - from + this.#table.length
   }

@@ -14,10 +14,10 @@ import type { Steps } from '../steps.ts'
 import type { Duplicates } from './duplicates.ts'
 
 /**
- * Reads from the log which ids were published since a time. The log is their only record, so no id can be known whose
- * message is lost.
+ * Rebuilds the deduplication window from the messages published since `sinceMs`. The log is the only record of the ids,
+ * so an id is never remembered for a message that was lost.
  *
- * @param prefix of the ids of messages that count; undefined if all do.
+ * @param prefix restricts this to messages with this id prefix; undefined for all.
  */
 export function* restoreIds(
   duplicates: Duplicates,
@@ -27,13 +27,13 @@ export function* restoreIds(
 ): Steps<void> {
   let oldest = Infinity
   for (const segment of log.segmentsBelow(Infinity)) {
-    // A duplicate must not be answered OK for a message that may not last.
+    // A duplicate must not be acknowledged if its original may not be durable.
     if (segment.isDoubtful || segment.newestMs() + BATCH_SPAN_MS < sinceMs) continue
     oldest = Math.min(oldest, segment.firstSequence)
     try {
       const scanner = log.scanFrom(segment.firstSequence)
       while (scanner?.next()) {
-        // For one channel alone, so it may repeat others and be repeated.
+        // Single-channel messages are exempt from deduplication.
         if (scanner.header.dueMs < 0) continue
         const frames = scanner.frames()
         const { firstSequence, count, hasHeaders } = scanner.header
@@ -53,7 +53,7 @@ export function* restoreIds(
         }
       }
     } catch {
-      // It is reported when its messages are delivered. A publish that is repeated is then stored twice, not lost.
+      // Delivery reports the read error. A repeated publish is then stored twice, not lost.
     }
     yield
   }

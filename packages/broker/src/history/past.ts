@@ -4,7 +4,6 @@ import type { Hold } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
 
-/** What it asks of its topic. */
 interface PastHost {
   readonly isEphemeral: boolean
   /** Undefined unless the log is in a shard. */
@@ -12,19 +11,19 @@ interface PastHost {
   readonly log: TopicLog
   readonly retention: Retention
   readonly channels: ReadonlyMap<string, Channel>
-  /** Letters here that must not be deleted yet. */
+  /** Dead letters in this log that must not be deleted yet. */
   readonly letterHolds: Iterable<Hold>
-  /** No channel has got the messages from here on. */
+  /** Messages from here on have not been released to channels. */
   readonly releasedSequence: number
 }
 
-/** The part of a topic's log that its channels are past: what is history, and what can be deleted. */
+/** Deletes the consumed part of a topic's log, except for what is retained as history. */
 export class Past {
   readonly listed: ListedSegments
   readonly #topic: PastHost
   /** Where history and the deduplication window began when messages were last deleted. */
   #retainedSequence = 0
-  /** Where the slowest channel stood then. */
+  /** The cursor of the slowest channel at that time. */
   #lastEnd = 0
 
   constructor(topic: PastHost) {
@@ -32,7 +31,7 @@ export class Past {
     this.listed = new ListedSegments(topic)
   }
 
-  /** Where the channel that is furthest behind stands, or the topic itself if it holds messages back. */
+  /** The cursor of the slowest channel, or the released sequence if that is lower. */
   get #end(): number {
     const { channels, isEphemeral, releasedSequence } = this.#topic
     let end = releasedSequence
@@ -42,20 +41,20 @@ export class Past {
     return end
   }
 
-  /** Deletes the messages that all channels are past and that are not kept as history. */
+  /** Deletes the messages that all channels have consumed and that are not retained as history. */
   deleteUnneeded(): void {
     const { channels, letterHolds, log, retention } = this.#topic
     if (this.#end < this.#lastEnd) this.listed.reset()
     this.#lastEnd = this.#end
     let end = retention.startOf(this.#lastEnd)
-    // The segment that the slowest channel is in has finished messages too.
+    // The slowest channel's current segment also contains finished messages.
     const current = log.segments?.list.findLast(({ firstSequence }) => firstSequence < end)
     const isPartlyPast = current !== undefined && current.endSequence > end
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of letterHolds) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
       for (const channel of channels.values()) {
-        // What its old checkpoint names would be taken for lost if there were no log at all after a kill.
+        // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
         const isNamed = isLast && channel.isUnsaved && !channel.isEphemeral
         if (isNamed || channel.needs(from, to)) return true
       }
@@ -64,14 +63,14 @@ export class Past {
     log.deleteBelow(end, isNeeded, (segment) => this.listed.isListed(segment))
   }
 
-  /** Like the end of the past, but ephemeral channels count too. */
+  /** Like `#end`, but includes ephemeral channels. */
   get lowestCursor(): number {
     let lowest = this.#topic.releasedSequence
     for (const { cursor } of this.#topic.channels.values()) lowest = Math.min(lowest, cursor)
     return lowest
   }
 
-  /** Compaction must not touch messages from here on: history, the deduplication window, and what no channel has yet. */
+  /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
     const { letterHolds, releasedSequence, retention } = this.#topic
     let end = retention.startOf(this.#end)
@@ -98,14 +97,14 @@ export class Past {
     return leadership !== undefined && this.sinceMs < Infinity && retention.dedupes(this.sinceMs)
   }
 
-  /** Bytes on disk that every channel is past. */
+  /** The size on disk of the segments that every channel has passed. */
   get bytes(): number {
     let bytes = 0
     for (const segment of this.#topic.log.segmentsBelow(this.#end)) bytes += segment.bytes
     return bytes
   }
 
-  /** Makes room on a full disk. */
+  /** Deletes the oldest segment of history, to free space on a full disk. */
   giveUpOldest(): void {
     this.#topic.retention.giveUpOldest(this.#end)
     this.deleteUnneeded()
@@ -118,11 +117,11 @@ export class Past {
     return retention.isOn && log.countBetween(start, to) > 0
   }
 
-  /** Whether a message of the range, end exclusive, is owed to a lasting channel, or to the first one to come. */
+  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. */
   hasPending(from: number, to: number): boolean {
     const { channels, log } = this.#topic
     const past = this.#end
-    // Not just whether `to` is above: after an unclean stop millions of numbers are skipped.
+    // Comparing `to` is not enough: an unclean shutdown skips millions of sequence numbers.
     if (log.countBetween(Math.max(from, past), to) > 0) return true
     const end = Math.min(to, past)
     if (from >= end) return false

@@ -1,4 +1,4 @@
-// Places in a topic's log where a channel can begin.
+// Positions in a topic's log at which a channel can start.
 
 import {
   type ChannelName,
@@ -20,7 +20,7 @@ import { countUnreadBelow, countUnreadMissingFrom, seekKeepingUnread } from './u
 const NS_PER_MS = 1_000_000n
 const CHANNEL = 'channel:'
 
-/** What `from=` and `to=` may say. */
+/** The syntax of `from=` and `to=`, for error messages. */
 export const PLACES =
   'beginning, end, a duration ago such as 2h, a time such as 2026-01-31T07:00, a message id or channel:name'
 
@@ -32,7 +32,7 @@ export type Place =
   | { readonly kind: 'message'; readonly id: string }
   | { readonly kind: 'channel'; readonly name: ChannelName }
 
-/** Returns undefined if the text is no place. Times without a zone are local. */
+/** Returns undefined for an invalid position. Times without a zone are local. */
 export function parsePlace(text: string, nowMs: number): Place | undefined {
   if (text === 'beginning' || text === 'end') return { kind: text }
   if (text.startsWith(CHANNEL)) {
@@ -46,7 +46,7 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
 
 /** A position, resolved in each part of a topic. */
 export class Start {
-  /** The channel to begin like. */
+  /** The channel whose position is copied. */
   readonly likeChannel: ChannelName | undefined
   /** The channel that keeps its unfinished messages from before this position. */
   readonly keepsUnreadOf: ChannelName | undefined
@@ -83,13 +83,13 @@ export class Start {
     return countUnreadBelow(channel, this.sequenceIn(topic)) > 0 ? undefined : resumed
   }
 
-  /** The first message to deliver. The end of a topic that has been adopted since. */
+  /** The first message to deliver. Infinity for a part that was adopted after the position was resolved. */
   sequenceIn(topic: PartState): number {
     return this.#sequences.get(topic) ?? Infinity
   }
 }
 
-/** Finds a place. Undefined if there is no such message or channel. */
+/** Resolves a position. Undefined if there is no such message or channel. */
 export function* findStart({ own, parts }: PartSet, place: Place): Steps<Start | undefined> {
   if (place.kind === 'channel') {
     return own.channels.has(place.name) ? new Start(new Map(), place.name) : undefined
@@ -119,7 +119,7 @@ function* sequenceAt(
   return yield* topic.log.findPublished(place.ms)
 }
 
-/** Undefined for the id of another topic, or of a message to come. */
+/** Undefined for the id of another topic, or one that has not been assigned yet. */
 export function sequenceOf({ log, idPrefixes }: PartState, id: string): number | undefined {
   if (id.length !== MESSAGE_ID_BYTES) return undefined
   const end = log.committedSequence
@@ -127,7 +127,7 @@ export function sequenceOf({ log, idPrefixes }: PartState, id: string): number |
   return sequence !== -1 && sequence < end ? sequence : undefined
 }
 
-/** Makes a channel begin anew at a place, which its next checkpoint has to say. */
+/** Moves a channel to a position. The caller must save its checkpoint. */
 export function moveTo(start: Start, topic: PartState, channel: Channel): void {
   const { channels, log, releasedSequence } = topic
   const source = start.likeChannel && channels.get(start.likeChannel)
@@ -144,7 +144,7 @@ export function moveTo(start: Start, topic: PartState, channel: Channel): void {
   }
 }
 
-/** What is told of a place. */
+/** The effect of a seek, as reported to users. */
 export interface StartView {
   /** The id of the first message; `null` if there is none yet. */
   readonly from: string | null
@@ -193,7 +193,7 @@ interface First {
   readonly publishedMs: number
 }
 
-/** The first message that is there. */
+/** The first existing message at or after `from`. */
 export function firstFrom({ log }: PartState, from: number): First | undefined {
   const reader = new LogReader(log)
   let sequence = Math.max(from, log.firstSequence)

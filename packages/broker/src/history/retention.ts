@@ -3,19 +3,19 @@ import type { Clock } from '../clock.ts'
 import type { PastSegment, TopicLog } from '../log/topic-log.ts'
 import type { TopicValues } from '../settings/table.ts'
 
-// Only whole segments are deleted, so history lasts longer than what was asked. A segment covers a sixteenth of that
-// time, and is ended and deleted up to a thirty-second late. Together this is an eighth at most.
+// Only whole segments are deleted, so history outlasts `retain_for`. A segment covers 1/16 of that time, and sealing
+// and deletion may each be 1/32 late. The total excess is at most 1/8.
 const LOOKS = 32
 const LOOKS_A_SEGMENT = 2
 /** With `retain_bytes`, history is made of at least this many segments. */
 const SEGMENTS_BY_BYTES = 8
-// Shorter ones would make a great many small segments.
+// Shorter intervals would create too many small segments.
 const SHORTEST_PAUSE_MS = 1_000
 const SHORTEST_PAUSE_BY_TTL_MS = 20_000
-/** The wall clock may be set meanwhile. */
+/** Capped, because the wall clock may be changed in the meantime. */
 const LONGEST_PAUSE_MS = 3_600_000
 
-/** Decides how long segments are kept that every channel is past. */
+/** Decides how long fully consumed segments are retained. */
 export class Retention implements Sleeper {
   alarmAt = Infinity
   alarmSlot = -1
@@ -28,12 +28,12 @@ export class Retention implements Sleeper {
   #dedupeMs = 0
   #atLeastMs = 0
   #ttlMs = Infinity
-  /** Whether there may be segments that were kept for something. */
+  /** Whether segments may have been retained under the previous settings. */
   #hasKept = false
-  /** Messages below were given up to make room. */
+  /** Messages below were deleted early to free disk space. */
   #givenUp = 0
 
-  /** @param onLook called now and then to pass over what has expired and delete what nobody needs. */
+  /** @param onCheck called periodically to expire messages and delete unneeded segments. */
   constructor(
     log: TopicLog,
     shared: { readonly clock: Clock; readonly alarms: Alarms },
@@ -47,20 +47,20 @@ export class Retention implements Sleeper {
 
   apply({ retainForMs, retainBytes, dedupeBy, dedupeForMs }: TopicValues): void {
     this.#forMs = retainForMs
-    // The ids are read from the log at a start.
+    // The deduplication window is rebuilt from the log at startup.
     this.#dedupeMs = dedupeBy === 'off' ? 0 : dedupeForMs
     this.#maxBytes = retainBytes === 0 ? Infinity : retainBytes
     this.#log.limitSegments(this.#maxBytes / SEGMENTS_BY_BYTES)
     this.#lookSoon()
   }
 
-  /** Keeps segments for at least `ms`, whatever `retain_for` and `retain_bytes` say; 0 for no such wish. */
+  /** Retains segments for at least `ms`, regardless of `retain_for` and `retain_bytes`; 0 for no minimum. */
   keepFor(ms: number): void {
     this.#atLeastMs = ms
     this.#lookSoon()
   }
 
-  /** Messages expire after `ttlMs`, at the earliest. */
+  /** Sets the shortest TTL, which determines how often expiry is checked. */
   expireAfter(ttlMs: number): void {
     if (ttlMs === this.#ttlMs) return
     this.#ttlMs = ttlMs
@@ -80,7 +80,7 @@ export class Retention implements Sleeper {
   #lookSoon(): void {
     this.stop()
     const keeps = this.#pauseMs < Infinity
-    // Also when nothing is kept any more: a quiet topic would never delete what it has.
+    // Also check once when retention is turned off, or an idle topic would never delete its history.
     if (keeps || this.#hasKept) this.#alarms.set(this, this.#clock.now())
     this.#hasKept = keeps
   }
@@ -89,12 +89,12 @@ export class Retention implements Sleeper {
     this.#alarms.drop(this)
   }
 
-  /** Also for a quiet topic, where nothing else asks what can be deleted. */
+  /** The periodic check. Nothing else triggers deletion in an idle topic. */
   wake(now: number): number {
     const pauseMs = this.#pauseMs
     const { activeSinceMs } = this.#log
     const ageMs = this.#clock.wallMs() - activeSinceMs
-    // The clock may have been ahead when it was begun.
+    // The clock may have been ahead when the segment was started.
     const isOfTheFuture = activeSinceMs < Infinity && ageMs < -pauseMs
     if (ageMs >= pauseMs * LOOKS_A_SEGMENT || isOfTheFuture) this.#log.seal()
     this.#onLook()
@@ -111,7 +111,7 @@ export class Retention implements Sleeper {
     return this.#longestMs > 0
   }
 
-  /** Where history begins, if messages from `end` on are still owed. */
+  /** Where history begins, if messages from `end` on are still pending. */
   startOf(end: number): number {
     return this.#oldest(end)?.firstSequence ?? end
   }
@@ -126,7 +126,7 @@ export class Retention implements Sleeper {
     return this.#dedupeMs > 0 && this.#clock.wallMs() - publishedMs <= this.#dedupeMs
   }
 
-  /** Taking publishes is worth more than the past. */
+  /** Stops retaining the oldest segment. On a full disk, accepting publishes matters more than history. */
   giveUpOldest(end: number): void {
     this.#givenUp = this.#oldest(end)?.endSequence ?? this.#givenUp
   }
@@ -147,8 +147,8 @@ export class Retention implements Sleeper {
 }
 
 /**
- * When the newest message of a segment was published, in Unix ms. If the clock was ahead then, the next segments tell.
- * Otherwise history would last until the time has come that the clock showed.
+ * When the newest message of a segment was published, in Unix ms. If that is in the future, the clock was ahead, and
+ * the next valid segment's time is used. Otherwise the segment would be retained until that future time.
  */
 function timeOf(segments: readonly PastSegment[], index: number, nowMs: number): number {
   const newestMs = segments[index]!.newestMs()

@@ -13,14 +13,14 @@ interface Timer {
 
 const MAX_STEPS = 100_000
 
-/** Time that passes, and an event loop that turns, only when told to. */
+/** A fake clock and event loop that advance only when a test asks them to. */
 export class ManualClock implements Clock {
   #now = 0
   #startMs: number
   readonly #timers = new Set<Timer>()
   readonly #soon: (() => void)[] = []
 
-  /** @param startMs what the wall clock shows at first, in Unix ms. */
+  /** @param startMs the initial wall-clock time, in Unix ms. */
   constructor(startMs = START_MS) {
     this.#startMs = startMs
   }
@@ -68,7 +68,7 @@ export class ManualClock implements Clock {
     }
   }
 
-  /** Whether anything is to be done soon. */
+  /** Whether callbacks passed to `soon` are pending. */
   get isBusy(): boolean {
     return this.#soon.length > 0
   }
@@ -80,7 +80,7 @@ export class ManualClock implements Clock {
     return next
   }
 
-  /** Lets `ms` pass in which the process does not run. Timers that came due meanwhile are late. */
+  /** Simulates a process stall of `ms`. Timers that come due meanwhile fire late. */
   standStill(ms: number): void {
     this.#now += ms
   }
@@ -90,7 +90,7 @@ export class ManualClock implements Clock {
     return this.#timers.size
   }
 
-  /** Lets `ms` pass, and runs each timer on the way at its time, including those set meanwhile. */
+  /** Advances by `ms` and fires each timer at its due time, including timers set on the way. */
   advance(ms: number): void {
     const until = this.#now + ms
     for (;;) {

@@ -1,7 +1,7 @@
-// A file system in memory that knows what a power cut would leave of it.
+// An in-memory file system that can simulate power cuts.
 //
-// For each file it knows how many bytes were synced, and for each folder which entries. `afterPowerCut` makes from
-// that the file system that the next process finds.
+// It tracks the synced length of each file and the synced entries of each folder. `afterPowerCut` derives from them the
+// file system that the next process would find.
 
 import path from 'node:path'
 
@@ -41,7 +41,7 @@ class MemoryFolder {
 
 type MemoryNode = MemoryFile | MemoryFolder
 
-/** What a power cut does to what was not synced. */
+/** Decides the fate of unsynced data in a power cut. */
 export interface PowerCut {
   /** What is left of a file's content: at least its first `syncedBytes`. */
   contentLeft(file: string, content: Buffer, syncedBytes: number): Buffer
@@ -72,12 +72,12 @@ export class MemoryFiles implements LogFiles {
 
   // ---- For tests ------------------------------------------------------------------------------------------------
 
-  /** A copy for the next process, as after a kill. All of it counts as synced. */
+  /** A copy for the next process, as after a crash, with everything synced. */
   clone(): MemoryFiles {
     return this.afterPowerCut({ contentLeft: (_, content) => content, isEntryKept: () => true })
   }
 
-  /** The same, but a power cut may still take what was not synced. */
+  /** A copy in which unsynced data can still be lost to a later power cut. */
   afterKill(): MemoryFiles {
     const copy = new MemoryFiles(this.clock)
     copy.#root = copyFolder(this.#root, new Map())
@@ -91,7 +91,7 @@ export class MemoryFiles implements LogFiles {
     return left
   }
 
-  /** The system has brought some files to the device by itself, with the folders that they are in. */
+  /** Simulates background writeback of some files and their parent folders. */
   writeBack(isWritten: (file: string) => boolean): void {
     const write = (node: MemoryNode, at: string): boolean => {
       if (node instanceof MemoryFile) {
@@ -305,7 +305,7 @@ function namesIn(file: string): string[] {
   return file.split('/').filter((name) => name !== '')
 }
 
-/** @param copies of what was met before: a file may have an entry, and a synced one. */
+/** @param copies the nodes copied so far. A file may be referenced by both a current and a synced entry. */
 function copyFolder(folder: MemoryFolder, copies: Map<MemoryNode, MemoryNode>): MemoryFolder {
   const copy = new MemoryFolder()
   copies.set(folder, copy)

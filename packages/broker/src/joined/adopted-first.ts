@@ -1,4 +1,4 @@
-// Hot: asked for every message of an ordered channel while it has an adopted backlog.
+// Hot: runs for every message of an ordered channel while it has an adopted backlog.
 
 import type { Channel } from '../channel/channel.ts'
 

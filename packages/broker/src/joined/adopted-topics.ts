@@ -7,26 +7,23 @@ import type { PartHost } from '../topic/part-host.ts'
 import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
 import { GuestHost } from './guest-host.ts'
 
-/** Topics are opened for about this long, then the event loop gets a pause: there may be thousands. */
+/** How long topics are opened before yielding to the event loop. There may be thousands. */
 const STRETCH_MS = 4
 const PAUSE_MS = 10
-/** How often it is looked whether anything is still owed. */
+/** How often to check whether all messages are settled. */
 const LOOK_MS = 1_000
 
-/** Where the topics of a dead node are. */
+/** The local copy of a failed node's topics. */
 export interface AdoptedPlace {
-  /** Has them in its folder `topics`. */
+  /** Contains the `topics` folder. */
   readonly dataPath: string
-  /** That of the node which wrote them. */
+  /** The id of the node that wrote them. */
   readonly nodeId: number
-  /** Undefined if they are not copied to somewhere else. */
+  /** Undefined if they are not replicated. */
   readonly copies?: Copies | undefined
 }
 
-/**
- * Topics that a dead node left behind, served beside the own ones of a broker until nothing of them is owed. They take
- * no publishes.
- */
+/** The topics of a failed node, served alongside the broker's own until all their messages are settled. They accept no publishes. */
 export class AdoptedTopics extends GuestHost implements PartHost {
   readonly nodeId: number
   readonly copies: Copies | undefined
@@ -35,12 +32,12 @@ export class AdoptedTopics extends GuestHost implements PartHost {
   readonly isAdopting = true
   /** Resolves once all topics are open, or when this is closed. */
   readonly opened: Promise<void>
-  /** Called once, when nothing is owed any more. */
+  /** Called once, when all messages are settled. */
   onSettled: (() => void) | undefined
   readonly #place: TopicFolders
-  /** Of all topics, by name. */
+  /** The folders of all topics, by name. */
   readonly #folders = new Map<string, TopicFolder>()
-  /** Those that are open. */
+  /** The open topics. */
   readonly #topics = new Map<string, TopicPart>()
   #cancelTimer: (() => void) | undefined
   #resolveOpened = (): void => undefined
@@ -48,10 +45,10 @@ export class AdoptedTopics extends GuestHost implements PartHost {
   #closing: Promise<void> | undefined
 
   /**
-   * Opens the topics, a few at a time, and serves them. Own topics and channels that are missing are created. A topic
-   * that the disk does not let be opened now, or that cannot be created, is tried again every 10 s.
+   * Opens the topics, a few at a time, and serves them. Creates the broker's own topics and channels where they are
+   * missing. A topic that cannot be opened or created is retried every 10 s.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   constructor(own: Broker, { dataPath, nodeId, copies }: AdoptedPlace) {
     super(own)
@@ -76,7 +73,7 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     return this.own.deadTopic(name)
   }
 
-  /** Those that are open. */
+  /** The open topics. */
   get topics(): readonly TopicPart[] {
     return [...this.#topics.values()]
   }
@@ -124,7 +121,7 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     if (this.#topics.size === this.#folders.size) this.#resolveOpened()
   }
 
-  /** Messages still owed by the topics that are open, counted once for each channel. */
+  /** The pending messages of the open topics, counted once per channel. */
   get unsettled(): number {
     let count = 0
     for (const topic of this.#topics.values()) count += unsettledIn(topic)
@@ -145,14 +142,14 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     return true
   }
 
-  /** Own topics may have been closed, and opened again as others. */
+  /** The broker's own topics may have been closed and reopened as new objects. */
   #joinAgain(): void {
     for (const topic of this.#topics.values()) {
       if (this.own.find(topic.name) !== undefined && !this.isJoined(topic)) this.#join(topic)
     }
   }
 
-  /** The own topic of this name is deleted. */
+  /** Called when the broker's own topic of this name is deleted. */
   delete(name: string): void {
     const folder = this.#folders.get(name)
     if (folder === undefined) return
@@ -167,17 +164,15 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     this.note('error', `TOPIC(${name}): removing it failed, will try again - ${error.message}`)
   }
 
-  // ---- What topics report ---------------------------------------------------------------------------------------
+  // ---- Callbacks from topics ------------------------------------------------------------------------------------
 
   note(level: 'info' | 'warn' | 'error', text: string): void {
     this.own.note(level, `ADOPTED ${text}`)
   }
 
-  // ---- The end --------------------------------------------------------------------------------------------------
+  // ---- Closing --------------------------------------------------------------------------------------------------
 
-  /**
-   * Serves them no longer, so that subscribers do not hold their messages any more. Then persists how they stand.
-   */
+  /** Detaches the topics from their subscribers, then persists their state. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing

@@ -10,7 +10,7 @@ import type { TopicRules } from '../settings/rules.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Turn } from '../turn.ts'
 
-/** Hosts logs in a data path of their own, with a broker's memory, open files, timers and turn. */
+/** Hosts the logs of an additional data path, sharing a broker's memory, open files, timers and turn. */
 export class GuestHost {
   readonly clock: Clock
   readonly random: () => number
@@ -40,7 +40,7 @@ export class GuestHost {
       ...own.logContext,
       openFiles,
       options: { ...own.logContext.options, ...logOptions },
-      // Those of the broker go by names of topics, which may be the same here.
+      // The broker's retry queue is keyed by topic name, and the same names may occur here.
       leftovers: new Leftovers(own.clock),
     }
     this.checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))

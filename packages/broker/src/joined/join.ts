@@ -8,7 +8,7 @@ import { JoinedChannel } from './joined-channel.ts'
 /**
  * Creates the channel in the adopted part if it is missing, and joins the two.
  *
- * @param start where a new one begins.
+ * @param start where a newly created channel starts.
  */
 export function joinChannel(
   own: TopicPart,

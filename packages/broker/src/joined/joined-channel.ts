@@ -9,15 +9,15 @@ import { AdoptedFirst } from './adopted-first.ts'
 import { StandIn } from './stand-in.ts'
 
 /**
- * An own channel and those of its name in adopted logs and partitions, with the same subscribers. Each has its own log, window and
- * deadlines. Only who gets what, and when, is decided together.
+ * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
+ * subscribers. Each keeps its own log, window and deadlines. Only dispatch is coordinated.
  */
 export class JoinedChannel implements Pumper, Counterparts<Channel> {
   isDirty = false
   readonly #own: Channel
-  /** For each adopted channel, who stands in it for which subscriber. */
+  /** For each joined channel, the proxy of each subscriber. */
   readonly #adopted = new Map<Channel, Map<Subscriber, StandIn>>()
-  /** All channels. Who has delivered goes to the end, so that a long backlog does not keep the others waiting. */
+  /** Round-robin order. A channel that has delivered moves to the end, so that a long backlog cannot starve the others. */
   readonly #order: Channel[]
   readonly #adoptedFirst: AdoptedFirst
 
@@ -44,7 +44,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
   }
 
-  /** One name has one set of rules, and its channels share the rate. Nothing adopted is dropped for `max_depth`. */
+  /** All channels share the settings and the rate limit, except that `max_depth` never drops adopted messages. */
   applySettings(): void {
     for (const channel of this.others) this.#applyTo(channel)
     this.#linkOrder()
@@ -57,12 +57,12 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     channel.rate = this.#own.rate
   }
 
-  /** Adopted messages are older than the own ones. Those of partitions are not. */
+  /** Adopted messages are older than the node's own. Messages in partitions are not. */
   #linkOrder(): void {
     this.#adoptedFirst.link([...this.others].filter(({ isInShard }) => !isInShard))
   }
 
-  /** Takes a channel out. The subscribers no longer hold its messages. */
+  /** Detaches a channel and requeues its messages in flight. */
   remove(channel: Channel): void {
     const standIns = this.#adopted.get(channel)
     if (standIns === undefined) return
@@ -102,17 +102,17 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
         channel.pump()
         hasDelivered = channel.inFlightCount > before
       } finally {
-        // One that met a defect goes to the end too.
+        // A channel that threw also moves to the end.
         if (hasDelivered) this.#order.push(...this.#order.splice(this.#order.indexOf(channel), 1))
       }
     }
     this.#adoptedFirst.update()
   }
 
-  // ---- Answers: undefined if no adopted channel has the message in flight ---------------------------------------
+  // ---- Responses: undefined if no adopted channel has the message in flight -------------------------------------
   //
-  // They are asked before the own channel. If it was restored from a backup of an adopted log, it still accepts that log's id
-  // prefix, but has other messages under the same sequence numbers.
+  // The adopted channels are tried first. If the node's own log was restored from a backup of an adopted log, it still
+  // accepts that log's id prefix, but has different messages under the same sequence numbers.
 
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
     return this.#answer(subscriber, (channel, standIn) => channel.finish(standIn, source, offset))

@@ -24,9 +24,9 @@ const UNSYNCED = {
 const DEAD_LETTER_BIT = EPOCH_LIMIT / 2
 
 export interface ShardPlace {
-  /** For the log. */
+  /** The prefix of log lines. */
   readonly label: string
-  /** Has the logs in its folder `topics`. */
+  /** Contains the `topics` folder. */
   readonly dataPath: string
   readonly files: LogFiles
   readonly copies: Copies
@@ -35,7 +35,7 @@ export interface ShardPlace {
 
 /** The logs of a shard that this node leads: at most one partition of each topic, and their dead letters. */
 export class ShardTopics extends GuestHost implements PartHost {
-  /** Unused: a partition has its id prefix for life. */
+  /** Unused: a partition's id prefix never changes. */
   readonly nodeId = 0
   readonly isAdopting = false
   readonly copies: Copies
@@ -45,7 +45,7 @@ export class ShardTopics extends GuestHost implements PartHost {
   readonly #open = new Map<string, { readonly part: TopicPart; readonly folder: TopicFolder }>()
   #isClosed = false
 
-  /** @throws what the file system reports. */
+  /** @throws file system errors. */
   constructor(own: Broker, { label, dataPath, files, copies, leadership }: ShardPlace) {
     super(own, UNSYNCED, own.logContext.openFiles.through(files))
     this.#label = label
@@ -55,7 +55,7 @@ export class ShardTopics extends GuestHost implements PartHost {
     own.adopted.add(this)
   }
 
-  /** Opens the logs and rebuilds their deduplication windows. @throws what the file system reports. */
+  /** Opens the logs and rebuilds their deduplication windows. @throws file system errors. */
   *open(): Steps<void> {
     for (const folder of this.#place.open((text) => this.note('error', text))) {
       const part = this.#add(folder)
@@ -73,7 +73,7 @@ export class ShardTopics extends GuestHost implements PartHost {
     return this.#open.get(name)?.part
   }
 
-  /** @throws what the file system reports. */
+  /** @throws file system errors. */
   create(name: TopicName, idPrefix: number): TopicPart {
     const draft = this.#place.draft(name)
     draft.writeState({ ...FRESH_STATE, idPrefixes: [idPrefix] })
@@ -101,7 +101,7 @@ export class ShardTopics extends GuestHost implements PartHost {
     }
   }
 
-  /** Deletes a log, also from the stream. @throws what the file system reports. */
+  /** Deletes a log, also from the stream. @throws file system errors. */
   remove(name: string): void {
     const found = this.#open.get(name)
     if (found === undefined) return

@@ -3,8 +3,8 @@ import { ANYWHERE, type Locality } from '../channel/delivery/locality.ts'
 import { type Subscriber, totalInFlight } from '../subscriber.ts'
 
 /**
- * Stands in an adopted channel for a subscriber of the own one. It has its own count of messages in flight, which also
- * take up room of the subscriber.
+ * Represents a subscriber in a joined channel. It keeps its own in-flight count, which also uses up the subscriber's
+ * capacity.
  */
 export class StandIn implements Subscriber {
   readonly id: number

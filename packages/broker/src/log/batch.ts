@@ -1,4 +1,4 @@
-// What one commit wrote to a segment: frames in wire format, after a header.
+// The on-disk format of a batch: a header followed by message frames in wire format.
 //
 // batch  => magic("TSQB") crc(uint32) frames-bytes(uint32) count(uint32) first-sequence(uint64) due(uint64, Unix ms)
 //           flags(uint32) skipped(uint32) frames
@@ -6,8 +6,8 @@
 // `skipped` is how many sequence numbers before the first one have no message, as after a failed write or compaction.
 // Otherwise the numbers of a segment are consecutive.
 //
-// Of messages for one channel alone `due` is the CRC-32C of the channel's name. Versions that do not know this take it for a
-// time in 1970, and all channels get them.
+// For single-channel messages, `due` is the CRC-32C of the channel's name. Versions that do not know this read it as a
+// time in 1970 and deliver the messages to all channels.
 //
 // The CRC is CRC-32C over everything that follows it: the rest of the header and all frames.
 
@@ -51,7 +51,7 @@ const SMALLEST_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
 export interface Batched {
   firstSequence: number
   count: number
-  /** Unix ms; 0 if they are not deferred, and less if they are for one channel alone (`one-channel.ts`). */
+  /** Unix ms; 0 if not deferred, and negative for single-channel messages (`single-channel.ts`). */
   dueMs: number
   hasHeaders: boolean
 }

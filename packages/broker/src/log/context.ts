@@ -34,7 +34,7 @@ export interface LogEvents {
   onAcked(): void
   /** The publishes of the messages `from`…`to` (exclusive) have failed. */
   onFailed(from: number, to: number): void
-  /** Messages that were asked for have been read back, or are lost. */
+  /** Requested messages have been read from disk, or turned out to be lost. */
   onReadBack(): void
   onNote(level: 'warn' | 'error', text: string): void
 }

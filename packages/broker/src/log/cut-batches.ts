@@ -6,10 +6,10 @@ import { isShortage } from './disk/disk-health.ts'
 import type { TopicLog } from './topic-log.ts'
 
 /**
- * Reads the messages `from`…`to` (exclusive) from disk, as batches that have just these. Messages that are gone or cannot be
- * read are left out.
+ * Reads the messages `from`…`to` (exclusive) from disk, as batches trimmed to that range. Deleted and unreadable
+ * messages are omitted.
  *
- * @throws while the process lacks descriptors or memory, and where the log is closed: its messages are not gone.
+ * @throws if the process is out of descriptors or memory, or the log is closed, since the messages still exist then.
  */
 export function* batchesBetween(log: TopicLog, from: number, to: number): Iterable<Buffer> {
   if (log.isClosed) throw new Error('the log is closed')
@@ -23,7 +23,7 @@ export function* batchesBetween(log: TopicLog, from: number, to: number): Iterab
   }
 }
 
-/** Those in the segment that has message `from`. */
+/** Reads only the segment that contains message `from`. */
 function* batchesFrom(log: TopicLog, from: number, to: number): Iterable<Buffer> {
   const scanner = log.scanFrom(from)
   while (scanner?.next() === true && scanner.header.firstSequence < to) {
@@ -33,7 +33,7 @@ function* batchesFrom(log: TopicLog, from: number, to: number): Iterable<Buffer>
   }
 }
 
-/** A batch with those of its messages that are in the range, end exclusive. */
+/** Trims a batch to a range of sequence numbers, end exclusive. */
 export function cutBatch(header: BatchHeader, frames: Buffer, from: number, to: number): Buffer {
   const { firstSequence, count } = header
   const first = Math.max(firstSequence, from)

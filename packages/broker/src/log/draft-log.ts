@@ -29,7 +29,7 @@ export function openDraftLog(
   return new TopicLog(folder, draftContext(shared), events)
 }
 
-/** What logs need that do not belong to a broker yet. */
+/** The context for logs that do not belong to a broker yet. */
 export function draftContext(shared: {
   files: LogFiles
   clock: Clock
@@ -41,7 +41,7 @@ export function draftContext(shared: {
     openFiles: new OpenFiles(files, OPEN_FILES),
     clock,
     figures: new LogFigures(),
-    // The caller stops at the first failure, so nobody waits for the disk to work again.
+    // The caller stops at the first failure, so the disk is never probed.
     disk: new DiskHealth(clock, () => undefined),
     leftovers: new Leftovers(clock),
     options: {

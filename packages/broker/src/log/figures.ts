@@ -1,6 +1,6 @@
 import { Histogram } from '@tsq/protocol'
 
-/** What all logs have done since the start, as plain numbers for `/metrics`. */
+/** Counters and timings of all logs since startup, for `/metrics`. */
 export class LogFigures {
   commits = 0
   writeFailures = 0
@@ -10,8 +10,8 @@ export class LogFigures {
   compactions = 0
   /** Disk space that compaction has freed. */
   reclaimedBytes = 0
-  /** How long it took the operating system to accept a commit. */
+  /** The duration of each commit's write. */
   readonly writeTimes = new Histogram()
-  /** How long it took to bring it to the device. */
+  /** The duration of each sync. */
   readonly syncTimes = new Histogram()
 }

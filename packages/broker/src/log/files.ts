@@ -1,8 +1,8 @@
 import type { Steps } from '../steps.ts'
 
 /**
- * Everything that the log needs of a file system. Tests use one in memory, or one that fails. Paths are absolute.
- * Descriptors are whatever `open` returned. Calls throw what the system reports (`error.code`).
+ * The file system interface of the log. Tests use in-memory and fault-injecting implementations. Paths are absolute,
+ * and descriptors are opaque. Calls throw errors with a system `code`.
  */
 export interface LogFiles {
   makeFolder(folder: string): void
@@ -24,16 +24,16 @@ export interface LogFiles {
     done: (error: Error | null, bytesRead: number) => void,
   ): void
   truncate(descriptor: number, bytes: number): void
-  /** Brings a file's content to the device. */
+  /** Flushes a file's content to the device. */
   sync(descriptor: number): void
   /** Like `sync`, without blocking the event loop. */
   syncLater(descriptor: number, done: (error: Error | null) => void): void
-  /** Brings the entries of a folder, such as names of new files, to the device. */
+  /** Flushes a folder's entries, such as the names of new files, to the device. */
   syncFolder(folder: string): void
   readWhole(file: string): Buffer | undefined
   /** Replaces a file's content atomically: readers see the old or the new, never a mixture. */
   replace(file: string, content: Uint8Array, sync: boolean): void
-  /** The same in steps, for a large content in `parts`. If it is stopped in a pause (`return`), the old content stays. */
+  /** Like `replace`, in steps, for large content. If the generator is ended early, the old content stays. */
   replaceInSteps(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void>
   rename(from: string, to: string): void
   remove(file: string): void

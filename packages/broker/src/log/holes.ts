@@ -111,7 +111,7 @@ export class Holes {
     return count
   }
 
-  /** The sequence number with `count` others between it and `end` that are in no hole, itself included. */
+  /** Counts back `count` numbers from `end` (exclusive), skipping holes, and returns the last one counted. */
   countBack(end: number, count: number): number {
     let at = end
     let left = count

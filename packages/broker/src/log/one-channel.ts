@@ -1,14 +1,14 @@
-// A message for one channel alone stands in the log as a deferred one that is due at once. In place of its due time, which no
-// other message has below 0, is a number that tells the channel.
+// A message addressed to a single channel is stored as a deferred message that is due immediately. Its due time is a
+// negative marker derived from the channel's name. Real due times are never negative.
 
 import { crc32c } from '@node-rs/crc32'
 
-/** What stands for the due time of messages that only this channel gets. */
+/** The pseudo due time of messages addressed to this channel only. */
 export function dueAloneIn(channel: string): number {
   return -(crc32c(channel) || 1)
 }
 
-/** Whether a message with this due time is for one channel alone, and not for the one that {@link dueAloneIn} names `own`. */
+/** Whether a message with this due time is addressed to a single channel other than the one with the marker `own`. */
 export function isForAnother(dueMs: number, own: number): boolean {
   return dueMs < 0 && dueMs !== own
 }

@@ -1,18 +1,18 @@
 // Hot: append and commit run for every publish, chunkAt for every slice.
 //
-// How far a log and its readers have come, in sequence numbers:
+// The positions in a log, as sequence numbers:
 //
 //   oldest message                                                                 next message
 //   ├──────────────────────┼──────────────────────────────────────┼────────────────┤
 //   first                  tail                                   committed        end
-//     on disk alone          in memory, and on disk if written      new this turn
+//     on disk only           in memory, and on disk if written      new this turn
 //
-//   mark       messages below are                      where it stands
-//   written    with the operating system               at committed; behind it with --ack-after=memory
-//   acked      acknowledged to publishers, or failed   at committed; behind it with --ack-after=fsync or a copy
-//   released   the channels' to deliver                at committed; behind it while the topic holds them back
+//   mark       messages below are                      position
+//   written    passed to the kernel                    at committed; behind it with --ack-after=memory
+//   acked      acknowledged to publishers, or failed   at committed; behind it with --ack-after=fsync or a replica
+//   released   available to the channels               at committed; behind it while the topic holds them back
 //   cursor     delivered by a channel, or skipped      at most released
-//   floor      settled in a channel, but for a few     at most its cursor
+//   floor      settled, except for stragglers          at most its cursor
 //
 // Some numbers have no message (holes.ts).
 
@@ -38,16 +38,16 @@ import { Segments } from './disk/segments.ts'
 import type { Steps } from '../steps.ts'
 import { Tail } from './memory/tail.ts'
 
-/** A segment that every channel may be past. */
+/** A read-only view of a segment, for retention and recovery. */
 export interface PastSegment {
   readonly firstSequence: number
   readonly endSequence: number
   readonly bytes: number
-  /** Whether a power cut may take what can be read now. */
+  /** Whether a sync failed, so that a power cut may lose it. */
   readonly isDoubtful: boolean
   /** When its newest message was published, in Unix ms. May read from disk the first time. */
   newestMs(): number
-  /** Brings it to the device, for what must last that a killed process may not have synced. */
+  /** Syncs it, for data that must be durable and that a crashed process may not have synced. */
   sync(): void
 }
 
@@ -73,7 +73,7 @@ export class TopicLog {
 
   /**
    * @param folder where the segments are; undefined for an ephemeral topic.
-   * @param copy gets what is written.
+   * @param copy the replica, which receives everything that is written.
    */
   constructor(
     folder: string | undefined,
@@ -134,9 +134,9 @@ export class TopicLog {
   }
 
   /**
-   * Since when there are messages that a power cut may take; Infinity if there are none.
+   * When the oldest unsynced message was written; Infinity if there is none.
    *
-   * @param isOwed whether a message of the range, end exclusive, is still needed.
+   * @param isPending whether a message of the range, end exclusive, is still needed.
    */
   unsyncedSinceMs(isOwed: (from: number, to: number) => boolean): number {
     return this.#writer?.unsynced.sinceMs(isOwed) ?? Infinity
@@ -147,7 +147,7 @@ export class TopicLog {
     return this.#tail.endSequence
   }
 
-  /** Messages below have reached what `--ack-after` asks for and are in the copy, or have failed ({@link failureOf}). */
+  /** Messages below are as durable as `--ack-after` requires and replicated, or have failed ({@link failureOf}). */
   get ackedSequence(): number {
     const written = this.#writer?.ackedSequence ?? this.committedSequence
     return this.#copy === undefined ? written : Math.min(written, this.#copy.ackedSequence)
@@ -194,8 +194,8 @@ export class TopicLog {
   }
 
   /**
-   * Continues at `end`, or at the log's own end if that is further. After unclean stops it also skips numbers that
-   * may have been handed out and lost, so that no two messages have the same id.
+   * Continues at `end`, or at the log's own end if that is higher. After unclean shutdowns it also skips sequence
+   * numbers that may have been assigned and lost, so that no id is reused.
    */
   resumeBehind(end: number, uncleanStops: number): void {
     const known = Math.max(end, this.#tail.endSequence)
@@ -216,7 +216,7 @@ export class TopicLog {
    * Appends a message. It is delivered and acknowledged after the next commit.
    *
    * @param source borrowed for the call; the body is copied.
-   * @param dueMs Unix ms for a deferred message, 0 for any other; or as in `one-channel.ts`.
+   * @param dueMs Unix ms for a deferred message, a marker from `single-channel.ts`, or 0.
    * @throws {PublishFailure} if the disk does not work and the tail is full.
    */
   append(
@@ -261,10 +261,7 @@ export class TopicLog {
     throw new PublishFailure(this.failure?.message ?? 'full', { cause: this.failure })
   }
 
-  /**
-   * Has the next commit write, whatever `--ack-after` says: a message that was on disk and is moved here must not be lost by a
-   * kill.
-   */
+  /** Forces the next commit to write regardless of `--ack-after`, so that a crash cannot lose a message moved here from disk. */
   hurry(): void {
     if (this.#writer !== undefined) this.#writer.isHurried = true
   }
@@ -292,7 +289,7 @@ export class TopicLog {
     return this.#tail.chunkAt(sequence) ?? this.#blocks?.chunkAt(sequence)
   }
 
-  /** Messages will be delivered in another order than they lie. Without this each would be read back for itself. */
+  /** Enlarges the read cache for out-of-order delivery, which would otherwise need one disk read per message. */
   expectDisorder(): void {
     this.#blocks?.expectDisorder()
   }
@@ -333,7 +330,7 @@ export class TopicLog {
     return this.holes.countBack(end, count)
   }
 
-  /** The oldest of the newest messages below `end` that are no more than `most`, in about so many bytes on disk. */
+  /** The first of the newest messages below `end` that fit within both limits. The size on disk is approximate. */
   oldestOf(end: number, most: { readonly messages: number; readonly bytes: number }): number {
     const byCount = most.messages === Infinity ? 0 : this.countBack(end, most.messages)
     if (most.bytes === Infinity) return byCount
@@ -341,15 +338,15 @@ export class TopicLog {
   }
 
   /**
-   * Visits the deferred messages from `from` to `to`, exclusive, in order. Returns false if a segment cannot be read now, so that
-   * some are missing: `onReadBack` says when to try again.
+   * Visits the deferred messages from `from` to `to`, exclusive, in order. Returns false if some are missing because a
+   * segment cannot be read now. `onReadBack` signals when to retry.
    */
   forEachDeferred(
     from: number,
     visit: (sequence: number, dueMs: number, publishedMs: number) => void,
     to = Infinity,
   ): boolean {
-    // A cursor that crosses a compacted segment asks this for every gap.
+    // A cursor that crosses a compacted segment calls this for every gap.
     if (this.holes.skip(from) >= to) return true
     const visitInRange = (sequence: number, dueMs: number, publishedMs: number): void => {
       if (sequence < to) visit(sequence, dueMs, publishedMs)
@@ -364,14 +361,14 @@ export class TopicLog {
   /**
    * Scans a segment from the batch with a message on. Returns undefined if the message is not on disk.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   scanFrom(sequence: number): BatchScanner | undefined {
     // After closing, its files may belong to another topic.
     return this.isClosed ? undefined : this.#reader?.scanFrom(sequence)
   }
 
-  /** Where the messages continue behind the segment of one, of which not all may be readable. */
+  /** The end of the segment that contains a message, for skipping a partly unreadable segment. */
   nextSegmentAfter(sequence: number): number {
     return this.#segments?.find(sequence)?.endSequence ?? sequence + 1
   }
@@ -391,11 +388,11 @@ export class TopicLog {
 
   /** The first message, in the order of the log, that was published at `publishedMs` or later. */
   *findPublished(publishedMs: number): Steps<number> {
-    // One published at this very millisecond may read as a little earlier.
+    // Rounding may make a message published in this exact millisecond appear slightly earlier.
     const fromMs = publishedMs - EXACT_TO_MS
     const onDisk = this.isClosed ? undefined : yield* this.#times?.find(fromMs) ?? NOTHING
     if (onDisk !== undefined) return onDisk
-    // With `--ack-after=memory`, and for an ephemeral topic, the newest are in memory alone.
+    // With `--ack-after=memory`, and for an ephemeral topic, the newest messages are only in memory.
     const from = Math.max(this.#segments?.endSequence ?? 0, this.#tail.firstSequence)
     for (let sequence = from; sequence < this.committedSequence; sequence++) {
       const publishedAt = this.publishedMs(sequence)
@@ -404,9 +401,7 @@ export class TopicLog {
     return this.committedSequence
   }
 
-  /**
-   * The segments whose messages are all below `sequence`, oldest first. History is made of them.
-   */
+  /** The segments whose messages are all below `sequence`, oldest first. */
   *segmentsBelow(sequence: number): Iterable<PastSegment> {
     const times = this.#times
     for (const segment of this.#segments?.list.slice() ?? []) {
@@ -428,12 +423,12 @@ export class TopicLog {
     this.#segments?.seal()
   }
 
-  /** Segments end at `bytes` already, if that is less than `--max-bytes-per-file`. */
+  /** Seals segments at `bytes`, if that is less than `--max-bytes-per-file`. */
   limitSegments(bytes: number): void {
     this.#segments?.limitTo(bytes)
   }
 
-  /** Adds to the holes what was deleted between segments, so that only messages are counted that are there. */
+  /** Adds the deleted ranges between segments to the holes, so that counts include only existing messages. */
   noteGaps(): void {
     let end = this.firstSequence
     for (const segment of this.#segments?.list ?? []) {
@@ -442,7 +437,7 @@ export class TopicLog {
     }
   }
 
-  /** Makes sure at the start that what is on disk from `sequence` on is as safe as `--ack-after` asks for. */
+  /** At startup, makes the messages on disk from `sequence` on as durable as `--ack-after` requires. */
   syncAgain(sequence: number): void {
     this.#writer?.syncAgain(sequence)
   }
@@ -455,8 +450,8 @@ export class TopicLog {
   /**
    * Deletes messages below `sequence`, except for segments that are still needed.
    *
-   * @param isNeeded whether a range, end exclusive, must stay, which may be the last one on disk.
-   * @param isListed whether a segment that is not needed has to wait for checkpoints. Not asked on a full disk.
+   * @param isNeeded whether a range, end exclusive, must stay. `isLast` is set for the last segment on disk.
+   * @param isListed whether a segment that is not needed has to wait for checkpoints. Not called on a full disk.
    */
   deleteBelow(
     sequence: number,

@@ -10,7 +10,7 @@ import type { Window } from '../channel/window/window.ts'
 export const PEEK_STATES = ['waiting', 'in_flight', 'deferred'] as const
 export type PeekState = (typeof PEEK_STATES)[number]
 
-/** What can be looked at in a channel. */
+/** A read-only view of a channel. */
 export interface ChannelView {
   readonly window: Window
   /** Messages that wait for another delivery. */
@@ -29,7 +29,7 @@ export interface Listed {
   readonly attempts: number
   /** Unix ms at which a deferred message comes due, or one in flight times out. */
   readonly dueMs: number | undefined
-  /** Who holds a message in flight; 0 for other states. */
+  /** The id of the subscriber that has the message in flight; 0 for other states. */
   readonly owner: number
 }
 

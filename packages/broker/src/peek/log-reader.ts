@@ -15,13 +15,13 @@ export interface FoundFrame {
   readonly hasHeaders: boolean
 }
 
-/** The same, or where to continue if the message cannot be read. */
+/** A frame, or where to continue if the message cannot be read. */
 export type Found =
   | FoundFrame
   /** There is nothing to read before `next`. */
   | { readonly kind: 'gap'; readonly next: number }
 
-/** Opening a segment in the middle reads up to a megabyte. One request may do so this often. */
+/** The maximum number of segment scans per request. Each reads up to a megabyte. */
 const MAX_SCANS = 64
 
 /** Finds messages by sequence number. Ascending order is cheapest. */
@@ -34,13 +34,13 @@ export class LogReader {
   #lastSequence = 0
   #lastStart = 0
 
-  /** @param mostScans how often it may open a segment. */
+  /** @param maxScans the maximum number of segment scans. */
   constructor(log: TopicLog, mostScans = MAX_SCANS) {
     this.#log = log
     this.#mostScans = mostScans
   }
 
-  /** How often it has opened a segment. */
+  /** The number of segment scans so far. */
   get scans(): number {
     return this.#scans
   }
@@ -84,7 +84,7 @@ export class LogReader {
     this.#scans += 1
     const scanner = this.#log.scanFrom(sequence)
     const found = scanner?.next() === true ? this.#seek(scanner, sequence) : undefined
-    // One that has come to its end has the header of a damaged batch.
+    // An exhausted scanner may hold the header of a damaged batch, so it is not reused.
     this.#scanner = found && scanner
     return found ?? { kind: 'gap', next: this.#log.nextSegmentAfter(sequence) }
   }

@@ -1,4 +1,4 @@
-// Looks at a channel's messages without taking them.
+// Reads a channel's messages without consuming them.
 
 import {
   decodeMessage,
@@ -15,9 +15,9 @@ import { type ChannelView, type Listed, listUnsettled, type PeekState } from './
 import { type Found, type FoundFrame, LogReader } from './log-reader.ts'
 
 export interface PeekLimits {
-  /** How many messages. */
+  /** The maximum number of messages. */
   readonly limit: number
-  /** How much of each body; the rest is left out. */
+  /** Each body is truncated to this size. */
   readonly maxBytes: number
 }
 
@@ -31,7 +31,7 @@ export interface PeekedMessage {
   readonly state: PeekState
   /** Unix ms at which a deferred message comes due, or one in flight times out. */
   readonly due?: number
-  /** Who holds a message in flight. */
+  /** The client that has the message in flight. */
   readonly client?: string
   /** JSON text, since parsing would round large numbers. Absent for a message without any. */
   readonly headers?: string
@@ -41,27 +41,27 @@ export interface PeekedMessage {
   readonly truncated: boolean
 }
 
-/** What `/peek` answers. */
+/** The response of `/peek`. */
 export interface Peeked {
   readonly messages: readonly PeekedMessage[]
-  /** Whether these are all messages, or as many as were asked for. False if the search stopped at its own limits. */
+  /** False if the search stopped at an internal limit before it found all messages, or as many as were requested. */
   readonly complete: boolean
 }
 
-/** How many messages are looked at between two pauses, those that are skipped included. */
+/** How many messages are examined per step, including skipped ones. */
 const STEPS_AT_ONCE = 512
-/** How many segments are opened between two pauses. */
+/** How many segments are opened per step. */
 const SCANS_AT_ONCE = 4
-/** A search looks at this many messages at most, so that no request keeps the node busy. */
+/** The maximum number of messages examined, so that no request keeps the node busy. */
 const MAX_STEPS = 100_000
-/** Length of all bodies in an answer. */
+/** The maximum total size of the bodies in a response. */
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024
 
 /**
  * Shows up to `limit` messages of a channel that are in a state: waiting ones in the order of delivery, with those
  * delivered before first; messages in flight oldest first; deferred ones by due time.
  *
- * @param clientOf returns the name of who holds a message.
+ * @param clientOf returns the name of the subscriber with this id.
  */
 export function* peekChannel(
   view: ChannelView,
@@ -77,7 +77,7 @@ export function* peekChannel(
     yield* look.pause()
   }
   if (state !== 'waiting') return look.result()
-  // Checked for each message, since the channel goes on in the pauses.
+  // Checked for each message, since the channel keeps running between steps.
   const isFresh = (sequence: number): boolean =>
     sequence >= view.window.cursor && isWaiting(view.window, sequence, false)
   yield* look.walk(view.window.cursor, view.releasedSequence, isFresh)

@@ -6,11 +6,11 @@ import { type ChannelValues, channelTable } from '../settings/table.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
 
-/** The topic takes no publishes now, because as much waits as `max_depth` allows. */
+/** The topic refuses publishes because a backlog has reached `max_depth`. */
 export class TopicFull extends PublishFailure {}
 
 /**
- * Whether a channel may begin at a place. One that would be full there would lose what it has just got, or stop all
+ * Checks that a channel would not be full at a position. If it were, it would drop the replayed messages or block all
  * publishes.
  *
  * @throws {TopicFull}
@@ -37,11 +37,11 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Start):
   }
 }
 
-/** Ephemeral topics and channels drop what they cannot keep instead. @throws {TopicFull} */
+/** Ephemeral topics and channels are exempt, because they drop messages instead. @throws {TopicFull} */
 export function refuseWhenFull(topic: PartState): void {
   const { log, channels, releasedSequence, settings } = topic
   if (topic.isEphemeral) return
-  // What a paused topic holds back waits for each of its channels. What was adopted does not count.
+  // Unreleased messages count towards every channel's depth. Adopted messages do not.
   const held = log.countBetween(releasedSequence, log.committedSequence)
   if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {

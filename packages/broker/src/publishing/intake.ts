@@ -31,7 +31,7 @@ interface IntakePart extends PartState {
   commit(): void
 }
 
-/** Takes what is published to a topic, and tells publishers what becomes of it. */
+/** Appends publishes to a topic's log, and reports their outcomes to the publishers. */
 export class Intake {
   /** Whether something was published in this turn. */
   isDirty = false
@@ -47,12 +47,12 @@ export class Intake {
   readonly #waiters = new Set<AckWaiter>()
   /** Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
-  /** Whether nobody has asked yet in this turn if there is room, since what was published needs none. */
+  /** Set while `max_depth` has not been checked in this turn, because all publishes so far were exempt. */
   #isUnchecked = false
-  /** A commit of the messages below met a defect. */
+  /** A commit of the messages below threw. */
   #brokenSequence = 0
 
-  /** @param idPrefix of the ids of new messages. */
+  /** @param idPrefix the id prefix of new messages. */
   constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
     this.#topic = topic
     this.#host = host
@@ -64,7 +64,7 @@ export class Intake {
     return this.#duplicates !== undefined
   }
 
-  /** Publishes that were not stored, since `dedupe_by` found them repeated. */
+  /** Publishes that `dedupe_by` discarded as duplicates. */
   get duplicateCount(): number {
     return this.#duplicates?.count ?? 0
   }
@@ -74,18 +74,18 @@ export class Intake {
     return this.#duplicates?.missingCount ?? 0
   }
 
-  /** Takes what counts from now on. */
+  /** Applies new effective settings. */
   apply(values: TopicValues): void {
     if (this.#duplicates?.change(values) === true) return
     const { clock, random } = this.#host
     this.#duplicates = values.dedupeBy === 'off' ? undefined : new Duplicates(values, clock, random)
   }
 
-  /** Reads from the log which ids were published lately. */
+  /** Rebuilds the deduplication window from the log. */
   *restoreIds({ dedupeForMs }: TopicValues): Steps<void> {
     if (this.#duplicates === undefined) return
     const { log, copy } = this.#topic
-    // Those of an earlier epoch may never have reached the copy, and are delivered by somebody else.
+    // Messages of an earlier epoch may never have reached the replica, and are delivered by another node.
     const prefix = copy === undefined ? undefined : this.#idPrefix
     yield* restoreIds(this.#duplicates, log, this.#host.clock.wallMs() - dedupeForMs, prefix)
     if (copy !== undefined) this.#duplicates.forget(copy.endAtStart, Infinity)
@@ -95,8 +95,9 @@ export class Intake {
    * Publishes the message that is in `source` from `start` to `end`. Its body is copied.
    *
    * @param delayMs 0 to deliver it at once.
-   * @param isContinued whether others of the same batch have been published. Then there is room for this one.
-   * @returns from where on all messages must be acknowledged before this one is. It is not stored if it is a duplicate.
+   * @param isContinued whether earlier messages of the same batch were published, in which case `max_depth` is not
+   * checked.
+   * @returns the first sequence number whose acknowledgement this publish depends on. A duplicate is not stored.
    * @throws {PublishFailure}
    */
   publish(
@@ -146,7 +147,7 @@ export class Intake {
   /**
    * Publishes a message with headers. They have been checked and precede its body: length(uint16) JSON body.
    *
-   * @returns as {@link publish}, whose parameters it has.
+   * @returns as {@link publish}.
    * @throws {PublishFailure}
    */
   publishWithHeaders(
@@ -174,8 +175,8 @@ export class Intake {
   }
 
   /**
-   * Publishes a dead letter, with its headers as in {@link publishWithHeaders}. It waits in the channel `kept`, whoever else
-   * reads along.
+   * Publishes a dead letter, with headers as in {@link publishWithHeaders}. Creates the `kept` channel, which retains
+   * it regardless of other channels.
    *
    * @throws {PublishFailure}
    */
@@ -187,10 +188,11 @@ export class Intake {
   }
 
   /**
-   * Publishes a message for one channel alone. That it repeats another does not matter.
+   * Publishes a message to one channel only. It is exempt from deduplication.
    *
    * @param message its body; or, if `hasHeaders`, as in {@link publishWithHeaders}.
-   * @param isOwn whether nsqd publishes it of its own accord. Then it is taken while nsqd drains, and by a full channel.
+   * @param isOwn whether nsqd itself is the publisher. The message is then accepted while draining and by a full
+   * channel.
    * @returns its sequence number.
    * @throws {PublishFailure}
    */
@@ -241,7 +243,7 @@ export class Intake {
     this.messageBytes += bodyBytes
   }
 
-  /** Counts a duplicate. Returns from where on all messages must be acknowledged before it is. */
+  /** Counts a duplicate. Returns the first sequence number whose acknowledgement it depends on. */
   #repeated(first: number): number {
     this.#duplicates!.count += 1
     return this.#pendingFrom(first)
@@ -252,7 +254,7 @@ export class Intake {
     return first < this.#topic.log.ackedSequence ? this.#topic.log.endSequence : first
   }
 
-  /** @param count of new messages that need room. */
+  /** Checks that publishes are accepted, and schedules the commit. @param count of messages subject to `max_depth`. */
   #open(count: number, hostRefusal: string | undefined): void {
     if (this.#topic.isExiting) throw new PublishFailure('exiting')
     const refusal = hostRefusal ?? this.#topic.copy?.refusal
@@ -282,7 +284,7 @@ export class Intake {
     return id.toString('latin1')
   }
 
-  /** What has become of the messages `from`…`to` (exclusive), which one client published. */
+  /** The outcome of the messages `from`…`to` (exclusive), which one client published. */
   outcomeOf(from: number, to: number): PublishOutcome {
     if (to <= this.#topic.log.ackedSequence)
       return this.#topic.log.failureOf(from, to) ?? 'acknowledged'
@@ -295,7 +297,7 @@ export class Intake {
     this.#waiters.add(waiter)
   }
 
-  /** Tells who waits that something is no longer pending. */
+  /** Notifies the waiters that some publishes are no longer pending. */
   wakeWaiters(): void {
     const waiters = [...this.#waiters]
     this.#waiters.clear()
@@ -313,7 +315,7 @@ export class Intake {
     try {
       this.#topic.log.commit()
     } catch (error) {
-      // Publishers are told, rather than wait for an answer that may never come.
+      // Fail the publishes, so that publishers do not wait for a response that may never come.
       this.#brokenSequence = this.#topic.log.endSequence
       this.wakeWaiters()
       throw error

@@ -1,6 +1,6 @@
-// What happens to a publish, and the statistics of a topic.
+// Publish outcomes and topic statistics.
 
-/** What has become of a publish: `pending` until it is as safe as `--ack-after` asks for. */
+/** A publish is `pending` until it is as durable as `--ack-after` requires. */
 export type PublishOutcome = 'pending' | 'acknowledged' | PublishFailure
 
 export interface AckWaiter {
@@ -14,9 +14,9 @@ export class PublishFailure extends Error {
   readonly code = 'E_PUB_FAILED'
 }
 
-/** What `/stats` says of a topic itself, without its channels. */
+/** A topic's entry in `/stats`, without its channels. */
 export interface TopicStats {
-  /** Messages that no channel has got yet, because the topic has none or is paused. */
+  /** Messages not yet released to a channel, because the topic has none or is paused. */
   readonly depth: number
   readonly backendDepth: number
   /** Messages and body bytes published since the start. */
@@ -24,7 +24,7 @@ export interface TopicStats {
   readonly messageBytes: number
   /** Messages refused because a channel was full. */
   readonly refusedCount: number
-  /** Publishes that were not stored, since `dedupe_by` found them repeated. */
+  /** Publishes that `dedupe_by` discarded as duplicates. */
   readonly duplicateCount: number
 }
 

@@ -8,21 +8,20 @@ import { Walk } from './walk.ts'
 /** How much is copied before it is written. */
 const WRITE_BYTES = 512 * 1024
 
-/** Where a log is filled in. */
 export interface FillInPlace {
   /** The folder of the log. */
   readonly folder: string
-  /** A folder for files that are not whole yet, on the same file system. */
+  /** A folder for incomplete files, on the same file system. */
   readonly scratch: string
   /** Whether what is added must survive a power cut. Otherwise the caller syncs it later. */
   readonly sync: boolean
 }
 
 /**
- * Moves messages into a log that it lacks, out of segments that lie elsewhere. Nothing is doubled, and a segment that fits
- * between the log's own is not even read.
+ * Merges segments from elsewhere into a log, adding only the messages that it lacks. A segment that fits between the
+ * log's own is moved without being read.
  *
- * A kill at any moment leaves a log that can be opened, to which the rest can be added again.
+ * A crash at any moment leaves a valid log, on which the merge can be repeated.
  */
 export class FillIn {
   readonly #segments: Segment[]
@@ -36,15 +35,15 @@ export class FillIn {
     this.#segments = segments
     this.#place = place
     this.#files = context.openFiles.files
-    // A segment that is added to keeps its name, so it must stay one file.
+    // A segment that is extended keeps its name, so it must not be split.
     this.#context = { ...context, options: { ...context.options, maxBytesPerFile: Infinity } }
     this.#slicer = slicer
   }
 
   /**
-   * Adds the messages of a segment, which is gone afterwards.
+   * Adds the messages of a segment, whose files are moved or deleted.
    *
-   * @throws what the file system reports, or the reason to stop.
+   * @throws file system errors, or the slicer's stop reason.
    */
   async add(added: Segment): Promise<void> {
     const { firstSequence, endSequence } = added
@@ -62,7 +61,7 @@ export class FillIn {
         await this.#join([segment, added], segment.firstSequence, segment.endSequence)
         this.#dropReplaced(segment)
       } else if (this.#place.sync) {
-        // A process that was killed may have written it shortly before.
+        // A crashed process may have written it without syncing.
         await this.#sync(segment)
       }
       at = segment.endSequence
@@ -72,7 +71,7 @@ export class FillIn {
     this.#files.remove(added.indexFile)
   }
 
-  /** Whether a segment of the log lacks messages that belong into it. */
+  /** Whether `added` has messages within the range of `segment` that `segment` lacks. */
   #lacksSome(segment: Segment, added: Segment): Promise<boolean> {
     const from = Math.max(segment.firstSequence, added.firstSequence)
     return this.#walk([segment, added], from, async ([known, more]) => {
@@ -112,7 +111,7 @@ export class FillIn {
     this.#files.syncFolder(this.#place.folder)
   }
 
-  /** Its place was taken by one of the same name, unless its first messages were damaged. */
+  /** Its replacement has the same file name and overwrote it, unless its first messages were damaged. */
   #dropReplaced(segment: Segment): void {
     const at = this.#segments.indexOf(segment)
     if (at === -1) return
@@ -151,7 +150,6 @@ export class FillIn {
   }
 }
 
-/** Brings a file's content to the device. */
 export async function syncFile(files: LogFiles, file: string): Promise<void> {
   const descriptor = files.open(file, 'read')
   try {

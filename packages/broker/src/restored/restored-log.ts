@@ -10,16 +10,16 @@ import { FillIn } from './backfill.ts'
 import type { TimeSlicer } from '../time-slicer.ts'
 import { Series } from './series.ts'
 
-/** So much is written at once. */
+/** How much is buffered per write. */
 const WRITE_BYTES = 512 * 1024
-/** More of them are joined before anything is added. */
+/** Beyond this many series, they must be merged before more batches are added. */
 const MAX_SERIES = 16
 
 /**
- * Puts together a log from batches that come in any order, and more than once, cut in other places.
+ * Assembles a log from batches that may arrive out of order, duplicated and with different boundaries.
  *
- * Almost all come in order. A batch behind younger ones begins another series, as do the copies of old messages that a home
- * has beside new ones. In the end the series are joined, which only costs something where they overlap.
+ * Almost all arrive in order. An out-of-order batch, such as old messages that compaction copied forward in the replica
+ * stream, starts another ascending series. The series are merged at the end, which costs I/O only where they overlap.
  */
 export class RestoredLog {
   readonly folder: string
@@ -44,8 +44,8 @@ export class RestoredLog {
   }
 
   /**
-   * @param batch whole, and undamaged. Lent until {@link write}.
-   * @throws what the file system reports.
+   * @param batch complete and verified. Borrowed until {@link write}.
+   * @throws file system errors.
    */
   add(batch: Buffer, header: BatchHeader): void {
     const { firstSequence, count, dueMs, hasHeaders } = header
@@ -63,7 +63,7 @@ export class RestoredLog {
     if (this.#pendingBytes >= WRITE_BYTES) this.write()
   }
 
-  /** The one that ends nearest before the message. */
+  /** The series that ends closest before the message, or a new one. */
   #seriesFor(sequence: number): Series {
     let nearest: Series | undefined
     for (const series of this.#series) {
@@ -76,7 +76,7 @@ export class RestoredLog {
     return series
   }
 
-  /** For files that are not whole yet. */
+  /** For incomplete files. */
   get #scratch(): string {
     return path.join(this.folder, 'scratch')
   }
@@ -85,7 +85,7 @@ export class RestoredLog {
     return path.join(this.folder, `series-${series}`)
   }
 
-  /** Writes what was added. @throws what the file system reports. */
+  /** Writes what was added. @throws file system errors. */
   write(): void {
     for (const series of this.#series) series.write()
     this.#pendingBytes = 0
@@ -94,7 +94,7 @@ export class RestoredLog {
   /**
    * Makes one log of everything added so far. More can be added afterwards.
    *
-   * @throws what the file system reports, or the reason to stop.
+   * @throws file system errors, or the slicer's stop reason.
    */
   async join(slicer: TimeSlicer): Promise<void> {
     for (const series of this.#series) series.close()
@@ -109,12 +109,12 @@ export class RestoredLog {
   }
 
   /**
-   * Moves everything into another log, as far as that lacks it. It must not be open, but may have been left by a kill or a power
-   * cut. What is added is durable afterwards.
+   * Merges everything into another log, which must be closed but may have been left by a crash or a power cut. The
+   * added messages are durable afterwards.
    *
    * @param folder of the other log.
-   * @returns what was wrong with the other log.
-   * @throws what the file system reports, or the reason to stop.
+   * @returns descriptions of the damage found in the other log.
+   * @throws file system errors, or the slicer's stop reason.
    */
   async moveInto(folder: string, slicer: TimeSlicer): Promise<readonly string[]> {
     await this.join(slicer)
@@ -129,7 +129,7 @@ export class RestoredLog {
     return new FillIn(segments, { folder, scratch: this.#scratch, sync }, this.#context, slicer)
   }
 
-  /** Closes the files, whatever is in them. */
+  /** Closes the files without flushing. */
   discard(): void {
     for (const series of this.#series) series.discard()
   }

@@ -4,14 +4,14 @@ import type { Segment } from '../log/disk/segment.ts'
 import { Segments } from '../log/disk/segments.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
-/** Batches with rising sequence numbers, in segments. */
+/** Writes a series of batches with ascending sequence numbers to segments. */
 export class Series {
   endSequence: number
   readonly #segments: Segments
   readonly #runs: WrittenRun[] = []
   #pendingBytes = 0
 
-  /** @param list segments that are there already, ascending. */
+  /** @param list the existing segments, ascending. */
   constructor(folder: string, context: LogContext, list: Segment[] = []) {
     this.#segments = new Segments(folder, list, context)
     this.endSequence = this.#segments.endSequence
@@ -26,7 +26,7 @@ export class Series {
     return this.#pendingBytes
   }
 
-  /** @param run behind all others. Its bytes are lent until {@link write}. */
+  /** @param run must follow all earlier runs. Its bytes are borrowed until {@link write}. */
   add(run: WrittenRun): void {
     if (run.firstSequence - this.endSequence > MAX_SKIPPED) this.write()
     this.#runs.push(run)
@@ -34,7 +34,7 @@ export class Series {
     this.endSequence = run.firstSequence + run.count
   }
 
-  /** @throws what the file system reports. */
+  /** @throws file system errors. */
   write(): void {
     if (this.#runs.length === 0) return
     this.#segments.write(this.#runs, this.#runs.length)
@@ -49,7 +49,7 @@ export class Series {
     this.#segments.close()
   }
 
-  /** Closes the files, whatever is in them. */
+  /** Closes the files without flushing. */
   discard(): void {
     this.#segments.close()
   }

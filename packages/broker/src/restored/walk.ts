@@ -5,9 +5,9 @@ import { BatchScanner } from '../log/reading/scan.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
-/** Goes through the messages of a segment in order. */
+/** Iterates over the messages of a segment in order. */
 export class Walk {
-  /** The next message; Infinity behind the last. */
+  /** The next message; Infinity at the end. */
   sequence = -Infinity
   readonly #files: LogFiles
   readonly #descriptor: number
@@ -29,7 +29,7 @@ export class Walk {
     this.#files.close(this.#descriptor)
   }
 
-  /** Goes on to the first message from `sequence` on. */
+  /** Advances to the first message at or after `sequence`. */
   skipTo(sequence: number): void {
     while (this.batchEnd <= sequence) {
       if (!this.#scanner.next()) {
@@ -51,7 +51,7 @@ export class Walk {
     const firstSequence = this.sequence
     const start = this.#at
     this.#advance(Math.min(end, this.batchEnd))
-    // The scanner needs its memory for the next batch.
+    // Copied, because the scanner reuses its buffer for the next batch.
     const bytes = Buffer.from(this.#scanner.frames().subarray(start, this.#at))
     const count = this.sequence - firstSequence
     this.skipTo(this.sequence)

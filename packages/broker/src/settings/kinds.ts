@@ -1,10 +1,10 @@
-// The kinds of settings for the table. Each function makes one row.
+// The types of settings. Each factory function builds one row of the table in `table.ts`.
 
 import { parseBoolean, parseCount, parseDuration, parseSize } from '@tsq/protocol'
 
 import { formatSize, formatSpan } from './units.ts'
 
-/** A value as it is written in JSON. `null` stands for none. */
+/** A value in its JSON form. `null` means unset. */
 export type Written = string | number | null
 
 /** What a setting's limits depend on. */
@@ -16,17 +16,17 @@ export interface SettingLimits {
 export interface Setting<T> {
   readonly name: string
   readonly default: T
-  /** What may be written. The text follows `must be`. */
+  /** Describes the valid values. The text follows `must be`. */
   readonly allowed: string
-  /** All that may be written, where that is a few words. */
+  /** The valid values of an enumeration. */
   readonly choices?: readonly string[]
   /** For help and the reference page. */
   readonly doc: string
   /** Set if a number without a unit means milliseconds. */
   readonly isDuration?: true
-  /** Reads what a user wrote, from JSON, TOML or a command line. Undefined if it is not allowed. */
+  /** Parses a value from JSON, TOML or a command line. Undefined if it is invalid. */
   read(written: unknown, limits: SettingLimits): T | undefined
-  /** The one way to write this value. */
+  /** Formats a value in canonical form. */
   write(value: T): Written
 }
 
@@ -41,7 +41,7 @@ interface Ranged {
   readonly max: number
 }
 
-/** One of a few words. */
+/** An enumeration. */
 export function choice<const T extends string>(
   row: Description<NoInfer<T>> & { readonly choices: readonly T[] },
 ): Setting<T> {
@@ -80,7 +80,7 @@ export function number(
   }
 }
 
-/** A span of time in milliseconds. */
+/** A duration in milliseconds. */
 export function span(
   row: Description<number> & Ranged & { readonly zero?: string },
 ): Setting<number> {
@@ -118,7 +118,7 @@ const MAX_POINTER_BYTES = 256
 const MAX_POINTER_STEPS = 8
 const POINTER = /^json:(?:\/(?:[^~/]|~[01])*)+$/
 
-/** What is taken from a message: one of a few words, or `json:` and a JSON pointer into the body. */
+/** Selects a value of a message: a keyword, or `json:` followed by a JSON pointer into the body. */
 export function source(
   row: Description<string> & { readonly words: readonly string[] },
 ): Setting<string> {

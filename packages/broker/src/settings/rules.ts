@@ -4,7 +4,7 @@ import { DEAD } from '../dead/letter.ts'
 import type { SettingLimits } from './kinds.ts'
 import { checkSettings, type Said, SettingsError, warningsOf } from './said.ts'
 
-/** Settings of all topics that a pattern matches, as the configuration file says them: flat, beside `match`. */
+/** A `[[topics]]` table of the configuration file: a `match` pattern and the settings of the matching topics. */
 export type TopicRule = Readonly<Record<string, unknown>>
 
 interface Rule {
@@ -14,7 +14,7 @@ interface Rule {
   readonly warnings: readonly string[]
 }
 
-/** What the configuration file says of topics. */
+/** The topic settings from the configuration file. */
 export class TopicRules {
   readonly limits: SettingLimits
   readonly #rules: readonly Rule[]
@@ -31,7 +31,10 @@ export class TopicRules {
     )
   }
 
-  /** Those for a topic, in the order of the file. Dead letters inherit no rules that would delete them. */
+  /**
+   * The rules that match a topic, in file order. Dead-letter topics match only patterns that name them, since others
+   * could delete their messages.
+   */
   of(topic: string): readonly Rule[] {
     return this.#rules.filter(
       ({ match, pattern }) =>

@@ -1,4 +1,4 @@
-// What users say of topics and channels: settings by name, each in the one way to write it.
+// Setting overrides of a topic or channel, by name, in canonical form.
 
 import { formatDuration, typographyHint } from '@tsq/protocol'
 
@@ -26,12 +26,12 @@ function byName(table: Readonly<Record<string, Setting<unknown>>>): Map<string, 
   return new Map(Object.values(table).map((row) => [row.name, row]))
 }
 
-/** Settings that can't be used, every reason at once. */
+/** Reports all invalid settings at once. */
 export class SettingsError extends Error {
   override readonly name = 'SettingsError'
   readonly code = 'ERR_SETTINGS'
   readonly problems: readonly string[]
-  /** Names that mean nothing, perhaps for a typing error. */
+  /** Unknown setting names, probably typos. */
   readonly unknown: readonly string[]
 
   constructor(problems: readonly string[], unknown: readonly string[]) {
@@ -42,10 +42,10 @@ export class SettingsError extends Error {
 }
 
 /**
- * Checks what a user wrote.
+ * Validates user input and converts it to canonical form.
  *
- * @param given by name; `null` takes back what was said before.
- * @param of whom it is said. Topics may have the settings of channels too.
+ * @param given values by setting name; `null` removes an override.
+ * @param of the target. Topics also accept channel settings.
  * @throws {SettingsError}
  */
 export function checkSettings(
@@ -138,7 +138,7 @@ function warningFor(row: Setting<unknown>, written: unknown): string | undefined
   return `${setting}: go-nsq and pynsq finish a message unprocessed after ${CLIENT_MAX_ATTEMPTS} attempts by default, so it is lost instead of dead-lettered. Use ${CLIENT_MAX_ATTEMPTS} or less, or raise the clients' limit`
 }
 
-/** What was said before, with a change. */
+/** Applies a patch. A null value removes the override. */
 export function changed(before: Said, change: Said): Said {
   return Object.fromEntries(
     Object.entries({ ...before, ...change }).filter(([, written]) => written !== null),
@@ -165,5 +165,4 @@ function valuesOf(
   return Object.freeze(Object.fromEntries(entries))
 }
 
-/** What counts where nothing is said. */
 export const CHANNEL_DEFAULTS = channelValues({}, { maxReqTimeoutMs: 0 })

@@ -1,5 +1,5 @@
-// Every setting of topics and channels, each said once. Checks, help, the reference page and what a broker goes by are
-// made of these rows.
+// Defines every topic and channel setting once. Validation, help, the reference page and the effective settings are all
+// derived from these rows.
 
 import { parseSize } from '@tsq/protocol'
 
@@ -23,7 +23,7 @@ const MIB = 1024 ** 2
 /** A cluster has this many shards, and a topic at most one partition in each. */
 export const MAX_PARTITIONS = 12
 
-/** Of a topic alone. */
+/** Topic-only settings. */
 export const topicTable = {
   dedupeBy: source({
     name: 'dedupe_by',
@@ -99,7 +99,7 @@ const retry: Setting<Retry | 'off'> = {
     value === 'off' ? value : `${formatSpan(value.minMs)}..${formatSpan(value.maxMs)}`,
 }
 
-/** `unset`: a message may say it itself. `off`: not even that counts. */
+/** `unset`: only per-message TTLs apply. `off`: those are ignored too. */
 const ttl: Setting<number | 'unset' | 'off'> = {
   name: 'ttl',
   default: 'unset',
@@ -117,7 +117,7 @@ const ttl: Setting<number | 'unset' | 'off'> = {
   },
 }
 
-/** What may wait in a channel. One of the two is Infinity, or both. */
+/** A channel's backlog limit. At least one of the two is Infinity. */
 export interface MaxDepth {
   readonly messages: number
   readonly bytes: number
@@ -148,7 +148,7 @@ const maxDepth: Setting<MaxDepth> = {
   },
 }
 
-/** Of a channel. Said of a topic, they are the defaults of its channels. */
+/** Channel settings. Set on a topic, they are the defaults of its channels. */
 export const channelTable = {
   orderBy: source({
     name: 'order_by',
@@ -193,9 +193,9 @@ export const channelTable = {
 type Table = Readonly<Record<string, Setting<unknown>>>
 type ValuesOf<T extends Table> = { readonly [K in keyof T]: T[K]['default'] }
 
-/** What counts for a topic, ready to be used. */
+/** The effective settings of a topic, parsed. */
 export type TopicValues = ValuesOf<typeof topicTable>
-/** What counts for a channel, ready to be used. */
+/** The effective settings of a channel, parsed. */
 export type ChannelValues = ValuesOf<typeof channelTable> & {
   /** Set while the stored settings are unknown. */
   readonly isDamaged?: true

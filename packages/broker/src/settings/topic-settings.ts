@@ -22,29 +22,29 @@ import type { ChannelValues, TopicValues } from './table.ts'
 
 export const SETTINGS_FILE = 'settings.json'
 
-/** What is said of a topic and its channels, for people. */
+/** The settings of a topic or channel, as shown to users. */
 export interface SettingsView {
-  /** What counts; `null` for nothing. */
+  /** The effective settings; `null` for unset. */
   readonly settings: Said
-  /** What is said of this very topic or channel. */
+  /** The overrides of this topic or channel itself. */
   readonly own: Said
-  /** Where the others come from that are not the defaults: a pattern of the configuration file, or `the topic`. */
+  /** The source of each inherited setting: a pattern in the configuration file, or `the topic`. */
   readonly from: Readonly<Record<string, string>>
-  /** What is said of single channels. Empty for a channel. */
+  /** The overrides of individual channels. Empty for a channel. */
   readonly channels: Readonly<Record<string, Said>>
 }
 
-/** Later ones win. */
+/** Later layers win. */
 interface Layer {
   readonly from: string
   readonly said: Said
 }
 
-/** What a file holds that this version does not know, or does not allow. It is kept. */
+/** Entries of the file that this version does not know or allow. They are preserved. */
 type Rest = Readonly<Record<string, unknown>>
 
 const NOTHING: Said = {}
-/** They wait for somebody to look after them, whatever their messages say. */
+/** Dead letters never expire by default, even if their messages have a TTL. */
 const OF_DEAD_LETTERS: Layer = { from: 'dead letters', said: { ttl: 'off' } }
 /** Overrides every setting that discards messages while the real settings are unknown. */
 const KEEP_EVERYTHING: Layer = {
@@ -53,21 +53,18 @@ const KEEP_EVERYTHING: Layer = {
 }
 const FORMAT = 1
 
-/**
- * The settings of a topic and its channels. They come from the configuration file, from what is said of the topic, and
- * from what is said of a channel; later ones win.
- */
+/** The settings of a topic and its channels, in increasing precedence: the configuration file, topic overrides, channel overrides. */
 export class TopicSettings {
-  /** Whether there is a `settings.json`, or must be one. */
+  /** Whether `settings.json` exists or must be written. */
   isSaid: boolean
   /** Set while the file on disk is damaged. It must not be overwritten, since the operator may want to fix it. */
   preservesFile = false
   /** Why the settings are unknown; undefined if they are known. */
   #damage: string | undefined
   readonly #name: string
-  /** About the values in a file that was written by hand. */
+  /** Warnings about the values in a manually written file. */
   readonly #warnings: string[] = []
-  /** What it says that has no effect, and why. */
+  /** The entries of the file that have no effect, and why. */
   readonly ignored: string[] = []
   readonly #rules: TopicRules
   readonly #layers: readonly Layer[]
@@ -98,7 +95,7 @@ export class TopicSettings {
     return `${SETTINGS_FILE} is damaged (${this.#damage}). All history is kept, and ttl, max_depth and dedupe_by are suspended. To repair it, ${repair}${restore}`
   }
 
-  // ---- What counts ----------------------------------------------------------------------------------------------
+  // ---- Effective settings ---------------------------------------------------------------------------------------
 
   forTopic(): TopicValues {
     return topicValues(merge(this.#layersOf(undefined)), this.#rules.limits)
@@ -127,7 +124,7 @@ export class TopicSettings {
     return channel === undefined ? this.#topic : (this.#channels.get(channel) ?? NOTHING)
   }
 
-  /** Whether anybody says anything of a setting, so that it may count for some channel. */
+  /** Whether any rule or override names a setting, so that it may apply to some channel. */
   mentions(name: string): boolean {
     const said = [
       ...this.#layers.map((layer) => layer.said),
@@ -167,9 +164,9 @@ export class TopicSettings {
   // ---- Changes --------------------------------------------------------------------------------------------------
 
   /**
-   * Takes all of a change, or throws and takes none of it.
+   * Applies a change atomically.
    *
-   * @param given by name, as a user wrote it; `null` takes back what was said before.
+   * @param given values by setting name, as a user wrote them; `null` removes an override.
    * @throws {SettingsError}
    */
   change(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
@@ -199,7 +196,7 @@ export class TopicSettings {
     return this.takeFrom(other)
   }
 
-  /** A value that was not allowed any more must not come back once it is. */
+  /** A preserved invalid value must not return once it becomes valid again. */
   #forgetRest(change: Said, channel: ChannelName | undefined): void {
     const { topic, channels } = this.#rest
     const rest = channel === undefined ? topic : (channels.get(channel) ?? NOTHING)
@@ -210,9 +207,9 @@ export class TopicSettings {
   }
 
   /**
-   * Says of the topic and its channels what another one says. Returns whether that is something new.
+   * Copies the overrides of another instance. Returns whether anything changed.
    *
-   * @param channel to take on what is said of that alone, unless something is said of it here.
+   * @param channel copies only this channel's overrides, and only if it has none here.
    */
   takeFrom(other: TopicSettings, channel?: ChannelName): boolean {
     const before = this.encode()
@@ -239,15 +236,14 @@ export class TopicSettings {
     return new Set([...this.#channels.keys(), ...this.#rest.channels.keys()])
   }
 
-  /** The channel is deleted. Returns whether anything was said of it. */
+  /** Removes the overrides of a deleted channel. Returns whether it had any. */
   forget(channel: ChannelName): boolean {
     const hadRest = this.#rest.channels.delete(channel)
     return this.#channels.delete(channel) || hadRest
   }
 
-  // ---- Keeping --------------------------------------------------------------------------------------------------
+  // ---- Persistence ----------------------------------------------------------------------------------------------
 
-  /** For the log. */
   tellOfFile(note: (level: 'warn' | 'error', text: string) => void): void {
     if (this.isDamaged) note('error', this.damageReport!)
     for (const text of this.ignored) note('warn', `${SETTINGS_FILE}: ignoring ${text}`)
@@ -295,7 +291,7 @@ export class TopicSettings {
     this.preservesFile = true
   }
 
-  /** Keeps apart what this version does not know, or what `--max-req-timeout` no longer allows. */
+  /** Separates valid entries from those that this version does not know, or that `--max-req-timeout` no longer allows. */
   #sortOut(stored: Rest, of: 'topic' | 'channel'): { said: Said; rest: Rest } {
     let said = NOTHING
     const rest: Record<string, unknown> = {}
@@ -311,7 +307,7 @@ export class TopicSettings {
   }
 }
 
-/** Whether a file like `settings.json` is whole. */
+/** Whether the bytes are an intact `settings.json`. */
 export function areSettings(content: Buffer): boolean {
   const file = decodeSettings(content)
   return file !== undefined && file.checksum !== 'invalid'

@@ -32,11 +32,11 @@ export interface PartHost {
   readonly leadership?: Leadership
   /** Why all publishes are refused; undefined while they are not. */
   readonly refusal: string | undefined
-  /** The same for what nsqd publishes itself, which is taken while it drains. */
+  /** The same for nsqd's internal publishes, which are accepted while draining. */
   readonly ownRefusal: string | undefined
-  /** Whether its topics take no publishes, keep no history, and go by the settings of others. */
+  /** Whether its topics are adopted: they accept no publishes, keep no history, and follow the local topics' settings. */
   readonly isAdopting: boolean
-  /** Whether all is about to close. Subscribers that leave now have not failed. */
+  /** Whether it is shutting down. Disconnects then do not count as failed deliveries. */
   readonly isStopping: boolean
   /**
    * Returns the topic for dead letters, and creates it if there is none.

@@ -424,7 +424,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!this.isEphemeral) this.#host.compactor.changed(this)
   }
 
-  /** Whether a message of the range, end exclusive, is pending in a durable channel, or kept for the first channel. A shard also owes its history. */
+  /**
+   * Whether a message of the range, end exclusive, is pending in a durable channel or kept for the first one. In a
+   * shard, history counts too.
+   */
   hasPending(from: number, to: number): boolean {
     return (
       (this.leadership !== undefined && this.past.retains(from, to)) ||

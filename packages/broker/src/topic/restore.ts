@@ -55,7 +55,7 @@ export function restorePart(
       )
     } else {
       channel.restore(checkpoint)
-      // It has got all before, though the state may be older.
+      // The channel has received everything below, even if `topic.json` is older than its checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
     restored.push(channel)

@@ -25,7 +25,7 @@ import type { Window } from '../window/window.ts'
 
 /** The most bytes that are copied for one redelivery. */
 const MAX_REDELIVERY_BYTES = 64 * 1024
-/** How many messages are held at about the most before other things may happen. */
+/** Roughly how many messages are held for their key before delivery yields to the next turn. */
 const MOST_HELD_AT_ONCE = 4_096
 
 interface DeliveryHost {
@@ -34,7 +34,7 @@ interface DeliveryHost {
   note(level: 'error', text: string): void
 }
 
-/** Hands messages to a subscriber: new ones as slices of the log, others as copies with their number of attempts. */
+/** Sends messages to a subscriber: new ones as slices of the log, redeliveries as copies with an updated attempt count. */
 export class Delivery {
   readonly #host: DeliveryHost
   readonly #clock: Clock
@@ -47,7 +47,7 @@ export class Delivery {
   readonly #expiry: Expiry
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   #heldInARow = 0
-  /** Messages found lost that nobody has been told of. */
+  /** Lost messages that have not been logged yet. */
   #lost: { count: number; from: number; to: number } | undefined
 
   constructor(
@@ -67,17 +67,17 @@ export class Delivery {
     this.#expiry = expiry
   }
 
-  /** Hands over the next run of new messages. Returns false if there is none now. */
+  /** Delivers the next run of new messages. Returns false if none is available now. */
   deliverFresh(subscriber: Subscriber, wanted: number, released: number): boolean {
     const fresh = this.#fresh
     const previous = fresh.chunk
     const found = fresh.seek(released)
     const end = found === 0 ? 0 : this.#expiry.passFresh(found, released)
     if (end === 0) return false
-    // Seeking has come past messages that take their place before this one.
+    // The seek passed messages that must be queued under their keys before this one.
     if (this.#window.order?.isPlaced === false) return false
     const turn = this.#again.nextTurn()
-    // Seeking has moved the cursor to where a requeued message comes first.
+    // The seek moved the cursor to where a requeued message goes first.
     if (turn <= this.#window.cursor) return false
     const limit = Math.min(end, turn)
     const chunk = fresh.chunk!
@@ -92,7 +92,7 @@ export class Delivery {
     if (isPicked) gone = this.#deliverPicked(subscriber, chunk, start, count)
     else this.#handOver(subscriber, chunk, start, fresh.offset, count)
     if (isFromMemory) this.#counts.handedOut.add(subscriber, gone)
-    // Not earlier: to make room for what is read ahead, the pool may ask for this very chunk.
+    // Prefetch last: to make room for the read-ahead, the pool may evict this very chunk.
     if (chunk !== previous) log.prefetch(chunkEnd)
     return true
   }
@@ -102,7 +102,7 @@ export class Delivery {
     const deadline = now + subscriber.msgTimeoutMs
     const sequence = this.#window.cursor
     this.#window.deliverFresh(count, subscriber.id, now, deadline)
-    // Counted at once: should anything after this meet a defect, they are taken back from the subscriber.
+    // Counted first, so that the messages are requeued if anything below throws.
     this.#counts.inFlight += count
     subscriber.inFlight += count
     this.#times.expect(subscriber.msgTimeoutMs, deadline, sequence, sequence + count)
@@ -120,7 +120,7 @@ export class Delivery {
     subscriber.deliver(chunk.bytes.subarray(start, end), count, chunk)
   }
 
-  /** Notes when each message of a run was published, on the broker's clock. */
+  /** Records the publish time of each message of a run, on the broker's clock. */
   #notePublishing(bytes: Buffer, start: number, first: number, count: number, now: number): void {
     this.#clock.stamp(this.#stamp)
     const offset = millisecondsOf(this.#stamp.high, this.#stamp.low) - now
@@ -132,8 +132,8 @@ export class Delivery {
   }
 
   /**
-   * Hands over those of the next `count` messages that the subscriber is to get now. It may want a random sample: the other
-   * messages are dropped from the channel, as in nsqd. Others are held until it is their turn.
+   * Filters the next `count` messages by sampling and key order, and delivers the rest. Messages outside the
+   * subscriber's sample are dropped from the channel, as in NSQ. Messages whose key is busy are held.
    *
    * @returns how many are not held.
    */
@@ -172,7 +172,7 @@ export class Delivery {
     return count - held - (end - sequence)
   }
 
-  /** One key with a long backlog holds up the process for no longer than this turn. */
+  /** Yields periodically, so that one key with a long backlog cannot block the process. */
   #pause(held: number): void {
     this.#heldInARow += held
     if (this.#heldInARow < MOST_HELD_AT_ONCE) return
@@ -184,7 +184,7 @@ export class Delivery {
     return subscriber.sampleRate === 0 || this.#random() * 100 < subscriber.sampleRate
   }
 
-  /** Copies messages that wait for another delivery, each with its number of attempts, and sends them as one run. */
+  /** Copies messages awaiting redelivery, updates their attempt counts, and sends them as one run. */
   deliverAgain(subscriber: Subscriber, wanted: number): void {
     const now = this.#clock.now()
     const deadline = now + subscriber.msgTimeoutMs
@@ -222,7 +222,7 @@ export class Delivery {
       }
       const frameBytes = copyFor(subscriber, chunk, sequence, start, target, length)
       const attempts = this.#markAgain(sequence, subscriber, now, deadline)
-      // Counted one by one: should the next meet a defect, this one is taken back from the subscriber.
+      // Counted one by one, so that this message is requeued if the next one throws.
       this.#counts.inFlight += 1
       subscriber.inFlight += 1
       writeAttempts(target, length, attempts)
@@ -245,7 +245,7 @@ export class Delivery {
     }
   }
 
-  /** In one line, since whole segments may be lost. */
+  /** Logs one line for all of them, since whole segments may be lost. */
   #tellLost(): void {
     if (this.#lost === undefined) return
     const { count, from, to } = this.#lost
@@ -254,7 +254,7 @@ export class Delivery {
     this.#host.note('error', `${which} cannot be read from disk and will not be redelivered`)
   }
 
-  /** Marks a message as delivered again. One that meets a defect goes behind the others, should it do so every time. */
+  /** Marks a message as redelivered. If that throws, it is queued behind the others, so that it cannot block them. */
   #markAgain(sequence: number, subscriber: Subscriber, now: number, deadline: number): number {
     try {
       return this.#window.deliverAgain(sequence, subscriber.id, now, deadline)
@@ -266,7 +266,7 @@ export class Delivery {
     }
   }
 
-  /** The chunk with a message to deliver again. Undefined if it is being read back, or if it is lost, which settles it. */
+  /** The chunk of a message to redeliver. Undefined if it is being read from disk, or if it is lost, which settles it. */
   #chunkFor(sequence: number): Chunk | undefined {
     const { log } = this.#host
     const chunk = log.chunkAt(sequence)

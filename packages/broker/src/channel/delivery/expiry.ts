@@ -1,4 +1,4 @@
-// Hot while a channel has a ttl or its messages name one: asked for every slice that is delivered.
+// Hot if a channel or its messages have a TTL: runs for every slice that is delivered.
 
 import { frameBytesAt, HeaderFinder } from '@tsq/protocol'
 
@@ -16,13 +16,13 @@ import type { ChannelParts } from '../parts.ts'
 import type { Window } from '../window/window.ts'
 
 const OWN_TTL = '##ttl'
-/** How many expired messages are passed in one turn. */
+/** The maximum number of expired messages skipped per turn. */
 const MAX_PASSES = 8_192
-/** How many of those that wait for another delivery are dropped in one go. */
+/** The maximum number of messages awaiting redelivery that expire per call. */
 const MAX_DROPPED = 65_536
 const ZERO = 0x30
 
-/** Up to where whole segments below `released` are older than `ttlMs`; 0 for nowhere. */
+/** The end of the whole segments below `released` that are older than `ttlMs`; 0 if there are none. */
 export function endOfExpired(
   log: TopicLog,
   released: number,
@@ -32,16 +32,16 @@ export function endOfExpired(
   let end = 0
   for (const segment of log.segmentsBelow(released)) {
     const newestMs = segment.newestMs()
-    // The next ones tell where a segment cannot be read now, or was written while the clock was ahead.
+    // The segment is unreadable now, or was written while the clock was ahead. Later segments decide.
     if (newestMs === 0 || newestMs > nowMs) continue
-    // It is the time of the first message of a batch.
+    // `newestMs` is the time of the first message of a batch.
     if (newestMs + BATCH_SPAN_MS >= nowMs - ttlMs) break
     end = segment.endSequence
   }
   return end
 }
 
-/** Passes over messages that are too old to be delivered. */
+/** Skips messages that have outlived their TTL. */
 export class Expiry {
   readonly #log: TopicLog
   readonly #clock: Clock
@@ -52,7 +52,7 @@ export class Expiry {
   readonly #counts: ChannelCounts
   readonly #onExpired: () => void
   readonly #ownTtl = new HeaderFinder(OWN_TTL)
-  /** Infinity if only what messages say themselves counts. */
+  /** Infinity if only per-message TTLs apply. */
   #ttlMs = Infinity
   #isOff = false
 
@@ -72,7 +72,7 @@ export class Expiry {
     this.#isOff = ttl === 'off'
   }
 
-  /** How long messages live; Infinity if the channel sets no limit. */
+  /** Infinity if the channel sets no TTL. */
   get ttlMs(): number {
     return this.#ttlMs
   }
@@ -80,8 +80,8 @@ export class Expiry {
   /**
    * Moves the cursor past expired messages.
    *
-   * @param end of the run of frames at the cursor, as `FreshFrames.seek` has found it.
-   * @returns the same for the next run that has not expired; or 0 as there.
+   * @param end of the run of frames at the cursor, as returned by `FreshFrames.seek`.
+   * @returns the end of the next unexpired run, or 0 if none is available now.
    */
   passFresh(end: number, released: number): number {
     let left = MAX_PASSES
@@ -102,12 +102,12 @@ export class Expiry {
     return 0
   }
 
-  /** How many messages have expired at the beginning of the run at the cursor, `most` at most. */
+  /** The number of expired messages at the start of the run at the cursor, up to `max`. */
   #expiredIn(runEnd: number, most: number): number {
     const { chunk, offset } = this.#fresh
     const { cursor } = this.#window
     const hasOwn = !this.#isOff && chunk!.hasHeaders(cursor)
-    // Timestamps only rise, so the first frame speaks for all.
+    // Timestamps only increase, so the check stops at the first unexpired frame.
     if (!hasOwn && this.#ttlMs === Infinity) return 0
     const now = this.#clock.wallMs()
     const end = Math.min(runEnd, cursor + most)
@@ -128,7 +128,7 @@ export class Expiry {
     return this.#isOver(chunk, offset, hasOwn, this.#clock.wallMs(), chunk.dueMsOf(sequence))
   }
 
-  /** @param dueMs when a deferred message came due, in Unix ms. Its time counts from there. */
+  /** @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then. */
   #isOver(chunk: Chunk, offset: number, hasOwn: boolean, now: number, dueMs: number): boolean {
     const ttlMs = hasOwn ? Math.min(this.#ttlMs, this.#ownTtlAt(chunk.bytes, offset)) : this.#ttlMs
     return now - Math.max(publishedMsAt(chunk.bytes, offset), dueMs) > ttlMs
@@ -142,8 +142,8 @@ export class Expiry {
   }
 
   /**
-   * Passes over whole segments whose messages have expired, so that a channel that nobody reads frees its disk. What a
-   * message says itself is looked at when it is delivered.
+   * Skips whole expired segments, so that a channel without consumers frees its disk space. Per-message TTLs are
+   * checked only at delivery.
    */
   passSegments(released: number): void {
     if (this.#ttlMs === Infinity) return
@@ -156,7 +156,7 @@ export class Expiry {
     this.#count(this.#log.countBetween(cursor, end) - ahead + this.#deferral.aheadCount)
   }
 
-  /** Those that have waited longest for another delivery. Others follow at the next look. */
+  /** Expires the oldest messages awaiting redelivery. The rest follow at the next check. */
   #dropAgain(end: number): void {
     for (let i = 0; i < MAX_DROPPED; i++) {
       const sequence = this.#again.next(this.#window)
@@ -168,11 +168,11 @@ export class Expiry {
     }
   }
 
-  /** No earlier than when it came due, on the broker's clock. */
+  /** A time no earlier than when the message came due, on the broker's clock. */
   #waitsSince(sequence: number): number {
     const since = this.#window.deliveredAtOf(sequence) || this.#window.deadlineOf(sequence)
     if (since !== 0) return since
-    // It had to wait for others of its key, and that time is not kept.
+    // It was held for its key, and no time is recorded for that.
     const now = this.#clock.now()
     this.#window.setDeadline(sequence, now)
     return now

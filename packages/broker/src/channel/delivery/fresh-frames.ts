@@ -1,4 +1,4 @@
-// Hot: looked at for every slice that is delivered.
+// Hot: runs for every slice that is delivered.
 
 import { frameBytesAt } from '@tsq/protocol'
 
@@ -19,9 +19,9 @@ export class FreshFrames {
   chunk: Chunk | undefined
   /** Where that frame begins in the chunk. */
   offset = 0
-  /** Whether it waits for the log to read back the next message. */
+  /** Set while the next message is being read from disk. */
   isAwaited = false
-  /** Whether more deferred messages must be skipped, in a later turn. */
+  /** Set when work was cut short and must continue in the next turn. */
   isPassing = false
   readonly #log: TopicLog
   readonly #window: Window
@@ -40,8 +40,8 @@ export class FreshFrames {
    * Moves the cursor to the next message that exists and is not deferred, and sets `chunk` and `offset` accordingly.
    *
    * @param released messages below may be delivered.
-   * @returns the end of the run of frames that begins there, or 0 if none can be taken now: there is none, it is
-   * being read back, one that came due has its turn first, or there are too many deferred messages to skip in one turn.
+   * @returns the end of the run of frames that begins there, or 0 if none is available now: there is none, it is being
+   * read from disk, a due message goes first, or there are too many deferred messages to skip in one turn.
    */
   seek(released: number): number {
     const log = this.#log
@@ -106,7 +106,7 @@ export class FreshFrames {
     return chunk
   }
 
-  /** Moves past up to `most` frames, as many as fit a slice. Returns how many; `offset` is then behind them. */
+  /** Advances `offset` past up to `max` frames, as many as fit in a slice. Returns how many. */
   take(most: number): number {
     const { bytes } = this.chunk!
     const start = this.offset

@@ -8,21 +8,21 @@ import { bringNearestForward } from './locality.ts'
 import type { ChannelParts } from '../parts.ts'
 import type { Rate } from './rate.ts'
 
-/** Shares a channel's messages among the subscribers that can take some. */
+/** Distributes a channel's messages among its ready subscribers. */
 export class HandOut {
   readonly #parts: ChannelParts
   readonly #delivery: Delivery
   readonly #prefersNear: boolean
   readonly #onChanged: () => void
   readonly #ready: Subscriber[] = []
-  /** New messages and redeliveries take turns while there are both. */
+  /** New messages and redeliveries alternate while there are both. */
   #redeliversNext = false
-  /** Whether messages were left over the last time. */
+  /** Whether the last run left messages undelivered. */
   #hasBacklog = false
 
   /**
    * @param prefersNear whether nearby subscribers go first while no messages are waiting.
-   * @param onChanged called when the channel's next checkpoint would be another one.
+   * @param onChanged called when the channel needs a new checkpoint.
    */
   constructor(
     parts: ChannelParts,
@@ -40,14 +40,13 @@ export class HandOut {
     return this.#ready.length > 0
   }
 
-  /** Remembers a subscriber if it can take messages. */
+  /** Adds a subscriber to the ready list if it has capacity. */
   list(subscriber: Subscriber): void {
     if (subscriber.isListed || subscriber.room() <= 0) return
     subscriber.isListed = true
     this.#ready.push(subscriber)
   }
 
-  /** The subscriber is gone. */
   forget(subscriber: Subscriber): void {
     const listed = this.#ready.indexOf(subscriber)
     if (listed !== -1) this.#ready.splice(listed, 1)
@@ -55,10 +54,10 @@ export class HandOut {
   }
 
   /**
-   * Hands out what there is, up to `released`.
+   * Dispatches the available messages below `released`.
    *
-   * @param order undefined unless messages of a key go out one after another.
-   * @param rate undefined while any number may go out.
+   * @param order undefined without `order_by`.
+   * @param rate undefined without a rate limit.
    */
   run(
     released: number,

@@ -1,14 +1,13 @@
-/** How near a consumer is. This decides which count its messages are added to, and who goes first. */
+/** A consumer's proximity to this node. It selects the delivery counter and the dispatch priority. */
 export interface Locality {
   readonly kind: 'zone' | 'region' | 'global'
   /** Higher goes first; 0 for no preference. */
   readonly rank: 0 | 1 | 2
 }
 
-/** For a consumer that did not say where it is, and for all of them unless the experiment is on. */
+/** For a consumer that sent no topology, and for all consumers unless topology-aware consumption is enabled. */
 export const ANYWHERE: Locality = { kind: 'global', rank: 0 }
 
-/** What is read of a subscriber. */
 interface Placed {
   readonly locality?: Locality
 }
@@ -30,7 +29,7 @@ export function bringNearestForward(ready: Placed[]): number {
   return count
 }
 
-/** How many messages were handed out, by how near the consumer was. */
+/** Delivery counts by consumer locality. */
 export class LocalityCounts {
   zone = 0
   region = 0

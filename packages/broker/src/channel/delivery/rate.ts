@@ -1,14 +1,14 @@
-// Hot when a rate is set: asked for every slice that is delivered.
+// Hot if a rate is set: runs for every slice that is delivered.
 
 import type { Alarms, Sleeper } from '../../alarms.ts'
 import type { Clock } from '../../clock.ts'
 
-/** What was not handed out for so long may follow at once. */
+/** The bucket holds this much time's worth of tokens. */
 const BURST_MS = 100
-/** So much may be missing from a message because of rounding, when its time has come. */
+/** Tolerance for floating-point error when testing for a whole token. */
 const ROUNDING = 1e-6
 
-/** Limits how many messages a second a channel hands out. */
+/** A token bucket that limits a channel's deliveries per second. */
 export class Rate implements Sleeper {
   alarmAt = Infinity
   alarmSlot = -1
@@ -17,14 +17,14 @@ export class Rate implements Sleeper {
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #onMore: () => void
-  /** Messages that may be handed out, with a fraction. */
+  /** Fractional. */
   #left: number
   #countedMs: number
 
-  /** @param onMore called when messages may be handed out again, after {@link room} said 0. */
+  /** @param onMore called when tokens are available again after {@link room} returned 0. */
   constructor(perSecond: number, clock: Clock, alarms: Alarms, onMore: () => void) {
     this.#perSecond = perSecond
-    // Always more than one, or what a late alarm has let pass would be lost.
+    // Always more than one, or the tokens that accrue while an alarm is late would be lost.
     this.#most = 1 + (perSecond * BURST_MS) / 1_000
     this.#left = this.#most
     this.#clock = clock
@@ -33,7 +33,7 @@ export class Rate implements Sleeper {
     this.#countedMs = clock.now()
   }
 
-  /** How many messages may be handed out now. */
+  /** How many messages may be delivered now. */
   room(): number {
     const now = this.#clock.now()
     const more = ((now - this.#countedMs) * this.#perSecond) / 1_000

@@ -2,18 +2,18 @@ import { WAITING } from '../window/cells.ts'
 import { NumberQueue } from '../queues.ts'
 import type { Window } from '../window/window.ts'
 
-/** How many new messages a requeued one waits for at most: as many as nsqd 1.3.0 keeps in memory. */
+/** The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in memory. */
 const MOST_AHEAD = 10_000
 
 /**
- * Messages that wait for another delivery. What a lost connection held, and delayed publishes, go first. What was
- * requeued or timed out goes behind the messages that are waiting at that moment, so that one that always fails does
- * not hold up the others; but never far behind, or it would be stuck for hours in a deep backlog.
+ * The queue of messages awaiting redelivery. Messages from a closed connection and delayed publishes go first. Requeued
+ * and timed-out messages go behind the current backlog, so that a message that always fails does not block the others.
+ * That distance is capped, or the message would be stuck for hours in a deep backlog.
  */
 export class Redelivery {
-  /** Whether what waits may be waiting for a requeued message with the same key, so that none goes behind it. */
+  /** In an ordered channel the backlog may be waiting for the requeued message, so every message goes first. */
   isOrdered = false
-  /** While the log reads back the next message, none can be taken. */
+  /** Set while the next message is being read from disk. Nothing can be taken then. */
   isAwaited = false
   readonly #first = new NumberQueue()
   readonly #behind = new NumberQueue()
@@ -23,10 +23,10 @@ export class Redelivery {
   readonly #suspects = new NumberQueue()
   /** While set, messages are taken from the suspects only. */
   takesSuspects = false
-  /** How many of them were dropped meanwhile. Whoever comes to one must {@link skip} it. */
+  /** How many queued messages have been dropped. They stay in the queues, and the caller must {@link skip} them. */
   droppedCount = 0
 
-  /** How many messages there are, without those that were dropped. */
+  /** Excludes dropped messages. */
   get length(): number {
     return this.#first.length + this.#behind.length + this.#suspects.length - this.droppedCount
   }
@@ -41,7 +41,7 @@ export class Redelivery {
     this.#suspects.push(this.#take())
   }
 
-  /** Puts a message before everything else. */
+  /** Queues a message ahead of the backlog. */
   pushFirst(sequence: number): void {
     this.#first.push(sequence)
   }
@@ -79,7 +79,7 @@ export class Redelivery {
     return this.#behind.length > 0 ? this.#behind : this.#suspects
   }
 
-  /** The smallest of the `most` messages that have waited longest, or Infinity. */
+  /** The lowest sequence number among the oldest `max` messages of each queue, or Infinity. */
   least(most: number): number {
     return Math.min(this.#first.least(most), this.#behind.least(most), this.#suspects.least(most))
   }
@@ -96,13 +96,13 @@ export class Redelivery {
     return queue.shift()
   }
 
-  /** One of the messages is not delivered. */
+  /** Records that one of the queued messages was dropped. */
   drop(): void {
     this.droppedCount += 1
     if (this.length === 0) this.clear()
   }
 
-  /** The message that comes next and is still to be delivered; 0 if there is none. Forgets dropped ones before it. */
+  /** The next message to deliver; 0 if there is none. Discards dropped messages before it. */
   next(window: Window): number {
     while (this.length > 0) {
       const sequence = this.peek()
@@ -112,7 +112,7 @@ export class Redelivery {
     return 0
   }
 
-  /** Passes a dropped message. */
+  /** Discards a dropped message. */
   skip(): void {
     this.#take()
     this.droppedCount -= 1

@@ -1,5 +1,5 @@
-// Hot where subscribers that asked for headers, and others, get messages of the other kind. The rest leaves as it lies in
-// the log.
+// Hot: converts frames when a message has headers and the subscriber does not accept them, or the reverse. All other
+// frames are sent as they are stored.
 
 import {
   extensionBytesAt,
@@ -12,8 +12,8 @@ import {
 } from '@tsq/protocol'
 
 /**
- * Copies the frame at `start` into `target` without its headers, or, if it has none, with a byte that says so. Returns the
- * size of the copy: at most {@link HEADERS_KIND_BYTES} more than before.
+ * Copies the frame at `start` into `target`. Strips its headers or, if it has none, inserts the "no headers" byte.
+ * Returns the size of the copy, which grows by at most {@link HEADERS_KIND_BYTES}.
  */
 export function reframe(
   source: Buffer,
@@ -32,7 +32,7 @@ export function reframe(
   return length - offset
 }
 
-/** Does so with a run of frames that all have headers, or all have none. */
+/** Like {@link reframe}, for a run of frames that either all have headers or all have none. */
 export function reframeRun(
   source: Buffer,
   start: number,

@@ -1,4 +1,4 @@
-// Hot: looks at every message of a channel with `order_by`.
+// Hot: runs for every message of a channel with `order_by`.
 
 import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
@@ -14,32 +14,33 @@ import type { ChannelParts } from '../parts.ts'
 import type { Order } from '../window/order.ts'
 import type { Window } from '../window/window.ts'
 
-/** How many messages may be held at a time. Then the cursor stops until there are fewer. */
+/** The maximum number of held messages. The cursor stops at this limit. */
 export const MOST_HELD = 100_000
-/** How many messages are given their place in one turn. */
+/** The maximum number of messages queued under their keys per turn. */
 const MOST_AT_ONCE = 4_096
-/** From so many on, dropped messages are taken out of their lines before it is their turn. */
+/** Above this count, dropped messages are unlinked from their key queues without waiting to reach the head. */
 const MOST_DROPPED = 1_024
 
-/** What it asks of how messages come again. */
+/** The part of `Retries` that ordering needs. */
 interface Comebacks {
   deliverSoon(sequence: number): void
-  /** @param due before which it must not be delivered, on the broker's clock; 0 if it may be at once. */
+  /** @param due the earliest delivery time, on the broker's clock; 0 for now. */
   deliverAt(sequence: number, due: number): void
-  /** Has messages come again that have died and have no letter yet. Returns whether no other letter is on its way. */
+  /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
   giveUpLetters(): boolean
 }
 
 /**
- * Hands out messages with the same key one after another, in the order of the log.
+ * Delivers messages with the same key one at a time, in log order.
  *
- * All messages of a key stand in line: the first one is in flight, or waits to be delivered again; the others are held.
- * Each has the number of the next one in its cells, and a table knows the last one. Settling the first moves the line on.
+ * Each key has a queue. Its head is in flight or awaiting redelivery, and the other messages are held. The queue is a
+ * linked list through the window's `next` cells, and a table maps each key to its tail. Settling the head releases the
+ * next message. A message is "placed" once it is linked into its key's queue.
  */
 export class KeyOrder implements Order {
-  /** Messages that wait for another one, or for their own place. */
+  /** Messages that wait for an earlier one with their key, or to be placed. */
   heldCount = 0
-  /** Whether it waits for the log to read back a message. */
+  /** Set while a message is being read from disk. */
   isAwaited = false
   /** Whether a key must wait for messages in another log. Call {@link unblock} when that may have changed. */
   isBlocked: ((key: number) => boolean) | undefined
@@ -55,26 +56,26 @@ export class KeyOrder implements Order {
   readonly #lines = new KeyTable()
   readonly #hash = new Uint32Array(4)
   #key: ValueFinder
-  /** Messages that were unsettled when the order began, ascending. None of them has its place yet. */
+  /** Messages that were unsettled when ordering began and are not placed yet, ascending. */
   readonly #earlier = new NumberQueue()
-  /** Messages that have come due. They take their places as they came. */
+  /** Deferred messages that have come due. They are placed in that order. */
   readonly #due = new NumberQueue()
-  /** Whether the order has begun. Until then nothing is handed out. */
+  /** False until the unsettled messages have been collected. Nothing is delivered before that. */
   #hasBegun = false
   #gathering: Steps<void> | undefined
-  /** The key of the message that was looked at last. */
+  /** The key from the last call of {@link isFree}. */
   #found = 0
-  /** The keys of the messages before it that are handed out together. */
+  /** The keys of the run that is being assembled for delivery. */
   #runKeys = new Uint32Array(64)
   #runCount = 0
-  /** Dropped messages that still stand in line. */
+  /** Dropped messages that are still linked into a key's queue. */
   droppedCount = 0
   /** No message below is held. */
   #oldestHeld = 0
 
   /**
-   * @param orderBy as the setting says it.
-   * @param seed of the hashes, 32 bits, so that nobody can know which keys collide.
+   * @param orderBy the value of the setting.
+   * @param seed a 32-bit hash seed, so that key collisions cannot be predicted.
    */
   constructor(
     orderBy: string,
@@ -94,21 +95,21 @@ export class KeyOrder implements Order {
     this.#channel.log.expectDisorder()
   }
 
-  // ---- Beginning ------------------------------------------------------------------------------------------------
+  // ---- Placing --------------------------------------------------------------------------------------------------
 
-  /** Goes by another key, once nothing is in flight. */
+  /** Switches to another ordering key, once nothing is in flight. */
   change(orderBy: string): void {
     this.#key = new ValueFinder(orderBy, '##key')
     this.begin()
   }
 
-  /** Gives all unsettled messages their places anew, once nothing is in flight. */
+  /** Rebuilds the key queues from all unsettled messages, once nothing is in flight. */
   begin(): void {
     this.#hasBegun = false
     this.#gathering = undefined
   }
 
-  /** Gives each message its place that has none. Returns false while some have none: then nothing may be handed out. */
+  /** Places unplaced messages. Returns false while some remain; nothing may be delivered until then. */
   place(): boolean {
     if (this.isPlaced) return true
     if (this.isAwaited || !(this.#hasBegun || this.#gather())) return false
@@ -127,7 +128,7 @@ export class KeyOrder implements Order {
     return this.#hasBegun && this.#earlier.length === 0 && this.#due.length === 0
   }
 
-  /** Finds the messages that need a place. Returns whether it is done. */
+  /** Collects the messages to place, one step per call. Returns whether it is done. */
   #gather(): boolean {
     if (this.#channel.counts.inFlight > 0 || !this.#comebacks.giveUpLetters()) return false
     this.#gathering ??= this.#gatherInSteps()
@@ -156,14 +157,14 @@ export class KeyOrder implements Order {
       const isAhead = sequence >= window.cursor
       const state = window.stateOf(sequence)
       if (isAhead && state !== SETTLED) window.forgetDelivery(sequence)
-      // A message that was published with a delay has no place before it is due.
+      // A delayed publish is not placed until it is due.
       const hasPlace = state === DEFERRED && !isAhead && window.wasDelivered(sequence)
       if (state === HELD || state === DROPPED || hasPlace) this.#earlier.push(sequence)
       if (i % MOST_AT_ONCE === 0) yield
     }
   }
 
-  /** Gives a message its place. Returns false if the log must read it back first. */
+  /** Links a message into its key's queue. Returns false if it must be read from disk first. */
   #place(sequence: number, isEarlier: boolean): boolean {
     const window = this.#window
     const { log, deferral, times } = this.#channel
@@ -177,13 +178,13 @@ export class KeyOrder implements Order {
       log.request(sequence)
       return false
     }
-    // What was published with a delay and never handed out comes last.
+    // Delayed publishes that were never delivered go last.
     const wasDelayed = chunk !== undefined && chunk.dueMsOf(sequence) !== 0
     if (isEarlier && wasDelayed && !window.wasDelivered(sequence)) {
       this.#due.push(sequence)
       return true
     }
-    // If it is lost, whoever delivers it finds out.
+    // A lost message gets no key. Delivery detects and reports the loss.
     const key = chunk === undefined ? 0 : this.#keyAt(chunk, sequence, chunk.offsetOf(sequence))
     const last = key === 0 ? 0 : this.#lines.get(key)
     if (key !== 0 && sequence >= window.cursor) {
@@ -209,7 +210,7 @@ export class KeyOrder implements Order {
     this.#lines.set(key, sequence)
   }
 
-  /** @param due before which it must not be delivered, on the broker's clock; 0 if it may be at once. */
+  /** @param due the earliest delivery time, on the broker's clock; 0 for now. */
   #hold(sequence: number, due = 0): void {
     this.#window.setState(sequence, HELD)
     this.#window.setDeadline(sequence, due)
@@ -237,21 +238,18 @@ export class KeyOrder implements Order {
     return this.heldCount >= this.#limits.mostHeld
   }
 
-  /**
-   * Looks at the message at the cursor, or at one behind it, whose frame is at `offset`. Returns whether it may be handed
-   * out.
-   */
+  /** Whether a message at or after the cursor, whose frame is at `offset`, may be delivered now. */
   isFree(chunk: Chunk, sequence: number, offset: number): boolean {
     const key = this.#keyAt(chunk, sequence, offset)
     this.#found = key
     if (key === 0) return true
     if (this.isBlocked?.(key) === true) return false
     const last = this.#lines.get(key)
-    // Everybody in line is behind the cursor, unless a defect kept a message from being handed out.
+    // Queued messages are all behind the cursor, unless an exception prevented a delivery.
     return last === 0 || last >= sequence
   }
 
-  /** The message that was looked at last goes out with the others of its run. */
+  /** Adds the message from the last call of {@link isFree} to the current run. */
   take(sequence: number): void {
     const key = this.#found
     if (key === 0) this.#channel.counts.missingKey += 1
@@ -261,13 +259,13 @@ export class KeyOrder implements Order {
     this.#runCount += 1
   }
 
-  /** The run has been handed out, so its messages have cells. */
+  /** Stores the keys of the run, which has now been delivered and has cells in the window. */
   handedOut(first: number, count: number): void {
     this.#window.setKeys(first, this.#runKeys, count)
     this.#runCount = 0
   }
 
-  /** The message that was looked at last, which is at the cursor, waits for others with its key. */
+  /** Holds the message from the last call of {@link isFree}, which is at the cursor. */
   holdNext(): void {
     const sequence = this.#window.cursor
     this.#window.hold()
@@ -277,7 +275,7 @@ export class KeyOrder implements Order {
     if (last === 0) this.#blocked.set(this.#found, sequence)
   }
 
-  /** Forgets a run that was not handed out. */
+  /** Discards the keys of an undelivered run. */
   startRun(): void {
     this.#runCount = 0
   }
@@ -302,9 +300,9 @@ export class KeyOrder implements Order {
     return this.#hash[0]! || 1
   }
 
-  // ---- Moving on ------------------------------------------------------------------------------------------------
+  // ---- Advancing ------------------------------------------------------------------------------------------------
 
-  /** A deferred message may be delivered. One that was requeued has its place, others get it now. */
+  /** A deferred message is due. A requeued one is already placed; a delayed publish is placed now. */
   cameDue(sequence: number): void {
     if (this.#window.keyOf(sequence) !== 0) {
       this.#comebacks.deliverSoon(sequence)
@@ -314,7 +312,7 @@ export class KeyOrder implements Order {
     this.#hold(sequence)
   }
 
-  /** A message is about to be settled. Whoever stands behind it moves up. */
+  /** Called before a message is settled. Releases the next message with its key. */
   leave(sequence: number): void {
     const window = this.#window
     const key = window.keyOf(sequence)
@@ -334,7 +332,7 @@ export class KeyOrder implements Order {
     }
   }
 
-  /** Takes a held message out. It keeps its place, so that the line holds together. */
+  /** Drops a held message. It stays linked, so that its key's queue remains intact. */
   drop(sequence: number): void {
     this.#window.setState(sequence, DROPPED)
     this.heldCount -= 1
@@ -378,7 +376,7 @@ export class KeyOrder implements Order {
     this.droppedCount -= 1
   }
 
-  /** Takes dropped messages out of all lines. Else a line that stands still could grow for ever. */
+  /** Unlinks all dropped messages. Otherwise the queue of a stalled key could grow without limit. */
   #closeGaps(): void {
     const window = this.#window
     const first = Array.from(this.#blocked.keys(), (key) => this.#blocked.get(key))
@@ -412,12 +410,12 @@ export class KeyOrder implements Order {
     this.begin()
   }
 
-  /** Whether a message with this key is unsettled. Knows only those before the cursor. */
+  /** Whether a message with this key is unsettled. Covers only messages behind the cursor. */
   has(key: number): boolean {
     return this.#lines.get(key) !== 0
   }
 
-  /** Whether that may be so for any key. A deferred publish has no key until it is due. */
+  /** Whether {@link has} may be true for some key. A deferred publish has no key until it is due. */
   get mayHaveKeys(): boolean {
     return this.#lines.count > 0 || (!this.isPlaced && this.#window.unsettled > 0)
   }
@@ -442,7 +440,7 @@ export class KeyOrder implements Order {
 
   // ---- Ending ---------------------------------------------------------------------------------------------------
 
-  /** The channel has forgotten all its messages. */
+  /** Called when the channel is emptied. */
   clear(): void {
     this.#clearLines()
     this.#earlier.clear()
@@ -453,7 +451,7 @@ export class KeyOrder implements Order {
     this.#oldestHeld = 0
   }
 
-  /** The channel is no longer ordered. What is held is delivered soon, or when it is due. */
+  /** Turns ordering off. Held messages are delivered soon, or when they are due. */
   end(): void {
     const { again, deferral, times } = this.#channel
     const window = this.#window

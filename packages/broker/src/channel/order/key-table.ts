@@ -1,10 +1,10 @@
-// Hot: asked for every message of an ordered channel.
+// Hot: runs for every message of an ordered channel.
 
 const SMALLEST = 64
 const NO_KEYS = new Uint32Array(0)
 const NO_SEQUENCES = new Float64Array(0)
 
-/** A hash table from the key of messages, which is a hash already and never 0, to the last one of them in line. */
+/** An open-addressing table from a key hash, which is never 0, to the last message queued with that key. */
 export class KeyTable {
   count = 0
   #keys = NO_KEYS
@@ -32,7 +32,7 @@ export class KeyTable {
     let hole = this.#slotOf(key)
     if (keys[hole] === 0) return
     this.count -= 1
-    // Closes the gap, so that no search ends there.
+    // Backward-shift deletion, so that no probe sequence ends at the freed slot.
     for (let slot = (hole + 1) & mask; keys[slot] !== 0; slot = (slot + 1) & mask) {
       if (((slot - keys[slot]!) & mask) < ((slot - hole) & mask)) continue
       keys[hole] = keys[slot]!

@@ -3,8 +3,7 @@ import { Histogram } from '@tsq/protocol'
 import type { Clock } from '../../clock.ts'
 
 /**
- * End-to-end latencies over a moving window. It is kept as two halves, as in nsqd: the one that is being filled and
- * the one before.
+ * End-to-end latencies over a sliding window. As in NSQ, it consists of two halves: the current and the previous one.
  */
 export class LatencyWindow {
   readonly #clock: Clock
@@ -27,7 +26,7 @@ export class LatencyWindow {
   record(publishedAt: number): void {
     const now = this.#clock.now()
     if (now >= this.#turnsAt) this.#turn(now)
-    // A clock that was set, here or on the machine that published it, may put it in the future.
+    // A clock change, here or on the node that stored the message, may put the publish time in the future.
     this.#current.record(Math.max(0, now - publishedAt))
   }
 

@@ -5,7 +5,7 @@ import type { ChannelStats } from './stats.ts'
 
 type ShareHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
 
-/** How many messages of its topic's log a channel has, and what has become of the others. */
+/** Computes a channel's depth and statistics for one log. */
 export class Share {
   readonly #host: ShareHost
   readonly #parts: ChannelParts
@@ -24,13 +24,13 @@ export class Share {
     this.#retries = retries
   }
 
-  /** Those that are unsettled or were never delivered. */
+  /** Unsettled and undelivered messages. */
   get owed(): number {
     const { window } = this.#parts
     return this.#backlog.freshCount + window.unsettled - (window.order?.droppedCount ?? 0)
   }
 
-  /** Those that wait, deferred ones among them. */
+  /** Waiting messages, including deferred ones. */
   get waiting(): number {
     return this.#depth + this.#parts.times.deferredCount
   }

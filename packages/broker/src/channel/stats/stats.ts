@@ -1,6 +1,6 @@
 import { LocalityCounts } from '../delivery/locality.ts'
 
-/** What a channel has counted since its start, in messages. */
+/** A channel's message counters since startup. */
 export class ChannelCounts {
   inFlight = 0
   received = 0
@@ -8,14 +8,14 @@ export class ChannelCounts {
   requeued = 0
   timedOut = 0
   dropped = 0
-  /** Failed for the last time. */
+  /** Messages that used up their attempts. */
   dead = 0
   expired = 0
   missingKey = 0
-  /** Handed out from memory. Redeliveries and messages dropped by sampling count too. */
+  /** Deliveries from memory, including redeliveries and messages dropped by sampling. */
   readonly handedOut = new LocalityCounts()
 
-  /** Adds what only ever grows of another channel. */
+  /** Adds the monotonic counters of another channel. */
   add(other: ChannelCounts): void {
     this.received += other.received
     this.finished += other.finished
@@ -31,14 +31,14 @@ export class ChannelCounts {
   }
 }
 
-/** What `/stats` says of a channel, in messages. */
+/** A channel's entry in `/stats`, in messages. */
 export interface ChannelStats {
   readonly depth: number
   readonly backendDepth: number
   readonly inFlightCount: number
   readonly deferredCount: number
   readonly messageCount: number
-  /** Handed out from memory, by how near the consumer was. Redeliveries and messages dropped by sampling count too. */
+  /** Deliveries from memory by consumer locality, including redeliveries and messages dropped by sampling. */
   readonly zoneLocalCount: number
   readonly regionLocalCount: number
   readonly globalCount: number
@@ -47,11 +47,11 @@ export interface ChannelStats {
   readonly timeoutCount: number
   /** Dropped by `/channel/empty`, by sampling or by an ephemeral channel's limit. */
   readonly droppedCount: number
-  /** Brought to the dead letters; those of an ephemeral channel are gone. */
+  /** Dead-lettered. An ephemeral channel discards these messages instead. */
   readonly deadCount: number
-  /** Too old to be delivered, as `ttl` says or the message itself. */
+  /** Expired by the `ttl` setting or a per-message TTL. */
   readonly expiredCount: number
-  /** Waits for another message with the same key. Part of `depth`. */
+  /** Waiting for an earlier message with the same key. Part of `depth`. */
   readonly heldCount: number
   /** Delivered unordered, because they have no value for `order_by`. */
   readonly missingKeyCount: number

@@ -1,4 +1,4 @@
-/** What came of a FIN, REQ or TOUCH. */
+/** The result of a FIN, REQ or TOUCH. */
 export type AnswerOutcome = 'done' | 'not in flight' | 'not owned'
 
 /** Why a consumer requeues a message. Only `failed` counts as an attempt; an `unread` message never reached a handler. */

@@ -1,20 +1,20 @@
-// What a channel knows of a message, as cells of typed arrays.
+// A channel's per-message state, stored as cells of typed arrays.
 
-/** Settled, or not delivered yet. Nothing else is known of it. */
+/** Settled (finished, dropped, expired or dead-lettered), or not delivered yet. The other cells are meaningless. */
 export const SETTLED = 0
-/** Handed to a subscriber and not answered yet. */
+/** Delivered to a subscriber, which has not responded yet. */
 export const IN_FLIGHT = 1
 /** Queued for another delivery. */
 export const WAITING = 2
 /** Waits for its due time. */
 export const DEFERRED = 3
-/** Waits for another message with the same key, or for its place among those. */
+/** Waits for an earlier message with the same key, or to be linked into its key's queue. */
 export const HELD = 4
-/** Was held, and is no longer to be delivered. It is settled when its turn comes. */
+/** Was held and has been dropped. It is settled when it reaches the head of its key's queue. */
 export const DROPPED = 5
-/** Has come due, and is delivered when the cursor comes to it. */
+/** Has come due, and is delivered when the cursor reaches it. */
 export const DUE = 6
-/** Has failed for the last time. Its dead letter is not stored yet. */
+/** Has used up its attempts, and its dead letter is not stored yet. */
 export const DYING = 7
 
 const NO_TIMES = new Float64Array(0)
@@ -27,13 +27,13 @@ export interface Cells {
   readonly attempts: Uint16Array
   /** When the delivery times out, on the broker's clock. */
   readonly deadline: Float64Array
-  /** 0 if it was never delivered, -1 if that was before the last start. */
+  /** 0 if it was never delivered, -1 if it was delivered before the last restart. */
   readonly deliveredAt: Float64Array
-  /** When the message was published, on the broker's clock. Empty unless latencies are wanted. */
+  /** The publish time, on the broker's clock. Empty unless latencies are recorded. */
   readonly publishedAt: Float64Array
-  /** A hash of the message's key; 0 if it has none. Empty, as the next one, unless the channel is ordered. */
+  /** A hash of the message's key; 0 if it has none. This and `next` are empty unless the channel is ordered. */
   readonly key: Uint32Array
-  /** The message that waits behind this one; 0 for none. */
+  /** The next message with the same key; 0 for none. */
   readonly next: Float64Array
 }
 

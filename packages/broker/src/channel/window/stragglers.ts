@@ -20,7 +20,7 @@ export class Stragglers {
     this.#keepsPublishing = keepsPublishing
   }
 
-  /** Keeps keys from now on, or no longer. */
+  /** Allocates or frees the key cells. */
   keepKeys(keepsKeys: boolean): void {
     this.#keepsKeys = keepsKeys
     if (this.cells !== NO_CELLS) this.cells = withKeys(this.cells, keepsKeys)
@@ -61,7 +61,7 @@ export class Stragglers {
     this.count -= 1
     const keys = this.#keys
     const mask = this.#mask
-    // Closes the gap, so that no search ends there.
+    // Backward-shift deletion, so that no probe sequence ends at the freed slot.
     let slot = (hole + 1) & mask
     while (keys[slot] !== EMPTY) {
       const home = hash(keys[slot]!) & mask
@@ -165,7 +165,7 @@ function copyCells(from: Cells, source: number, to: Cells, target: number): void
   to.next[target] = from.next[source]!
 }
 
-/** Spreads consecutive numbers, which sequence numbers mostly are, over the table. */
+/** Sequence numbers are mostly consecutive, so they are mixed to avoid clustering. */
 function hash(sequence: number): number {
   const low = sequence >>> 0
   const high = (sequence - low) / 4_294_967_296

@@ -28,7 +28,7 @@ const KEPT_RING = 1 << 10
 const SUSPECT = -1
 
 /**
- * What a channel knows of its unsettled messages.
+ * The state of a channel's unsettled messages.
  *
  * Those from `floor` to `cursor` are in a ring of typed arrays, indexed by sequence number. The stragglers are in a
  * hash table: the few that stay unsettled while the ring moves on, and deferred messages ahead of the cursor.
@@ -36,16 +36,16 @@ const SUSPECT = -1
  * Only `stateOf`, `publishedAtOf` and `finish` may be called for a message that is settled.
  */
 export class Window {
-  /** Messages below are settled, but for the stragglers. */
+  /** Messages below are settled, except for the stragglers. */
   floor: number
   /** The next message to be delivered for the first time. */
   cursor: number
   readonly stragglers: Stragglers
-  /** Messages ahead of the cursor that are not delivered, since they were dropped one by one. */
+  /** Messages ahead of the cursor that were dropped individually and must be skipped. */
   readonly droppedAhead = new Holes()
-  /** The highest number that a delivery may have. */
+  /** The cap on a message's attempt count. */
   maxAttempts = MAX_ATTEMPTS
-  /** Is told before a message is settled. Undefined unless the channel is ordered. */
+  /** Notified before a message is settled. Undefined unless the channel is ordered. */
   order: Order | undefined
   /** Undefined unless `max_depth` is a size. */
   waitingBytes: WaitingBytes | undefined
@@ -57,7 +57,7 @@ export class Window {
 
   readonly keepsPublishing: boolean
 
-  /** @param keepsPublishing whether to keep when each message was published. */
+  /** @param tracksPublishTime whether to store each message's publish time. */
   constructor(floor: number, keepsPublishing = false) {
     this.floor = floor
     this.cursor = floor
@@ -160,7 +160,7 @@ export class Window {
     return this.#cellsOf(sequence).deliveredAt[this.#slotOf(sequence)] !== 0
   }
 
-  /** An unsettled message counts as never delivered, but for its attempts. */
+  /** Marks an unsettled message as never delivered, but keeps its attempt count. */
   forgetDelivery(sequence: number): void {
     this.#cellsOf(sequence).deliveredAt[this.#slotOf(sequence)] = 0
   }
@@ -171,7 +171,7 @@ export class Window {
     return this.#cellsOf(sequence).publishedAt[this.#slotOf(sequence)]!
   }
 
-  /** Only if the window keeps this. */
+  /** Requires `tracksPublishTime`. */
   setPublishedAt(sequence: number, publishedAt: number): void {
     this.#cellsOf(sequence).publishedAt[this.#slotOf(sequence)] = publishedAt
   }
@@ -209,7 +209,7 @@ export class Window {
     return this.ownerOf(sequence) === SUSPECT
   }
 
-  /** The last delivery does not count. */
+  /** Reverts the attempt count of the last delivery. */
   uncount(sequence: number): void {
     this.#cellsOf(sequence).attempts[this.#slotOf(sequence)]! -= 1
   }
@@ -234,7 +234,7 @@ export class Window {
     if (wasDelivered) this.stragglers.cells.deliveredAt[this.stragglers.find(sequence)] = -1
   }
 
-  /** Settles a message if it is in flight with `owner`. No other answer is as frequent. */
+  /** Settles a message if it is in flight with `owner`. The hottest path, so it avoids the generic accessors. */
   finish(sequence: number, owner: number): AnswerOutcome {
     if (this.#isKeptInRing(sequence)) {
       const slot = sequence & this.#mask
@@ -331,7 +331,7 @@ export class Window {
     return this.stragglers.hasIn(from, to)
   }
 
-  /** Forgets everything and continues at `sequence`. */
+  /** Clears all state and continues at `sequence`. */
   reset(sequence: number): void {
     this.stragglers.clear()
     this.waitingBytes?.clear()
@@ -341,12 +341,12 @@ export class Window {
     this.cursor = sequence
   }
 
-  /** Frees memory that a burst needed. */
+  /** Frees memory allocated for a burst. */
   trim(): void {
     if (this.floor === this.cursor && this.#capacity > KEPT_RING) this.#dropRing()
   }
 
-  // ---- Keys, of an ordered channel ------------------------------------------------------------------------------
+  // ---- Keys (ordered channels only) -----------------------------------------------------------------------------
 
   setOrder(order: Order | undefined): void {
     const keepsKeys = order !== undefined
@@ -359,7 +359,7 @@ export class Window {
     return this.#cellsOf(sequence).key[this.#slotOf(sequence)]!
   }
 
-  /** Who waits behind a message; 0 for nobody. */
+  /** The next message with the same key; 0 for none. */
   nextOf(sequence: number): number {
     return this.#cellsOf(sequence).next[this.#slotOf(sequence)]!
   }
@@ -368,7 +368,7 @@ export class Window {
     this.#cellsOf(sequence).next[this.#slotOf(sequence)] = next
   }
 
-  /** Nobody waits behind it yet. */
+  /** Also clears the message's `next` link. */
   setKey(sequence: number, key: number): void {
     const cells = this.#cellsOf(sequence)
     const slot = this.#slotOf(sequence)
@@ -391,7 +391,7 @@ export class Window {
     this.stragglers.cells.key.fill(0)
   }
 
-  // ---- Making room ----------------------------------------------------------------------------------------------
+  // ---- Ring storage ---------------------------------------------------------------------------------------------
 
   #dropRing(): void {
     this.#ring = NO_CELLS

@@ -5,26 +5,23 @@ import type { LogFiles } from '../files.ts'
 const PROBE_INTERVAL_MS = 1_000
 const PROBE = Buffer.alloc(64 * 1024, 1)
 
-/** Tries whether the disk can be written to. */
+/** Tests whether the disk is writable. */
 export type Probe = (done: (error: Error | null) => void) => void
 
-/**
- * Knows whether the data path can be written to. Whoever fails to write reports it here. The disk is then tried once
- * a second until it works again.
- */
+/** Tracks whether the data path is writable. After a failed write is reported, it probes the disk once a second until it recovers. */
 export class DiskHealth {
-  /** What the disk reported last; undefined while it works. */
+  /** The last disk error; undefined while the disk is healthy. */
   failure: Error | undefined
-  /** Deletes what can be spared of a full disk. Returns whether there was any. */
+  /** Frees space on a full disk. Returns whether any was freed. */
   onFull: () => boolean = () => false
   /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
   beforeWrite: (bytes: number) => void = () => undefined
-  /** Runs when the disk works again. If this throws, the disk counts as not working. */
+  /** Runs when the disk recovers. If it throws, the disk still counts as failed. */
   onWell: () => void = () => undefined
   readonly #clock: Clock
   readonly #probe: Probe
   readonly #onDefect: OnDefect
-  /** Whether something may be left that can be spared. */
+  /** False once an attempt has freed nothing, until the next probe. */
   #hasSpare = true
   #isMakingRoom = false
   #isProbing = false
@@ -37,8 +34,8 @@ export class DiskHealth {
   }
 
   /**
-   * Reports a failed write. Returns false if the same failure is known already, since a disk that fails, fails for all
-   * topics; and for a defect, which is no fault of the disk.
+   * Reports a failed write. Returns whether to log it: not if the same error is already known, since a disk fails for
+   * all topics at once, and not for a bug in the program.
    */
   failed(error: Error): boolean {
     if (isDefect(error)) {
@@ -56,7 +53,7 @@ export class DiskHealth {
     return this.#isMakingRoom || isFull(this.failure)
   }
 
-  /** Makes room if a write has failed because the disk is full. Returns whether it is worth another try. */
+  /** Frees space if a write failed because the disk is full. Returns whether to retry the write. */
   makeRoomAfter(error: Error | undefined): boolean {
     if (!isFull(error) || !this.#hasSpare) return false
     this.#isMakingRoom = true
@@ -68,7 +65,7 @@ export class DiskHealth {
     return this.#hasSpare
   }
 
-  /** Tries the disk soon, although no write has failed. */
+  /** Schedules a probe, even if no write has failed. */
   suspect(): void {
     if (this.#isProbing || this.#isClosed) return
     this.#isProbing = true
@@ -105,7 +102,7 @@ export class DiskHealth {
   }
 }
 
-/** Tries a disk by writing, syncing and removing a file. */
+/** Probes a disk by writing, syncing and removing a file. */
 export function probeWith(files: LogFiles, file: string): Probe {
   return (done) => {
     let descriptor: number
@@ -146,7 +143,7 @@ export function isReadable(error: Error | undefined): boolean {
   return isFull(error) || codeOf(error) === 'EROFS'
 }
 
-/** Whether the process or the system has run out of something that it may have again later. */
+/** Whether the error is a temporary lack of descriptors or memory. */
 export function isShortage(error: Error): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(codeOf(error) ?? '')
 }

@@ -1,14 +1,14 @@
 import type { Clock } from '../../clock.ts'
 
 const RETRY_MS = 10_000
-/** Tasks run for about this long, then the event loop gets a pause: freeing a large file's blocks takes milliseconds. */
+/** How long tasks run before yielding to the event loop. Freeing a large file's blocks takes milliseconds. */
 const STRETCH_MS = 4
 const PAUSE_MS = 10
 
-/** Tasks that the disk did not allow, such as removing a file. They are tried again until they succeed. */
+/** Retries failed disk operations, such as removing a file, until they succeed. */
 export class Leftovers {
   readonly #clock: Clock
-  /** By a text that says what they do. */
+  /** Keyed by description. */
   readonly #tasks = new Map<string, () => void>()
   #cancel: (() => void) | undefined
   #isClosed = false
@@ -41,12 +41,12 @@ export class Leftovers {
     this.#later(RETRY_MS)
   }
 
-  /** The task is no longer needed. */
+  /** Cancels a pending task. */
   drop(what: string): void {
     this.#tasks.delete(what)
   }
 
-  /** Runs a task at once, because the caller needs it done. @throws what the file system reports. */
+  /** Runs a pending task now. @throws file system errors. */
   finish(what: string): void {
     this.#tasks.get(what)?.()
     this.#tasks.delete(what)

@@ -9,27 +9,26 @@ import type { Segments } from './segments.ts'
 import type { Tail } from '../memory/tail.ts'
 import { Unsynced } from './unsynced.ts'
 
-/** With `--ack-after=memory`, this much is gathered before it is written ahead of `--sync-timeout`. */
+/** With `--ack-after=memory`, this much buffered data triggers a write before `--sync-timeout`. */
 const MEMORY_FLUSH_BYTES = 1024 * 1024
-/** How many failed ranges are remembered for publishers that have not been told yet. */
+/** How many failed ranges are remembered for publishers that have not been notified yet. */
 const MAX_FAILED_RANGES = 1_024
-/** How often a write is tried on a full disk while there is history to make room. Segments may be small. */
+/** How often a write is attempted on a full disk while space can be freed. One deleted segment may not be enough. */
 const MOST_TRIES = 4
-/** How many syncs closing waits for at most. */
+/** The maximum number of syncs that closing waits for. */
 const LAST_SYNCS = 3
 
-/** Writes the tail of a log to its segments and syncs them, as `--ack-after`, `--sync-every` and `--sync-timeout` say. */
+/** Writes and syncs the tail of a log according to `--ack-after`, `--sync-every` and `--sync-timeout`. */
 export class LogWriter {
-  /** Messages below have reached what `--ack-after` asks for, or have failed ({@link failureOf}). */
+  /** Messages below are as durable as `--ack-after` requires, or have failed ({@link failureOf}). */
   ackedSequence: number
-  /** What keeps acknowledged messages from being written, if that is no fault of the disk. */
+  /** A bug that prevents acknowledged messages from being written. */
   defect: Error | undefined
-  /** Whether the next commit writes, also with `--ack-after=memory`. */
+  /** Forces the next commit to write, even with `--ack-after=memory`. */
   isHurried = false
   readonly unsynced = new Unsynced()
   readonly #tail: Tail
   readonly #segments: Segments
-  /** Those of the log. */
   readonly #holes: Holes
   readonly #context: LogContext
   readonly #events: LogEvents
@@ -54,7 +53,7 @@ export class LogWriter {
   ) {
     this.#copy = copy
     const { ackAfter } = context.options
-    // What is copied has been written before, so it never waits in memory.
+    // Messages are replicated after they are written, so they must not wait in memory.
     this.#ackAfter = copy !== undefined && ackAfter === 'memory' ? 'write' : ackAfter
     this.#tail = tail
     this.#segments = segments
@@ -109,7 +108,7 @@ export class LogWriter {
     try {
       this.#copy?.takeBatches(tail.runs, tail.runCount)
     } finally {
-      // Whatever the copy does: what is in the segment must not be written to it again.
+      // Even if the replica throws, these messages must not be written to the segment twice.
       tail.markWritten()
     }
     if (this.#ackAfter === 'fsync' || this.#unsyncedMessages >= syncEvery) this.#sync()
@@ -132,8 +131,8 @@ export class LogWriter {
   }
 
   /**
-   * Removes from the tail what could not be written, and fails its publishes. With `--ack-after=memory` they have
-   * been acknowledged already, so their messages stay and are tried again.
+   * Removes the unwritten messages from the tail and fails their publishes. With `--ack-after=memory` they are already
+   * acknowledged, so they stay and the write is retried.
    */
   #writeFailed(error: Error): void {
     if (this.#context.disk.failed(error)) {
@@ -167,8 +166,8 @@ export class LogWriter {
   }
 
   /**
-   * With `--ack-after=fsync`, syncs what was written from `sequence` on before the start. A process that was killed may not
-   * have done it. Until then these messages are not acknowledged.
+   * With `--ack-after=fsync`, syncs the messages from `sequence` on that a previous process wrote, since it may have
+   * crashed before syncing them. They count as unacknowledged until then.
    */
   syncAgain(sequence: number): void {
     if (this.#ackAfter !== 'fsync' || sequence >= this.ackedSequence) return
@@ -188,7 +187,7 @@ export class LogWriter {
     })
   }
 
-  /** Starts a sync, unless one is under way: that one starts the next. */
+  /** Starts a sync, unless one is in progress, which then starts the next. */
   #sync(): void {
     if (this.#isSyncing || this.#unsyncedMessages === 0) return
     this.#isSyncing = true
@@ -223,8 +222,8 @@ export class LogWriter {
   }
 
   /**
-   * Does not sync the same segment again, which would prove nothing: the kernel may have dropped the pages that it
-   * could not write. A new segment is begun instead.
+   * Starts a new segment instead of retrying the sync. A retry would prove nothing, because the kernel may have dropped
+   * the pages that it could not write.
    */
   #syncFailed(error: Error, from: number): void {
     if (this.#context.disk.failed(error)) {
@@ -238,7 +237,7 @@ export class LogWriter {
     this.#segments.abandonUnsynced()
   }
 
-  /** Writes and syncs what is pending, as far as the disk lets it. */
+  /** Writes and syncs pending messages, on a best-effort basis. */
   async finish(): Promise<void> {
     this.stop()
     this.#write()

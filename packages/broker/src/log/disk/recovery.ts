@@ -9,19 +9,19 @@ import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.
 import { isSuperseded } from './superseded.ts'
 import { findUnreadable } from '../reading/unreadable.ts'
 
-/** A process never hands out this many sequence numbers before it writes their messages, so an unclean stop loses fewer. */
+/** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
 const LOST_AT_MOST = 2 ** 22
-/** After this many unclean stops in a row, stretches of sequence numbers are used again. */
+/** After this many consecutive unclean shutdowns, ranges of sequence numbers are reused. */
 const STRETCHES = 32
-/** No lost message can have had a number further behind the end. */
+/** No lost message can have had a sequence number further than this beyond the end of the log. */
 export const FURTHEST_LOST = (2 * STRETCHES + 4) * LOST_AT_MOST
 
-/** Something wrong with a segment, for the log and for `tsq check`. */
+/** A problem found in a segment, for the log and for `tsq check`. */
 export interface RecoveryNote {
   readonly file: string
   readonly fromByte: number
   readonly toByte: number
-  /** `cut`: a torn end, which was removed. `skipped`: damage with sound batches after it, which was left in the file. */
+  /** `cut`: a torn tail, which was truncated. `skipped`: damage followed by valid batches, which stays in the file. */
   readonly what: 'cut' | 'skipped'
 }
 
@@ -38,8 +38,8 @@ export interface Recovered {
  * enough, or the headers of their batches if there is no index. Sequence numbers without a message are added to
  * `holes`.
  *
- * A torn end is cut off. Damage with sound batches after it, and what the device cannot read, is skipped. What an
- * interrupted compaction left is removed. Nothing else is changed.
+ * A torn tail is truncated. Unreadable bytes, and damage followed by valid batches, are skipped. The files of an
+ * interrupted compaction are removed. Nothing else is changed.
  */
 export function recoverSegments(
   files: LogFiles,
@@ -96,7 +96,7 @@ function openSegment(
     descriptor = files.open(segment.file, isLast ? 'append' : 'read')
   } catch (error) {
     if (isShortage(error as Error) || isForbidden(error)) throw error
-    // Nobody knows how long the file is, so one byte stands for all of them.
+    // The file's length is unknown, so one byte represents all of it.
     segment.unreadable.add(0, 1)
     if (!isLast) segment.coverUnreadable(1, next)
     notes.push({ file: path.basename(segment.file), fromByte: 0, toByte: 1, what: 'skipped' })
@@ -153,7 +153,7 @@ function scanSegment(
   }
 }
 
-/** Scans a segment. What cannot be read counts as damaged; if that changes between two tries, the whole segment does. */
+/** Scans a segment, treating unreadable bytes as damage. If a second scan hits new read errors, the whole segment is unreadable. */
 function scanAround(
   files: LogFiles,
   clock: Clock,
@@ -193,11 +193,10 @@ function isForbidden(error: unknown): boolean {
 }
 
 /**
- * The first sequence number that is safe to use after a number of unclean stops in a row. Each of those processes may
- * have handed out up to LOST_AT_MOST numbers that are not on disk. So each one got two stretches of that many numbers
- * to itself.
+ * The first sequence number that is safe to use after consecutive unclean shutdowns. Each crashed process may have
+ * assigned up to MAX_LOST numbers that are not on disk, so each gets two ranges of that size to itself.
  *
- * @param end of what is on disk.
+ * @param end of the log on disk.
  */
 export function behindLost(end: number, uncleanStops: number): number {
   let stretch = Math.ceil(end / LOST_AT_MOST) + 1

@@ -9,7 +9,7 @@ import { Holes } from '../holes.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { BatchScanner, type Damage, type ScanRange } from '../reading/scan.ts'
 
-/** Two places in the index are at least this many bytes apart. */
+/** The minimum distance between two index entries. */
 export const INDEX_EVERY_BYTES = 64 * 1024
 const SEGMENT_SUFFIX = '.log'
 const INDEX_SUFFIX = '.index'
@@ -19,12 +19,12 @@ export const GONE_SUFFIX = '.gone'
 export const DRAFT_SUFFIX = '.compacting'
 const NAME = /^(\d{16})\.log$/
 
-// index => magic("TSQI0001") crc(uint32) gaps(uint32) end-sequence bytes deferred-batches places(uint64 each)
-//          (sequence(uint64) offset(uint64))*     places
+// index => magic("TSQI0001") crc(uint32) gaps(uint32) end-sequence bytes deferred-batches entries(uint64 each)
+//          (sequence(uint64) offset(uint64))*     entries
 //          (from(uint64) to(uint64))*             gaps: sequence numbers without a message
 const INDEX_MAGIC = 'TSQI0001'
 const INDEX_GAPS_OFFSET = 12
-/** Added to the number of gaps if the segment is doubtful. Older versions take such an index for damaged and build it anew. */
+/** Added to the gap count if the segment is doubtful. Older versions treat such an index as damaged and rebuild it. */
 const DOUBTFUL = 2 ** 31
 const INDEX_CHECKED_OFFSET = 16
 const INDEX_HEADER_BYTES = 48
@@ -56,9 +56,9 @@ export class Segment {
   oldestMs = 0
   /** The latest time at which one of its batches was published, likewise. */
   newestMs = 0
-  /** Whether each batch is as new as the one before. False after the clock was set back, or for imported messages. */
+  /** Whether publish times never decrease. False after the clock was set back, or for imported messages. */
   isInOrder = true
-  /** Whether a sync of it has failed, so that a power cut may take what can still be read. Its index records this. */
+  /** Whether a sync failed, so that data that is readable now may be lost in a power cut. Recorded in the index. */
   isDoubtful = false
   /** Whether it was deleted, or replaced by compaction. Its file name may belong to another segment then. */
   isRemoved = false
@@ -98,14 +98,14 @@ export class Segment {
     return this.endSequence - this.firstSequence - this.#skipped
   }
 
-  /** Notes when the batch that was added last was published. */
+  /** Records the publish time of the last batch added. */
   noteTime(publishedMs: number): void {
     if (this.oldestMs === 0) this.oldestMs = publishedMs
     if (publishedMs < this.newestMs) this.isInOrder = false
     else this.newestMs = publishedMs
   }
 
-  /** Nothing in the file can be read. It stands for the missing messages until all channels are past them. */
+  /** For a file that is entirely unreadable. The segment represents the lost messages until all channels have passed them. */
   coverUnreadable(bytes: number, endSequence: number): void {
     this.bytes = bytes
     this.endSequence = endSequence
@@ -120,12 +120,12 @@ export class Segment {
     return this.bytes > 0 && this.unreadable.skip(0) >= this.bytes
   }
 
-  /** How far the file can be read in one go from `offset` on. */
+  /** The end of the contiguous readable bytes from `offset` on. */
   readableEnd(offset: number): number {
     return Math.min(this.bytes, this.unreadable.nextFrom(offset))
   }
 
-  /** The part of the file to scan for messages from `sequence` to `end`, exclusive. Has a few more. */
+  /** The byte range to scan for the messages `sequence`…`end` (exclusive). It may include a few more. */
   rangeFrom(sequence: number, end = Infinity): ScanRange {
     const next = this.#sequences.findIndex((first) => first >= end)
     return {
@@ -171,12 +171,11 @@ export class Segment {
     )
   }
 
-  /** How many places the index has. */
   get placeCount(): number {
     return this.#offsets.length
   }
 
-  /** Where the batch at a place of the index begins. */
+  /** The byte offset of an index entry. */
   placeAt(index: number): number {
     return this.#offsets[index]!
   }
@@ -208,7 +207,7 @@ export class Segment {
     try {
       files.rename(this.indexFile, indexFile)
     } catch (error) {
-      // It is rebuilt when it is needed. An old one that stays is for another length.
+      // A missing index is rebuilt on demand. A stale one at the target is rejected, since it names another length.
       if (!isMissing(error)) throw error
     }
     this.file = file

@@ -34,12 +34,12 @@ export class Segments {
   #unsynced: Segment[] = []
   /** Those of the last sync. */
   #syncing: Segment[] = []
-  /** Segments whose sync has failed, and whose index does not say so yet. */
+  /** Segments whose failed sync is not recorded in their index yet. */
   readonly #unrecorded = new Set<Segment>()
 
   /**
    * @param list what recovery found. The last segment is continued.
-   * @param isCopied whether a copy counts on what is synced here.
+   * @param isCopied whether the topic is replicated, in which case file names are synced too.
    */
   constructor(folder: string, list: Segment[], context: LogContext, isCopied = false) {
     this.#folder = folder
@@ -68,7 +68,7 @@ export class Segments {
     return bytes
   }
 
-  /** Where the newest `bytes` below `end` begin, if messages are about as long as their neighbours. */
+  /** The sequence number at which the newest `bytes` below `end` begin, interpolated from the index. */
   firstOfNewest(end: number, bytes: number): number {
     let left = bytes
     for (const segment of this.list.toReversed()) {
@@ -102,8 +102,8 @@ export class Segments {
   /**
    * Writes each run as a batch; all of them or none.
    *
-   * @throws what the file system reports; the file is then as it was before. TornWriteError if it could not be cut
-   * back; the segment is then sealed in front of the torn bytes.
+   * @throws file system errors, leaving the file unchanged. TornWriteError if the partial write could not be truncated;
+   * the segment is then sealed before the torn bytes.
    */
   write(runs: readonly WrittenRun[], count: number): void {
     const segment = this.#segmentFor(runs[0]!.firstSequence)
@@ -176,11 +176,11 @@ export class Segments {
     try {
       segment.writeIndex(this.#open.files, false)
     } catch {
-      // A missing index is rebuilt when it is needed. If the disk is full, the next write will say so.
+      // A missing index is rebuilt on demand. If the disk is full, the next write reports it.
     }
   }
 
-  /** Seals the active segment, and gives up what has not been synced, since syncing it has failed. */
+  /** After a failed sync: seals the active segment and marks all unsynced segments as doubtful. */
   abandonUnsynced(): void {
     if (this.#active !== undefined) this.#active.isDoubtful = true
     this.seal()
@@ -197,10 +197,10 @@ export class Segments {
   }
 
   /**
-   * Recovery trusts a segment unless its index says that a sync has failed, because indexes are not synced and a power
-   * cut takes them. So no further segment is begun until such an index is written.
+   * Indexes are not synced and may be lost in a power cut, so recovery trusts a segment unless its index records a
+   * failed sync. No new segment may be started until that index is written.
    *
-   * @throws what the file system reports.
+   * @throws file system errors.
    */
   #recordDoubtful(): void {
     for (const segment of this.#unrecorded) {
@@ -241,7 +241,7 @@ export class Segments {
     return segment
   }
 
-  /** Brings everything written so far to the device. Only one call at a time; `done` gets the first error. */
+  /** Syncs everything written so far. Only one call may be in progress; `done` gets the first error. */
   syncLater(done: (error: Error | null) => void): void {
     const segments = [...this.#unsynced]
     if (this.#active !== undefined) segments.push(this.#active)
@@ -280,7 +280,8 @@ export class Segments {
   /**
    * Deletes the segments that end at or below `sequence` and for which `isNeeded` returns false.
    *
-   * @param isRoomWanted whether to delete the active segment too, and all at once. Otherwise it is kept, since it can still grow.
+   * @param isRoomWanted whether to delete synchronously, and to include the active segment, which is otherwise kept for
+   * further writes.
    */
   deleteBelow(
     sequence: number,
@@ -300,7 +301,7 @@ export class Segments {
     this.removeFiles(segment, isAtOnce)
   }
 
-  /** Puts the result of a compaction, if any, in place of adjacent sealed segments. Changes no file. */
+  /** Replaces adjacent sealed segments with the result of their compaction, if any. Changes no file. */
   replace(sources: readonly Segment[], result: Segment | undefined): void {
     const at = this.list.indexOf(sources[0]!)
     for (const source of sources) this.#forget(source)

@@ -9,7 +9,7 @@ import { BatchScanner } from '../reading/scan.ts'
  * Whether the segment that begins at `firstSequence` has been merged into `previous`. Overlap alone is no proof, since
  * damage or a stray file can cause it too: `previous` must come from compaction and pass all its checksums.
  *
- * @throws what the file system reports.
+ * @throws file system errors.
  */
 export function isSuperseded(
   files: LogFiles,
@@ -27,7 +27,7 @@ export function isSuperseded(
   }
 }
 
-/** Whether a segment was written by compaction. @throws what the file system reports. */
+/** Whether a segment was written by compaction. @throws file system errors. */
 export function isCompacted(files: LogFiles, file: string): boolean {
   const descriptor = files.open(file, 'read')
   try {

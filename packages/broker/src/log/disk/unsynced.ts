@@ -5,13 +5,13 @@ interface Start {
 
 const NONE: Start = { sequence: Infinity, ms: Infinity }
 
-/** Knows what a power cut may still take from a log: messages that were written, but are not known to be on the device. */
+/** Tracks the messages that a power cut could lose: written, but not yet synced. */
 export class Unsynced {
-  /** Where those begin that were written since the last sync began. */
+  /** The first message written since the last sync began. */
   #written = NONE
-  /** Where those begin that are being synced. */
+  /** The first message of the sync in progress. */
   #syncing = NONE
-  /** Where those begin that could not be synced. Another try would prove nothing, since the system may have dropped them. */
+  /** The first message of a failed sync. A retry would prove nothing, since the kernel may have dropped the pages. */
   #failed = NONE
   #failedEnd = 0
 
@@ -28,7 +28,7 @@ export class Unsynced {
     this.#syncing = NONE
   }
 
-  /** @param end of all that was written until now: nobody syncs it any more. */
+  /** @param end of everything written so far, none of which will be synced again. */
   syncFailed(end: number): void {
     if (this.#failed === NONE) this.#failed = this.#syncing
     this.#failedEnd = end
@@ -37,9 +37,9 @@ export class Unsynced {
   }
 
   /**
-   * When the oldest of them was written; Infinity if there are none.
+   * When the oldest unsynced message was written; Infinity if there is none.
    *
-   * @param isOwed whether a message of the range, end exclusive, is still needed. Others may be lost.
+   * @param isPending whether a message of the range, end exclusive, is still needed. Losing the others is harmless.
    */
   sinceMs(isOwed: (from: number, to: number) => boolean): number {
     if (this.#failed !== NONE && !isOwed(this.#failed.sequence, this.#failedEnd)) {

@@ -1,4 +1,4 @@
-// Hot: writes what a topic got in one turn.
+// Hot: writes the messages that a topic received in one turn.
 
 import { BATCH_HEADER_BYTES, completeShortBatch, writeBatchHeader } from '../batch.ts'
 import type { LogFiles } from '../files.ts'

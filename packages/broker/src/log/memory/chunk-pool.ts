@@ -1,12 +1,12 @@
 import { Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 
-/** How many owners are asked to give up a chunk before the pool exceeds its budget. */
+/** How many evictions are attempted before the pool exceeds its budget. */
 const MAX_EVICTION_TRIES = 64
 
 /**
- * All chunks of the process. They are reused, since the first access to fresh memory is the most expensive part of a
- * publish (docs/dev/adr/0001-the-log.md). When its budget is spent the pool asks the owners of the oldest chunks to give
- * them up.
+ * The pool of all chunks in the process. Chunks are reused, since the first access to fresh memory is the most
+ * expensive part of a publish (docs/dev/adr/0001-the-log.md). When the budget is used up, the oldest chunks are evicted
+ * from their owners.
  */
 export class ChunkPool {
   readonly #budgetBytes: number
@@ -24,7 +24,7 @@ export class ChunkPool {
     return this.#allocatedBytes
   }
 
-  /** Whether there is a chunk to be had without taking one from an owner. */
+  /** Whether a chunk is available without an eviction. */
   hasRoom(): boolean {
     return this.#free.length > 0 || this.#allocatedBytes + CHUNK_BYTES <= this.#budgetBytes
   }
@@ -61,7 +61,7 @@ export class ChunkPool {
     for (const chunk of this.#live) {
       if (this.#allocatedBytes + size <= this.#budgetBytes || tries++ >= MAX_EVICTION_TRIES) break
       if (chunk.owner?.giveUp(chunk) !== true) {
-        // Owners that cannot give up theirs are moved to the end, so that the next request asks others.
+        // A chunk that cannot be evicted moves to the end, so that the next request tries others.
         this.#live.delete(chunk)
         this.#live.add(chunk)
         continue
@@ -73,7 +73,7 @@ export class ChunkPool {
     return new Chunk(Buffer.allocUnsafeSlow(size), (chunk) => this.#recycle(chunk))
   }
 
-  /** Frees unused chunks of the usual size to make room for a larger one, before any owner is asked. */
+  /** Frees unused standard chunks to make room for a larger one, before anything is evicted. */
   #spendFree(size: number): void {
     while (this.#free.length > 0 && this.#allocatedBytes + size > this.#budgetBytes) {
       this.#free.pop()

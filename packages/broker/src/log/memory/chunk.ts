@@ -12,13 +12,12 @@ export const CHUNK_BYTES = 256 * 1024
 const MARK_EVERY = 64
 const SMALLEST_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
 
-/** The user of a chunk, who may be asked to give it up. */
 export interface ChunkOwner {
-  /** Gives up the chunk if all its bytes are on disk. Returns whether it did. */
+  /** Returns the chunk to the pool if all its bytes are on disk. Returns whether it did. */
   giveUp(chunk: Chunk): boolean
 }
 
-/** Whose bytes a slice borrows. `release` must be called once they are no longer read. */
+/** The owner of a borrowed slice. `release` must be called once the bytes are no longer needed. */
 export interface Lender {
   release(): void
 }
@@ -28,8 +27,8 @@ export interface Lender {
  * is what a lagging channel reads back from disk, so there is only one way to deliver messages. Only a chunk that
  * was read back can have gaps in its numbers.
  *
- * A chunk is reused when its owner has given it up and no socket borrows from it. Its `generation` changes then, so
- * that a remembered position in it is known to be invalid.
+ * A chunk is reused once its owner has returned it and no socket borrows from it. Its `generation` then changes, which
+ * invalidates cached offsets into it.
  */
 export class Chunk implements Lender {
   readonly bytes: Buffer
@@ -43,9 +42,9 @@ export class Chunk implements Lender {
   /** The deferred messages in this chunk, ascending, and when each is due, in Unix ms. */
   readonly deferredSequences: number[] = []
   readonly deferredDueMs: number[] = []
-  /** Where runs of messages with headers begin and end, in turn: sequence numbers, ascending. */
+  /** Alternating starts and ends of the runs of messages with headers, as ascending sequence numbers. */
   readonly #headerBounds: number[] = []
-  /** Where each gap begins and ends, in turn. */
+  /** Alternating starts and ends of the gaps. */
   readonly #gapBounds: number[] = []
   /** For each gap, how many numbers were skipped up to its end. */
   readonly #skippedTotals: number[] = []
@@ -151,7 +150,7 @@ export class Chunk implements Lender {
     return this.#headerBounds.length > 0 && countUpTo(this.#headerBounds, sequence) % 2 === 1
   }
 
-  /** Up to where, exclusive, messages have headers like that one, or have none like it. Infinity if all that follow do. */
+  /** The exclusive end of the run in which every message has headers, or none has. Infinity if the run is open-ended. */
   alikeUntil(sequence: number): number {
     const bounds = this.#headerBounds
     return bounds.length === 0 ? Infinity : (bounds[countUpTo(bounds, sequence)] ?? Infinity)

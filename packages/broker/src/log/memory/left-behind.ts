@@ -5,18 +5,18 @@ import { Chunk } from './chunk.ts'
 /** With fewer old chunks than this it is not worth finding out which of their messages are needed. */
 const FEW_CHUNKS = 8
 const FEW_MESSAGES = 64
-/** A chunk is given up if copies of its needed messages take less than this fraction of it. */
+/** A chunk is evacuated if copies of its needed messages take less than this fraction of it. */
 const SPARSE_PART = 4
-/** Memory that a copy takes beside its bytes, measured with Node 20. */
+/** The memory overhead of one copy, measured with Node 20. */
 const COPY_OVERHEAD_BYTES = 700
 
-/** Whether somebody still has an unsettled message in the range, end exclusive. */
+/** Whether some channel has an unsettled message in the range, end exclusive. */
 export type IsNeeded = (from: number, to: number) => boolean
 
 /**
- * Messages of an ephemeral topic that are needed long after their neighbours, because they are deferred or not
- * answered. They are copied one by one, so that each does not keep a whole chunk in memory. Finding them takes time,
- * so this is only done when the number of old chunks has doubled.
+ * Messages of an ephemeral topic that outlive their neighbours because they are deferred or still in flight. They are
+ * copied out individually, so that they do not pin whole chunks in memory. The search is expensive, so it runs only
+ * when the number of old chunks has doubled.
  */
 export class LeftBehind {
   readonly #messages = new Map<number, Chunk>()
@@ -27,7 +27,7 @@ export class LeftBehind {
     return this.#messages.get(sequence)
   }
 
-  /** Copies the needed messages of chunks that have few, and returns those chunks, which are no longer needed. */
+  /** Copies the needed messages out of sparse chunks, and returns those chunks, which can now be freed. */
   takeFrom(chunks: readonly Chunk[], isNeeded: IsNeeded): Chunk[] {
     this.#prune(isNeeded)
     if (chunks.length < this.#lookAtChunks) return []

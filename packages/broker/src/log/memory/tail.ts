@@ -28,7 +28,7 @@ const KEPT_CHUNKS = 2
 
 /** Messages appended since the last commit that are written as one batch. */
 export interface Run extends Batched {
-  /** What the timestamps of all its messages have in common. So its first message says when the others were published. */
+  /** The high half of all its timestamps, so that the first message's time approximates the others'. */
   timestampHigh: number
   chunk: Chunk
   start: number
@@ -36,8 +36,8 @@ export interface Run extends Batched {
 }
 
 /**
- * The newest messages of a topic, as whole wire frames in chunks. `runs` has what was appended since the last write,
- * which can still be taken back.
+ * The newest messages of a topic, as whole wire frames in chunks. `runs` describes the messages appended since the last
+ * write, which can still be rolled back.
  */
 export class Tail implements ChunkOwner {
   /** Oldest first, with consecutive sequence numbers. */
@@ -45,7 +45,7 @@ export class Tail implements ChunkOwner {
   readonly runs: Run[] = []
   runCount = 0
   endSequence: number
-  /** Messages below are written, or the topic has no disk. Their chunks may be given up. */
+  /** Messages below are written, or the topic has no disk. Their chunks may be evicted. */
   writtenSequence: number
   pendingBytes = 0
   /** Size of all chunks. */
@@ -57,8 +57,8 @@ export class Tail implements ChunkOwner {
   readonly #leftBehind: LeftBehind | undefined
 
   /**
-   * @param limitBytes the most that this tail holds of written messages; the oldest chunks go first.
-   * @param isGivable false for a topic without a disk, whose chunks the pool must not take.
+   * @param limitBytes the maximum size of written messages to keep in memory; the oldest chunks are dropped first.
+   * @param isEvictable false for a topic without a disk, whose chunks the pool must not evict.
    */
   constructor(pool: ChunkPool, endSequence: number, limitBytes: number, isGivable: boolean) {
     this.#pool = pool
@@ -121,9 +121,8 @@ export class Tail implements ChunkOwner {
   /**
    * Appends the `count` messages of a checked MPUB body: from `start` on, each has its size(int32) and its body.
    *
-   * All are copied at once, a little after the place where they will end up, and then moved into place one by one while their
-   * headers are written. Moving within a buffer takes a third of the time of copying between two
-   * (bench/micro/copy.ts).
+   * All are copied in one call, slightly beyond their final position, and then moved down one by one as their headers
+   * are written. Moving within a buffer takes a third of the time of copying between two (bench/micro/copy.ts).
    */
   appendMany(
     source: Buffer,
@@ -216,7 +215,7 @@ export class Tail implements ChunkOwner {
     }
   }
 
-  /** Everything has been written, so it can no longer be taken back. */
+  /** Marks all messages as written. They can no longer be rolled back. */
   markWritten(): void {
     this.writtenSequence = this.endSequence
     this.runCount = 0
@@ -241,8 +240,8 @@ export class Tail implements ChunkOwner {
   }
 
   /**
-   * Gives back chunks that all channels are past, except for a few. The pool reuses them while they are still in the
-   * CPU's cache.
+   * Returns chunks that all channels have passed to the pool, except for a few. The pool reuses them while they are
+   * still in the CPU cache.
    */
   dropDrained(sequence: number): void {
     const safe = Math.min(sequence, this.writtenSequence)
@@ -251,12 +250,12 @@ export class Tail implements ChunkOwner {
     }
   }
 
-  /** Gives back the chunks that end at or below `sequence`. */
+  /** Frees the chunks that end at or below `sequence`. */
   dropBelow(sequence: number): void {
     while (this.chunks.length > 0 && this.chunks[0]!.endSequence <= sequence) this.dropOldest()
   }
 
-  /** Gives back the chunks that end at or below `sequence` and for which `isNeeded` returns false. */
+  /** Frees the chunks that end at or below `sequence` and for which `isNeeded` returns false. */
   dropUnneeded(sequence: number, isNeeded: IsNeeded): void {
     const { chunks } = this
     let kept = 0
@@ -292,7 +291,7 @@ export class Tail implements ChunkOwner {
     return true
   }
 
-  /** Continues at another sequence number, not below the next. */
+  /** Continues at `sequence`, which must not be below `endSequence`. */
   jumpTo(sequence: number): void {
     assert(
       this.runCount === 0 && sequence >= this.endSequence,

@@ -17,9 +17,9 @@ import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
 import type { SegmentReader } from './segment-reader.ts'
 import type { Segments } from '../disk/segments.ts'
 
-/** How many blocks a log keeps, for channels that read at different places and for redelivery. */
+/** How many blocks a log caches, for channels at different positions and for redelivery. */
 const MAX_BLOCKS = 8
-/** The same for a log whose messages are held back, and then delivered in another order than they lie. */
+/** The limit for a log whose messages are delivered out of log order. */
 const MAX_BLOCKS_OUT_OF_ORDER = 32
 const MAX_LOADS = 2
 /**
@@ -29,7 +29,7 @@ const MAX_LOADS = 2
 const MAX_GAPS_RANDOM_READ = 32
 
 export interface BlockEvents {
-  /** A message that was asked for can now be read, or turned out to be lost. */
+  /** A requested message is now in memory, or turned out to be lost. */
   onLoaded(): void
   /** Part of a segment is damaged, and the messages `from`…`to` (exclusive) are lost. */
   onDamage(segment: Segment, fromByte: number, toByte: number, from: number, to: number): void
@@ -106,8 +106,8 @@ export class Blocks implements ChunkOwner {
   }
 
   /**
-   * Reads ahead the block after `sequence`, if it is on disk. Does nothing if another block would have to go for it:
-   * that one would soon be read again and push out the next. This made reading a hundred times slower.
+   * Reads ahead the block after `sequence`, if it is on disk. Does nothing if that would evict another block: the
+   * evicted one would soon be read again and evict the next. Such thrashing makes reads a hundred times slower.
    */
   prefetch(sequence: number): void {
     if (!this.#pool.hasRoom()) return
@@ -115,7 +115,7 @@ export class Blocks implements ChunkOwner {
     if (!isThere && this.#segments.find(sequence) !== undefined) this.request(sequence)
   }
 
-  /** Keeps more blocks from now on, since messages are delivered in another order than they lie. */
+  /** Enlarges the cache, because messages will be delivered out of log order. */
   expectDisorder(): void {
     this.#maxBlocks = MAX_BLOCKS_OUT_OF_ORDER
   }
@@ -160,7 +160,7 @@ export class Blocks implements ChunkOwner {
         return
       }
       if (segment.isRemoved) {
-        // Its offsets mean nothing in the file that compaction has put in its place. The readers ask again.
+        // The offsets are invalid in the compacted file that replaced it. The readers will request the message again.
         this.#pool.giveBack(chunk)
         this.#loading.delete(sequence)
         this.#events.onLoaded()
@@ -169,7 +169,7 @@ export class Blocks implements ChunkOwner {
       try {
         this.#digest(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
       } catch (defect) {
-        // Tried again later, like what the disk did not give. Otherwise its readers would wait for ever.
+        // Retried like a read error. Otherwise its readers would wait forever.
         if (this.#loading.has(sequence)) {
           this.#pool.giveBack(chunk)
           this.#fail(segment, sequence, defect as Error)
@@ -187,7 +187,7 @@ export class Blocks implements ChunkOwner {
     this.#events.onLoaded()
   }
 
-  /** Turns the bytes read into a chunk of frames from `sequence` on. Reads on if that message is further back. */
+  /** Turns the bytes read into a chunk of frames from `sequence` on. Reads more if that message is further on in the file. */
   #digest(
     segment: Segment,
     sequence: number,
@@ -260,8 +260,8 @@ export class Blocks implements ChunkOwner {
   }
 
   /**
-   * Finds the next sound batch after damaged bytes, and counts the messages before it as lost. Starts at the last
-   * batch that the index knows, since the headers read on the way here may be wrong.
+   * Finds the next valid batch after damaged bytes, and counts the messages before it as lost. Starts at the last index
+   * entry, since the headers read on the way here may be wrong.
    */
   #skipDamage(segment: Segment, sequence: number): void {
     this.#loading.delete(sequence)
@@ -313,7 +313,7 @@ function takeFrames(
   }
 }
 
-/** Reads until it has `length` bytes, or the file ends, or there is an error. Always tells how much was read. */
+/** Reads until it has `length` bytes, the file ends or an error occurs. Always reports how much was read. */
 function readFully(
   files: LogFiles,
   descriptor: number,

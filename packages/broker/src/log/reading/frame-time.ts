@@ -5,7 +5,7 @@ import { readUint32, TIMESTAMP_OFFSET } from '@tsq/protocol'
 const TWO_32 = 2 ** 32
 const NS_PER_MS = 1e6
 
-/** How far a time that is read from a frame may be off: it does not fit into a double. */
+/** The precision of a time read from a frame. A nanosecond timestamp does not fit in a double. */
 export const EXACT_TO_MS = 0.001
 
 /** A message's timestamp in Unix ms, exact to {@link EXACT_TO_MS}. */

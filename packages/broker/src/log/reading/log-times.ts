@@ -1,4 +1,4 @@
-// Finds out when the messages on disk were published, and finds messages by that time.
+// Reads the publish times of segments, and finds messages on disk by publish time.
 
 import { frameBytesAt, TIMESTAMP_OFFSET } from '@tsq/protocol'
 
@@ -12,7 +12,7 @@ import type { Segments } from '../disk/segments.ts'
 
 /** A frame up to its timestamp. */
 const HEAD_BYTES = TIMESTAMP_OFFSET + 8
-/** How much of a segment is read between two pauses. */
+/** How much of a segment is read per step. */
 const STEP_BYTES = 4 * 1024 * 1024
 
 export class LogTimes {
@@ -32,7 +32,7 @@ export class LogTimes {
 
   /** The first message on disk, in the order of the log, that is not older than `publishedMs`. */
   *find(publishedMs: number): Steps<number | undefined> {
-    // Looked up anew after each pause, in which compaction may have replaced segments.
+    // Looked up again after each pause, in which compaction may have replaced segments.
     for (let from = 0; ;) {
       const segment = this.#segments.list.find(({ endSequence }) => endSequence > from)
       if (segment === undefined) return undefined
@@ -56,7 +56,7 @@ export class LogTimes {
       while (scanner.next()) last = scanner.offset
       segment.noteTime(this.#timeAt(segment, last))
     } catch {
-      // What cannot be read now counts as old. It is reported when its messages are delivered.
+      // An unreadable segment counts as old. Delivery reports the read error.
     }
   }
 
@@ -88,12 +88,12 @@ export class LogTimes {
         yield
       }
     } catch {
-      // As above.
+      // Delivery reports the read error.
     }
     return undefined
   }
 
-  /** The last place in the index whose batch is older. */
+  /** The offset of the last index entry whose batch is older than `publishedMs`. */
   #placeBefore(segment: Segment, publishedMs: number): number {
     let low = 0
     let high = segment.placeCount - 1

@@ -9,7 +9,7 @@ import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
 
 /** A batch's header and the timestamp of its first message. */
 const HEAD_BYTES = BATCH_HEADER_BYTES + TIMESTAMP_OFFSET + 8
-/** From one place in a segment's index, the batch of any message before the next place begins within this many bytes. */
+/** Every batch between two index entries begins within this many bytes of the first entry. */
 const READ_BYTES = INDEX_EVERY_BYTES + HEAD_BYTES
 
 /**

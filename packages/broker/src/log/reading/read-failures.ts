@@ -5,7 +5,7 @@ import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
 import { findUnreadableLater } from './unreadable.ts'
 
-/** How long to wait before each new try to read a segment. After the last one, the bytes that cannot be read are given up. */
+/** The delay before each retry. After the last one, the unreadable bytes are declared lost. */
 const PAUSES_MS = [1_000, 2_000, 4_000]
 
 export interface ReadFailureEvents {
@@ -15,8 +15,8 @@ export interface ReadFailureEvents {
 }
 
 /**
- * Handles segments that cannot be read. After a few more tries it finds out which bytes are lost, so that readers can
- * skip them. Nothing is given up for lack of descriptors, or while the whole disk is unavailable.
+ * Retries failed segment reads. After a few attempts it locates the unreadable bytes, so that readers can skip them.
+ * Nothing is declared lost while descriptors are exhausted or the whole disk is unavailable.
  */
 export class ReadFailures {
   readonly #open: OpenFiles
@@ -50,7 +50,7 @@ export class ReadFailures {
       const { message } = error
       this.#events.onNote('error', `cannot read ${segment.file}, will retry - ${message}`)
     }
-    // So that it is known before the last try whether the rest of the disk works.
+    // Probe now, so that the health of the whole disk is known before the last retry.
     this.#disk.suspect()
     const { failure } = this.#disk
     const isAway = isShortage(error) || (failure !== undefined && !isReadable(failure))

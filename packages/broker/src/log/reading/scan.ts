@@ -132,13 +132,13 @@ export class BatchScanner {
     const bytes = BATCH_HEADER_BYTES + this.header.framesBytes
     if (offset + bytes > this.#fileBytes) return false
     if (!checkFrames) return true
-    // Sequence numbers only rise. Otherwise this is a copy of a log inside a message's body.
+    // Sequence numbers only increase. A lower one means that this is a copy of a log inside a message body.
     if (this.#checkFrames && this.header.firstSequence < this.#lowest) return false
     const whole = this.#load(offset, bytes)
     return whole !== -1 && isBatchSound(this.#window, whole, this.header)
   }
 
-  /** The next sound batch from `from` on, or -1. */
+  /** The offset of the next valid batch from `from` on, or -1. */
   #search(from: number): number {
     let at = from
     while (at + BATCH_HEADER_BYTES <= this.#fileBytes) {

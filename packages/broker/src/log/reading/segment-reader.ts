@@ -6,7 +6,7 @@ import { BatchScanner, deferredBatches } from './scan.ts'
 import type { Segment } from '../disk/segment.ts'
 import type { Segments } from '../disk/segments.ts'
 
-/** Finds single things in the segments of a log, while the caller waits. Messages to be delivered are read by `Blocks`. */
+/** Synchronous lookups in the segments of a log. Messages for delivery are read asynchronously by `Blocks`. */
 export class SegmentReader {
   readonly #segments: Segments
   readonly #open: OpenFiles
@@ -22,7 +22,8 @@ export class SegmentReader {
    * Visits the deferred messages on disk from `from` to about `to`, in order. Reads only headers of batches, and only
    * in segments that have deferred messages.
    *
-   * @returns where it ended, or undefined if a segment cannot be read now: `ReadFailures` says when to try again.
+   * @returns the sequence number reached, or undefined if a segment cannot be read now. `ReadFailures` schedules the
+   * retry.
    */
   forEachDeferred(
     from: number,
@@ -66,7 +67,7 @@ export class SegmentReader {
   /**
    * Scans a segment from the batch with a message on. Returns undefined if the message is not on disk.
    *
-   * @throws what the file system reports, as does the scanner.
+   * @throws file system errors, as does the scanner.
    */
   scanFrom(sequence: number): BatchScanner | undefined {
     const segment = this.#segments.find(sequence)

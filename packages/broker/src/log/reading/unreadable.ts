@@ -14,7 +14,7 @@ interface Attempt {
   readonly length: number
 }
 
-/** Yields what to read next, and expects whether all of it could be read. Returns the ranges that could not. */
+/** Yields each range to read and receives whether the read succeeded. Returns the unreadable ranges. */
 function* survey(fileBytes: number, clock: Clock): Generator<Attempt, Holes, boolean> {
   const unreadable = new Holes()
   const until = clock.now() + MAX_SURVEY_MS
@@ -33,7 +33,7 @@ function* survey(fileBytes: number, clock: Clock): Generator<Attempt, Holes, boo
   return unreadable
 }
 
-/** The ranges of bytes that cannot be read. Blocks the event loop, so it is only for the start. */
+/** The unreadable byte ranges. Blocks the event loop, so it is used only at startup. */
 export function findUnreadable(
   files: LogFiles,
   clock: Clock,
@@ -49,7 +49,7 @@ export function findUnreadable(
     try {
       isRead = files.read(descriptor, target, length, position) === length
     } catch {
-      // Tells that this part cannot be read.
+      // `isRead` stays false.
     }
     step = steps.next(isRead)
   }
