@@ -6,7 +6,7 @@ import * as fc from '@tsq/testing/fast-check'
 import { Alarms, type Sleeper } from '../src/alarms.ts'
 import { ManualClock } from '../src/in-memory/manual-clock.ts'
 
-/** Wants to be woken at certain times, and notes when it was. */
+/** Requests alarms at given times, and records when they fire. */
 class Dreamer implements Sleeper {
   alarmAt = Infinity
   alarmSlot = -1
@@ -30,7 +30,7 @@ class Dreamer implements Sleeper {
   }
 }
 
-test('whoever sleeps is woken at each of its times, in order', () => {
+test('a target is woken at each of its times, in order', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   const late = new Dreamer(alarms)
@@ -51,7 +51,7 @@ test('whoever sleeps is woken at each of its times, in order', () => {
   assert.equal(clock.pending, 0)
 })
 
-test('one timer serves all, and none is set while nobody sleeps', () => {
+test('all alarms share one timer, and none is set without alarms', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   assert.equal(clock.pending, 0)
@@ -63,7 +63,7 @@ test('one timer serves all, and none is set while nobody sleeps', () => {
   for (const [i, sleeper] of sleepers.entries()) assert.deepEqual(sleeper.wakes, [1_000 - i])
 })
 
-test('whoever was dropped is not woken, unless it asks again', () => {
+test('a dropped target is not woken unless it sets a new alarm', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   const sleeper = new Dreamer(alarms)
@@ -77,7 +77,7 @@ test('whoever was dropped is not woken, unless it asks again', () => {
   assert.deepEqual(sleeper.wakes, [10, 30])
 })
 
-test('a sleeper that asks while it is woken is woken again', () => {
+test('an alarm set during a wake fires too', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   const wakes: number[] = []
@@ -106,7 +106,7 @@ test('nothing is woken after closing', () => {
   assert.equal(clock.pending, 0)
 })
 
-test('a far alarm that nearer ones overtake again and again is kept once', () => {
+test('a distant alarm stays in the heap once while nearer ones keep preceding it', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   const sleeper = new Dreamer(alarms)
@@ -121,7 +121,7 @@ test('a far alarm that nearer ones overtake again and again is kept once', () =>
   assert.equal(sleeper.wakes.length, 501)
 })
 
-test('every time asked for is met exactly, whatever the order', () => {
+test('every alarm fires at its exact time, in whatever order they were set', () => {
   const step = fc.oneof(
     fc.record({ who: fc.nat(3), inMs: fc.nat(50) }),
     fc.record({ advance: fc.nat(30) }),
@@ -161,7 +161,7 @@ test('every time asked for is met exactly, whatever the order', () => {
   )
 })
 
-test('a sleeper that throws is called again, and wakes nobody too late', () => {
+test('a target that throws is retried and does not delay the others', () => {
   const clock = new ManualClock()
   const defects: unknown[] = []
   const alarms = new Alarms(clock, (error) => defects.push(error))

@@ -10,7 +10,7 @@ import { freshFiles, ManualBroker } from './support/broker.ts'
 import { FaultyFiles, noSpace } from './support/faulty-files.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 
-test('a defect on one channel is logged, ends its consumers and holds up nobody else', () => {
+test('an internal error in one channel is logged, disconnects its consumers and affects no other', () => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   const consumer = broker.consume()
@@ -36,7 +36,7 @@ test('a defect on one channel is logged, ends its consumers and holds up nobody 
   assert.deepEqual(next.takeBodies(), ['m1'], 'what was on its way comes again')
 })
 
-test('a defect among redeliveries loses none of them', (t) => {
+test('an internal error during redelivery loses no message', (t) => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   const consumer = broker.consume()
@@ -53,7 +53,7 @@ test('a defect among redeliveries loses none of them', (t) => {
   assert.equal(broker.c.stats().inFlightCount, 2)
 })
 
-test('a defect in a commit fails its publishes, and the next are taken', () => {
+test('an internal error in a commit fails its publishes, and later ones are accepted', () => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   const { log } = broker.t
@@ -73,7 +73,7 @@ test('a defect in a commit fails its publishes, and the next are taken', () => {
   assert.equal(broker.outcome('t', next), 'acknowledged')
 })
 
-test('a defect in a checkpoint is no trouble of the disk, and the others are still saved', () => {
+test('an internal error in a checkpoint is not a disk failure, and other channels are still saved', () => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   const broken = broker.consume('broken')
@@ -93,7 +93,7 @@ test('a defect in a checkpoint is no trouble of the disk, and the others are sti
   assert.deepEqual(broker.afterKill().consume('other').takeBodies(), [])
 })
 
-test('a defect of one topic does not keep the others from closing', async () => {
+test('an internal error in one topic does not prevent the others from closing', async () => {
   const broker = new MemoryBroker({ ackAfter: 'memory' })
   broker.goesOnAfterDefects = true
   for (let i = 0; i < 40; i++) broker.publish(`t${i}`, 'm')
@@ -106,7 +106,7 @@ test('a defect of one topic does not keep the others from closing', async () => 
   assert.equal(consumer.received.length, 1)
 })
 
-test('a channel that breaks every turn is logged once a second', () => {
+test('a channel that throws in every turn is logged once a second', () => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   for (let i = 0; i < 100; i++) {
@@ -119,7 +119,7 @@ test('a channel that breaks every turn is logged once a second', () => {
   assert.ok(broker.notes.length <= 3, `${broker.notes.length}`)
 })
 
-test('a defect in a timer is logged, and what the timer was for is still done', () => {
+test('an internal error in a timer is logged, and its work is still done', () => {
   const files = new FaultyFiles(freshFiles())
   const broker = new ManualBroker(files)
   broker.goesOnAfterDefects = true
@@ -137,7 +137,7 @@ test('a defect in a timer is logged, and what the timer was for is still done', 
   assert.equal(broker.failure(), undefined)
 })
 
-test('a defect in a sync fails its publishes, and the next are synced', (t) => {
+test('an internal error in a sync fails its publishes, and later ones are synced', (t) => {
   const broker = new MemoryBroker({ ackAfter: 'fsync' })
   broker.goesOnAfterDefects = true
   const syncLater = t.mock.method(Segments.prototype, 'syncLater')
@@ -151,7 +151,7 @@ test('a defect in a sync fails its publishes, and the next are synced', (t) => {
   assert.equal(broker.outcome('t', next), 'acknowledged')
 })
 
-test('a defect in a write is no trouble of the disk, and other topics are written', (t) => {
+test('an internal error in a write is not a disk failure, and other topics are written', (t) => {
   for (const ackAfter of ['write', 'memory'] as const) {
     const broker = new MemoryBroker({ ackAfter, tailBytesPerTopic: 1_000 })
     broker.goesOnAfterDefects = true
@@ -177,7 +177,7 @@ test('a defect in a write is no trouble of the disk, and other topics are writte
   }
 })
 
-test('a message that meets a defect when its time comes is tried again, and the others go on', (t) => {
+test('a message that throws when it comes due is retried, and the others continue', (t) => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   const consumer = broker.consume('c', { msgTimeoutMs: 5_000 })
@@ -199,7 +199,7 @@ test('a message that meets a defect when its time comes is tried again, and the 
   }
 })
 
-test('a defect in what the disk has read is logged, and it is read again', async (t) => {
+test('an internal error after a disk read is logged, and the read is retried', async (t) => {
   const broker = new MemoryBroker()
   broker.consume().leave()
   broker.pub('m')
@@ -215,7 +215,7 @@ test('a defect in what the disk has read is logged, and it is read again', async
   assert.deepEqual(consumer.takeBodies(), ['m'])
 })
 
-test('a defect of one publisher does not keep the others from their answers', () => {
+test("an exception in one publisher's callback does not prevent the others' responses", () => {
   const broker = new MemoryBroker()
   broker.goesOnAfterDefects = true
   broker.publish('t', 'm')

@@ -7,7 +7,7 @@ import { bodies } from './support/consumer.ts'
 import { FaultyFiles, noSpace } from './support/faulty-files.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 
-test('a deleted channel closes its subscribers and takes no more', () => {
+test('a deleted channel closes its subscribers and accepts no more', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'other')
   const consumer = broker.consume()
@@ -23,7 +23,7 @@ test('a deleted channel closes its subscribers and takes no more', () => {
   assert.deepEqual(consumer.takeBodies(), ['m1'])
 })
 
-test('a channel made again starts at the end', () => {
+test('a recreated channel starts at the end', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'other')
   const first = broker.consume()
@@ -52,7 +52,7 @@ test('when its last channel is deleted, a topic buffers again', async () => {
   assert.deepEqual(consumer.takeBodies(), bodies(6, 8))
 })
 
-test('a deleted channel is not there after a restart', async () => {
+test('a deleted channel stays deleted after a restart', async () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'a')
   broker.channel('t', 'b')
@@ -63,7 +63,7 @@ test('a deleted channel is not there after a restart', async () => {
   assert.deepEqual([...reopened.t.channels.keys()], ['b'])
 })
 
-test('a channel that a full disk brings back after a kill goes on where it was', () => {
+test('a channel that a full disk kept from being removed resumes its position after a crash', () => {
   const disk = freshFiles()
   const files = new FaultyFiles(disk)
   const broker = new ManualBroker(files)
@@ -83,7 +83,7 @@ test('a channel that a full disk brings back after a kill goes on where it was',
   assert.deepEqual([...new ManualBroker(disk.clone()).topic('t').channels.keys()], ['other'])
 })
 
-test('a deleted topic closes its subscribers; publishes still open are told', () => {
+test('a deleted topic closes its subscribers and fails its pending publishes', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   const topic = broker.t
@@ -100,7 +100,7 @@ test('a deleted topic closes its subscribers; publishes still open are told', ()
   assert.equal(broker.find('t'), undefined)
 })
 
-test('a topic made again is empty and gives its messages other ids', async () => {
+test('a recreated topic is empty and assigns different ids', async () => {
   const broker = new MemoryBroker()
   const first = broker.consume()
   broker.pub('m1')

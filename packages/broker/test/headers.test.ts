@@ -12,7 +12,7 @@ import { MemoryBroker } from './support/memory-broker.ts'
 
 const STATE = '/data/topics/t/topic.json'
 
-/** Publishes `plain`, then `headed` with headers, and so on. */
+/** Publishes plain messages and messages with headers alternately. */
 function publishMixed(broker: MemoryBroker, count: number): void {
   for (let i = 0; i < count; i++) {
     if (i % 2 === 0) broker.publish('t', `plain ${i}`)
@@ -29,7 +29,7 @@ function received(consumer: Consumer): string[] {
   return consumer.take().map(({ body, headers }) => (headers ?? '') + body)
 }
 
-/** Keeps the bytes of what it gets. */
+/** Records the bytes that it receives. */
 class ByteConsumer extends Consumer {
   readonly bytes: Buffer[] = []
 
@@ -44,7 +44,7 @@ function id(sequence: number): string {
   return Buffer.from(`014001000000000${sequence}`).toString('hex')
 }
 
-/** What a consumer gets of mixed messages. */
+/** What a consumer receives of the mixed messages. */
 function wanted(takesHeaders: boolean): string[] {
   return Array.from({ length: 20 }, (_, i) => {
     if (i % 2 === 0) return `plain ${i}`
@@ -53,7 +53,7 @@ function wanted(takesHeaders: boolean): string[] {
 }
 
 void suite('messages with headers', () => {
-  void test('have exactly these bytes for who asked for headers, and are plain for others', () => {
+  void test('have exactly these bytes for subscribers that accept headers, and are plain for others', () => {
     const broker = new MemoryBroker({ nodeId: 5 })
     const asking = new ByteConsumer(broker.channel('t', 'asking'), { takesHeaders: true })
     const plain = new ByteConsumer(broker.channel('t', 'plain'))
@@ -72,7 +72,7 @@ void suite('messages with headers', () => {
     assert.equal(last(plain, 72), `00000020${head}${id(6)}686900000020${head}${id(7)}6869`)
   })
 
-  void test('reach everybody in the format asked for, from memory, from disk and again', async () => {
+  void test('reach each subscriber in its format, from memory, from disk and on redelivery', async () => {
     let broker = new MemoryBroker()
     for (const name of ['asking', 'plain']) broker.channel('t', name)
     publishMixed(broker, 20)
@@ -90,7 +90,7 @@ void suite('messages with headers', () => {
     }
   })
 
-  void test('of an ephemeral topic keep them when they are left behind', () => {
+  void test('of an ephemeral topic keep them when they are evacuated from their chunk', () => {
     const broker = new MemoryBroker({ memQueueSize: 100_000 })
     const consumer = new Consumer(broker.channel('e#ephemeral', 'c'), { takesHeaders: true })
     for (let i = 0; i < 20; i++) {
@@ -110,7 +110,7 @@ void suite('messages with headers', () => {
     assert.equal(old[7]!.headers, '{"i":7}')
   })
 
-  void test('count by their bodies', () => {
+  void test('count only their bodies in the statistics', () => {
     const broker = new MemoryBroker()
     broker.publish('t', 'four', 0, { a: 'long' })
     broker.publish('t', 'six666')
@@ -118,7 +118,7 @@ void suite('messages with headers', () => {
     assert.deepEqual([messageCount, messageBytes], [2, 10])
   })
 
-  void test('show headers apart from the body when looked at', async () => {
+  void test('show headers separately from the body in a peek', async () => {
     let broker = new MemoryBroker()
     broker.channel('t', 'c')
     publishMixed(broker, 2)
@@ -141,7 +141,7 @@ void suite('messages with headers', () => {
     }
   })
 
-  void test('raise the version of their topic, which stays', async () => {
+  void test('permanently raise the format version of their topic', async () => {
     let broker = new MemoryBroker()
     broker.pub('plain')
     assert.equal(versionOf(broker.files), 1)

@@ -11,7 +11,7 @@ const NS_PER_MS = 1e6
 const durationMs = fc.double({ min: 0.002, max: 1e9, noNaN: true })
 
 describe('a histogram', () => {
-  it('tells any quantile to within one percent', () => {
+  it('reports any quantile to within one percent', () => {
     fc.assert(
       fc.property(
         fc.array(durationMs, { minLength: 1, maxLength: 200 }),
@@ -35,7 +35,7 @@ describe('a histogram', () => {
     assert.equal(histogram.sumMs, 4_087.2)
   })
 
-  it('keeps values outside of its range at its ends', () => {
+  it('clamps values outside its range', () => {
     const histogram = new Histogram()
     for (const value of [-5, 0, 1e-9]) histogram.record(value)
     assert.ok(histogram.quantileNs(1) < 1_100)
@@ -64,7 +64,7 @@ describe('a latency window', () => {
     assert.equal(window.total().count, 2)
   })
 
-  it('forgets all of it after a long silence, but not the total', () => {
+  it('is empty after a long idle time, but keeps the total', () => {
     const clock = new ManualClock()
     const window = new LatencyWindow(clock, 1_000)
     for (let i = 0; i < 5; i++) window.record(clock.now() - 3)

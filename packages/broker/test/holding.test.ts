@@ -17,7 +17,7 @@ function channelDepth(topic: Topic, name: string): number {
 
 for (const name of ['orders', 'orders#ephemeral']) {
   void suite(`a held topic (${name})`, () => {
-    void test('acknowledges, and all channels made meanwhile begin with its first message', () => {
+    void test('acknowledges publishes, and all channels created meanwhile start at its first message', () => {
       const broker = new ManualBroker(freshFiles())
       const topic = broker.topic(name)
       topic.hold()
@@ -37,7 +37,7 @@ for (const name of ['orders', 'orders#ephemeral']) {
       assert.equal(channelDepth(topic, 'c'), 0, 'a later channel begins at the end')
     })
 
-    void test('keeps its messages for a first channel when none was made', () => {
+    void test('keeps its messages for the first channel if none was created', () => {
       const broker = new ManualBroker(freshFiles())
       const topic = broker.topic(name)
       topic.hold()
@@ -48,7 +48,7 @@ for (const name of ['orders', 'orders#ephemeral']) {
       assert.equal(channelDepth(topic, 'a'), 1)
     })
 
-    void test('stays paused when let go', () => {
+    void test('stays paused when released', () => {
       const broker = new ManualBroker(freshFiles())
       const topic = broker.topic(name)
       topic.hold()
@@ -130,7 +130,7 @@ void test('deferred messages of a held topic are deferred in every channel', () 
 })
 
 for (const isKilled of [true, false]) {
-  void test(`what was held is there after a ${isKilled ? 'kill' : 'stop'}`, async () => {
+  void test(`held messages survive a ${isKilled ? 'crash' : 'restart'}`, async () => {
     const files = freshFiles()
     const broker = new ManualBroker(files)
     const topic = broker.topic('orders')

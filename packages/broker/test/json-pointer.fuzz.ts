@@ -1,4 +1,4 @@
-// Random documents, some of them broken, for the pointer finder and for JSON.parse. The long form, for as many as asked:
+// Compares JsonPointer with JSON.parse on random documents, some of them invalid. To run any number of them:
 //
 //   node packages/broker/dist/test/json-pointer.fuzz.js 10000000 <seed>
 
@@ -64,7 +64,7 @@ function broken(random: Random, document: Buffer): Buffer {
   return Buffer.from(bytes)
 }
 
-/** What JSON.parse makes of it; undefined if there is no string or number. */
+/** The value according to JSON.parse; undefined unless it is a string or number. */
 function parsed(document: Buffer, names: readonly string[]): unknown {
   let value: unknown
   try {
@@ -80,7 +80,7 @@ function parsed(document: Buffer, names: readonly string[]): unknown {
   return typeof value === 'string' || typeof value === 'number' ? value : undefined
 }
 
-/** Returns how many documents had a value, and how many were no JSON. */
+/** Returns how many documents had a value, and how many were invalid JSON. */
 export function checkAgainstParse(count: number, seed: number): { values: number; broken: number } {
   const random = new Random(seed)
   const seen = { values: 0, broken: 0 }

@@ -11,7 +11,7 @@ import { checkAgainstParse } from './json-pointer.fuzz.ts'
 function found(pointer: string, text: string): string | undefined {
   const body = Buffer.from(`"${text}"`)
   const finder = new JsonPointer(pointer)
-  // The body lies among other bytes, as in a batch.
+  // The body is surrounded by other bytes, as in a batch.
   if (!finder.find(body, 1, body.length - 1)) return undefined
   return body.toString('utf8', finder.start, finder.end)
 }
@@ -24,7 +24,7 @@ test('strings and numbers are found as they are written', () => {
   assert.equal(found('/é', '{"\\u00e9":"7"}'), '"7"')
 })
 
-test('nothing else is a value', () => {
+test('other JSON types are not found', () => {
   const cases: readonly [pointer: string, text: string][] = [
     ['/id', '{"id":null}'],
     ['/id', '{"id":true}'],
@@ -50,7 +50,7 @@ test('nothing else is a value', () => {
   for (const [pointer, text] of cases) assert.equal(found(pointer, text), undefined, text)
 })
 
-test('finds what JSON.parse finds, in broken documents too', () => {
+test('agrees with JSON.parse, also on invalid documents', () => {
   const { values, broken } = checkAgainstParse(20_000, 1)
   // The documents must be worth searching.
   assert.ok(values > 3_000 && broken > 3_000, `${values} values, ${broken} broken documents`)

@@ -18,7 +18,7 @@ test('the partition is the documented hash of the key, however it is spelled', (
   assert.equal(partitionOf('{"key":"a-rather-long-customer-key"}'), 10)
 })
 
-test('without a key the id decides, and without either nothing does', () => {
+test('without a key the id selects the partition, and without either none is selected', () => {
   assert.equal(partitionOf('{"key":"","id":7.0}'), 1)
   assert.equal(partitionOf('not JSON'), -1)
 })

@@ -7,7 +7,7 @@ import { copies } from './support/copies.ts'
 import { FaultyFiles, noSpace } from './support/faulty-files.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 
-test('a broker goes on where it stopped, channel by channel', async () => {
+test('a broker resumes each channel where it stopped', async () => {
   const first = new MemoryBroker()
   const a = first.consume('a', { readyCount: 10 })
   const b = first.consume('b')
@@ -35,7 +35,7 @@ test('a broker goes on where it stopped, channel by channel', async () => {
   assert.deepEqual(afterB.takeBodies(), ['m31'])
 })
 
-test('ids go on after a restart and old ones can be answered', async () => {
+test('ids continue after a restart, and responses to old ids are accepted', async () => {
   const first = new MemoryBroker()
   const before = first.consume()
   first.pub('m1')
@@ -49,7 +49,7 @@ test('ids go on after a restart and old ones can be answered', async () => {
   assert.equal(after.finish(old), 'done')
 })
 
-test('attempts go on counting over restarts', async () => {
+test('attempt counts survive restarts', async () => {
   let broker = new MemoryBroker()
   broker.channel('t', 'c')
   broker.pub('m1')
@@ -61,7 +61,7 @@ test('attempts go on counting over restarts', async () => {
   }
 })
 
-test('every message is owed once wherever the restarts fall', async () => {
+test('every message is pending exactly once, wherever the restarts fall', async () => {
   let broker = new MemoryBroker({ maxBytesPerFile: 1_500 })
   const finished: string[] = []
   let published = 0
@@ -111,7 +111,7 @@ test('names that file systems mix up are kept apart', async () => {
   }
 })
 
-test('a message finished well before a kill stays finished; one that was not comes again', () => {
+test('a message finished well before a crash stays finished, and an unfinished one is redelivered', () => {
   let broker = new MemoryBroker({ maxBytesPerFile: 1_500 })
   const finished = new Set<string>()
   const answered = new Set<string>()
@@ -159,7 +159,7 @@ test('a message finished well before a kill stays finished; one that was not com
   assert.deepEqual([depth, inFlightCount, deferredCount], [0, 0, 0])
 })
 
-test('what an ephemeral channel was given does not come again after a kill', () => {
+test('messages delivered to an ephemeral channel are not redelivered after a crash', () => {
   const first = new MemoryBroker()
   const consumer = first.consume('e#ephemeral')
   first.pub(...bodies(1, 3))
@@ -174,7 +174,7 @@ test('what an ephemeral channel was given does not come again after a kill', () 
   assert.deepEqual(later.takeBodies(), ['m4'])
 })
 
-test('the numbers that are skipped after a kill are owed to nobody', () => {
+test('sequence numbers skipped after a crash do not count as pending', () => {
   const first = new MemoryBroker()
   const consumer = first.consume()
   first.pub(...bodies(1, 3))
@@ -188,7 +188,7 @@ test('the numbers that are skipped after a kill are owed to nobody', () => {
   assert.equal(t.own.hasPending(1, t.endSequence), true)
 })
 
-test('what was finished shortly before a kill is not told as lost, though nothing else is in the log', () => {
+test('messages finished just before a crash are not reported as lost, even in an empty log', () => {
   const first = new MemoryBroker()
   first.consume()
   first.mpub(bodies(1, 3))
@@ -208,7 +208,7 @@ test('what was finished shortly before a kill is not told as lost, though nothin
   assert.equal(killed.t.log.diskBytes, 0)
 })
 
-test('a stop leaves the files of topics alone that nobody used', async () => {
+test('a shutdown does not rewrite the files of idle topics', async () => {
   const files = new FaultyFiles(freshFiles())
   const first = new ManualBroker(files)
   first.channel('t', 'c')
@@ -219,7 +219,7 @@ test('a stop leaves the files of topics alone that nobody used', async () => {
   assert.deepEqual(second.notes, [])
 })
 
-test('a copied topic that is opened again writes its files without reading them first', async (t) => {
+test('a reopened replicated topic writes its files without reading them first', async (t) => {
   const broker = new MemoryBroker({}, undefined, undefined, copies)
   broker.openCopied()
   broker.channel('t', 'c')

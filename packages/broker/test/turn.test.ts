@@ -6,7 +6,7 @@ import { Turn } from '../src/turn.ts'
 
 const close = (): void => undefined
 
-test('a turn commits, then pumps, then flushes, each once and whatever the order of asking', () => {
+test('a turn commits, dispatches and flushes, each once, regardless of the order of scheduling', () => {
   const done: string[] = []
   const clock = new ManualClock()
   const turn = new Turn(clock)
@@ -21,7 +21,7 @@ test('a turn commits, then pumps, then flushes, each once and whatever the order
   assert.ok(!clock.step(), 'all was done in one go')
 })
 
-test('what a commit sets off is done in the same turn, what comes later in the next', () => {
+test('work triggered by a commit runs in the same turn, and later work in the next', () => {
   const done: string[] = []
   const clock = new ManualClock()
   const turn = new Turn(clock)
@@ -46,7 +46,7 @@ function broken(): never {
   throw new Error('broken')
 }
 
-test('when one throws, the others still have their turn, and a session is closed', () => {
+test('when one member throws the others still run, and a failing session is closed', () => {
   const clock = new ManualClock()
   const done: string[] = []
   const defects: unknown[] = []

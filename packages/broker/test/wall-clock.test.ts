@@ -43,7 +43,7 @@ describe('no deferred message waits longer than it had left', () => {
     assert.equal(deferredCount(second), 0)
   })
 
-  test('when the clock was years ahead as the message came, and was set right since', async () => {
+  test('when the clock was years ahead at publish time and has since been corrected', async () => {
     const first = new MemoryBroker(OPTIONS)
     const rightMs = first.clock.wallMs()
     first.clock.setWall(rightMs + YEAR_MS)
@@ -59,7 +59,7 @@ describe('no deferred message waits longer than it had left', () => {
     assert.equal(deferredCount(stopped), 0)
   })
 
-  test('however often nsqd is killed before the time has come', async () => {
+  test('however often nsqd crashes before the due time', async () => {
     const first = new MemoryBroker(OPTIONS)
     defer(first, HOUR_MS)
     let broker = await reopenAt(first, first.clock.wallMs() - YEAR_MS)
@@ -74,7 +74,7 @@ describe('no deferred message waits longer than it had left', () => {
   })
 })
 
-test('a clock that is set while nsqd runs neither hurries nor delays what a channel has deferred', () => {
+test('changing the clock while nsqd runs does not move the deadlines of deferred messages', () => {
   for (const stepMs of [-YEAR_MS, YEAR_MS]) {
     const broker = new MemoryBroker(OPTIONS)
     defer(broker)
@@ -134,7 +134,7 @@ describe('a stored due time is not changed', () => {
     assert.equal(deferredCount(raised), 0)
   })
 
-  test('by a start that takes long', async () => {
+  test('by a slow startup', async () => {
     const { broker, startMs, expected } = start()
     const clock = new ManualClock(startMs)
     let elapsedMs = 0

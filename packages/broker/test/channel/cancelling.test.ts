@@ -32,7 +32,7 @@ async function cancel(broker: MemoryBroker, id: string): Promise<Cancelled | und
   return answer
 }
 
-test('a deferred message that is cancelled comes in no channel, nor after a kill', async () => {
+test('a cancelled deferred message is not delivered in any channel, even after a crash', async () => {
   const broker = withChannels('c', 'other')
   const id = published(broker, 'later', 10_000)
   broker.pub('m')
@@ -43,7 +43,7 @@ test('a deferred message that is cancelled comes in no channel, nor after a kill
   }
 })
 
-test('the answer says which channels have it already, or are past it', async () => {
+test('the result lists the channels that have the message in flight or settled', async () => {
   const broker = withChannels('waiting', 'refused', 'done', 'holding')
   const id = published(broker, 'm')
   const [refusing, doing] = ['refused', 'done', 'holding'].map((name) => broker.consume(name))
@@ -58,7 +58,7 @@ test('the answer says which channels have it already, or are past it', async () 
   assert.equal(broker.channel('t', 'refused').stats().deferredCount, 0)
 })
 
-test('what was cancelled and then lost counts once', async () => {
+test('a cancelled message that is then lost is counted once', async () => {
   const broker = new MemoryBroker({ ackAfter: 'memory' })
   broker.channel('t', 'c')
   broker.pub('m1', 'm2')
@@ -72,7 +72,7 @@ test('what was cancelled and then lost counts once', async () => {
   assert.deepEqual(bodiesOf(drain(next, 't', 'c')), ['n1', 'n2', 'n3'])
 })
 
-test('the answer waits for a checkpoint', async () => {
+test('cancelling resolves only after a checkpoint', async () => {
   const broker = withChannels('c')
   broker.advance(2_000)
   const id = published(broker, 'm')
@@ -84,7 +84,7 @@ test('the answer waits for a checkpoint', async () => {
   assert.deepEqual(drain(broker, 't', 'c'), [])
 })
 
-test('a cancelled message stays so when the cursor passes it while a checkpoint is written', async () => {
+test('a message stays cancelled if the cursor passes it while a checkpoint is written', async () => {
   const broker = withChannels('c')
   broker.mpub(bodies(1, 3))
   const id = broker.t.intake.idOf(2)
@@ -98,7 +98,7 @@ test('a cancelled message stays so when the cursor passes it while a checkpoint 
   assert.deepEqual(bodiesOf(drain(broker.afterKill(), 't', 'c')), ['m1', 'm3'])
 })
 
-test('what a paused topic holds back can be cancelled, deferred or not', async () => {
+test('an unreleased message of a paused topic can be cancelled, deferred or not', async () => {
   const broker = withChannels('c')
   broker.t.setPaused(true)
   const ids = [published(broker, 'm1'), published(broker, 'm2', 5_000), published(broker, 'm3')]
@@ -112,7 +112,7 @@ test('what a paused topic holds back can be cancelled, deferred or not', async (
   }
 })
 
-test('on a full disk the answer waits for what a paused topic holds back, too', async () => {
+test('on a full disk, cancelling an unreleased message waits until it is persisted', async () => {
   const files = new FaultyFiles(new MemoryFiles(new ManualClock()))
   const broker = new ManualBroker(files)
   const topic = broker.topic('t')
@@ -131,7 +131,7 @@ test('on a full disk the answer waits for what a paused topic holds back, too', 
   assert.deepEqual(answer, NOBODY)
 })
 
-test('the answer waits until a channel that was deleted meanwhile cannot come back', async () => {
+test('cancelling waits until the deletion of a channel deleted meanwhile is persisted', async () => {
   const files = new FaultyFiles(new MemoryFiles(new ManualClock()))
   const broker = new ManualBroker(files)
   const { name } = broker.channel('t', 'c')
@@ -150,7 +150,7 @@ test('the answer waits until a channel that was deleted meanwhile cannot come ba
   assert.deepEqual(answer, { cancelled: ['c'], late: [] })
 })
 
-test('a topic without channels forgets it too; a second time it is not found', async () => {
+test('cancelling works in a topic without channels, and a second attempt finds nothing', async () => {
   const broker = new MemoryBroker()
   const id = published(broker, 'm1')
   broker.pub('m2')
@@ -159,7 +159,7 @@ test('a topic without channels forgets it too; a second time it is not found', a
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m2'])
 })
 
-test('a message for one channel alone is late for no other', async () => {
+test('a single-channel message is not reported as late for other channels', async () => {
   const broker = withChannels('c', 'other')
   const number = broker.t.intake.publishFor(broker.c.name, Buffer.from('m'), false)
   broker.run()
@@ -167,7 +167,7 @@ test('a message for one channel alone is late for no other', async () => {
   assert.deepEqual(answer, { cancelled: ['c'], late: [] })
 })
 
-test('ids of other topics and of messages to come are not found', async () => {
+test('ids of other topics and unassigned ids are not found', async () => {
   const broker = withChannels('c')
   const { from } = broker.publish('else', 'm')
   const other = broker.topic('else').intake.idOf(from)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
-test('a finished message does not come again', () => {
+test('a finished message is not redelivered', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   broker.pub('m1')
@@ -18,7 +18,7 @@ test('a finished message does not come again', () => {
   assert.equal(broker.c.stats().inFlightCount, 0)
 })
 
-test('only who holds a message may answer it', () => {
+test('only the subscriber that has a message in flight may respond to it', () => {
   const broker = new MemoryBroker()
   const owner = broker.consume('c', { readyCount: 1 })
   broker.pub('m1')
@@ -31,7 +31,7 @@ test('only who holds a message may answer it', () => {
   assert.equal(owner.finish(owner.newest), 'done')
 })
 
-test('ids that are none of this topic are not in flight', () => {
+test('ids of other topics are not in flight', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   broker.pub('m1')
@@ -52,7 +52,7 @@ test('ids that are none of this topic are not in flight', () => {
   assert.equal(consumer.finish({ id }), 'done')
 })
 
-test('a message that is not delivered yet cannot be answered', () => {
+test('a response to an undelivered message is rejected', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.pub('m1', 'm2')
@@ -61,7 +61,7 @@ test('a message that is not delivered yet cannot be answered', () => {
   assert.equal(consumer.requeue({ id: next }, 5), 'not in flight')
 })
 
-test('a requeued message comes again at once with one more attempt', () => {
+test('a requeued message is redelivered immediately with one more attempt', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   broker.pub('m1')
@@ -92,7 +92,7 @@ test('a message requeued with a delay waits for it', () => {
   assert.equal(broker.c.stats().deferredCount, 0)
 })
 
-test('what a subscriber held comes again at once and in order when it leaves', () => {
+test('messages in flight are redelivered immediately and in order when their subscriber leaves', () => {
   const broker = new MemoryBroker()
   const leaver = broker.consume('c', { readyCount: 300 })
   broker.mpub(bodies(1, 300))
@@ -114,7 +114,7 @@ test('what a subscriber held comes again at once and in order when it leaves', (
   assert.equal(leaver.finish(again[0]!), 'not owned')
 })
 
-test('what a subscriber held is shared among those who stay', () => {
+test('the messages of a subscriber that leaves are shared among the others', () => {
   const broker = new MemoryBroker()
   const leaver = broker.consume('c', { readyCount: 100 })
   broker.mpub(bodies(1, 100))
@@ -127,7 +127,7 @@ test('what a subscriber held is shared among those who stay', () => {
   assert.ok(Math.min(...counts) >= 30, `shares ${counts.join(' ')}`)
 })
 
-test('a full channel takes no more subscribers', () => {
+test('a channel at its consumer limit rejects subscribers', () => {
   const broker = new MemoryBroker({ maxChannelConsumers: 2 })
   const first = broker.consume()
   broker.consume()
@@ -136,7 +136,7 @@ test('a full channel takes no more subscribers', () => {
   broker.consume()
 })
 
-test('answers are taken for the ids of an earlier node id too', async () => {
+test('responses are accepted for message ids from an earlier node id', async () => {
   const broker = new MemoryBroker({ nodeId: 7 })
   const consumer = broker.consume()
   broker.pub('m1')

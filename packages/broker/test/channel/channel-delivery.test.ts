@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
-test("a topic's first channel gets what waited, later ones start at the end", () => {
+test("a topic's first channel gets its backlog, and later ones start at the end", () => {
   const broker = new MemoryBroker()
   broker.pub('m1', 'm2')
   const first = broker.consume('first')
@@ -72,7 +72,7 @@ test('a subscriber never has more in flight than its ready count', () => {
   assert.deepEqual(consumer.takeBodies(), ['m8'])
 })
 
-test('what waits is shared fairly among those that are ready, whatever their ready counts', () => {
+test('a backlog is shared fairly among ready subscribers, regardless of their ready counts', () => {
   const broker = new MemoryBroker()
   const large = broker.consume('c', { readyCount: 2_500 })
   const others = [1, 2, 3].map(() => broker.consume('c', { readyCount: 250 }))
@@ -88,14 +88,14 @@ test('what waits is shared fairly among those that are ready, whatever their rea
   assert.equal(small.inFlight, 5)
 })
 
-test('single messages go round', () => {
+test('single messages are distributed round-robin', () => {
   const broker = new MemoryBroker()
   const consumers = [1, 2, 3].map(() => broker.consume('c', { readyCount: 100 }))
   for (let i = 1; i <= 30; i++) broker.pub(`m${i}`)
   for (const consumer of consumers) assert.equal(consumer.deliveries.length, 10)
 })
 
-test('a subscriber whose socket pushes back gets nothing; others go on', () => {
+test('a subscriber under backpressure gets nothing while the others continue', () => {
   const broker = new MemoryBroker()
   const stuck = broker.consume('c', { isSlow: true })
   const other = broker.consume('c')
@@ -123,7 +123,7 @@ test('a channel without subscribers keeps everything', () => {
   assert.equal(broker.c.stats().inFlightCount, 20)
 })
 
-test('redelivery does not starve what is fresh', () => {
+test('redeliveries do not starve new messages', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 20 })
   broker.mpub(bodies(1, 200))
@@ -142,7 +142,7 @@ test('redelivery does not starve what is fresh', () => {
   assert.ok(consumer.deliveries.some(({ attempts }) => attempts > 3))
 })
 
-test('what is fresh does not starve redelivery', () => {
+test('new messages do not starve redeliveries', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 100 })
   broker.mpub(bodies(1, 1_000))
@@ -176,7 +176,7 @@ test('a sampling subscriber gets its percentage, the rest is dropped and counted
   assert.equal(broker.c.floor, broker.c.cursor)
 })
 
-test('sampling drops from what comes again too', () => {
+test('sampling also applies to redeliveries', () => {
   const broker = new MemoryBroker()
   const whole = broker.consume('c')
   broker.mpub(bodies(1, 1_000))
@@ -189,7 +189,7 @@ test('sampling drops from what comes again too', () => {
   assert.equal(broker.c.stats().inFlightCount, count)
 })
 
-test('messages of all sizes go out whole, in slices that are not too long', () => {
+test('messages of all sizes are delivered whole, in slices of bounded size', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { isSlow: true })
   const sizes = [1, 100, 40_000, 300_000, 7, 262_104, 262_070, 262_071, 900_000, 3, 131_072, 1]
@@ -203,7 +203,7 @@ test('messages of all sizes go out whole, in slices that are not too long', () =
   assert.ok(Math.max(...consumer.slices) * 36 < 200 * 1024)
 })
 
-test('a message that always fails goes behind what waits and holds up no good one', () => {
+test('a message that always fails goes behind the backlog and does not block others', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   const good = bodies(1, 1_000)
@@ -219,7 +219,7 @@ test('a message that always fails goes behind what waits and holds up no good on
   assert.deepEqual(seen, ['bad 1', ...good.map((body) => `${body} 1`), 'bad 2'])
 })
 
-test('a refused message waits behind 10,000 others at most', () => {
+test('a requeued message waits behind at most 10,000 others', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.mpub(['bad', ...bodies(1, 12_000)])

@@ -9,7 +9,7 @@ import { WorkingClock } from '../support/working-clock.ts'
 /** Deliveries within this many milliseconds time out together. */
 const SLACK_MS = 10
 
-test('a message left unanswered comes again after the timeout of who holds it', () => {
+test("a message without a response is redelivered after its subscriber's timeout", () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   broker.pub('m1')
@@ -22,7 +22,7 @@ test('a message left unanswered comes again after the timeout of who holds it', 
   assert.equal(consumer.inFlight, 1)
 })
 
-test('an answer after the timeout is refused until the message is delivered again', () => {
+test('a response after the timeout is rejected until the message is redelivered', () => {
   const broker = new MemoryBroker()
   const slow = broker.consume('c', { msgTimeoutMs: 100, readyCount: 1 })
   broker.pub('m1')
@@ -36,7 +36,7 @@ test('an answer after the timeout is refused until the message is delivered agai
   assert.equal(other.finish(other.newest), 'done')
 })
 
-test('messages time out in the order of their deadlines, whoever holds them', () => {
+test('messages time out in deadline order across subscribers', () => {
   const broker = new MemoryBroker()
   const hasty = broker.consume('c', { msgTimeoutMs: 300, readyCount: 0 })
   const patient = broker.consume('c', { msgTimeoutMs: 1_000, readyCount: 0 })
@@ -61,7 +61,7 @@ test('messages time out in the order of their deadlines, whoever holds them', ()
   assert.deepEqual(other.takeBodies(), ['due at 400', 'due at 700', 'due at 1000', 'due at 1200'])
 })
 
-test('many that were delivered together time out together, in order', () => {
+test('messages delivered together time out together, in order', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { msgTimeoutMs: 500 })
   broker.mpub(bodies(1, 5_000))
@@ -89,7 +89,7 @@ test('a touched message times out later', () => {
   assert.deepEqual(consumer.takeBodies(), ['m1'])
 })
 
-test('a message touched again and again times out at --max-msg-timeout all the same', () => {
+test('a message that is touched repeatedly still times out at --max-msg-timeout', () => {
   const broker = new MemoryBroker({ maxMsgTimeoutMs: 5_000 })
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   broker.pub('m1')
@@ -107,7 +107,7 @@ test('a message touched again and again times out at --max-msg-timeout all the s
   broker.advance(4_000)
 })
 
-test('the cap counts from the delivery at hand, not from the first', () => {
+test('--max-msg-timeout counts from the current delivery, not from the first', () => {
   const broker = new MemoryBroker({ maxMsgTimeoutMs: 2_000 })
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   broker.pub('m1')
@@ -123,7 +123,7 @@ test('the cap counts from the delivery at hand, not from the first', () => {
   assert.equal(consumer.deliveries.length, 3)
 })
 
-test('a message that was answered and delivered anew has a deadline of its own', () => {
+test('a redelivered message gets a new deadline', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   broker.pub('m1')
@@ -187,7 +187,7 @@ function timersFor(broker: ManualBroker, clock: WorkingClock, ms: number): numbe
   return clock.timers - before
 }
 
-test('a great many that time out at once do so in stretches, each once', () => {
+test('mass timeouts are handled in time slices, each message once', () => {
   const clock = new WorkingClock()
   const broker = new ManualBroker(freshFiles(), {}, clock)
   const reader = broker.subscribe(TOPIC, CHANNEL)
@@ -210,7 +210,7 @@ test('a great many that time out at once do so in stretches, each once', () => {
   )
 })
 
-test('a great many that come due at once do so in stretches, each once', () => {
+test('mass due times are handled in time slices, each message once', () => {
   const clock = new WorkingClock()
   const broker = new ManualBroker(freshFiles(), {}, clock)
   const reader = broker.subscribe(TOPIC, CHANNEL)

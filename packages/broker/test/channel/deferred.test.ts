@@ -25,7 +25,7 @@ test('a deferred message is delivered when it is due, with one attempt', () => {
   assert.equal(broker.c.stats().inFlightCount, 1)
 })
 
-test('deferred messages come in the order they are due, in every channel', () => {
+test('deferred messages are delivered in due order, in every channel', () => {
   const broker = new MemoryBroker()
   const consumers = ['a', 'b'].map((name) => broker.consume(name))
   for (const delay of [500, 100, 900, 300, 700]) broker.dpub(`d${delay}`, delay)
@@ -35,7 +35,7 @@ test('deferred messages come in the order they are due, in every channel', () =>
   }
 })
 
-test('deferred messages among others leave the others in order', () => {
+test('deferred messages do not disturb the order of other messages', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   for (let i = 1; i <= 50; i++) {
@@ -75,7 +75,7 @@ test('a deferred message that came due before the cursor reached it is delivered
   assert.equal(broker.c.stats().depth, 0)
 })
 
-test('a deferred message overtaken and finished is counted out before the cursor is there', () => {
+test('a deferred message finished ahead of the cursor no longer counts towards the depth', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.mpub(bodies(1, 5))
@@ -110,7 +110,7 @@ test('the backlog of a first channel keeps its due times', () => {
   assert.deepEqual(consumer.takeBodies(), ['future'])
 })
 
-test('a deferred message holds up no later channel', () => {
+test('a deferred message does not block a channel created later', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'first')
   broker.dpub('d', 1_000)
@@ -149,7 +149,7 @@ test('deferred messages keep their due time over a restart', async () => {
   assert.equal(after.newest.attempts, 1)
 })
 
-test('deferred messages that no channel had taken on keep their due time too', async () => {
+test('unreleased deferred messages also keep their due time', async () => {
   const first = new MemoryBroker()
   first.dpub('d', 5_000)
   first.pub('m')
@@ -163,7 +163,7 @@ test('deferred messages that no channel had taken on keep their due time too', a
   assert.deepEqual(consumer.takeBodies(), ['d'])
 })
 
-test('a deferred message ahead of the cursor is neither lost nor doubled by a restart', async () => {
+test('a deferred message ahead of the cursor is neither lost nor duplicated by a restart', async () => {
   const first = new MemoryBroker()
   const before = first.consume('c', { readyCount: 1 })
   first.mpub(bodies(1, 3))
@@ -190,7 +190,7 @@ test('a deferred message ahead of the cursor is neither lost nor doubled by a re
   )
 })
 
-test('after a kill deferred messages come once, when they are due', () => {
+test('after a crash, deferred messages are delivered once, when they are due', () => {
   const first = new MemoryBroker()
   first.consume()
   first.dpub('d1', 10_000)
@@ -207,7 +207,7 @@ test('after a kill deferred messages come once, when they are due', () => {
   assert.equal(second.c.stats().deferredCount, 0)
 })
 
-test('a deferred message that is written before its turn ends is not passed over', () => {
+test('a deferred message that is written before its turn ends is not skipped', () => {
   const broker = new MemoryBroker({ ackAfter: 'memory', syncTimeoutMs: 100 })
   const consumer = broker.consume()
   broker.pub('m1')
@@ -219,7 +219,7 @@ test('a deferred message that is written before its turn ends is not passed over
   assert.deepEqual(consumer.takeBodies(), ['m1', 'd'])
 })
 
-test('what is known to be deferred is not read back to get past it', async () => {
+test('the cursor skips known deferred messages without reading them from disk', async () => {
   const files = freshFiles()
   const before = new ManualBroker(files)
   before.channel(TOPIC, CHANNEL)
@@ -240,7 +240,7 @@ test('what is known to be deferred is not read back to get past it', async () =>
   assert.equal(broker.channel(TOPIC, CHANNEL).stats().deferredCount, 1_000)
 })
 
-test('a great many deferred messages are passed in several turns', () => {
+test('skipping many deferred messages is spread over several turns', () => {
   const broker = new ManualBroker(freshFiles())
   broker.channel(TOPIC, CHANNEL)
   for (let i = 0; i < 20_000; i++) broker.publish(TOPIC, `later ${i}`, 3_600_000)

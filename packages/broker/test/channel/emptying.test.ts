@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
-test('an emptied channel owes nothing; others keep theirs', () => {
+test('emptying a channel drops its messages and leaves other channels alone', () => {
   const broker = new MemoryBroker()
   const other = broker.channel('t', 'other')
   broker.mpub(bodies(1, 10))
@@ -22,7 +22,7 @@ test('an emptied channel owes nothing; others keep theirs', () => {
   assert.deepEqual(consumer.takeBodies(), ['m16'])
 })
 
-test('a channel emptied while messages are in flight refuses their answers and goes on', () => {
+test('an emptied channel rejects responses to messages that were in flight, and keeps working', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 5, msgTimeoutMs: 1_000 })
   const second = broker.consume('c', { readyCount: 2 })
@@ -52,7 +52,7 @@ test('a channel emptied while messages are in flight refuses their answers and g
   assert.equal(broker.c.stats().timeoutCount, 5)
 })
 
-test('what an emptied channel dropped stays dropped over a restart and a kill', async () => {
+test('an emptied channel stays empty after a restart and a crash', async () => {
   const first = new MemoryBroker()
   first.channel('t', 'c')
   first.mpub(bodies(1, 5))
@@ -69,7 +69,7 @@ test('what an emptied channel dropped stays dropped over a restart and a kill', 
   assert.deepEqual(after.takeBodies(), ['m6'])
 })
 
-test('emptying a channel that lags behind a paused topic keeps what the topic holds', () => {
+test('emptying a channel of a paused topic keeps the unreleased messages', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'c')
   broker.pub('m1')
@@ -83,7 +83,7 @@ test('emptying a channel that lags behind a paused topic keeps what the topic ho
   assert.deepEqual(consumer.takeBodies(), ['m2'])
 })
 
-test('an emptied topic drops what it buffers, not what its channels have', () => {
+test('emptying a topic drops its unreleased messages, not those of its channels', () => {
   const broker = new MemoryBroker()
   broker.mpub(bodies(1, 5))
   broker.dpub('d', 100)
@@ -98,7 +98,7 @@ test('an emptied topic drops what it buffers, not what its channels have', () =>
   assert.deepEqual(consumer.takeBodies(), ['m6'])
 })
 
-test('an emptied paused topic gives its channels none of what it held, deferred or not', () => {
+test('emptying a paused topic drops all unreleased messages, including deferred ones', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   broker.pub('m1')
@@ -118,7 +118,7 @@ test('an emptied paused topic gives its channels none of what it held, deferred 
   assert.deepEqual(consumer.takeBodies(), ['d'])
 })
 
-test('what an emptied topic dropped stays dropped over a restart', async () => {
+test('an emptied topic stays empty after a restart', async () => {
   const first = new MemoryBroker()
   first.channel('t', 'c')
   first.t.setPaused(true)

@@ -16,7 +16,7 @@ function publish(broker: MemoryBroker, ...all: string[]): void {
   broker.run()
 }
 
-test('an ephemeral channel goes when its last subscriber leaves', () => {
+test('an ephemeral channel is deleted when its last subscriber leaves', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'lasting')
   const first = broker.consume(CHANNEL)
@@ -28,7 +28,7 @@ test('an ephemeral channel goes when its last subscriber leaves', () => {
   broker.pub('m1')
 })
 
-test('an ephemeral topic goes with its last channel', () => {
+test('an ephemeral topic is deleted with its last channel', () => {
   const broker = new MemoryBroker()
   const consumer = consume(broker, CHANNEL)
   publish(broker, 'm1')
@@ -41,7 +41,7 @@ test('an ephemeral topic goes with its last channel', () => {
   )
 })
 
-test('an ephemeral topic is not there after a restart, nor is an ephemeral channel', async () => {
+test('ephemeral topics and channels do not survive a restart', async () => {
   const broker = new MemoryBroker()
   consume(broker, CHANNEL)
   broker.consume(CHANNEL)
@@ -73,7 +73,7 @@ test('an ephemeral topic delivers, times out, requeues and defers like any other
   assert.deepEqual(consumer.takeBodies().toSorted(), ['d', 'm1', 'm2'])
 })
 
-test('an ephemeral topic that nobody reads keeps its newest', () => {
+test('an ephemeral topic without channels keeps its newest messages', () => {
   const broker = new MemoryBroker({ memQueueSize: 10 })
   for (let i = 1; i <= 100; i++) publish(broker, `m${i}`)
   assert.equal(broker.topic(TOPIC).stats().depth, 10)
@@ -118,7 +118,7 @@ test('with --mem-queue-size=0 an ephemeral channel holds nothing but still deliv
   assert.equal(broker.channel('t', CHANNEL).stats().droppedCount, 1)
 })
 
-test('deferred messages that a lagging ephemeral channel passes over are not dropped', () => {
+test('deferred messages that a lagging ephemeral channel skips are not dropped', () => {
   const broker = new MemoryBroker({ memQueueSize: 10 })
   const consumer = broker.consume(CHANNEL, { readyCount: 0 })
   broker.dpub('d', 1_000)
@@ -155,7 +155,7 @@ test('a paused ephemeral topic keeps no more than --mem-queue-size either', () =
   assert.deepEqual(consumer.takeBodies(), bodies(91, 100))
 })
 
-test('one message stuck in an ephemeral topic does not keep all that came after it', () => {
+test('one stuck message in an ephemeral topic does not pin all later ones in memory', () => {
   const broker = new MemoryBroker({ memQueueSize: 10 })
   const consumer = consume(broker, CHANNEL)
   broker.publish(TOPIC, 'd', 600_000)
@@ -175,7 +175,7 @@ test('one message stuck in an ephemeral topic does not keep all that came after 
   assert.ok(consumer.deliveries.some((delivery) => delivery.body === 'd'))
 })
 
-test('messages deferred here and there in an ephemeral topic keep little but themselves', () => {
+test('scattered deferred messages in an ephemeral topic do not pin their chunks', () => {
   const broker = new MemoryBroker({ memQueueSize: 10 })
   const consumer = consume(broker, CHANNEL)
   const body = 'x'.repeat(10_000)

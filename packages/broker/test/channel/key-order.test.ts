@@ -11,7 +11,7 @@ const ORDER = { order_by: 'json:/k' }
 function ordered(settings: Record<string, string | number> = {}): MemoryBroker {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ ...ORDER, ...settings })
-  // A channel made now has the settings. No process is at work at time 0.
+  // Channels created from now on get the settings. Time advances because 0 means "never".
   broker.c.setPaused(false)
   broker.advance(1)
   return broker
@@ -35,7 +35,7 @@ function nameOf({ body: text }: Delivery): string {
   return (JSON.parse(text) as { name: string }).name
 }
 
-/** What came since the last look, by name. */
+/** The names of the messages received since the last call. */
 function got(broker: MemoryBroker, consumer: Consumer): string {
   broker.run()
   return consumer.take().map(nameOf).join(' ')
@@ -51,7 +51,7 @@ function finish(consumer: Consumer, ...names: string[]): void {
   for (const name of names) assert.equal(consumer.finish(named(consumer, name)), 'done', name)
 }
 
-/** Stops this process at once. What the other one finds is from before `broker` does anything else. */
+/** Simulates a crash. The new process sees the files as they are now. */
 function kill(broker: MemoryBroker): MemoryBroker {
   const next = broker.afterKill()
   next.clock.standStill(1)
@@ -68,7 +68,7 @@ function checkpoint(broker: MemoryBroker): void {
   assert.ok(isSaved)
 }
 
-test('messages of one key go out one after another, and hold up no others', () => {
+test('messages of one key are delivered one at a time and do not block other keys', () => {
   const broker = ordered()
   const consumer = broker.consume()
   const other = broker.consume()
@@ -84,7 +84,7 @@ test('messages of one key go out one after another, and hold up no others', () =
   assert.equal([...consumer.deliveries, ...other.deliveries].at(-1)!.attempts, 1)
 })
 
-test('a message that fails holds back its key and no other', () => {
+test('a failing message blocks only its own key', () => {
   const broker = ordered()
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   publish(broker, 'x1', 'x2', 'y1', 'y2', 'z1', 'z2')
@@ -111,7 +111,7 @@ test('a message that fails holds back its key and no other', () => {
   assert.equal(got(broker, next), 'y2')
 })
 
-test('order holds without a disk too, and while the channel is paused', () => {
+test('order holds in an ephemeral topic, and while the channel is paused', () => {
   for (const [topic, channel] of [
     ['t#ephemeral', 'c'],
     ['t', 'c#ephemeral'],
@@ -134,7 +134,7 @@ test('order holds without a disk too, and while the channel is paused', () => {
   }
 })
 
-test('where retry has a message wait, its key waits as long', () => {
+test('a key waits for the retry backoff of its message', () => {
   const broker = ordered({ retry: '1s..10s' })
   const consumer = broker.consume()
   publish(broker, 'a1', 'a2', 'b1')
@@ -147,7 +147,7 @@ test('where retry has a message wait, its key waits as long', () => {
   assert.equal(got(broker, consumer), 'a1')
 })
 
-test('##key in a header counts before the body', () => {
+test('a ##key header takes precedence over the body', () => {
   const broker = ordered()
   const consumer = broker.consume()
   for (const name of ['x1', 'y1', 'z1']) broker.publish('t', body(name), 0, { '##key': 'same' })
@@ -161,7 +161,7 @@ test('##key in a header counts before the body', () => {
   assert.equal(got(broker, consumer), 'y1 x3 x4')
 })
 
-test('what was held is delivered at once when order is switched off', () => {
+test('held messages are delivered immediately when ordering is turned off', () => {
   const broker = ordered()
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3')
@@ -173,7 +173,7 @@ test('what was held is delivered at once when order is switched off', () => {
   assert.equal(broker.c.stats().inFlightCount, 0)
 })
 
-test('a message that is cancelled while it is held leaves its line whole', async () => {
+test("cancelling a held message leaves its key's queue intact", async () => {
   const broker = ordered()
   const consumer = broker.consume()
   publish(broker, 'x1')
@@ -192,7 +192,7 @@ test('a message that is cancelled while it is held leaves its line whole', async
   assert.equal(broker.c.owedCount, 0)
 })
 
-test('a published delay takes its place when it is due, behind what has its key then', () => {
+test("a delayed publish joins the end of its key's queue when it is due", () => {
   const broker = ordered()
   const consumer = broker.consume()
   publishLater(broker, 'x1', 1_000)
@@ -216,7 +216,7 @@ test('a message that waits is not overtaken by a later one that comes due', () =
   broker.advance(1_500)
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.c.setPaused(false)
-  // Without a key it waits for nobody.
+  // A message without a key is never held.
   assert.match(got(broker, consumer), /^(x1|3)$/)
   consumer.setReady(10)
   broker.run()
@@ -227,7 +227,7 @@ test('a message that waits is not overtaken by a later one that comes due', () =
   assert.equal(nameOf(consumer.newest), 'x2')
 })
 
-test('what came due behind a message in flight is not first after a kill', () => {
+test('a message that came due behind one in flight does not overtake it after a crash', () => {
   const broker = ordered()
   const consumer = broker.consume()
   publishLater(broker, 'x1', 1_000)
@@ -242,7 +242,7 @@ test('what came due behind a message in flight is not first after a kill', () =>
   assert.equal(got(next, reader), 'x1')
 })
 
-test('switched on, order holds for what was requeued before', () => {
+test('turning ordering on also orders messages that were requeued before', () => {
   const broker = new MemoryBroker()
   broker.advance(1)
   const consumer = broker.consume()
@@ -259,7 +259,7 @@ test('switched on, order holds for what was requeued before', () => {
   assert.equal(got(broker, consumer), 'x2')
 })
 
-test('a requeued message is not early because order is switched on or off', () => {
+test('turning ordering on or off does not shorten a requeue delay', () => {
   const broker = new MemoryBroker()
   broker.advance(1)
   const consumer = broker.consume()
@@ -287,7 +287,7 @@ test('a requeued message is not early because order is switched on or off', () =
   assert.equal(got(next, other), '')
 })
 
-test('a requeue that did not count keeps its place over a kill', () => {
+test('an uncounted requeue keeps its position after a crash', () => {
   const broker = new MemoryBroker()
   broker.advance(1)
   const consumer = broker.consume('c', { readyCount: 1 })
@@ -305,7 +305,7 @@ test('a requeue that did not count keeps its place over a kill', () => {
   assert.equal(got(next, reader), 'x1')
 })
 
-test('what was delivered ahead of the others before order was on has no place', () => {
+test('a message delivered ahead of the cursor before ordering began does not keep that position', () => {
   const broker = new MemoryBroker()
   const { c } = broker
   broker.advance(1)
@@ -333,7 +333,7 @@ test('what was delivered ahead of the others before order was on has no place', 
   assert.equal(got(next, reader), 'x1')
 })
 
-test('what is due is delivered though the cursor jumps over what has expired', () => {
+test('due messages are delivered even if the cursor jumps over expired ones', () => {
   const broker = new MemoryBroker({ maxBytesPerFile: 200 })
   broker.t.changeSettings({ ...ORDER, ttl: '1h' })
   const { c } = broker
@@ -349,7 +349,7 @@ test('what is due is delivered though the cursor jumps over what has expired', (
   assert.deepEqual(got(broker, consumer).split(' ').toSorted(), ['x2', 'z1'])
 })
 
-test('held messages are dropped before what is new', () => {
+test('held messages are dropped before new ones', () => {
   const broker = ordered({ max_depth: 3, when_full: 'drop_oldest' })
   const consumer = broker.consume('c', { readyCount: 1 })
   publish(broker, 'x1')
@@ -382,7 +382,7 @@ test('a dead letter frees its key', () => {
   assert.equal(broker.channel('t.c.dead', 'kept').stats().depth, 1)
 })
 
-test('a letter that is on its way when order is switched on settles its message', () => {
+test('a dead letter that is pending when ordering is turned on still settles its message', () => {
   const broker = new MemoryBroker({ ackAfter: 'fsync' })
   broker.t.changeSettings({ max_attempts: 1 })
   broker.advance(1)
@@ -400,7 +400,7 @@ test('a letter that is on its way when order is switched on settles its message'
   assert.equal(broker.channel('t.c.dead', 'kept').stats().depth, 1)
 })
 
-test('an expired message leaves the line', () => {
+test("an expired message leaves its key's queue", () => {
   const broker = ordered({ ttl: '10s' })
   const consumer = broker.consume('c', { msgTimeoutMs: 60_000 })
   publish(broker, 'x1', 'x2')
@@ -413,7 +413,7 @@ test('an expired message leaves the line', () => {
   assert.equal(broker.c.stats().expiredCount, 1)
 })
 
-test('a message that is sampled away frees its key', () => {
+test('a message dropped by sampling frees its key', () => {
   const broker = ordered()
   const consumer = broker.consume('c', { sampleRate: 50 })
   publish(broker, ...Array.from({ length: 200 }, (_, i) => `x${i}`))
@@ -432,7 +432,7 @@ test('a message that is sampled away frees its key', () => {
   assert.deepEqual([depth, droppedCount], [0, 200 - order.length])
 })
 
-test('order holds from a new place on', () => {
+test('order holds after a seek', () => {
   const broker = ordered({ retain_for: '1d' })
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3')
@@ -445,7 +445,7 @@ test('order holds from a new place on', () => {
   assert.equal(got(broker, consumer), 'x4')
 })
 
-test('with as many held as may be the cursor stops until there are fewer', () => {
+test('the cursor stops at the limit of held messages and resumes below it', () => {
   const broker = ordered()
   Object.assign(broker.channelLimits, { mostHeld: 3 })
   const consumer = broker.consume()
@@ -458,7 +458,7 @@ test('with as many held as may be the cursor stops until there are fewer', () =>
   assert.equal(got(broker, consumer), 'x3 y1')
 })
 
-test('a line that stands still does not grow for ever while its oldest are dropped', () => {
+test('the queue of a stalled key stays bounded while its oldest messages are dropped', () => {
   const broker = ordered({ max_depth: 100, when_full: 'drop_oldest' })
   const consumer = broker.consume('c', { msgTimeoutMs: 600_000 })
   publish(broker, 'x0')
@@ -473,7 +473,7 @@ test('a line that stands still does not grow for ever while its oldest are dropp
   assert.equal(got(broker, consumer), 'x9901')
 })
 
-test('a message that is lost after a kill holds up nobody', () => {
+test('a message lost in a crash does not block its key', () => {
   const broker = new MemoryBroker({ ackAfter: 'memory' })
   broker.t.changeSettings(ORDER)
   broker.c.setPaused(false)
@@ -490,7 +490,7 @@ test('a message that is lost after a kill holds up nobody', () => {
   assert.equal(got(next, consumer), 'x2')
 })
 
-test('a line of messages whose time has come needs no more time', () => {
+test('a queue of due messages is delivered without further timers', () => {
   const broker = ordered({ order_by: 'off' })
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3')
@@ -504,7 +504,7 @@ test('a line of messages whose time has come needs no more time', () => {
   }
 })
 
-test('a key with a long backlog holds up nobody for long', () => {
+test('a key with a long backlog does not block the event loop', () => {
   const broker = ordered()
   const consumer = broker.consume()
   const count = MOST_HELD + 10_000

@@ -5,11 +5,11 @@ import { Random } from '@tsq/testing'
 
 import { KeyTable } from '../../src/channel/order/key-table.ts'
 
-test('a table of keys has what a map has', () => {
+test('KeyTable behaves like a Map', () => {
   const random = new Random(1)
   const table = new KeyTable()
   const map = new Map<number, number>()
-  // Many with the same place in the table.
+  // Many keys collide in the same slot.
   const keys = Array.from({ length: 400 }, (_, i) => (i % 7) + 1 + random.below(2 ** 20) * 4_096)
   for (let i = 1; i < 50_000; i++) {
     const key = random.pick(keys)

@@ -48,7 +48,7 @@ test('a lagging channel reads from disk what the others had from memory', () => 
   assert.equal(broker.channel('t', 'lagging').stats().backendDepth, 0)
 })
 
-test('several channels lag at different places, and slow sockets keep their bytes', () => {
+test('several channels lag at different positions, and slow sockets keep their borrowed bytes', () => {
   const broker = new MemoryBroker(OPTIONS)
   const names = ['a', 'b', 'c', 'd']
   for (const name of names) broker.channel('t', name)
@@ -72,7 +72,7 @@ test('several channels lag at different places, and slow sockets keep their byte
   }
 })
 
-test('old messages come again from disk with their attempts', () => {
+test('old messages are redelivered from disk with their attempt counts', () => {
   const broker = new MemoryBroker(OPTIONS)
   const consumer = broker.consume('c')
   const all = publishMuch(broker)
@@ -101,7 +101,7 @@ test('after reopening everything comes from disk, the same bytes in the same ord
   assert.ok(same(late.deliveries, live.deliveries))
 })
 
-test('a channel that read to the end of the log reads on in the segment begun since', () => {
+test('a channel that reached the end of the log continues in a segment started since', () => {
   // Little memory, most of it taken by others, so that everything is read back from disk.
   const broker = new MemoryBroker({
     tailBytesPerTopic: MIB,
@@ -125,7 +125,7 @@ test('a channel that read to the end of the log reads on in the segment begun si
   assert.deepEqual(broker.notes, [])
 })
 
-test('more lagging topics than there is memory for all come through without reading all over', () => {
+test('lagging topics that exceed the memory budget catch up without thrashing', () => {
   const broker = new MemoryBroker({ tailBytesPerTopic: MIB, tailBytes: 2 * MIB })
   const topics = Array.from({ length: 20 }, (_, i) => `t${i}`)
   const group = Array.from({ length: 100 }, (_, i) => `${i} `.padEnd(1_000, 'x'))

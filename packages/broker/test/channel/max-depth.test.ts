@@ -19,17 +19,17 @@ function why(broker: MemoryBroker): string {
   }
 }
 
-test('a topic takes no publishes while a channel is full', () => {
+test('a topic refuses publishes while a channel is full', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', max_depth: 3 }] })
   const consumer = broker.consume('c', { readyCount: 0 })
   const other = broker.consume('other')
-  // Looked at once a turn, and a batch is taken as a whole.
+  // The limit is checked once per turn, and a batch is accepted as a whole.
   broker.mpub(bodies(1, 2))
   broker.mpub(bodies(3, 5))
   assert.equal(why(broker), 't/c is full: 5 waiting, max_depth is 3')
   assert.equal(broker.t.stats().refusedCount, 1)
   assert.equal(other.take().length, 5)
-  // What is in flight does not wait.
+  // Messages in flight do not count.
   consumer.setReady(3)
   broker.run()
   assert.equal(why(broker), '')
@@ -38,7 +38,7 @@ test('a topic takes no publishes while a channel is full', () => {
   assert.equal(why(broker), '')
 })
 
-test('deferred and requeued messages count, and so does what a paused topic holds back', () => {
+test('deferred, requeued and unreleased messages count towards max_depth', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', max_depth: 3 }] })
   const consumer = broker.consume()
   broker.dpub('d', 60_000)
@@ -50,7 +50,7 @@ test('deferred and requeued messages count, and so does what a paused topic hold
   assert.match(why(broker), /t\/c is full: 3 wait/)
 })
 
-test('a topic without channels counts as one', () => {
+test('max_depth also limits a topic without channels', () => {
   const refusing = new MemoryBroker({ topics: [{ match: 't', max_depth: 3 }] })
   refusing.mpub(bodies(1, 3))
   assert.equal(why(refusing), 't is full: 3 waiting, max_depth is 3')
@@ -64,7 +64,7 @@ test('a topic without channels counts as one', () => {
   assert.deepEqual(consumer.takeBodies(), ['m8', 'm9', 'm10'])
 })
 
-test('what a paused topic holds back is dropped too, once every channel would drop it', () => {
+test('unreleased messages of a paused topic are dropped once every channel would drop them', () => {
   const topics = [{ match: 't', max_depth: 3, when_full: 'drop_oldest' }]
   const broker = new MemoryBroker({ topics, maxBytesPerFile: 1_000 })
   const [consumer, other] = [broker.consume(), broker.consume('other')]
@@ -84,7 +84,7 @@ test('what a paused topic holds back is dropped too, once every channel would dr
   assert.equal(consumer.take().length, 6)
 })
 
-test('with drop_oldest only the full channel loses messages, those that came first', () => {
+test('with drop_oldest only the full channel loses messages, oldest first', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 2 })
   const other = broker.consume('other', { readyCount: 0 })
@@ -93,7 +93,7 @@ test('with drop_oldest only the full channel loses messages, those that came fir
   const [first, second] = consumer.take()
   assert.equal(broker.c.stats().depth, 3)
   assert.equal(broker.c.stats().droppedCount, 5)
-  // What comes again is older than what was never delivered.
+  // Requeued messages are older than undelivered ones.
   consumer.setReady(0)
   consumer.requeue(first!, 0)
   consumer.requeue(second!, 0)
@@ -106,7 +106,7 @@ test('with drop_oldest only the full channel loses messages, those that came fir
   assert.deepEqual(other.take(), [])
 })
 
-test('a lower limit counts at once, though nothing else happens', () => {
+test('a lower limit applies immediately, even in an idle channel', () => {
   const broker = new MemoryBroker()
   broker.consume('c', { readyCount: 0 })
   broker.mpub(bodies(1, 10))
@@ -138,7 +138,7 @@ test('deferred messages are not dropped', () => {
   assert.equal(consumer.takeBodies().length, 10)
 })
 
-test('deferred messages do not drive out what waits', () => {
+test('deferred messages do not evict waiting ones', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 0 })
   broker.t.changeSettings({ max_depth: 3, when_full: 'drop_oldest' })
@@ -152,7 +152,7 @@ test('deferred messages do not drive out what waits', () => {
   assert.deepEqual(consumer.takeBodies(), ['m3', 'm4', 'm5'])
 })
 
-test('bytes are those of the log from the cursor on', () => {
+test('max_depth in bytes measures the log from the cursor on', () => {
   const broker = new MemoryBroker({ maxBytesPerFile: 20_000 })
   const consumer = broker.consume('c', { readyCount: 0 })
   broker.t.changeSettings({ max_depth: '100KB' })

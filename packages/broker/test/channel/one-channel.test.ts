@@ -23,7 +23,7 @@ function withTwoChannels(): MemoryBroker {
   return broker
 }
 
-test('a message for one channel alone is delivered there at once, and counted only there', () => {
+test('a single-channel message is delivered immediately, and counted only in its channel', () => {
   const broker = withTwoChannels()
   const consumer = broker.consume('c', { readyCount: 1 })
   const other = broker.consume('other')
@@ -50,7 +50,7 @@ test('a message for one channel alone is delivered there at once, and counted on
   assert.equal(other.channel.stats().depth, 0)
 })
 
-test('whether nsqd stops or is killed, no other channel gets it', async () => {
+test('no other channel gets it after a restart or a crash', async () => {
   const broker = withTwoChannels()
   publishFor(broker, 'c', 'one')
   broker.pub('m')
@@ -63,7 +63,7 @@ test('whether nsqd stops or is killed, no other channel gets it', async () => {
   }
 })
 
-test('what a paused topic holds back for one channel is for that one still', () => {
+test('it stays addressed to its channel while the topic is paused', () => {
   const broker = withTwoChannels()
   broker.t.setPaused(true)
   publishFor(broker, 'c', 'one')
@@ -75,7 +75,7 @@ test('what a paused topic holds back for one channel is for that one still', () 
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m', 'one'])
 })
 
-test('a replay has it in its place, and a channel that goes back to before it still passes it', () => {
+test('a replay delivers it in log order, and other channels still skip it', () => {
   const broker = withTwoChannels()
   broker.t.changeSettings({ retain_for: '1h' })
   broker.mpub(bodies(1, 2))
@@ -94,12 +94,12 @@ test('a replay has it in its place, and a channel that goes back to before it st
     ['m1', 'm2', 'one', 'm3'],
     ['m1', 'm2', 'm3'],
   ])
-  // What comes after the replay has begun does not wait for its end.
+  // Messages published after the replay began do not wait for its end.
   publishFor(broker, 'c', 'two')
   assert.equal(broker.c.stats().inFlightCount, 5)
 })
 
-test('it is stored though it repeats another, and another is stored though it repeats it', () => {
+test('it is exempt from deduplication, as a duplicate and as an original', () => {
   const broker = withTwoChannels()
   broker.t.changeSettings({ dedupe_by: 'body' })
   broker.pub('m', 'm')
@@ -109,7 +109,7 @@ test('it is stored though it repeats another, and another is stored though it re
   assert.deepEqual(bodiesOf(drain(killed, 't', 'c')), ['m', 'm', 'new', 'new'])
 })
 
-test('after a start its id says nothing about what is published next', () => {
+test('its id is not added to the deduplication window at startup', () => {
   const broker = withTwoChannels()
   broker.t.changeSettings({ dedupe_by: 'body' })
   publishFor(broker, 'c', 'm')
@@ -120,7 +120,7 @@ test('after a start its id says nothing about what is published next', () => {
   assert.equal(killed.t.stats().duplicateCount, 1)
 })
 
-test('a wrong clock does not make a deferred message one for a channel', () => {
+test('a wrong clock does not turn a deferred message into a single-channel one', () => {
   const broker = withTwoChannels()
   // As on a machine without a battery.
   broker.clock.setWall(1_000)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
-test('a paused channel delivers nothing, fresh or again, until it is unpaused', () => {
+test('a paused channel neither delivers nor redelivers until it is unpaused', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   const other = broker.consume('other')
@@ -23,7 +23,7 @@ test('a paused channel delivers nothing, fresh or again, until it is unpaused', 
   assert.deepEqual(consumer.takeBodies().toSorted(), ['m1', 'm2'])
 })
 
-test('answers and timeouts go on while a channel is paused', () => {
+test('responses and timeouts are still handled while a channel is paused', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { msgTimeoutMs: 1_000 })
   broker.pub('m1', 'm2')
@@ -50,7 +50,7 @@ test('a deferred message that comes due in a paused channel waits', () => {
   assert.deepEqual(consumer.takeBodies(), ['d'])
 })
 
-test('a paused topic keeps what is published from its channels', () => {
+test('a paused topic does not release new messages to its channels', () => {
   const broker = new MemoryBroker()
   const consumers = ['a', 'b'].map((name) => broker.consume(name))
   broker.pub('m1')
@@ -71,7 +71,7 @@ test('a paused topic keeps what is published from its channels', () => {
   for (const consumer of consumers) assert.deepEqual(consumer.takeBodies(), ['d'])
 })
 
-test('what a channel had before its topic was paused is delivered', () => {
+test('messages released before the topic was paused are still delivered', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.mpub(bodies(1, 4))
@@ -99,7 +99,7 @@ test('a message published in the turn in which the topic is paused is held', () 
   assert.deepEqual(consumer.takeBodies(), ['m1'])
 })
 
-test('a channel made while the topic is paused gets what is held', () => {
+test('a channel created while the topic is paused gets the unreleased messages', () => {
   const broker = new MemoryBroker()
   broker.channel('t', 'old')
   broker.pub('m1')
@@ -113,7 +113,7 @@ test('a channel made while the topic is paused gets what is held', () => {
   assert.deepEqual(consumer.takeBodies(), ['m2'])
 })
 
-test('pausing a topic twice over counts its deferred messages once', () => {
+test('pausing a topic twice counts its deferred messages once', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.mpub(bodies(1, 3))
@@ -132,7 +132,7 @@ test('pausing a topic twice over counts its deferred messages once', () => {
   assert.equal(broker.c.stats().depth, 0)
 })
 
-test('pauses are kept over a restart, and what a topic holds with them', async () => {
+test('pauses and unreleased messages survive a restart', async () => {
   const first = new MemoryBroker()
   first.channel('t', 'a')
   first.t.setChannelPaused(first.channel('t', 'b'), true)

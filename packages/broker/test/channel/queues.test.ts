@@ -8,7 +8,7 @@ import { DeadlineQueue, NumberQueue, TimeHeap } from '../../src/channel/queues.t
 /** More than a queue keeps memory for. */
 const MANY = 3_000
 
-test('a number queue gives back what it got, oldest first', () => {
+test('NumberQueue is first in, first out', () => {
   const steps = fc.array(
     fc.oneof(
       { weight: 5, arbitrary: fc.record({ push: fc.nat({ max: MANY }) }) },
@@ -42,7 +42,7 @@ test('a number queue gives back what it got, oldest first', () => {
   )
 })
 
-test('a time heap gives back the earliest first', () => {
+test('TimeHeap pops the earliest entry first', () => {
   const times = fc.array(fc.nat({ max: 500 }), { maxLength: MANY, size: 'max' })
   fc.assert(
     fc.property(times, fc.nat(10), (all, popEvery) => {
@@ -72,7 +72,7 @@ test('a time heap gives back the earliest first', () => {
   )
 })
 
-test('a time heap that was large works on after it emptied', () => {
+test('TimeHeap still works after shrinking from a large size', () => {
   const heap = new TimeHeap()
   for (let round = 0; round < 3; round++) {
     for (let i = 0; i < MANY; i++) heap.push((i * 7_919) % MANY, i)
@@ -86,7 +86,7 @@ test('a time heap that was large works on after it emptied', () => {
   assert.equal(heap.pop(), 1)
 })
 
-test('a time heap keeps a sequence number as often as it was given', () => {
+test('TimeHeap keeps duplicate sequence numbers', () => {
   const heap = new TimeHeap()
   heap.push(20, 7)
   heap.push(10, 7)
@@ -147,7 +147,7 @@ test('deliveries of neighbours within a few milliseconds share a record', () => 
   assert.equal(queue.length, 3)
 })
 
-test('compaction keeps the live records in order and waits until as many have gathered again', () => {
+test('compaction keeps the live records in order, and recurs when their number has doubled', () => {
   const queue = new DeadlineQueue()
   let count = 0
   // So that the queue does not begin at the start of its array.

@@ -12,7 +12,7 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 
 const c = 'c' as ChannelName
 
-/** Does everything at its time. Alarms are 2 ms late, as they may be. */
+/** Runs all timers. Alarms fire 2 ms late, as they may in practice. */
 function pass(broker: MemoryBroker, ms: number): void {
   const { clock } = broker
   const end = clock.now() + ms
@@ -24,7 +24,7 @@ function pass(broker: MemoryBroker, ms: number): void {
   broker.advance(end - clock.now())
 }
 
-test('a channel hands out as many messages a second as it may', () => {
+test('a channel delivers at the configured rate', () => {
   const longest = Number(process.env['TSQ_RATE_SECONDS'] ?? 10)
   for (const [rate, seconds] of [
     [0.1, 1_000],
@@ -50,7 +50,7 @@ test('a channel hands out as many messages a second as it may', () => {
   }
 })
 
-test('what comes again counts, and what was sampled away does not', () => {
+test('redeliveries count towards the rate, and messages dropped by sampling do not', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ rate: 1 })
   const consumer = broker.consume()
@@ -63,7 +63,7 @@ test('what comes again counts, and what was sampled away does not', () => {
   assert.equal(consumer.take().length, 1)
 })
 
-test('a changed rate counts at once, also for messages that wait', () => {
+test('a new rate applies immediately, also to waiting messages', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume()
   broker.t.changeSettings({ rate: 0.1 })
@@ -74,7 +74,7 @@ test('a changed rate counts at once, also for messages that wait', () => {
   assert.equal(consumer.take().length, 9)
 })
 
-test('what was adopted from a dead node shares the rate', () => {
+test('adopted messages share the rate', () => {
   const dead = otherNode()
   dead.c.setPaused(false)
   dead.mpub(bodies(1, 50))
@@ -90,7 +90,7 @@ test('what was adopted from a dead node shares the rate', () => {
   assert.equal(consumer.take().length, 100 - count)
 })
 
-test('when its time has come a message may go, whatever was rounded', () => {
+test('rounding errors do not delay a message', () => {
   const clock = new ManualClock()
   const rate = new Rate(5, clock, new Alarms(clock, assert.ifError), () => undefined)
   for (let i = 0; i < 10_000; i++) {

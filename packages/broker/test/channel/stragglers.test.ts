@@ -82,7 +82,7 @@ test('the table is a map from sequence number to cells', () => {
   )
 })
 
-test('thousands of neighbours go in and out', () => {
+test('thousands of consecutive numbers can be added and removed', () => {
   const table = new Stragglers()
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 5_000; i++) table.add(2 ** 40 + i, WAITING, i % 100)

@@ -17,7 +17,7 @@ function balance(broker: MemoryBroker): void {
   assert.equal(stats.messageCount, known)
 }
 
-test('what is too old is not delivered, but counted', () => {
+test('expired messages are counted and not delivered', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume('c', { readyCount: 0 })
   broker.mpub(bodies(1, 20_000))
@@ -31,7 +31,7 @@ test('what is too old is not delivered, but counted', () => {
   balance(broker)
 })
 
-test('time goes on while a message waits for another delivery', () => {
+test('the TTL keeps running while a message awaits redelivery', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume()
   broker.pub('late', 'soon', 'done')
@@ -41,14 +41,14 @@ test('time goes on while a message waits for another delivery', () => {
   broker.advance(20_000)
   assert.deepEqual(consumer.takeBodies(), ['soon'])
   broker.advance(11_000)
-  // What is in flight is not taken back, and may be finished.
+  // A message in flight does not expire, and may be finished.
   assert.equal(consumer.finish(done!), 'done')
   assert.deepEqual(consumer.takeBodies(), [])
   assert.equal(broker.c.stats().expiredCount, 1)
   balance(broker)
 })
 
-test('for a deferred message the time counts from when it is due', () => {
+test('the TTL of a deferred message starts when it is due', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume()
   broker.dpub('d', 100_000)
@@ -62,7 +62,7 @@ test('for a deferred message the time counts from when it is due', () => {
   assert.deepEqual(consumer.take(), [])
 })
 
-test('it does so too for what came due while order counted', () => {
+test('the TTL also starts at the due time in an ordered channel', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', ttl: '5m', order_by: 'json:/k' }] })
   broker.consume('c', { readyCount: 0 })
   for (const body of ['{"k":1,"n":1}', '{"k":1,"n":2}']) broker.dpub(body, 240_000)
@@ -75,7 +75,7 @@ test('it does so too for what came due while order counted', () => {
   balance(broker)
 })
 
-test('a channel that nobody reads frees its disk within two minutes', () => {
+test('a channel without consumers frees its disk space within two minutes', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume('c', { readyCount: 50 })
   const count = Number(process.env['TSQ_MESSAGES'] ?? 20_000)
@@ -91,7 +91,7 @@ test('a channel that nobody reads frees its disk within two minutes', () => {
   balance(broker)
 })
 
-test('a channel may want everything, and a replay brings back only what has not expired', () => {
+test('a channel can turn the TTL off, and a replay delivers only unexpired messages', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', ttl: '30s', retain_for: '1h' }] })
   const all = broker.channel('t', 'all')
   broker.t.changeSettings({ ttl: 'off' }, 'all' as ChannelName)
@@ -107,7 +107,7 @@ test('a channel may want everything, and a replay brings back only what has not 
   assert.equal(all.stats().inFlightCount, 2)
 })
 
-test('a message may say its own time, and the shorter one counts', () => {
+test('the shorter of the channel TTL and the message TTL applies', () => {
   const broker = new MemoryBroker()
   const consumer = broker.consume('c', { readyCount: 0 })
   const all = broker.consume('all', { readyCount: 0 })
@@ -136,7 +136,7 @@ test('a message may say its own time, and the shorter one counts', () => {
   assert.deepEqual(consumer.takeBodies(), ['long'])
 })
 
-test('a topic without channels frees its disk too', () => {
+test('a topic without channels frees its disk space too', () => {
   const broker = new MemoryBroker(TTL)
   for (let i = 0; i < 20; i++) broker.mpub(bodies(1, 1_000))
   broker.advance(150_000)
@@ -148,7 +148,7 @@ test('a topic without channels frees its disk too', () => {
   assert.equal(broker.c.stats().inFlightCount, 1)
 })
 
-test('a paused topic frees its disk as well, once the time is over for every channel', () => {
+test('a paused topic frees its disk space once the messages have expired for every channel', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume()
   const other = broker.channel('t', 'other')
@@ -165,7 +165,7 @@ test('a paused topic frees its disk as well, once the time is over for every cha
   balance(broker)
 })
 
-test('a deferred message outlives others that a paused topic lets go', () => {
+test('a deferred message survives when a paused topic expires the messages around it', () => {
   const broker = new MemoryBroker(TTL)
   const consumer = broker.consume()
   broker.t.setPaused(true)
@@ -180,7 +180,7 @@ test('a deferred message outlives others that a paused topic lets go', () => {
   balance(broker)
 })
 
-test('what a paused topic has let go is not held back again after a kill', () => {
+test('messages that expired in a paused topic do not return after a crash', () => {
   const broker = new MemoryBroker(TTL)
   broker.c.setPaused(false)
   broker.t.setPaused(true)
@@ -194,7 +194,7 @@ test('what a paused topic has let go is not held back again after a kill', () =>
   assert.deepEqual([next.t.stats().depth, next.c.stats().depth], [0, 1])
 })
 
-test('the first channel of a topic gets what is not yet due, however old', () => {
+test("a topic's first channel gets messages that are not due yet, however old they are", () => {
   const broker = new MemoryBroker(TTL)
   broker.dpub('deferred', 1_000_000)
   broker.advance(900_000)
@@ -204,7 +204,7 @@ test('the first channel of a topic gets what is not yet due, however old', () =>
   balance(broker)
 })
 
-test('what is new does not expire with what a full disk had kept waiting', () => {
+test('new messages do not expire together with older ones delayed by a full disk', () => {
   const files = new FaultyFiles(freshFiles())
   const broker = new ManualBroker(files, { ...TTL, ackAfter: 'memory' })
   broker.channel('t', 'c')

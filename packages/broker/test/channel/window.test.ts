@@ -10,7 +10,7 @@ import { commands, Model } from './window-model.ts'
 
 const starts = fc.constantFrom(1, 63, 64, 1_000, 2 ** 32 - 40, 2 ** 40 - 40)
 
-test('a window is a map of what is unsettled, around its smallest ring', () => {
+test('Window behaves like a map of unsettled messages, near its minimum ring size', () => {
   fc.assert(
     fc.property(starts, commands(70), (start, all) => {
       fc.modelRun(() => ({ model: new Model(start), real: new Window(start) }), all)
@@ -19,7 +19,7 @@ test('a window is a map of what is unsettled, around its smallest ring', () => {
   )
 })
 
-test('a window is a map of what is unsettled, at larger spans', () => {
+test('Window behaves like a map of unsettled messages, at larger spans', () => {
   fc.assert(
     fc.property(starts, commands(1_500), (start, all) => {
       fc.modelRun(() => ({ model: new Model(start), real: new Window(start) }), all)
@@ -28,7 +28,7 @@ test('a window is a map of what is unsettled, at larger spans', () => {
   )
 })
 
-test('what stays behind while the ring moves on is still found', () => {
+test('stragglers are still found after the ring moves on', () => {
   const window = new Window(1)
   window.deliverFresh(1, 1, 0, 10)
   for (let i = 0; i < 1_000; i++) {
@@ -44,7 +44,7 @@ test('what stays behind while the ring moves on is still found', () => {
   assert.equal(window.unsettled, 0)
 })
 
-test('a large ring that holds as many as it can pushes the oldest out', () => {
+test('a full ring of maximum size evicts its oldest messages to the stragglers', () => {
   const window = new Window(1)
   const count = (1 << 17) + 3_000
   for (let done = 0; done < count; done += 1_000) window.deliverFresh(1_000, 1, 0, 10)
@@ -64,7 +64,7 @@ test('attempts stop at the largest number the wire can carry', () => {
   assert.equal(window.deliverAgain(0, 1, 0, 10), 65_535)
 })
 
-test('what would break the window ends there', () => {
+test('operations that would corrupt the window throw', () => {
   const window = new Window(1)
   window.deliverFresh(2, 1, 0, 10)
   window.settle(1)

@@ -66,7 +66,7 @@ function filledWindow(random: Random): Filled {
   return { window, unsettled, deferred }
 }
 
-test('what is unsettled from begin to end is in it, however much goes on meanwhile', () => {
+test('a checkpoint has every message that stays unsettled while it is encoded', () => {
   for (let seed = 1; seed <= 5; seed++) {
     const random = new Random(seed)
     const filled = filledWindow(random)
@@ -93,7 +93,7 @@ test('what is unsettled from begin to end is in it, however much goes on meanwhi
   }
 })
 
-test('of each message it has what became of it last', () => {
+test('a checkpoint has the latest state of each message', () => {
   const window = new Window(1)
   window.deliverFresh(3, OWNER, 0, 60)
   window.setState(2, DEFERRED)

@@ -121,7 +121,7 @@ test('a checkpoint with any bit of any byte changed is refused', () => {
   }
 })
 
-test('what is no checkpoint is refused', () => {
+test('other data is not accepted as a checkpoint', () => {
   assert.equal(decodeCheckpoint(Buffer.alloc(0)), undefined)
   assert.equal(decodeCheckpoint(Buffer.alloc(4_096)), undefined)
   assert.equal(decodeCheckpoint(Buffer.from('{"version":1}')), undefined)

@@ -50,7 +50,7 @@ function beginRound(broker: ManualBroker, files: MemoryFiles): void {
   assert.equal(savedChannel(files).unsettled, 0, 'one stretch was enough')
 }
 
-test('a channel with much unsettled is saved in stretches, between which others are served', () => {
+test('a large checkpoint is written in time slices, between which other work runs', () => {
   const { files, broker } = brokerWithDeferred()
   const reader = broker.subscribe('other', 'channel')
   beginRound(broker, files)
@@ -65,7 +65,7 @@ test('a channel with much unsettled is saved in stretches, between which others 
   assert.equal(savedChannel(files).unsettled, DEFERRED_MESSAGES)
 })
 
-/** Yields what the checkpoint says, until long after the round. */
+/** Yields the content of the checkpoint, until long after the round. */
 function* savedAfterwards(
   broker: ManualBroker,
   files: MemoryFiles,
@@ -76,7 +76,7 @@ function* savedAfterwards(
   }
 }
 
-test('a channel with much unsettled is paused in stretches, and a round under way does not take that back', () => {
+test('a round in progress does not undo the pause of a large channel', () => {
   const { files, broker } = brokerWithDeferred({ ackAfter: 'fsync' })
   const reader = broker.subscribe('other', 'channel')
   beginRound(broker, files)
@@ -100,7 +100,7 @@ test('a channel with much unsettled is paused in stretches, and a round under wa
   }
 })
 
-test('a channel with much unsettled is paused although it is asked for again and again', () => {
+test('repeated pause requests do not starve the checkpoint of a large channel', () => {
   const { files, broker } = brokerWithDeferred()
   const channel = broker.channel(TOPIC, CHANNEL)
   const answers: true[] = []
@@ -115,7 +115,7 @@ test('a channel with much unsettled is paused although it is asked for again and
   assert.equal(answers.length, asked)
 })
 
-test('an emptied channel stays empty, though a round was under way', () => {
+test('a channel emptied during a round stays empty', () => {
   const { files, broker } = brokerWithDeferred()
   broker.publish(TOPIC, 'now')
   broker.run()
@@ -137,7 +137,7 @@ test('a channel that is deleted in the middle of a round leaves nothing', () => 
   assert.equal(files.readWhole(CHECKPOINT_FILE), undefined)
 })
 
-test('a channel made anew in the middle of a round has nothing of the old one', () => {
+test('a channel recreated during a round inherits nothing from the old one', () => {
   const { files, broker } = brokerWithDeferred()
   beginRound(broker, files)
   broker.topic(TOPIC).deleteChannel(CHANNEL as ChannelName)
@@ -149,7 +149,7 @@ test('a channel made anew in the middle of a round has nothing of the old one', 
   }
 })
 
-test('a topic made anew in the middle of a round has nothing of the old one', () => {
+test('a topic recreated during a round inherits nothing from the old one', () => {
   const { files, broker } = brokerWithDeferred()
   beginRound(broker, files)
   broker.delete(TOPIC)
@@ -160,7 +160,7 @@ test('a topic made anew in the middle of a round has nothing of the old one', ()
   }
 })
 
-test('a kill in the middle of a round loses nothing', () => {
+test('a crash during a round loses nothing', () => {
   const { files, broker } = brokerWithDeferred()
   broker.publish(TOPIC, 'now')
   beginRound(broker, files)
@@ -189,7 +189,7 @@ function busyTopic(checkpointer: Checkpointer, steps: number): { saved: number }
   return topic
 }
 
-test('a channel with much to save sits rounds out, and others do not', () => {
+test('only channels with large checkpoints skip rounds', () => {
   const clock = new ManualClock()
   const checkpointer = new Checkpointer(clock)
   const large = busyTopic(checkpointer, 1_000)
@@ -198,17 +198,17 @@ test('a channel with much to save sits rounds out, and others do not', () => {
   assert.deepEqual([large.saved, small.saved], [3, 10])
 })
 
-test('a disk that is slow holds back no channel with little to save', () => {
+test('a slow disk does not make a small channel skip rounds', () => {
   const clock = new WorkingClock()
   const checkpointer = new Checkpointer(clock)
   const topic = busyTopic(checkpointer, 1)
-  // Each look at the clock takes this long, as if every step had waited for the disk.
+  // Each clock read takes this long, as if every step had waited for the disk.
   clock.costMs = 100
   clock.advance(10_000)
   assert.ok(topic.saved >= 9, `saved ${topic.saved} times in 10 seconds`)
 })
 
-/** Has a channel that may not be saved for long wait for its checkpoint. Returns how long it took, in ms. */
+/** Makes a channel that would skip many rounds wait for its checkpoint. Returns how long it took, in ms. */
 function waitForCheckpoint(broker: ManualBroker): number {
   const waiting = broker.channel('other', 'channel')
   const saved: number[] = []
@@ -223,14 +223,14 @@ function waitForCheckpoint(broker: ManualBroker): number {
   return saved[0]! - start
 }
 
-test('who waits for a checkpoint has it without waiting for its time', () => {
+test('an awaited checkpoint is written ahead of schedule', () => {
   const broker = new ManualBroker(freshFiles())
   broker.channel('other', 'channel')
   broker.advance(5_000)
   assert.ok(waitForCheckpoint(broker) <= 1)
 })
 
-test('who waits for a checkpoint while a round goes on has it in that one', () => {
+test('a checkpoint awaited during a round is written in that round', () => {
   const { files, broker } = brokerWithDeferred()
   beginRound(broker, files)
   waitForCheckpoint(broker)

@@ -49,7 +49,7 @@ function write(files: MemoryFiles): ManualBroker {
   return broker
 }
 
-test('a channel whose checkpoint was deleted starts at the oldest message, and that is told', () => {
+test('a channel whose checkpoint was deleted starts at the oldest message, and this is logged', () => {
   const files = freshFiles()
   write(files)
   files.remove(CHECKPOINT_FILE)
@@ -59,7 +59,7 @@ test('a channel whose checkpoint was deleted starts at the oldest message, and t
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['m1', 'm2', 'm3'])
 })
 
-test('a topic whose state names no channels has those of its checkpoints, and names them from then on', () => {
+test('channels missing from topic.json are restored from their checkpoints and listed again', () => {
   const files = freshFiles()
   write(files)
   const { channels, ...rest } = JSON.parse(files.readWhole(STATE_FILE)!.toString()) as {
@@ -72,8 +72,8 @@ test('a topic whose state names no channels has those of its checkpoints, and na
   assert.deepEqual(channelsOf(new ManualBroker(files)).toSorted(), [CHANNEL, 'other'])
 })
 
-describe('a kill at any moment', () => {
-  test('while a channel is made leaves it whole or not there', () => {
+describe('a crash at any moment', () => {
+  test('while a channel is created leaves it complete or absent', () => {
     const files = new KilledFiles(new ManualClock())
     files.makeFolder(TOPIC_FOLDER)
     const broker = new ManualBroker(files)
@@ -89,7 +89,7 @@ describe('a kill at any moment', () => {
     }
   })
 
-  test('while a channel is deleted leaves it as it was or not there', () => {
+  test('while a channel is deleted leaves it unchanged or absent', () => {
     const files = new KilledFiles(new ManualClock())
     files.makeFolder(TOPIC_FOLDER)
     const broker = write(files)

@@ -191,7 +191,7 @@ describe('a few messages do not keep their segments', () => {
 
 describe('compaction leaves alone', () => {
   for (const settings of [{ retain_for: '2m' }, { dedupe_by: 'json:/pin', dedupe_for: '2m' }]) {
-    test(`what ${JSON.stringify(settings)} keeps, until it is older`, () => {
+    test(`messages retained by ${JSON.stringify(settings)}, until they are older`, () => {
       const broker = new MemoryBroker(OPTIONS)
       broker.t.changeSettings(settings)
       pinned(broker)
@@ -235,7 +235,7 @@ describe('compaction leaves alone', () => {
 })
 
 describe('during a rewrite', () => {
-  test('a seek keeps all it has promised', () => {
+  test('a seek keeps all the messages that it reported', () => {
     const { broker } = pinned()
     startRewrite(broker)
     seekToBeginning(broker)
@@ -297,7 +297,7 @@ describe('during a rewrite', () => {
 
 const open = (files: RecordingFiles) => new MemoryBroker(OPTIONS, files as unknown as MemoryFiles)
 
-test('a kill or power cut after any step of a merge loses and repeats nothing', async () => {
+test('a crash or power cut after any step of a merge loses and duplicates nothing', async () => {
   const random = new Random(SEED)
   const written = new RecordingFiles(new ManualClock(), {
     writesBeforeReplacing: false,
@@ -321,7 +321,7 @@ test('a kill or power cut after any step of a merge loses and repeats nothing', 
   }
 })
 
-test('peek and seek see the messages that are left, which one read brings back', async (t) => {
+test('peek and seek find the remaining messages, which are loaded in one read', async (t) => {
   const first = pinned().broker
   wait(first)
   const broker = await first.reopen()

@@ -15,7 +15,7 @@ const LATER_MS = 30_000
 /** Shared, since the first touch of fresh memory would take most of the time. */
 const pool = new ChunkPool(64 * 1024 * 1024)
 
-/** Stands in the body of a message with headers. */
+/** Marks the body of a message with headers. */
 export const HEADED = ' with headers'
 
 export type Crash = 'kill' | 'power cut'
@@ -44,7 +44,7 @@ export class Aftermath {
     this.#broker = new ManualBroker(files, options, new ManualClock(wallMs), undefined, pool)
   }
 
-  /** Whether it must have everything that a call which has returned changed: topics, channels, and whether they are paused. */
+  /** Whether all completed metadata changes must have survived: topics, channels and pauses. */
   get #keepsNames(): boolean {
     return this.#crash === 'kill' || this.#ackAfter === 'fsync'
   }
@@ -63,14 +63,14 @@ export class Aftermath {
       for (const channel of topic.channels.values()) this.#checkChannel(topic, channel)
     }
     if (isUsed) this.#checkNewMessage()
-    // Gives its memory back.
+    // Frees its memory.
     for (const topic of this.#broker.list()) topic.own.exit()
   }
 
-  /** A kill damages nothing. A power cut leaves gaps where nothing was synced yet. */
+  /** A process crash damages nothing. A power cut leaves gaps in unsynced data. */
   #checkNotes(): void {
     if (!this.#keepsNames) return
-    // What was deleted may come back in pieces.
+    // Deleted files may partly reappear.
     const names = [...this.#known.topics.keys()]
     const news = this.#broker.notes.filter(
       (note) =>
@@ -135,7 +135,7 @@ export class Aftermath {
     }
   }
 
-  /** An older tsq, which would take headers for part of a body, is warned of every topic that has some. */
+  /** Every topic with headers has the format version that stops older releases from opening it. */
   #checkFormats(): void {
     for (const [key, { received }] of this.#readers) {
       const name = key.slice(0, key.indexOf('/'))
@@ -160,7 +160,7 @@ export class Aftermath {
     }
   }
 
-  /** The broker takes messages, and gives them ids that nobody has seen. */
+  /** Checks that the broker accepts messages and gives them unused ids. */
   #checkNewMessage(): void {
     const topic = 'orders'
     const channel = 'billing'

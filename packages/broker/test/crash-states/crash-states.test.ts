@@ -6,7 +6,7 @@ import { tryStory } from './crash-states.ts'
 
 const STATES = 10_000
 
-test('after a kill or a power cut at any moment a broker has what it promised', async (t) => {
+test('the durability guarantees hold after a crash or power cut at any moment', async (t) => {
   const rewrites = t.mock.method(Segments.prototype, 'replace')
   let states = 0
   for (let seed = 1; states < STATES; seed++) states += await tryStory(seed)

@@ -1,6 +1,6 @@
 import { Story } from './story.ts'
 
-/** Tries the states of one story. Returns how many there were. */
+/** Checks the crash states of one scenario. Returns how many there were. */
 export async function tryStory(seed: number): Promise<number> {
   const story = new Story(seed)
   try {

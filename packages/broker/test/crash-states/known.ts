@@ -1,6 +1,6 @@
-// What those who use a broker know of it, and may therefore rely on after a crash.
+// What a broker's clients have observed, and may therefore rely on after a crash.
 
-/** A lasting channel. */
+/** A durable channel. */
 export class KnownChannel {
   readonly name: string
   isPaused = false
@@ -23,7 +23,7 @@ export class KnownChannel {
   }
 
   /**
-   * Another process has it.
+   * Called when a new process has opened the channel.
    *
    * @param settled how many stay settled.
    * @param isKept whether everything else that was acknowledged is there.
@@ -36,7 +36,7 @@ export class KnownChannel {
   }
 }
 
-/** A lasting topic. One that is created again under its name is another. */
+/** A durable topic. Recreating it under the same name makes a new instance. */
 export class KnownTopic {
   readonly name: string
   isPaused = false
@@ -65,9 +65,9 @@ export interface Publish {
 
 export class Known {
   readonly topics = new Map<string, KnownTopic>()
-  /** Topics of which may be there what was before the change under way or what will be after it. */
+  /** Topics with a change in progress, for which both the old and the new state are valid. */
   readonly changing = new Set<string>()
-  /** What the last crash has damaged, in the broker's words. */
+  /** The damage that the broker logged after the last crash. */
   damages: readonly string[] = []
   /** A power cut has left gaps in segments, which a start notices only where an index is missing. */
   hasGaps = false

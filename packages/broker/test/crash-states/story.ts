@@ -1,5 +1,5 @@
-// One broker after another on the same files, used by publishers, consumers and operators. After every change of a file it is
-// tried what the next process would find after a kill, and after power cuts.
+// Runs a series of brokers on the same files, with publishers, consumers and operators. After every file change it
+// checks what the next process would find after a crash and after power cuts.
 
 import path from 'node:path'
 
@@ -26,10 +26,10 @@ interface OpenPublish extends Publish {
 }
 
 export class Story {
-  /** How many states were tried. */
+  /** How many crash states were checked. */
   states = 0
   readonly #random: Random
-  /** Decides how crashes go, so that trying more of them does not change the story. */
+  /** A separate random source for crashes, so that checking more of them does not change the scenario. */
   readonly #fate: Random
   readonly #options: Partial<BrokerOptions> & { readonly ackAfter: AckAfter }
   readonly #known = new Known()
@@ -60,7 +60,7 @@ export class Story {
     this.#files.syncFolder('/')
   }
 
-  /** @throws what is wrong after a crash, and how it came to be. */
+  /** @throws the violation found after a crash, with the steps that led to it. */
   async run(): Promise<void> {
     try {
       for (let life = 0; life < LIVES; life++) await this.#live()
@@ -85,7 +85,7 @@ export class Story {
     this.#crash()
   }
 
-  // ---- What can be left -----------------------------------------------------------------------------------------
+  // ---- Crash states ---------------------------------------------------------------------------------------------
 
   #changed(change: Change): void {
     this.#changes.push(`${change.what} ${change.file}`)
@@ -134,7 +134,7 @@ export class Story {
     this.#throwFailure()
   }
 
-  /** The process ends here, and what is left of its files is for the next. */
+  /** Ends the process. The next one gets whatever survives of its files. */
   #crash(): void {
     const crash = this.#random.pick(['kill', 'power cut'] as const)
     this.#files.onChange = () => undefined
@@ -145,7 +145,7 @@ export class Story {
     this.#learn(crash)
   }
 
-  /** What is there now can be relied on from now on. */
+  /** Whatever survived can be relied on from now on. */
   #learn(crash: Crash): void {
     const { ackAfter } = this.#options
     const isKept = ackAfter === 'fsync' || (ackAfter === 'write' && crash === 'kill')
@@ -153,7 +153,7 @@ export class Story {
     const { topics, ids } = this.#known
     this.#known.damages = broker.notes
     if (crash === 'power cut' && ackAfter !== 'fsync') this.#known.hasGaps = true
-    // The disk may have lost which topic was the last, and with it which ids were given.
+    // The disk may have lost the last epoch, and with it the record of which ids were assigned.
     if (crash === 'power cut' && ackAfter !== 'fsync') ids.clear()
     for (const name of topics.keys()) if (broker.find(name) === undefined) topics.delete(name)
     for (const found of broker.list()) {
@@ -200,7 +200,7 @@ export class Story {
       [0.3, () => this.#delete(topic, channel)],
     ])()
   }
-  /** Runs what changes names. Until it returns, those of before and of after it are both right. */
+  /** Runs a metadata change. Until it returns, both the old and the new state are valid. */
   #change(topic: string, run: () => void): void {
     this.#known.changing.add(topic)
     run()
@@ -299,7 +299,7 @@ export class Story {
     broker.run()
     this.#look()
     if (channel === undefined) {
-      // What it holds back is dropped.
+      // Its unreleased messages are dropped.
       if (topic.isPaused) for (const one of topic.channels.values()) one.owed.clear()
       broker.topic(topic.name).empty()
       return
@@ -325,7 +325,7 @@ export class Story {
     })
   }
 
-  // ---- What they learn ------------------------------------------------------------------------------------------
+  // ---- Observations ---------------------------------------------------------------------------------------------
 
   #look(): void {
     this.#open = this.#open.filter((publish) => {

@@ -8,7 +8,7 @@ import { LARGE_SEGMENTS, Scene } from './scene.ts'
 const FLIPS = 20
 const CUTS = 20
 
-describe('a damaged file costs no more than what was damaged, and that is told', () => {
+describe('a damaged file loses only the damaged data, and the loss is logged', () => {
   const scene = new Scene(LARGE_SEGMENTS)
   for (const file of scene.names) {
     test(file, () => {

@@ -8,7 +8,7 @@ import { LARGE_CHECKPOINT, LARGE_SEGMENTS, Scene } from './scene.ts'
 const FLIPS = 1_000
 /** How many damages are tried in one step. */
 const STEP = 100
-/** A prime. Damages are tried in steps of so many, which soon come to every file. */
+/** A prime stride through the damage cases, so that every file is reached early. */
 const STRIDE = 1_000_003
 
 const segments = new Scene(LARGE_SEGMENTS)
@@ -20,7 +20,7 @@ const files = [
 const sizes = files.map(({ scene, file }) => FLIPS + cutsOf(scene, file))
 const goal = sizes.reduce((sum, size) => sum + size, 0)
 
-/** Tries one of all damages, by its number. */
+/** Checks one damage case, by its number. */
 function tryOne(number: number): void {
   let left = number
   const at = sizes.findIndex((size) => (left -= size) < 0)

@@ -1,4 +1,4 @@
-// A data path after a kill, whose files are large enough to be damaged in many places, and what must be left of it.
+// A data path after a crash, with files large enough to damage at many offsets, and the data that must survive.
 
 import assert from 'node:assert/strict'
 import path from 'node:path'
@@ -73,14 +73,14 @@ export class Scene {
     return this.#files.readWhole(file)!
   }
 
-  /** A broker starts with the damage, tells it, and has lost nothing but the batches that were hit. */
+  /** Checks that a broker starts, logs the damage, and loses only the damaged batches. */
   check(damage: Damage): void {
     const files = this.#files.clone()
     files.put(damage.file, damage.content)
     const clock = new ManualClock(this.#wallMs)
     const broker = new ManualBroker(files, OPTIONS, clock, undefined, pool)
     const left = files.allFiles()
-    // A segment in which nothing is left goes, with its index.
+    // A segment with no valid data is removed, with its index.
     const [stem] = damage.file.split('.log')
     const gone = this.names.filter((name) => !left.includes(name) && !name.startsWith(stem!))
     assert.deepEqual(gone, [], 'files were deleted')
@@ -106,14 +106,14 @@ export class Scene {
     if (name === `${CHANNEL}.channel`) assert.match(notes, /channel\(billing\) is damaged/)
     if (name === `${WAITING}.channel`) assert.match(notes, /channel\(waiting\) is damaged/)
     if (hit.length === 0) return
-    // Nothing tells a log that was cut between two batches from one that was never longer.
+    // A log truncated between two batches is indistinguishable from one that was never longer.
     if (isCut && file === this.#batches.at(-1)!.file && hit[0]!.fromByte === at) return
     const ranges = [...notes.matchAll(/bytes (\d+)-(\d+) of (\S+)/g)].filter(
       ([, , , told]) => path.basename(told!) === name,
     )
     const isTold = ranges.some(([, from, to]) => Number(from) <= at && at <= Number(to))
     assert.ok(isTold, `nothing tells of byte ${at}: ${notes}`)
-    // What was there behind the cut is told too.
+    // The loss of the data after the truncation is logged too.
     const end = hit.at(-1)!.toByte
     if (!isCut || file === this.#batches.at(-1)!.file) return
     assert.ok(

@@ -21,7 +21,7 @@ function requeueAll(broker: MemoryBroker, consumer: Consumer): void {
   broker.run()
 }
 
-/** Bodies of the letters that wait. */
+/** The bodies of the waiting dead letters. */
 function pile(broker: MemoryBroker): string[] {
   const reader = new Consumer(broker.channel(DEAD, 'kept'))
   broker.run()
@@ -32,7 +32,7 @@ function pile(broker: MemoryBroker): string[] {
   return found
 }
 
-test('a message that failed max_attempts times waits among the dead letters, and says why', () => {
+test('a message is dead-lettered with its failure reason after max_attempts', () => {
   const broker = dying(3)
   const consumer = broker.consume()
   broker.publish('t', 'm', 0, { a: 1, big: 12 })
@@ -40,7 +40,7 @@ test('a message that failed max_attempts times waits among the dead letters, and
   for (let i = 0; i < 2; i++) requeueAll(broker, consumer)
   const { id } = consumer.newest
   assert.equal(consumer.newest.attempts, 3)
-  // Whatever delay the client names.
+  // Regardless of the delay that the client requests.
   consumer.requeue(consumer.newest, 60_000)
   broker.run()
   const reader = new Consumer(broker.channel(DEAD, 'kept'), { takesHeaders: true })
@@ -59,7 +59,7 @@ test('a message that failed max_attempts times waits among the dead letters, and
   assert.deepEqual([depth, inFlightCount, deferredCount, deadCount], [0, 0, 0, 1])
 })
 
-test('timeouts and lost connections bury too, without a consumer and while the channel is paused', () => {
+test('timeouts and lost connections also dead-letter, even without consumers or while paused', () => {
   const broker = dying()
   const slow = broker.consume('c', { msgTimeoutMs: 1_000, readyCount: 1, name: 'slow' })
   const lost = broker.consume('c', { readyCount: 1, name: 'lost' })
@@ -78,7 +78,7 @@ test('timeouts and lost connections bury too, without a consumer and while the c
   assert.deepEqual(ends.toSorted(), ['lost: connection lost', 'slow: timed out'])
 })
 
-test('that a consumer must leave because nsqd stops is no failure', async () => {
+test('a disconnect caused by shutdown is not a failed delivery', async () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -101,7 +101,7 @@ test('an ephemeral channel has no dead letters: the message is dropped and count
   assert.equal(broker.list().length, 1)
 })
 
-test('long names are cut and told apart by a sum', () => {
+test('long dead-letter topic names are truncated and get a hash suffix', () => {
   assert.equal(deadTopicName('orders', 'billing'), 'orders.billing.dead')
   const topic = 'a'.repeat(40)
   const one = deadTopicName(topic, 'b'.repeat(30))!
@@ -113,7 +113,7 @@ test('long names are cut and told apart by a sum', () => {
   assert.equal(deadTopicName(topic, `${'b'.repeat(30)}#ephemeral`), undefined)
 })
 
-test('no two channels share their dead letters, wherever the dots are', () => {
+test('no two channels share a dead-letter topic, wherever their names have dots', () => {
   const names = [
     ['a.b.c', 'd'],
     ['a.b', 'c.d'],
@@ -124,7 +124,7 @@ test('no two channels share their dead letters, wherever the dots are', () => {
   assert.equal(new Set(names).size, 3)
 })
 
-test('a message is owed until the dead letters can take it', () => {
+test('a message stays pending until its dead letter can be stored', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -144,7 +144,7 @@ test('a message is owed until the dead letters can take it', () => {
   assert.deepEqual(pile(broker), ['m'])
 })
 
-test('while nsqd drains, letters are still taken', () => {
+test('dead letters are still accepted while nsqd drains', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -153,7 +153,7 @@ test('while nsqd drains, letters are still taken', () => {
   assert.deepEqual(pile(broker), ['m'])
 })
 
-test('what is in the pile is not delivered again after a kill, however long it lasted', () => {
+test('a dead-lettered message is not redelivered after a crash, however long the downtime', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.advance(2_000)
@@ -163,7 +163,7 @@ test('what is in the pile is not delivered again after a kill, however long it l
   broker.run()
   const killed = broker.afterKill()
   killed.clock.advance(2 * 3_600_000)
-  // A second kill, before any checkpoint of this one's own.
+  // A second crash, before this process has written a checkpoint.
   const again = killed.afterKill()
   assert.deepEqual(
     drain(again, 't', 'c').map(({ body }) => body),
@@ -172,7 +172,7 @@ test('what is in the pile is not delivered again after a kill, however long it l
   assert.deepEqual(pile(again), ['m2', 'm3', 'm4', 'm5'])
 })
 
-test('with --ack-after=memory too, a kill takes no message on its way to the dead letters', () => {
+test('with --ack-after=memory, a crash does not lose a message that is being dead-lettered', () => {
   const broker = new MemoryBroker({ ackAfter: 'memory' })
   broker.t.changeSettings({ max_attempts: 1 })
   const consumer = broker.consume()
@@ -187,7 +187,7 @@ test('with --ack-after=memory too, a kill takes no message on its way to the dea
   }
 })
 
-test('what was finished after the last checkpoint is no dead letter after a kill', () => {
+test('a message finished after the last checkpoint is not dead-lettered after a crash', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -198,7 +198,7 @@ test('what was finished after the last checkpoint is no dead letter after a kill
   assert.equal(next.find(DEAD), undefined)
 })
 
-test('each message that always fails is in the pile once, whenever nsqd is killed', () => {
+test('each message that always fails is dead-lettered once, whenever nsqd crashes', () => {
   const random = new Random(7)
   let broker = dying(2)
   let count = 0

@@ -15,7 +15,7 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 const DEAD = 't.c.dead'
 const ALL: LetterChoice = {}
 
-/** A broker where `c` has given up on these messages; `other` has them too. */
+/** A broker in which channel `c` has dead-lettered these messages. Channel `other` has them too. */
 function withLetters(
   all: readonly string[],
   headers?: object,
@@ -64,7 +64,7 @@ function orderOf(id: number): string {
   return `{"id":${id},"customer":"c7"}`
 }
 
-test('returned letters go to their channel alone, as new messages that look as they did', async () => {
+test('dead letters are returned to their channel only, as new messages with the original content', async () => {
   const broker = withLetters(['m1', 'm2'], { '##id': 'i', note: 1 })
   assert.deepEqual(await giveBack(broker), { count: 2, left: 0 })
   const consumer = broker.consume('c', { takesHeaders: true })
@@ -81,7 +81,7 @@ test('returned letters go to their channel alone, as new messages that look as t
   assert.deepEqual([depth, finishCount], [0, 2])
 })
 
-test('damage in front of the letters holds nobody up, however many it may have been', async () => {
+test('damage before the dead letters is skipped quickly, however many messages it covers', async () => {
   const broker = withLetters(['m1']).afterKill()
   const consumer = broker.consume()
   broker.pub('m2')
@@ -106,7 +106,7 @@ test('damage in front of the letters holds nobody up, however many it may have b
   assert.deepEqual(bodiesOf(drain(damaged, 't', 'c')), ['m2'])
 })
 
-test('after the answer a kill brings no letter back, and loses no message', async () => {
+test('after a return resolves, a crash restores no dead letter and loses no message', async () => {
   for (const ackAfter of ['write', 'memory'] as const) {
     const broker = withLetters(bodies(1, 3), undefined, { ackAfter, syncTimeoutMs: 60_000 })
     await giveBack(broker, ALL, 2)
@@ -117,7 +117,7 @@ test('after the answer a kill brings no letter back, and loses no message', asyn
   }
 })
 
-test('a limit leaves the newest, and says how many', async () => {
+test('a limit leaves the newest dead letters and reports how many remain', async () => {
   const broker = withLetters(bodies(1, 10))
   assert.deepEqual(await giveBack(broker, ALL, 4), { count: 4, left: 6 })
   assert.deepEqual(await giveBack(broker, ALL, 4), { count: 4, left: 2 })
@@ -126,7 +126,7 @@ test('a limit leaves the newest, and says how many', async () => {
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), bodies(1, 10).toSorted())
 })
 
-test('letters are chosen by a value in the body, whether it is a number or a string', async () => {
+test('dead letters are selected by a number or string in the body', async () => {
   const customers = ['"c7"', '7', '"7"', '8', 'null']
   const broker = withLetters(customers.map((id) => `{"customer":{"id":${id}}}`))
   assert.deepEqual(await giveBack(broker, where('7'), 1), { count: 1, left: 1 })
@@ -143,7 +143,7 @@ test('a value in the body matches however its encoder wrote it', async () => {
   assert.deepEqual(await giveBack(broker, where('7')), { count: 1, left: 0 })
 })
 
-test('letters are chosen by why the message died, by its id and by their own', async () => {
+test('dead letters are selected by failure reason, message id or their own id', async () => {
   const broker = withLetters(bodies(1, 4))
   const listed = await pileOf(broker).list(ALL, { limit: 3, maxBytes: 1 })
   assert.equal(listed.left, 1)
@@ -157,7 +157,7 @@ test('letters are chosen by why the message died, by its id and by their own', a
   assert.deepEqual(left(broker), ['m3', 'm4'])
 })
 
-test('ten thousand are returned by id, by a value and all, and the other channel gets none of them', async () => {
+test('ten thousand dead letters are returned by id, by value or all, to their channel only', async () => {
   const count = 10_000
   const all = Array.from(
     { length: count },
@@ -179,7 +179,7 @@ test('ten thousand are returned by id, by a value and all, and the other channel
   assert.deepEqual(consumer.takeBodies().toSorted(), all.toSorted())
 })
 
-test('where order counts, a returned message stands at the end of its key', async () => {
+test("in an ordered channel, a returned message joins the end of its key's queue", async () => {
   const broker = withLetters([orderOf(1)])
   broker.t.changeSettings({ order_by: 'json:/customer' })
   broker.pub(orderOf(2), orderOf(3))
@@ -196,7 +196,7 @@ test('where order counts, a returned message stands at the end of its key', asyn
   assert.deepEqual(came, [2, 3, 1, 4].map(orderOf))
 })
 
-test('two who ask at once get different letters', async () => {
+test('two concurrent requests get different dead letters', async () => {
   const broker = withLetters(bodies(1, 5))
   const answers = await Promise.all([
     giveBack(broker, ALL, 3),
@@ -210,7 +210,7 @@ test('two who ask at once get different letters', async () => {
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), bodies(1, 5))
 })
 
-test('a letter that somebody reads now is left to him; one he refused can be returned', async () => {
+test('a dead letter in flight is skipped, and a requeued one can be returned', async () => {
   const broker = withLetters(bodies(1, 3))
   const reader = new Consumer(broker.channel(DEAD, 'kept'), { readyCount: 2 })
   broker.run()
@@ -222,7 +222,7 @@ test('a letter that somebody reads now is left to him; one he refused can be ret
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m2', 'm3'])
 })
 
-test('letters that are thrown away free their disk, though nobody reads them', async () => {
+test('dropped dead letters free their disk space, even without a consumer', async () => {
   const broker = new MemoryBroker({ maxBytesPerFile: 1_000 })
   broker.t.changeSettings({ max_attempts: 1 })
   const consumer = broker.consume()
@@ -240,7 +240,7 @@ test('letters that are thrown away free their disk, though nobody reads them', a
   assert.equal(broker.channel(DEAD, 'kept').stats().droppedCount, 50)
 })
 
-test('whoever deletes the pile meanwhile keeps nobody waiting', async () => {
+test('a return in progress completes when the dead-letter topic is deleted', async () => {
   const broker = withLetters(bodies(1, 3))
   const returning = pileOf(broker).return(broker.t, 'c' as ChannelName, ALL, 10)
   broker.delete(DEAD)
@@ -249,7 +249,7 @@ test('whoever deletes the pile meanwhile keeps nobody waiting', async () => {
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), bodies(1, 3))
 })
 
-test('what could not be published stays a letter', async () => {
+test('a dead letter that cannot be republished stays in the queue', async () => {
   const broker = withLetters(['m'])
   const publish = broker.t.intake.publishFor.bind(broker.t.intake)
   broker.t.intake.publishFor = () => {
@@ -260,7 +260,7 @@ test('what could not be published stays a letter', async () => {
   assert.deepEqual(await giveBack(broker), { count: 1, left: 0 })
 })
 
-test('what dies once more is another letter', async () => {
+test('a returned message that fails again gets a new dead letter', async () => {
   const broker = withLetters(['m'])
   await giveBack(broker)
   const consumer = broker.consume()

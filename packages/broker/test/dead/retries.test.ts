@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Consumer } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
-/** Delivers and requeues once more. Returns the number that the delivery had. */
+/** Delivers and requeues once more. Returns the attempt count of that delivery. */
 function fail(broker: MemoryBroker, consumer: Consumer, delayMs = 0): number | undefined {
   const [delivery] = consumer.take()
   if (delivery !== undefined) consumer.requeue(delivery, delayMs)
@@ -12,7 +12,7 @@ function fail(broker: MemoryBroker, consumer: Consumer, delayMs = 0): number | u
   return delivery?.attempts
 }
 
-test('retry doubles the wait up to its end', () => {
+test('retry doubles the delay up to its maximum', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '100ms..300ms' })
   const consumer = broker.consume()
@@ -26,7 +26,7 @@ test('retry doubles the wait up to its end', () => {
   }
 })
 
-test('a delay that the client names counts as it is', () => {
+test('a delay requested by the client overrides retry', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '10s..1m' })
   const consumer = broker.consume()
@@ -36,7 +36,7 @@ test('a delay that the client names counts as it is', () => {
   assert.equal(consumer.take().length, 1)
 })
 
-test('retry also follows a timeout and a lost connection', () => {
+test('retry also applies to timeouts and lost connections', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '1s..10s' })
   const slow = broker.consume('c', { msgTimeoutMs: 500 })
@@ -53,7 +53,7 @@ test('retry also follows a timeout and a lost connection', () => {
   assert.equal(other.take().length, 1)
 })
 
-test('a requeue that does not count leaves the attempts as they were, and never buries', () => {
+test('an uncounted requeue keeps the attempt count and never dead-letters', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ max_attempts: 2 })
   const consumer = broker.consume()
@@ -73,7 +73,7 @@ test('a requeue that does not count leaves the attempts as they were, and never 
   assert.equal(broker.c.stats().deadCount, 1)
 })
 
-test('no delivery has a number above max_attempts, though it was lowered while the message waited', () => {
+test('the attempt count never exceeds max_attempts, even if that was lowered while the message waited', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ max_attempts: 5 })
   const consumer = broker.consume()

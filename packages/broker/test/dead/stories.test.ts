@@ -1,4 +1,4 @@
-// Stories in which messages were once lost or doubled, in a model of dead letters.
+// Edge cases in which dead-lettering could lose or duplicate a message.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -29,7 +29,7 @@ function letterCount(broker: MemoryBroker): number {
   return broker.channel(DEAD, 'kept').stats().depth
 }
 
-/** A power cut takes what was written to topic `t` since then. */
+/** Simulates a power cut that loses everything written to topic `t` since then. */
 function takeBack(files: MemoryFiles, early: MemoryFiles): void {
   for (const file of files.allFiles()) {
     if (!file.includes('/t/')) continue
@@ -39,7 +39,7 @@ function takeBack(files: MemoryFiles, early: MemoryFiles): void {
   }
 }
 
-/** A power cut takes the message `m`, and leaves what `bury` writes to the dead letters. */
+/** Simulates a power cut that loses the message `m` but keeps its dead letter. */
 async function cutAfter(
   bury: (broker: MemoryBroker, consumer: Consumer) => void,
 ): Promise<MemoryBroker> {
@@ -57,14 +57,14 @@ async function cutAfter(
   return new MemoryBroker({}, files)
 }
 
-test('a message that dies again after a seek, within the second, has a second letter', () => {
+test('a message that fails again within a second after a seek gets a second dead letter', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
   requeueAll(consumer)
   broker.run()
   seek(broker, 'beginning')
-  // The first letter says nothing about what is delivered now.
+  // The first dead letter does not apply to the replayed delivery.
   assert.deepEqual(bodiesOf(drain(broker.afterKill(), 't', 'c')), ['m'])
   requeueAll(consumer)
   broker.run()
@@ -74,7 +74,7 @@ test('a message that dies again after a seek, within the second, has a second le
   assert.deepEqual(drain(killed, 't', 'c'), [])
 })
 
-test('a power cut takes a message but not its letter: the next message has another id, and comes', async () => {
+test('if a power cut loses a message but not its dead letter, the next message gets a new id', async () => {
   const cut = await cutAfter((_, consumer) => requeueAll(consumer))
   assert.equal(letterCount(cut), 1)
   const next = cut.consume()
@@ -82,7 +82,7 @@ test('a power cut takes a message but not its letter: the next message has anoth
   assert.deepEqual(next.takeBodies(), ['next'])
 })
 
-test('whoever publishes letters that nsqd did not write can not use up the ids', () => {
+test('forged dead letters cannot exhaust the message ids', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -97,7 +97,7 @@ test('whoever publishes letters that nsqd did not write can not use up the ids',
   assert.ok(number < 2 ** 30, `${number}`)
 })
 
-test('a letter that is acknowledged after a seek settles nothing', () => {
+test('a dead letter acknowledged after a seek settles nothing', () => {
   const broker = dying({ ackAfter: 'fsync' })
   const consumer = broker.consume()
   broker.pub('m')
@@ -111,7 +111,7 @@ test('a letter that is acknowledged after a seek settles nothing', () => {
   assert.equal(broker.c.stats().inFlightCount, 1)
 })
 
-test('more letters than a start looks at: burying waits for a checkpoint, so that none is delivered again', () => {
+test('dead-lettering waits for a checkpoint before it exceeds what recovery scans', () => {
   const count = 100_001
   const broker = dying()
   const consumer = broker.consume('c', { readyCount: count })
@@ -125,14 +125,14 @@ test('more letters than a start looks at: burying waits for a checkpoint, so tha
   assert.equal(buried, 50_000)
   const killed = broker.afterKill()
   assert.equal(killed.c.stats().depth, count - buried)
-  // The checkpoint does not wait for its time.
+  // The checkpoint is written ahead of schedule.
   for (let i = 0; i < 20; i++) broker.advance(10)
   assert.equal(letterCount(broker), count)
   broker.advance(2_000)
   assert.equal(broker.afterKill().c.stats().depth, 0)
 })
 
-test('a failed message whose wait is over is delivered, not put off once more', () => {
+test('a failed message whose backoff has elapsed is delivered, not deferred again', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '1s..1s' })
   const consumer = broker.consume()
@@ -142,7 +142,7 @@ test('a failed message whose wait is over is delivered, not put off once more', 
   assert.equal(consumer.take().length, 1)
 })
 
-test('letters do not die, unless that is said of their very topic', () => {
+test('dead letters are not dead-lettered unless their own topic sets max_attempts', () => {
   const broker = dying()
   const consumer = broker.consume()
   broker.pub('m')
@@ -161,7 +161,7 @@ test('letters do not die, unless that is said of their very topic', () => {
   assert.equal(broker.channel(`${DEAD}.kept.dead`, 'kept').stats().depth, 1)
 })
 
-test('returned messages are taken by a full channel, and while nsqd drains', () => {
+test('returned messages are accepted by a full channel, and while nsqd drains', () => {
   const broker = dying()
   broker.t.changeSettings({ max_depth: 1 })
   broker.consume('other')
@@ -176,7 +176,7 @@ test('returned messages are taken by a full channel, and while nsqd drains', () 
   assert.equal(broker.c.stats().depth, 2)
 })
 
-test('with --ack-after=fsync a message dies with a letter that a power cut can not take', () => {
+test('with --ack-after=fsync a message is settled only once its dead letter is synced', () => {
   for (const isSyncBroken of [false, true]) {
     const inner = new MemoryFiles(new ManualClock())
     const files = new FaultyFiles(inner)
@@ -188,7 +188,7 @@ test('with --ack-after=fsync a message dies with a letter that a power cut can n
     inner.writeBack(() => true)
     if (isSyncBroken) files.fail('syncLater', inputOutput)
     requeueAll(consumer)
-    // The letter is written, and no sync of it has come to its end.
+    // The dead letter is written, but no sync has completed.
     for (let i = 0; i < 3; i++) broker.turn.run()
     if (isSyncBroken) broker.run()
     const killed = new MemoryBroker(
@@ -202,7 +202,7 @@ test('with --ack-after=fsync a message dies with a letter that a power cut can n
   }
 })
 
-test('ids that letters name are not given again, though their channel has begun anew', async () => {
+test('ids recorded in dead letters are not reused, even after their channel was reset', async () => {
   let id = ''
   const cut = await cutAfter((broker, consumer) => {
     id = consumer.take()[0]!.id

@@ -21,7 +21,7 @@ function withId(id: number, text = ''): string {
   return JSON.stringify({ text, id })
 }
 
-/** What the topic `t` has stored and nobody has got yet. */
+/** The stored messages of topic `t` that have not been consumed yet. */
 function stored(broker: MemoryBroker): string[] {
   const consumer = broker.consume('all')
   broker.run()
@@ -48,7 +48,7 @@ test('a repeated publish is acknowledged and not stored', () => {
   assert.equal(broker.t.stats().messageCount, 5)
 })
 
-test('with dedupe_by=body equal bodies are the same', () => {
+test('with dedupe_by=body, equal bodies are duplicates', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', dedupe_by: 'body' }] })
   broker.channel('t', 'all')
   broker.pub('a', 'b', 'a')
@@ -70,7 +70,7 @@ test('an id in the headers wins over the one in the body, after a restart too', 
   assert.deepEqual(stored(broker), [withId(1)])
 })
 
-test('with dedupe_by=id only headers say what is the same', () => {
+test('with dedupe_by=id, only headers identify duplicates', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', dedupe_by: 'id' }] })
   broker.channel('t', 'all')
   broker.publish('t', 'first', 0, { '##id': 'a' })
@@ -81,7 +81,7 @@ test('with dedupe_by=id only headers say what is the same', () => {
   assert.deepEqual(stored(broker), ['first', 'other', 'other', 'none', 'none'])
 })
 
-test('an id counts for dedupe_for after its first publish, whatever became of the message', () => {
+test('an id is remembered for dedupe_for after its first publish, whatever happens to the message', () => {
   const broker = deduping()
   broker.dpub(withId(1), 600_000)
   broker.pub(withId(2))
@@ -95,7 +95,7 @@ test('an id counts for dedupe_for after its first publish, whatever became of th
   assert.deepEqual(stored(broker), [withId(1, 'late'), withId(2, 'late')])
 })
 
-test('ids are known again after a stop and after a kill, though all messages are finished', async () => {
+test('ids survive a restart and a crash, even if all messages are finished', async () => {
   const broker = deduping({ maxBytesPerFile: 1_000 })
   const consumer = broker.consume('all')
   for (let id = 1; id <= 50; id++) broker.pub(withId(id, 'x'.repeat(100)))
@@ -113,7 +113,7 @@ test('ids are known again after a stop and after a kill, though all messages are
   }
 })
 
-test('ids of one kind say nothing about those of another', () => {
+test('changing dedupe_by forgets the known ids', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', dedupe_by: 'json:/customer' }] })
   broker.channel('t', 'all')
   broker.pub('{"customer":7,"order":1}')
@@ -125,7 +125,7 @@ test('ids of one kind say nothing about those of another', () => {
   assert.equal(broker.t.stats().messageCount, 3)
 })
 
-test('without a disk ids last as long as the process', () => {
+test('in an ephemeral topic, ids last as long as the process', () => {
   const broker = new MemoryBroker(BY_ID)
   const consumer = broker.consume('c#ephemeral')
   const other = broker.channel('live#ephemeral', 'c')
@@ -150,7 +150,7 @@ function onFaultyFiles(options: Partial<BrokerOptions>): {
   return { broker, faulty, files }
 }
 
-test('a duplicate fails with the first one, and the next try is stored', () => {
+test('a duplicate fails together with its original, and the retry is stored', () => {
   for (const ackAfter of ['write', 'fsync'] as const) {
     const { broker, faulty } = onFaultyFiles({ ackAfter })
     faulty.fail(ackAfter === 'write' ? 'writev' : 'syncLater', inputOutput)
@@ -168,7 +168,7 @@ test('a duplicate fails with the first one, and the next try is stored', () => {
   }
 })
 
-test('a batch is not acknowledged if a message fails that it relies on', () => {
+test('a batch is not acknowledged if the original of one of its duplicates fails', () => {
   const { broker, faulty } = onFaultyFiles({ ackAfter: 'fsync' })
   broker.run()
   faulty.fail('syncLater', inputOutput)
@@ -196,7 +196,7 @@ test('with --ack-after=memory a write that is tried again is stored once', () =>
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), [withId(1)])
 })
 
-test('a batch that was refused after its first part is stored when it comes again', () => {
+test('a batch that failed after its first part is stored when it is retried', () => {
   const { broker, faulty } = onFaultyFiles({
     ackAfter: 'memory',
     syncTimeoutMs: 100,
@@ -221,7 +221,7 @@ test('a batch that was refused after its first part is stored when it comes agai
   assert.deepEqual(ids, [1, 2, 3, 4, 5])
 })
 
-test('no id is known after a start whose message a power cut may still take', () => {
+test('ids of messages that a power cut could still lose are not restored at startup', () => {
   const { broker, faulty, files } = onFaultyFiles({ ackAfter: 'fsync' })
   const publish = (on: ManualBroker, id: number): Ticket => {
     const ticket = on.publish(TOPIC, withId(id))
@@ -243,7 +243,7 @@ test('no id is known after a start whose message a power cut may still take', ()
   assert.ok(bodiesOf(left).includes(withId(2)))
 })
 
-test('a duplicate of what was written shortly before a kill is acknowledged once that is synced', () => {
+test('a duplicate of a message written just before a crash is acknowledged once that is synced', () => {
   const { broker, files } = onFaultyFiles({ ackAfter: 'fsync' })
   broker.run()
   broker.publish(TOPIC, withId(1))

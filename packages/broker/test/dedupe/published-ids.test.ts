@@ -23,7 +23,7 @@ class Ids extends PublishedIds {
   }
 }
 
-test('an id that has expired and came again is known, also when its first entry has left', () => {
+test('an id republished after expiry stays known when its first entry is evicted', () => {
   const ids = new Ids(10)
   assert.equal(ids.publish('a', 0), 0)
   assert.equal(ids.publish('a', LAST_FOR_MS - 1), 1)
@@ -32,7 +32,7 @@ test('an id that has expired and came again is known, also when its first entry 
   assert.equal(ids.publish('a', LAST_FOR_MS + 200), 2)
 })
 
-test('what was published before a refused batch can still be forgotten', () => {
+test('ids added before a rejected batch can still be forgotten', () => {
   const ids = new Ids(10)
   for (const id of ['a', 'refused 1', 'refused 2']) assert.equal(ids.publish(id, 0), 0)
   ids.forget(2, Infinity)
@@ -42,12 +42,12 @@ test('what was published before a refused batch can still be forgotten', () => {
   assert.equal(ids.publish('a', 0), 0)
 })
 
-test('all that is known stays known when there are many', () => {
+test('growing the table keeps all known ids', () => {
   const ids = new Ids(3_000)
   const publishAll = (from: number, to: number, nowMs: number): number[] =>
     Array.from({ length: to - from }, (_, i) => ids.publish(`id ${from + i}`, nowMs))
   publishAll(1, 500, 0)
-  // Some have expired, some are forgotten, and the ring has gone round.
+  // Some have expired, some are forgotten, and the ring has wrapped around.
   publishAll(500, 2_500, LAST_FOR_MS + 1_000)
   ids.forget(2_001, 2_101)
   publishAll(2_500, 3_500, LAST_FOR_MS + 1_000)
@@ -58,7 +58,7 @@ test('all that is known stays known when there are many', () => {
   }
 })
 
-test('does what a list does', () => {
+test('PublishedIds behaves like a list of recent ids', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const random = new Random(seed)
     const limit = random.between(1, 40)
@@ -72,7 +72,7 @@ test('does what a list does', () => {
         const from = ids.sequence - random.below(10)
         const to = from + random.below(10)
         ids.forget(from, to)
-        // A forgotten id still takes its place among those that are remembered.
+        // A forgotten id still occupies its slot in the ring.
         known = known.map((one) =>
           one.sequence >= from && one.sequence < to ? { ...one, id: '' } : one,
         )

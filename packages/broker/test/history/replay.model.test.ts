@@ -1,4 +1,4 @@
-// Random seeks among everything else, beside sets that know what each channel must still get.
+// Mixes random seeks with other operations, and compares each channel with a model of its pending messages.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ interface Published {
   readonly atMs: number
 }
 
-/** What a channel must get, and what it may get: after a kill also what it had finished since the last checkpoint. */
+/** The messages that a channel must get, and those that it may get: after a crash, also those finished since the last checkpoint. */
 class Truth {
   owed = new Set<number>()
   allowed = new Set<number>()
@@ -103,7 +103,7 @@ class Story {
     this.#consumers.push(this.#broker.consume(name, { readyCount }))
   }
 
-  /** Checks what came: nothing that the channel is past. */
+  /** Checks that no delivered message is before the channel's position. */
   #look(consumer: Consumer): void {
     const { owed, allowed } = this.#truthOf(consumer)
     for (const { body } of consumer.deliveries.slice(this.#seen.get(consumer) ?? 0)) {
@@ -200,7 +200,7 @@ function numberIn(body: string): number {
   return (JSON.parse(body) as { readonly number: number }).number
 }
 
-test('wherever a channel goes, it gets all from there on, and nothing from before', async () => {
+test('after any seek a channel gets everything from that position on, and nothing earlier', async () => {
   const first = SEED
   const count = Number(process.env['TSQ_MODEL_RUNS'] ?? 300)
   for (let seed = first; seed < first + count; seed++) {

@@ -25,7 +25,7 @@ function publishEachMinute(broker: MemoryBroker, count: number): void {
   }
 }
 
-test('a channel gets again what it has finished', async () => {
+test('a seek replays finished messages', async () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume('c', { msgTimeoutMs: 3_600_000 })
   publishEachMinute(broker, 10)
@@ -35,7 +35,7 @@ test('a channel gets again what it has finished', async () => {
   assert.equal(seek(broker, 'beginning'), 10)
   const [first] = consumer.take()
   assert.equal(first!.attempts, 1)
-  // From here on what is in flight is forgotten.
+  // The messages in flight are forgotten from here on.
   assert.equal(seek(broker, 'end'), 0)
   assert.equal(consumer.finish(first!), 'not in flight')
   assert.equal(consumer.inFlight, 0)
@@ -48,7 +48,7 @@ test('a channel gets again what it has finished', async () => {
   assert.equal(reopened.c.stats().depth + reopened.c.stats().inFlightCount, 10)
 })
 
-test('a seek holds after a kill', () => {
+test('a seek survives a crash', () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume('c', { msgTimeoutMs: 3_600_000 })
   publishEachMinute(broker, 10)
@@ -62,7 +62,7 @@ test('a seek holds after a kill', () => {
   assert.equal(broker.afterKill().c.stats().depth, 0)
 })
 
-test('a new channel has its place from the first moment on, whenever nsqd is killed', () => {
+test("a new channel's start position is durable from its creation, whenever nsqd crashes", () => {
   const disk = { writesBeforeReplacing: true, blockBytes: 4096 }
   const files = new RecordingFiles(new ManualClock(), disk)
   const broker = new ManualBroker(files, HISTORY)
@@ -70,7 +70,7 @@ test('a new channel has its place from the first moment on, whenever nsqd is kil
   for (const body of bodies(1, 3)) broker.publish('t', body)
   broker.run()
   const start = doAll(findStart(topic, { kind: 'beginning' }))!
-  // What waited for the first channel is not dropped by it.
+  // This does not drop the backlog kept for the first channel.
   const { messageCount, droppedCount } = topic.channel('c' as ChannelName, start).stats()
   assert.deepEqual([messageCount, droppedCount], [3, 0])
   const depths = new Set<number | undefined>()
@@ -82,7 +82,7 @@ test('a new channel has its place from the first moment on, whenever nsqd is kil
   assert.deepEqual([...depths], [undefined, 3])
 })
 
-test('what a channel has received is accounted for after a seek too', () => {
+test('message counts stay consistent after a seek', () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume('c', { readyCount: 5 })
   broker.mpub(bodies(1, 20))
@@ -108,7 +108,7 @@ test('what a channel has received is accounted for after a seek too', () => {
   balance()
 })
 
-test('the first message that is not older is found, also where the clock was set back', () => {
+test('a seek by time finds the first message at or after it, even if the clock was set back', () => {
   const random = new Random(SEED)
   const places = Number(process.env['TSQ_PLACES'] ?? 300)
   const broker = new MemoryBroker({ ...HISTORY, maxBytesPerFile: 40_000 })
@@ -132,7 +132,7 @@ test('the first message that is not older is found, also where the clock was set
   }
 })
 
-test('deferred messages that were due come in the order of the log, others at their time', () => {
+test('a replay delivers due deferred messages in log order, and others at their due time', () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume()
   broker.pub('m1')
@@ -148,14 +148,14 @@ test('deferred messages that were due come in the order of the log, others at th
   assert.equal(broker.c.stats().deferredCount, 1)
   broker.advance(600_000)
   assert.deepEqual(consumer.finishAll(), ['d5'])
-  // While nobody takes them they wait like all others, and are not lost.
+  // Without a consumer they wait like any other message, and are not lost.
   consumer.setReady(0)
   seek(broker, 'beginning')
   assert.equal(broker.c.stats().depth, 6)
   assert.equal(broker.afterKill().c.stats().depth, 6)
 })
 
-test('a channel begins exactly where another one stands', () => {
+test('a channel can start at the exact position of another', () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume('c', { readyCount: 6 })
   broker.mpub(bodies(1, 10))
@@ -172,7 +172,7 @@ test('a channel begins exactly where another one stands', () => {
   assert.equal(broker.c.stats().inFlightCount + broker.c.stats().depth, 6, 'the other is as it was')
 })
 
-test('a message waits for its time after a seek, though the clock was set back', () => {
+test('a deferred message still waits after a seek, even if the clock was set back', () => {
   const broker = new MemoryBroker(HISTORY)
   const consumer = broker.consume()
   seek(broker, 'end')
@@ -184,7 +184,7 @@ test('a message waits for its time after a seek, though the clock was set back',
   assert.deepEqual(consumer.takeBodies(), ['later'])
 })
 
-test('a place is one of a few kinds', () => {
+test('parses each kind of position', () => {
   const now = Date.parse('2026-02-01T00:00:00Z')
   assert.deepEqual(parsePlace('1h30m', now), { kind: 'time', ms: now - 5_400_000 })
   assert.deepEqual(parsePlace('2026-01-31T07:00Z', now), { kind: 'time', ms: now - 61_200_000 })

@@ -28,7 +28,7 @@ function finishAll(broker: ManualBroker, consumer: Consumer): void {
   broker.run()
 }
 
-test('history lasts for what was asked, and at most an eighth longer', () => {
+test('history lasts for retain_for, and at most an eighth longer', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', retain_for: '1h' }] })
   const consumer = broker.consume()
   const segments = Number(process.env['TSQ_HISTORY_SEGMENTS'] ?? 100)
@@ -47,7 +47,7 @@ test('history lasts for what was asked, and at most an eighth longer', () => {
   assert.ok(longestMs <= HOUR_MS * 1.125, `${longestMs / MINUTE_MS} minutes`)
 })
 
-test('a quiet topic forgets too', () => {
+test('an idle topic deletes its history too', () => {
   const broker = new MemoryBroker({ topics: [{ match: 't', retain_for: '1h' }] })
   const consumer = broker.consume()
   broker.pub(BODY)
@@ -60,7 +60,7 @@ test('a quiet topic forgets too', () => {
   assert.deepEqual(consumer.takeBodies(), ['new'])
 })
 
-test('history takes no more than retain_bytes, and what is owed is not history', () => {
+test('history is limited to retain_bytes, which excludes pending messages', () => {
   const broker = new MemoryBroker({
     topics: [{ match: 't', retain_for: '10d', retain_bytes: '1MB' }],
   })
@@ -95,7 +95,7 @@ test('without the setting nothing is kept', () => {
   assert.equal(broker.segments().length, 1, 'though nothing else happens')
 })
 
-test('a clock that was far ahead for a while keeps nothing for ever', () => {
+test('a clock that was temporarily far ahead does not retain history forever', () => {
   const retaining = new MemoryBroker({ topics: [{ match: 't', retain_for: '1h' }] })
   const expiring = new MemoryBroker({ topics: [{ match: 't', ttl: '1h' }] })
   const consumer = retaining.consume()
@@ -123,7 +123,7 @@ test('a clock that was far ahead for a while keeps nothing for ever', () => {
   }
 })
 
-test('what somebody needs for longer is kept whatever the settings say', () => {
+test('a minimum retention overrides the settings', () => {
   const broker = new MemoryBroker({ maxBytesPerFile: 2_000 })
   const consumer = broker.consume()
   broker.t.own.retention.keepFor(5 * MINUTE_MS)
@@ -135,7 +135,7 @@ test('what somebody needs for longer is kept whatever the settings say', () => {
   assert.deepEqual(broker.segments(), [])
 })
 
-test('on a full disk history goes, oldest first, until publishes are taken', () => {
+test('on a full disk history is deleted, oldest first, until publishes succeed', () => {
   const memory = new MemoryBroker().files
   const files = new FaultyFiles(memory)
   const broker = new ManualBroker(files, {

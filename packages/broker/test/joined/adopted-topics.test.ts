@@ -10,7 +10,7 @@ import { copies } from '../support/copies.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { seek } from '../support/seeking.ts'
 
-/** A node with messages of its own, and one that is going to die with others, both on channel `c` of topic `t`. */
+/** A surviving node and one that will fail, each with messages in channel `c` of topic `t`. */
 function twoNodes(ownCount: number, deadCount: number): { own: MemoryBroker; dead: MemoryBroker } {
   const own = new MemoryBroker()
   const dead = otherNode()
@@ -47,7 +47,7 @@ void suite('a consumer of the own channel', () => {
     assert.equal(adopted.unsettled, 0)
   })
 
-  void test('that was there before gets what was adopted without doing anything', () => {
+  void test('that is already subscribed gets the adopted messages automatically', () => {
     const { own, dead } = twoNodes(0, 3)
     const consumer = own.consume()
     own.run()
@@ -56,7 +56,7 @@ void suite('a consumer of the own channel', () => {
     assert.deepEqual(consumer.takeBodies(), ['m1', 'm2', 'm3'])
   })
 
-  void test('gets from both in turn while both have a backlog', () => {
+  void test('gets messages from both logs alternately while both have a backlog', () => {
     const { own, dead } = twoNodes(1_000, 1_000)
     adopt(own, dead)
     const consumer = own.consume('c', { readyCount: 1 })
@@ -70,7 +70,7 @@ void suite('a consumer of the own channel', () => {
     assert.ok(ownCount >= 18 && ownCount <= 22, `${ownCount} of 40 were own messages`)
   })
 
-  void test('gets own messages while it requeues an adopted one for ever', () => {
+  void test('gets local messages while it keeps requeuing an adopted one', () => {
     const { own, dead } = twoNodes(10, 1)
     adopt(own, dead)
     const consumer = own.consume('c', { readyCount: 1 })
@@ -111,7 +111,7 @@ void suite('a consumer of the own channel', () => {
     )
   })
 
-  void test('gets own messages when an adopted one times out that it held', () => {
+  void test('gets local messages after an adopted message in flight times out', () => {
     const { own, dead } = twoNodes(0, 1)
     adopt(own, dead)
     const consumer = own.consume('c', { readyCount: 1, msgTimeoutMs: 1_000 })
@@ -126,7 +126,7 @@ void suite('a consumer of the own channel', () => {
     assert.deepEqual([...consumer.takeBodies(), ...other.takeBodies()].toSorted(), ['m1', 'own'])
   })
 
-  void test('may not answer what another holds', () => {
+  void test("cannot respond to another consumer's message", () => {
     const { own, dead } = twoNodes(0, 1)
     adopt(own, dead)
     const consumer = own.consume()
@@ -140,7 +140,7 @@ void suite('a consumer of the own channel', () => {
     assert.equal(consumer.finish({ id: '0'.repeat(16) }), 'not in flight')
   })
 
-  void test('gives back what it held of both when its connection is lost', () => {
+  void test('has its messages from both logs requeued when its connection is lost', () => {
     const { own, dead } = twoNodes(2, 2)
     adopt(own, dead)
     const consumer = own.consume()
@@ -156,7 +156,7 @@ void suite('a consumer of the own channel', () => {
     )
   })
 
-  void test('answers messages whose ids are the same in both logs, as in a copied data path', () => {
+  void test('can respond to messages that have the same id in both logs, as in a copied data path', () => {
     const dead = otherNode(7)
     dead.channel('t', 'c')
     dead.mpub(['adopted'])
@@ -175,7 +175,7 @@ void suite('a consumer of the own channel', () => {
 })
 
 void suite('topics and channels', () => {
-  void test('that the node lacks are created, paused as they were, and announced', () => {
+  void test('that the node lacks are created with their pause state, and announced', () => {
     const dead = otherNode()
     dead.channel('t', 'a')
     dead.t.setChannelPaused(dead.channel('t', 'b'), true)
@@ -195,7 +195,7 @@ void suite('topics and channels', () => {
     assert.equal(own.topic('paused').isPaused, true)
   })
 
-  void test('that both have are paused if the own ones are', () => {
+  void test('that both nodes have follow the local pause state', () => {
     const { own, dead } = twoNodes(0, 1)
     dead.t.setPaused(true)
     dead.t.setChannelPaused(dead.c, true)
@@ -219,7 +219,7 @@ void suite('topics and channels', () => {
     assert.equal(own.t.stats().depth, 0)
   })
 
-  void test('all own channels get what the adopted topic kept for its first one', () => {
+  void test('all local channels get what the adopted topic kept for its first one', () => {
     const dead = otherNode()
     dead.pub('kept')
     const own = new MemoryBroker()
@@ -230,7 +230,7 @@ void suite('topics and channels', () => {
     assert.equal(own.channel('t', 'later').stats().depth, 0)
   })
 
-  void test('all adopted channels get what the own topic kept for its first one', () => {
+  void test('all adopted channels get what the local topic kept for its first one', () => {
     const dead = otherNode()
     dead.channel('t', 'a')
     dead.channel('t', 'b')
@@ -284,7 +284,7 @@ void suite('topics and channels', () => {
 })
 
 void suite('what was adopted', () => {
-  void test('counts in the statistics of the own topic and channel', () => {
+  void test('counts in the statistics of the local topic and channel', () => {
     const { own, dead } = twoNodes(2, 3)
     dead.dpub('later', 60_000)
     adopt(own, dead)
@@ -299,7 +299,7 @@ void suite('what was adopted', () => {
     assert.equal(own.c.stats().finishCount, 4)
   })
 
-  void test('is settled once nothing is owed, deferred messages and those in flight included', () => {
+  void test('is settled once no message is pending, deferred or in flight', () => {
     const { own, dead } = twoNodes(1, 1)
     dead.dpub('later', 5_000)
     const adopted = adopt(own, dead)
@@ -340,7 +340,7 @@ void suite('what was adopted', () => {
     assert.equal(first.unsettled + second.unsettled, 0)
   })
 
-  void test('is taken out again: nobody holds its messages, and own ones go on', async () => {
+  void test('can be detached, which revokes its messages in flight while local ones continue', async () => {
     const { own, dead } = twoNodes(3, 2)
     const adopted = adopt(own, dead)
     const consumer = own.consume()
@@ -380,7 +380,7 @@ void suite('what was adopted', () => {
     assert.deepEqual(consumer.takeBodies(), ['m1', 'm2'])
   })
 
-  void test('stays when the own topics are lost, and is served beside those that begin anew', async () => {
+  void test('survives the loss of the local topics, and is served alongside their replacements', async () => {
     const { dead } = twoNodes(0, 2)
     const own = new MemoryBroker({}, undefined, undefined, copies)
     own.openCopied()
@@ -405,7 +405,7 @@ void suite('what was adopted', () => {
     assert.deepEqual(next.takeBodies(), ['m1', 'm2'])
   })
 
-  void test('takes no publishes', () => {
+  void test('accepts no publishes', () => {
     const { own, dead } = twoNodes(0, 1)
     const [topic] = adopt(own, dead).topics
     assert.throws(
@@ -433,7 +433,7 @@ void suite('settings and replays of a topic that has adopted another', () => {
     return { own, consumer }
   }
 
-  void test('a channel gets again what came from both', () => {
+  void test('a seek replays messages from both logs', () => {
     const { own, consumer } = withHistory()
     assert.equal(seek(own, 'beginning'), 4)
     own.run()
@@ -444,7 +444,7 @@ void suite('settings and replays of a topic that has adopted another', () => {
       'own 1',
       'own 2',
     ])
-    // From an adopted message on: what was published since, wherever.
+    // A seek to an adopted message replays everything published since, in either log.
     const second = again.find(({ body }) => body === 'dead 2')!
     assert.equal(seek(own, second.id), 3)
     own.run()
@@ -454,7 +454,7 @@ void suite('settings and replays of a topic that has adopted another', () => {
     assert.equal(consumer.inFlight + consumer.inFlightElsewhere, 0)
   })
 
-  void test('a new channel stands where another one does, in both', () => {
+  void test("a new channel copies another channel's position in both logs", () => {
     const { own } = withHistory()
     seek(own, 'beginning')
     assert.equal(seek(own, 'channel:c', own.channel('t', 'copy')), 4)
@@ -464,7 +464,7 @@ void suite('settings and replays of a topic that has adopted another', () => {
     assert.equal(copy.take().length, 4)
   })
 
-  void test('what a channel is told counts for what was adopted, which frees its disk', () => {
+  void test('channel settings apply to adopted messages and free their disk space', () => {
     const { own, dead } = twoNodes(0, 1_000)
     const adopted = adopt(own, dead)
     own.advance(60_000)

@@ -1,4 +1,4 @@
-// Nodes die at any time and are adopted by one that goes on, while its consumers do what consumers do.
+// Nodes fail at random times and are adopted by a survivor, whose consumers respond at random.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -18,17 +18,17 @@ const MSG_TIMEOUT_MS = 1_000
 /** No message times out, or comes due, just when such a step ends. */
 const STEP_MS = 300
 
-/** What a channel owes of a message. */
+/** The state of a pending message in a channel. */
 interface Owed {
   id: string
   holder: WatchedConsumer | undefined
-  /** When the holder's time is up. */
+  /** The in-flight deadline. */
   until: number
   /** Not to be delivered before. */
   due: number
 }
 
-/** What a channel should owe, by the messages' bodies. */
+/** A channel's expected pending messages, by body. */
 class ModelChannel {
   readonly owed = new Map<string, Owed>()
   isPaused = false
@@ -101,7 +101,7 @@ class World {
     }
   }
 
-  /** Another node lives, with these channels, and dies. */
+  /** Runs another node with these channels, and crashes it. */
   adopt(names: readonly string[], count: number, finished: number): void {
     const nodeId = 8 + this.adopted.size
     if (this.adopted.size === MOST_NODES) return
@@ -128,7 +128,7 @@ class World {
     }
   }
 
-  /** Takes what was adopted out and serves it again. */
+  /** Detaches an adoption and serves it again. */
   async reopen(nodeId: number): Promise<void> {
     const adopted = this.adopted.get(nodeId)
     if (adopted === undefined) return
@@ -166,7 +166,7 @@ class World {
     }
   }
 
-  /** Everything that is still owed comes in the end. */
+  /** Checks that every pending message is eventually delivered. */
   async finishAll(): Promise<void> {
     for (const consumer of this.consumers) this.leave(consumer)
     for (const [name, model] of this.channels) {
@@ -194,7 +194,7 @@ function finish({ now }: World, consumer: WatchedConsumer, most: number): void {
 
 type Step = (world: World) => void | Promise<void>
 
-/** Gives a step a text for failures. */
+/** Gives a step a description for failure reports. */
 function named(name: string, step: Step): Step {
   return Object.assign(step, { [fc.toStringMethod]: () => name })
 }
@@ -310,7 +310,7 @@ const anyStep = fc.oneof(
   empty,
 )
 
-test('whoever dies and whenever it is adopted, each channel gets all it is owed, and nothing twice', async () => {
+test('under any failures and adoptions, each channel gets every pending message exactly once', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(anyStep, { maxLength: 60, size: 'max' }), async (steps) => {
       const world = new World()

@@ -7,7 +7,7 @@ import { type Chunk, CHUNK_BYTES, type ChunkOwner } from '../../src/log/memory/c
 import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
 import { idPrefix, writeMessageHeader } from '@tsq/protocol'
 
-/** Holds chunks and gives up what it is asked for, unless it is stubborn. */
+/** Holds chunks and allows their eviction, unless it is stubborn. */
 class Holder implements ChunkOwner {
   readonly chunks: Chunk[] = []
   isStubborn = false
@@ -50,7 +50,7 @@ function fill(chunk: Chunk, bodyBytes: readonly number[]): void {
   }
 }
 
-test('a chunk that was given back is used again', () => {
+test('a returned chunk is reused', () => {
   const pool = new ChunkPool(0)
   const holder = new Holder(pool)
   const first = holder.take()
@@ -59,7 +59,7 @@ test('a chunk that was given back is used again', () => {
   assert.equal(pool.allocatedBytes, CHUNK_BYTES)
 })
 
-test('a borrowed chunk is used again only once it was released', () => {
+test('a borrowed chunk is reused only after it is released', () => {
   const pool = new ChunkPool(0)
   const holder = new Holder(pool)
   const lent = holder.take()
@@ -84,7 +84,7 @@ test('a release while the owner still holds the chunk keeps it', () => {
   assert.notEqual(holder.take(), chunk)
 })
 
-test('the generation changes as soon as a chunk is no longer what it was', () => {
+test("the generation changes as soon as a chunk's content is invalid", () => {
   const pool = new ChunkPool(0)
   const holder = new Holder(pool)
   const chunk = holder.take()
@@ -100,7 +100,7 @@ test('the generation changes as soon as a chunk is no longer what it was', () =>
   assert.notEqual(chunk.generation, free, 'in other hands')
 })
 
-test('past the budget the oldest chunks are asked for', () => {
+test('the oldest chunks are evicted when the budget is used up', () => {
   const pool = new ChunkPool(4 * CHUNK_BYTES)
   const old = new Holder(pool)
   const young = new Holder(pool)
@@ -114,7 +114,7 @@ test('past the budget the oldest chunks are asked for', () => {
   assert.equal(pool.allocatedBytes, 4 * CHUNK_BYTES)
 })
 
-test('the pool goes over its budget rather than fail, and comes back to it', () => {
+test('the pool exceeds its budget rather than fail, and then returns to it', () => {
   const pool = new ChunkPool(4 * CHUNK_BYTES)
   const holder = new Holder(pool)
   holder.isStubborn = true
@@ -124,7 +124,7 @@ test('the pool goes over its budget rather than fail, and comes back to it', () 
   assert.equal(pool.allocatedBytes, 4 * CHUNK_BYTES)
 })
 
-test('a chunk larger than usual is as large as asked and is not kept', () => {
+test('an oversized chunk has the requested size and is not pooled', () => {
   const pool = new ChunkPool(0)
   const holder = new Holder(pool)
   const large = holder.take(5 * CHUNK_BYTES)
@@ -135,7 +135,7 @@ test('a chunk larger than usual is as large as asked and is not kept', () => {
   assert.equal(holder.take().bytes.length, CHUNK_BYTES)
 })
 
-test('what is allocated is what is held, lent or free, whatever the order', () => {
+test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order of operations', () => {
   const step = fc.record({
     kind: fc.constantFrom('take', 'large', 'giveBack', 'borrow', 'release'),
     at: fc.nat({ max: 20 }),
@@ -217,7 +217,7 @@ test('the next deferred message of a chunk is found', () => {
   )
 })
 
-test('who cannot give a chunk up does not hide those who can', () => {
+test('chunks that cannot be evicted do not hide those that can', () => {
   const pool = new ChunkPool(80 * CHUNK_BYTES)
   const stubborn = new Holder(pool)
   stubborn.isStubborn = true
@@ -227,7 +227,7 @@ test('who cannot give a chunk up does not hide those who can', () => {
   assert.ok(pool.allocatedBytes <= 82 * CHUNK_BYTES, `${pool.allocatedBytes / CHUNK_BYTES} chunks`)
 })
 
-test('free memory is spent before anybody is asked to give up a chunk for a large one', () => {
+test('free chunks are released before any is evicted for an oversized one', () => {
   const pool = new ChunkPool(64 * CHUNK_BYTES)
   const holder = new Holder(pool)
   for (let i = 0; i < 60; i++) holder.take()

@@ -5,7 +5,7 @@ import { Random } from '@tsq/testing'
 
 import { Chunk } from '../../src/log/memory/chunk.ts'
 
-test('a chunk knows which of its messages have headers, also after some were taken back', () => {
+test('a chunk tracks which messages have headers, also after a rollback', () => {
   const random = new Random(7)
   for (let round = 0; round < 200; round++) {
     const chunk = new Chunk(Buffer.alloc(10_000), () => undefined)

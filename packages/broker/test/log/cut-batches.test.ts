@@ -6,8 +6,8 @@ import { freshFiles, ManualBroker } from '../support/broker.ts'
 import { FaultyFiles, inputOutput, noDescriptor } from '../support/faulty-files.ts'
 import { MemoryBroker } from '../support/index.ts'
 
-// Whoever copies messages forward would otherwise take them for gone, and remove the only copy.
-test('the messages of a closed log are not taken for gone', async () => {
+// Replica compaction would otherwise treat them as deleted, and remove the only copy.
+test('reading a closed log throws instead of omitting its messages', async () => {
   const broker = new MemoryBroker()
   broker.publishMany('t', ['one', 'two'])
   broker.run()
@@ -17,7 +17,7 @@ test('the messages of a closed log are not taken for gone', async () => {
   assert.throws(() => [...batchesBetween(log, 1, 3)], /closed/)
 })
 
-test('messages that cannot be read are left out, but not those that can be read later', () => {
+test('unreadable messages are omitted, but temporary read errors throw', () => {
   const files = new FaultyFiles(freshFiles())
   const broker = new ManualBroker(files)
   broker.publishMany('t', ['one', 'two'])

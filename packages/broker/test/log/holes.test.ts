@@ -79,7 +79,7 @@ test('holes are a set of sequence numbers', () => {
   )
 })
 
-test('neighbours become one range', () => {
+test('adjacent ranges are merged', () => {
   const holes = new Holes()
   holes.add(10, 20)
   holes.add(30, 40)

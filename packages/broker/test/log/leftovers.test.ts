@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Leftovers } from '../../src/log/disk/leftovers.ts'
 import { WorkingClock } from '../support/working-clock.ts'
 
-test('what fails is tried again every ten seconds, however much it is', () => {
+test('failed tasks are retried every ten seconds, however many there are', () => {
   const clock = new WorkingClock()
   clock.costMs = 1
   const leftovers = new Leftovers(clock)

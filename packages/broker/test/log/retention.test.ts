@@ -23,7 +23,7 @@ function finishAll(broker: MemoryBroker, consumer: Consumer): void {
   broker.advance(CHECKPOINT_MS)
 }
 
-test('a segment goes when every channel is past it', () => {
+test('a segment is deleted when every channel has passed it', () => {
   const broker = new MemoryBroker(OPTIONS)
   const fast = broker.consume('fast')
   const slow = broker.consume('slow', { readyCount: 0 })
@@ -41,7 +41,7 @@ test('a segment goes when every channel is past it', () => {
   assert.equal(broker.segments().length, 1)
 })
 
-test('a delivered but unanswered message keeps its segment', () => {
+test('a message in flight keeps its segment', () => {
   const broker = new MemoryBroker(OPTIONS)
   broker.consume()
   fillSegments(broker, 1, 2)
@@ -89,7 +89,7 @@ test('what a topic buffers for its first channel is kept', () => {
   assert.ok(broker.segments().length <= 1)
 })
 
-test('an emptied channel lets go of its segments at once', () => {
+test('an emptied channel releases its segments immediately', () => {
   const broker = new MemoryBroker(OPTIONS)
   broker.channel('t', 'c')
   fillSegments(broker, 1, 8)
@@ -97,7 +97,7 @@ test('an emptied channel lets go of its segments at once', () => {
   assert.equal(broker.segments().length, 1)
 })
 
-test('a deleted channel lets go of its segments at once', () => {
+test('a deleted channel releases its segments immediately', () => {
   const broker = new MemoryBroker(OPTIONS)
   const fast = broker.consume('fast')
   broker.channel('t', 'lagging')
@@ -111,7 +111,7 @@ test('a deleted channel lets go of its segments at once', () => {
   assert.equal(broker.t.stats().depth, 40)
 })
 
-test('an ephemeral channel holds no segment back past its limit', () => {
+test('an ephemeral channel pins no segment beyond its limit', () => {
   const broker = new MemoryBroker({ ...OPTIONS, memQueueSize: 30 })
   const fast = broker.consume('fast')
   broker.consume('lagging#ephemeral', { readyCount: 0 })
@@ -120,7 +120,7 @@ test('an ephemeral channel holds no segment back past its limit', () => {
   assert.ok(broker.segments().length <= 3, `segments ${broker.segments().join(' ')}`)
 })
 
-test('after a kill a channel whose checkpoint is older than the log counts what is there', () => {
+test('after a crash, a channel with a stale checkpoint counts only existing messages', () => {
   const broker = new MemoryBroker(OPTIONS)
   const consumers = ['a', 'b'].map((name) => broker.consume(name))
   broker.advance(CHECKPOINT_MS)

@@ -92,7 +92,7 @@ function assertRuns(tail: Tail, from: number): void {
   assert.equal(bytes, tail.pendingBytes)
 }
 
-test('messages are the same bytes whether they come one by one or many at once', () => {
+test('single and batch appends produce the same bytes', () => {
   const groups = fc.array(fc.array(sizes, { minLength: 1, maxLength: 30, size: 'max' }), {
     minLength: 1,
     maxLength: 4,
@@ -121,7 +121,7 @@ test('messages are the same bytes whether they come one by one or many at once',
   )
 })
 
-test('messages cross chunk boundaries at every place', () => {
+test('messages cross chunk boundaries at every offset', () => {
   for (let bytes = 1; bytes < 120; bytes++) {
     const single = makeTail()
     const many = makeTail()
@@ -134,7 +134,7 @@ test('messages cross chunk boundaries at every place', () => {
   }
 })
 
-test('what was not written can be taken back, as if it had never been', () => {
+test('unwritten messages can be rolled back completely', () => {
   const groups = fc.array(
     fc.record({ isSaved: fc.boolean(), sizes: fc.array(sizes, { minLength: 1, maxLength: 6 }) }),
     { minLength: 1, maxLength: 6 },
@@ -187,7 +187,7 @@ test('deferred messages each make a run of their own', () => {
   ])
 })
 
-test('past its limit a tail drops the oldest chunks, but only what is written', () => {
+test('over its limit a tail drops its oldest chunks, but only written ones', () => {
   const tail = new Tail(new ChunkPool(0), 1, 3 * CHUNK_BYTES, true)
   for (let i = 0; i < 40; i++) appendOne(tail, bodyOf(i, 60_000))
   assert.equal(tail.firstSequence, 1, 'pending ones stay')
@@ -199,7 +199,7 @@ test('past its limit a tail drops the oldest chunks, but only what is written', 
   assert.ok(tail.chunkAt(40)!.has(40))
 })
 
-test('a tail gives up its oldest chunk only, and only when all is written', () => {
+test('only the oldest chunk can be evicted, and only when everything is written', () => {
   const tail = makeTail()
   for (let i = 0; i < 9; i++) appendOne(tail, bodyOf(i, 60_000))
   const [first, second] = tail.chunks

@@ -7,7 +7,7 @@ import { cancelMessage } from '../../src/channel/cancelling.ts'
 import type { Model } from './model.ts'
 import { bodyOf, idOf, ModelConsumer, type World } from './world.ts'
 
-/** Something that is done to the broker and to its model, with a text for failures. */
+/** An operation on both the broker and its model, with a description for failure reports. */
 class Step implements fc.AsyncCommand<Model, World> {
   readonly #name: string
   readonly #run: (model: Model, world: World) => void | Promise<void>

@@ -11,7 +11,7 @@ import { ModelConsumer, World } from './world.ts'
 const RUNS = Number(process.env['TSQ_MODEL_RUNS'] ?? 150)
 const LAST_STEPS = 40
 
-/** Everything that is still owed is delivered in the end. */
+/** Checks that every pending message is eventually delivered. */
 function deliverAll(model: Model, world: World): void {
   for (const consumer of world.consumers) world.remove(model, consumer)
   world.broker.t.setPaused(false)
@@ -43,7 +43,7 @@ function deliverAll(model: Model, world: World): void {
   }
 }
 
-test('topics and channels do what a plain model of them does', async () => {
+test('topics and channels behave like a simple model', async () => {
   const ackLevels = fc.constantFrom('write', 'memory', 'fsync')
   const { TSQ_MODEL_REPLAY: replayPath } = process.env
   const commands = fc.commands(anyCommand, {

@@ -28,7 +28,7 @@ export class ModelChannel {
   readonly name: string
   readonly isEphemeral: boolean
   isPaused = false
-  /** All messages that are still owed. What is finished or dropped is removed. */
+  /** All pending messages. Finished and dropped ones are removed. */
   readonly messages = new Map<number, ModelMessage>()
   newestFresh = 0
   messageCount = 0
@@ -72,7 +72,7 @@ export class ModelChannel {
     message.deadline = now + timeout
   }
 
-  /** What an answer of `owner` should return. */
+  /** The expected outcome of a response from `owner`. */
   outcomeFor(number: number, owner: number): AnswerOutcome {
     const message = this.messages.get(number)
     if (message?.state !== 'in flight') return 'not in flight'
@@ -120,7 +120,7 @@ export class ModelChannel {
   }
 
   assertStats(stats: ChannelStats): void {
-    // The model does not know where consumers are.
+    // The model does not track consumer locality.
     const { backendDepth, globalCount, zoneLocalCount, regionLocalCount, ...counts } = stats
     assert.equal(zoneLocalCount + regionLocalCount, 0)
     assert.ok(globalCount >= 0)
@@ -166,7 +166,7 @@ export class Model {
   #pending: Published[] = []
   /** Committed while the topic was paused. */
   #held: Published[] = []
-  /** What all channels have got to deliver in its place. */
+  /** The messages that all channels must deliver in log order. */
   #released: number[] = []
 
   constructor(settings: ModelSettings) {
@@ -183,7 +183,7 @@ export class Model {
     return this.published
   }
 
-  /** Takes a committed message from where it waits. */
+  /** Removes a committed message from the queue in which it waits. */
   cancel(number: number): void {
     this.#held = this.#held.filter((message) => message.number !== number)
     this.#released = this.#released.filter((other) => other !== number)

@@ -6,10 +6,10 @@ import { Consumer, type ConsumerSettings } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import type { Model, ModelChannel } from './model.ts'
 
-/** Time passes in these steps. What comes due does so between two of them. */
+/** Time advances in these steps. Due times fall between two of them. */
 export const STEP_MS = 100
 
-/** Tells the model of what it gets. */
+/** Reports its deliveries to the model. */
 export class ModelConsumer extends Consumer {
   readonly modelChannel: ModelChannel
   readonly #model: Model
@@ -39,7 +39,7 @@ export class ModelConsumer extends Consumer {
   }
 }
 
-/** The broker under test and who consumes from it. */
+/** The broker under test and its consumers. */
 export class World {
   broker: MemoryBroker
   consumers: ModelConsumer[] = []

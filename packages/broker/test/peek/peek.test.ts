@@ -31,7 +31,7 @@ function seen(channel: Channel, state: PeekState = 'waiting'): string[] {
 }
 
 void suite('looking at messages without taking them', () => {
-  void test('shows what waits, oldest first, and leaves it waiting', () => {
+  void test('shows waiting messages, oldest first, without consuming them', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     broker.pub('a', 'b', 'c')
@@ -49,7 +49,7 @@ void suite('looking at messages without taking them', () => {
     assert.equal(delivered?.attempts, 1, 'the look was no delivery')
   })
 
-  void test('shows who holds what is in flight, and until when', () => {
+  void test('shows the client and deadline of messages in flight', () => {
     const broker = new MemoryBroker()
     const consumer = broker.consume('c', { readyCount: 2, msgTimeoutMs: 5_000 })
     broker.pub('a', 'b', 'c')
@@ -68,7 +68,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(seen(broker.c, 'in_flight'), ['b', 'c'])
   })
 
-  void test('shows what was requeued with its attempts, before what is fresh', () => {
+  void test('shows requeued messages with their attempts, before new ones', () => {
     const broker = new MemoryBroker()
     const consumer = broker.consume('c', { readyCount: 1 })
     broker.pub('a', 'b')
@@ -84,7 +84,7 @@ void suite('looking at messages without taking them', () => {
     )
   })
 
-  void test('shows deferred messages by when they come due, not among those that wait', () => {
+  void test('shows deferred messages by due time, separately from waiting ones', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     broker.dpub('late', 3_000)
@@ -103,7 +103,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(seen(broker.c), ['soon', 'now'], 'it came due ahead of the cursor')
   })
 
-  void test('shows none that was finished ahead of the cursor', () => {
+  void test('omits messages that were finished ahead of the cursor', () => {
     const broker = new MemoryBroker()
     const consumer = broker.consume('c', { readyCount: 0 })
     broker.pub('a')
@@ -121,7 +121,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(seen(broker.c), ['b'])
   })
 
-  void test('reads what only the disk holds, over segments, and keeps the tail where it is', () => {
+  void test('reads messages from disk across segments, without changing the tail', () => {
     const broker = new MemoryBroker({
       tailBytesPerTopic: 1024 * 1024,
       tailBytes: 2 * 1024 * 1024,
@@ -143,7 +143,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(consumer.takeBodies(), all)
   })
 
-  void test('survives a restart: what is owed is what is shown', async () => {
+  void test('shows the pending messages after a restart', async () => {
     const broker = new MemoryBroker()
     const consumer = broker.consume('c', { readyCount: 1 })
     broker.pub('a', 'b')
@@ -155,7 +155,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(seen(again.c, 'deferred'), ['d'])
   })
 
-  void test('steps over holes in the log', () => {
+  void test('skips holes in the log', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     broker.pub('a')
@@ -178,7 +178,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(seen(again.c), ['last'])
   })
 
-  void test('works on ephemeral topics and channels, on what they still have', () => {
+  void test('shows the remaining messages of ephemeral topics and channels', () => {
     const broker = new MemoryBroker({ memQueueSize: 3 })
     broker.channel('t#ephemeral', 'c#ephemeral')
     broker.publishMany('t#ephemeral', bodies(1, 5))
@@ -193,7 +193,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(doAll(peekTopic(broker.t.log, LIMITS)).messages.map(bodyOf), ['a', 'b'])
   })
 
-  void test('ends at its limits, however much there is', () => {
+  void test('stops at its limits, however large the backlog', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     broker.mpub(bodies(1, 100))
@@ -206,7 +206,7 @@ void suite('looking at messages without taking them', () => {
     assert.equal(seen(broker.c)[0], 'm51')
   })
 
-  void test('shows the deferred that come due first, in whatever order they came', () => {
+  void test('shows the deferred messages that are due first, regardless of publish order', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     for (let i = 100; i > 0; i--) broker.dpub(`due ${i}`, i * 1_000)
@@ -214,7 +214,7 @@ void suite('looking at messages without taking them', () => {
     assert.deepEqual(first.map(bodyOf), ['due 1', 'due 2', 'due 3'])
   })
 
-  void test('says when it has not looked to the end', () => {
+  void test('reports when the search is incomplete', () => {
     const broker = new MemoryBroker()
     broker.channel('t', 'c')
     broker.pub('first')

@@ -38,7 +38,7 @@ function checkBatch(log: WrittenLog, index: number, files = log.files, options =
   }
 }
 
-describe('a byte changed anywhere in a batch loses that batch alone, and is told', () => {
+describe('a changed byte anywhere in a batch loses only that batch, and is logged', () => {
   test('in the segment written last', () => {
     const log = writeLog()
     for (const index of [0, 1, 3, 7]) checkBatch(log, index)
@@ -57,7 +57,7 @@ describe('a byte changed anywhere in a batch loses that batch alone, and is told
   })
 })
 
-test('damage in what a channel is past takes nothing from what it still waits for', () => {
+test("damage in consumed data does not affect a channel's pending messages", () => {
   const log = writeLog(SMALL)
   const [first, second] = log.batches
   const rest = log.batches.slice(2).flatMap(({ bodies }) => bodies)
@@ -80,7 +80,7 @@ test('damage in what a channel is past takes nothing from what it still waits fo
   }
 })
 
-test('an older segment damaged from end to end is reported, left there and stepped over', () => {
+test('a completely damaged older segment is reported, kept and skipped', () => {
   const log = writeLog(SMALL)
   const { file } = log.batches[0]!
   const files = log.files.clone()
@@ -95,7 +95,7 @@ test('an older segment damaged from end to end is reported, left there and stepp
   assert.match(broker.notes.join('\n'), /skipped damaged data/)
 })
 
-test('an older segment cut short loses what was behind the cut, and that is told', () => {
+test('a truncated older segment loses the messages after the cut, and this is logged', () => {
   const log = writeLog(SMALL)
   const { file } = log.batches[0]!
   const batches = log.batches.filter((batch) => batch.file === file)
@@ -115,7 +115,7 @@ test('an older segment cut short loses what was behind the cut, and that is told
   }
 })
 
-test('messages that waited for another delivery and are lost are told in one line', () => {
+test('lost messages that were awaiting redelivery are logged in one line', () => {
   const files = freshFiles()
   const life = new ManualBroker(files)
   const reader = life.subscribe(TOPIC, CHANNEL)

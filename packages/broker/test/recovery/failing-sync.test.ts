@@ -43,7 +43,7 @@ test('a failed fsync fails the publishers of that commit, and the next one is fi
   assert.deepEqual(bodiesOf(left), ['after', 'before'])
 })
 
-test('a segment whose fsync failed is not synced again, so it fails nobody later', () => {
+test('a segment whose fsync failed is not synced again, so later publishes succeed', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty, FSYNC)
@@ -59,7 +59,7 @@ test('a segment whose fsync failed is not synced again, so it fails nobody later
   }
 })
 
-test('what was written while an fsync failed is not called durable by syncing the same file again', () => {
+test('messages written during a failed fsync are not acknowledged by a later sync of the same file', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty, FSYNC)
@@ -81,7 +81,7 @@ test('what was written while an fsync failed is not called durable by syncing th
   assert.equal(broker.outcome(TOPIC, third), 'acknowledged')
 })
 
-test('a folder that cannot be synced fails the publishers of a new segment', () => {
+test('a failed folder sync fails the publishes in a new segment', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty, FSYNC)
@@ -102,7 +102,7 @@ test('a folder that cannot be synced fails the publishers of a new segment', () 
   })
 })
 
-test('with --ack-after=write a failed fsync is told in the health and fails no publisher', () => {
+test('with --ack-after=write a failed fsync shows in the health status and fails no publish', () => {
   const faulty = new FaultyFiles(freshFiles())
   const broker = new ManualBroker(faulty, { syncTimeoutMs: 100 })
   broker.channel(TOPIC, CHANNEL)

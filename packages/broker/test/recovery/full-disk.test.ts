@@ -126,7 +126,7 @@ test('a new segment that cannot be opened fails its publishers alone', () => {
   assert.deepEqual(recovered(setting), expected)
 })
 
-test('consumers finish what they have and get what waits while the disk is full', () => {
+test('consumers keep receiving and finishing messages while the disk is full', () => {
   const setting = start()
   const { faulty, broker } = setting
   for (let i = 0; i < 10; i++) publish(broker, `${i}`)
@@ -161,7 +161,7 @@ test('checkpoints that failed on a full disk are written once it has room', () =
   assert.deepEqual(recovered(setting), ['in flight'])
 })
 
-test('a failing disk is noticed to have room again without another publish', () => {
+test('a recovered disk is detected without another publish', () => {
   const { faulty, broker } = start()
   faulty.fail('writev', noSpace)
   faulty.fail('replace', noSpace)
@@ -234,7 +234,7 @@ test('publishes that fail on a nearly full disk begin no new segments', () => {
   assert.ok(!next.notes.some((note) => note.includes('damage')), next.notes.join('\n'))
 })
 
-test('on a full disk nsqd starts, refuses publishes, delivers, and makes room by that', async () => {
+test('on a full disk nsqd starts, refuses publishes, and frees space by delivering', async () => {
   const setting = start()
   for (let i = 0; i < 10; i++) publish(setting.broker, `${i}`)
   await setting.broker.close()
@@ -255,7 +255,7 @@ test('on a full disk nsqd starts, refuses publishes, delivers, and makes room by
   assert.equal(broker.failure(), undefined)
   assert.equal(publish(broker, 'after').outcome, 'acknowledged')
 
-  // After a kill nothing that was taken back returns, and no id is used twice.
+  // After a crash no rolled-back message returns, and no id is reused.
   const left = drain(new ManualBroker(files.clone()), TOPIC, CHANNEL)
   assert.deepEqual(bodiesOf(left), ['after'])
   assert.ok(!reader.received.slice(0, 10).some(({ id }) => id === left[0]!.id))

@@ -26,7 +26,7 @@ function idOf(broker: ManualBroker, body: string): string {
   return message.id
 }
 
-test('lives that end before anything is written never give an id twice', () => {
+test('ids are not reused after runs that crash before writing anything', () => {
   const files = freshFiles()
   const ids = new Set<string>()
   for (let life = 0; life < LIVES; life++) {
@@ -36,14 +36,14 @@ test('lives that end before anything is written never give an id twice', () => {
   assert.equal(ids.size, LIVES)
 })
 
-test('lives that keep what they wrote never give an id twice', () => {
+test('ids are not reused after runs that keep what they wrote', () => {
   const files = freshFiles()
   const ids = new Set<string>()
   for (let life = 0; life < LIVES; life++) ids.add(idOf(new ManualBroker(files), `life ${life}`))
   assert.equal(ids.size, LIVES)
 })
 
-test('many kills use up few of the sequence numbers', () => {
+test('many crashes use up few sequence numbers', () => {
   const files = freshFiles()
   let last = ''
   for (let life = 0; life < LIVES; life++) last = idOf(new ManualBroker(files), `life ${life}`)
@@ -51,13 +51,13 @@ test('many kills use up few of the sequence numbers', () => {
   assert.ok(sequence < (LIVES + 2) * 2 ** 23, `${sequence}`)
 })
 
-test('an orderly stop after a kill takes nothing from what is published next', async () => {
+test('a clean shutdown after a crash loses none of the next messages', async () => {
   const files = freshFiles()
   const first = new ManualBroker(files)
   first.channel(TOPIC, CHANNEL)
   first.publish(TOPIC, 'before')
   first.run()
-  // Killed, started and stopped in order without a consumer, and started again.
+  // Crashed, started, shut down cleanly without a consumer, and started again.
   await new ManualBroker(files).close()
   const third = new ManualBroker(files)
   assert.deepEqual(third.notes, [])
@@ -68,7 +68,7 @@ test('an orderly stop after a kill takes nothing from what is published next', a
   assert.deepEqual(bodies, ['before', 'after'])
 })
 
-test('an orderly stop after a kill takes nothing from what a paused topic is published next', async () => {
+test("a clean shutdown after a crash loses none of a paused topic's next messages", async () => {
   const files = freshFiles()
   const first = new ManualBroker(files)
   first.channel(TOPIC, CHANNEL)
@@ -84,7 +84,7 @@ test('an orderly stop after a kill takes nothing from what a paused topic is pub
   assert.deepEqual(bodies, ['before', 'after'])
 })
 
-test('a topic emptied to the last file does not give its ids again', async () => {
+test('a topic whose segments were all deleted does not reuse its ids', async () => {
   const files = freshFiles()
   const first = new ManualBroker(files)
   first.publish(TOPIC, 'dropped')
@@ -107,7 +107,7 @@ test('a channel whose log is gone gets what is published next', async () => {
   assert.notEqual(idOf(next, 'next'), before)
 })
 
-test('a topic without channels keeps its backlog and its ids over kills and stops', async () => {
+test('a topic without channels keeps its backlog and its ids across crashes and restarts', async () => {
   const files = freshFiles()
   const ids = new Set<string>()
   for (let life = 0; life < 6; life++) {
@@ -126,7 +126,7 @@ test('a topic without channels keeps its backlog and its ids over kills and stop
   assert.equal(ids.size, 6)
 })
 
-test('what is emptied stays empty over a kill, and its ids are not used again', () => {
+test('an emptied topic stays empty after a crash, and its ids are not reused', () => {
   const files = freshFiles()
   const first = new ManualBroker(files)
   const before = idOf(first, 'dropped')
@@ -140,7 +140,7 @@ test('what is emptied stays empty over a kill, and its ids are not used again', 
   assert.notEqual(idOf(third, 'kept'), before)
 })
 
-test('after a stop on a disk that took nothing, the ids it lost are not used again', async () => {
+test('ids lost in a shutdown on an unwritable disk are not reused', async () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const options = { ackAfter: 'memory' } as const
@@ -153,7 +153,7 @@ test('after a stop on a disk that took nothing, the ids it lost are not used aga
   assert.notEqual(idOf(second, 'next'), lost)
 })
 
-test('topics whose states are damaged one after the other never have the same ids', () => {
+test('topics whose state files are damaged in turn never share ids', () => {
   const files = freshFiles()
   const first = new ManualBroker(files)
   first.topic('a')

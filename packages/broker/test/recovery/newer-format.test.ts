@@ -8,7 +8,7 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 
 const FOLDER = '/data/topics/t'
 
-test('a topic that a newer version wrote stops the start', () => {
+test('a topic written by a newer version prevents startup', () => {
   const broker = new MemoryBroker()
   broker.pub('m1')
   const state = { ...FRESH_STATE, version: 3, name: 't', epoch: 1 }
@@ -19,7 +19,7 @@ test('a topic that a newer version wrote stops the start', () => {
   })
 })
 
-test('so do settings', () => {
+test('settings written by a newer version prevent startup', () => {
   const broker = new MemoryBroker()
   broker.pub('m1')
   const settings = { version: 2, topic: {}, channels: {} }

@@ -35,7 +35,7 @@ class World {
   readonly acked = new Set<string>()
   /** `channel body` of what was finished. */
   readonly finished = new Set<string>()
-  /** Those finished since the last power cut. The next one may bring them back, since only a checkpoint knows of them. */
+  /** Those finished since the last power cut. The next one may bring them back, since only checkpoints record them. */
   readonly #recent = new Set<string>()
   readonly bodyOfId = new Map<string, string>()
   #bodies = 0
@@ -51,7 +51,7 @@ class World {
     this.files = this.files.clone()
   }
 
-  /** A new process. Whatever the one before still had to do is gone. */
+  /** Starts a new process. The pending work of the previous one is lost. */
   #start(): ManualBroker {
     this.#clock = new ManualClock(this.#clock.wallMs())
     return new ManualBroker(this.files, this.options, this.#clock)
@@ -146,21 +146,21 @@ function run(seed: number, options: Partial<BrokerOptions>): World {
   return world
 }
 
-test('with --ack-after=fsync what was acknowledged outlives power cuts', () => {
+test('with --ack-after=fsync acknowledged messages survive power cuts', () => {
   let acked = 0
   for (let seed = 1; seed <= 60; seed++) acked += run(seed, { ackAfter: 'fsync' }).acked.size
   assert.ok(acked > 1_000, `${acked}`)
 })
 
-test('with --ack-after=write a power cut invents nothing and gives no id twice', () => {
+test('with --ack-after=write a power cut invents no message and reuses no id', () => {
   for (let seed = 1; seed <= 30; seed++) run(seed, { ackAfter: 'write' })
 })
 
-test('with --ack-after=memory a power cut invents nothing and gives no id twice', () => {
+test('with --ack-after=memory a power cut invents no message and reuses no id', () => {
   for (let seed = 1; seed <= 30; seed++) run(seed, { ackAfter: 'memory' })
 })
 
-test('with --ack-after=fsync a channel stays paused, and unpaused, over a power cut', () => {
+test('with --ack-after=fsync pausing and unpausing a channel survive a power cut', () => {
   const options = { ackAfter: 'fsync' } as const
   const clock = new ManualClock()
   const name = CHANNELS[0]!
@@ -184,7 +184,7 @@ test('with --ack-after=fsync a channel stays paused, and unpaused, over a power 
   }
 })
 
-test('with --ack-after=write a power cut takes only what was not synced yet', () => {
+test('with --ack-after=write a power cut loses only unsynced messages', () => {
   const files = new RecordingFiles(new ManualClock(), {
     writesBeforeReplacing: false,
     blockBytes: 512,
@@ -212,7 +212,7 @@ test('with --ack-after=write a power cut takes only what was not synced yet', ()
   }
 })
 
-test('with --ack-after=fsync what was deleted stays deleted over a power cut', () => {
+test('with --ack-after=fsync deletions survive a power cut', () => {
   const options = { ackAfter: 'fsync' } as const
   const files = freshFiles()
   const broker = new ManualBroker(files, options)

@@ -15,7 +15,7 @@ function publish(broker: ManualBroker, body: string): string {
   return broker.outcome(TOPIC, ticket)
 }
 
-test('a file system that turns read-only refuses publishes, goes on delivering and heals by itself', () => {
+test('a file system that turns read-only refuses publishes, keeps delivering and recovers by itself', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty, SMALL)
@@ -29,7 +29,7 @@ test('a file system that turns read-only refuses publishes, goes on delivering a
   broker.run()
   assert.equal(reader.received.length, 12)
   for (const { id } of reader.received) broker.finish(TOPIC, CHANNEL, reader, id)
-  // All consumers are past all segments, and nobody has published since.
+  // All consumers have passed all segments, and nothing was published since.
   broker.advance(5_000)
   assert.match(broker.failure()?.message ?? '', /EROFS/)
   assert.match(publish(broker, 'refused'), /EROFS/)
@@ -45,7 +45,7 @@ test('a file system that turns read-only refuses publishes, goes on delivering a
   assert.equal(filesOf(files, '.index').length, filesOf(files, '.log').length - 1)
 })
 
-test('what was deleted or paused while the file system was read-only stays so', () => {
+test('deletions and pauses made while the file system was read-only are persisted later', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty)
@@ -79,7 +79,7 @@ test('what was deleted or paused while the file system was read-only stays so', 
   assert.equal(next.find(TOPIC)!.isPaused, true)
 })
 
-test('nsqd stops in order on a file system that turned read-only', async () => {
+test('nsqd shuts down gracefully on a file system that turned read-only', async () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const empty = new ManualBroker(faulty)
@@ -88,7 +88,7 @@ test('nsqd stops in order on a file system that turned read-only', async () => {
   assert.match(empty.notes.join(), /record the clean shutdown - EROFS/)
 })
 
-test('what a deleted topic could not remove takes nothing from a new one of its name', () => {
+test('the delayed removal of a deleted topic does not affect a new one of the same name', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty, SMALL)

@@ -38,7 +38,7 @@ function halfConsumed(): MemoryFiles {
   return files
 }
 
-test('a checkpoint brings back what is unsettled and nothing else', () => {
+test('a checkpoint restores exactly the unsettled messages', () => {
   const broker = new ManualBroker(halfConsumed())
   const received = drain(broker, TOPIC, CHANNEL)
   assert.deepEqual(
@@ -50,7 +50,7 @@ test('a checkpoint brings back what is unsettled and nothing else', () => {
   )
 })
 
-test('a checkpoint damaged in any byte is told, and its channel starts at the oldest message', () => {
+test('a checkpoint damaged in any byte is logged, and its channel starts at the oldest message', () => {
   const files = halfConsumed()
   const content = files.readWhole(CHECKPOINT)!
   for (let at = 0; at < content.length; at++) {
@@ -65,7 +65,7 @@ test('a checkpoint damaged in any byte is told, and its channel starts at the ol
   }
 })
 
-test('a checkpoint cut at any byte is told, and its channel starts at the oldest message', () => {
+test('a checkpoint cut at any byte is logged, and its channel starts at the oldest message', () => {
   const files = halfConsumed()
   const content = files.readWhole(CHECKPOINT)!
   for (let bytes = 0; bytes < content.length; bytes++) {
@@ -104,7 +104,7 @@ test('a topic whose state is damaged delivers its messages, and they can be fini
   }
 })
 
-test('a wrong bit in the state of a topic, or in the last epoch, is told or changes nothing', () => {
+test('a flipped bit in topic.json or .epoch is either logged or harmless', () => {
   const files = halfConsumed()
   const life = new ManualBroker(files)
   life.topic(TOPIC).setPaused(true)
@@ -116,7 +116,7 @@ test('a wrong bit in the state of a topic, or in the last epoch, is told or chan
     for (let at = 0; at < content.length; at++) {
       const wounded = files.clone()
       const bytes = Buffer.from(content)
-      // Makes another digit of a digit.
+      // Turns one digit into another.
       bytes[at]! ^= 1
       wounded.put(file, bytes)
       const read = decodeState(wounded.readWhole(STATE))
@@ -127,7 +127,7 @@ test('a wrong bit in the state of a topic, or in the last epoch, is told or chan
   }
 })
 
-test('a topic without its state file is still there', () => {
+test('a topic survives the loss of its state file', () => {
   const files = halfConsumed()
   files.remove(STATE)
   const broker = new ManualBroker(files)
@@ -159,7 +159,7 @@ test('lost, damaged and outdated indexes change nothing', () => {
   }
 })
 
-test('folders half made or half deleted at a kill are removed, and their topics can be made anew', () => {
+test('folders partly created or deleted at a crash are removed, and their topics can be recreated', () => {
   const files = freshFiles()
   const root = '/data/topics'
   for (const folder of [`${root}/+new-${TOPIC}`, `${root}/+deleted-3-old`]) {
@@ -177,7 +177,7 @@ test('folders half made or half deleted at a kill are removed, and their topics 
   assert.deepEqual(bodiesOf(drain(broker, TOPIC, CHANNEL)), ['new'])
 })
 
-test('a topic killed while it is being made leaves nothing in the way of the next', () => {
+test('a crash while a topic is created does not prevent creating it again', () => {
   const files = freshFiles()
   const faulty = new FaultyFiles(files)
   const broker = new ManualBroker(faulty)
@@ -195,7 +195,7 @@ test('a topic killed while it is being made leaves nothing in the way of the nex
   )
 })
 
-test('a deleted topic stays deleted, and one made anew under its name has other ids', () => {
+test('a deleted topic stays deleted, and a recreated one has different ids', () => {
   const files = halfConsumed()
   const life = new ManualBroker(files)
   const before = drain(life, TOPIC, CHANNEL).map(({ id }) => id)

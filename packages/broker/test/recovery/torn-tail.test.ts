@@ -41,7 +41,7 @@ function checkCut(log: WrittenLog, file: string, bytes: number): void {
   assert.ok(!next.notes.some((note) => note.includes('torn')), `cut at ${bytes}`)
 }
 
-test('a log cut at any byte keeps every batch before the cut and goes on', () => {
+test('a log truncated at any byte keeps every earlier batch and stays writable', () => {
   const log = writeLog()
   const { file, toByte } = log.batches.at(-1)!
   // Every byte of the first two batches and of the last four.
@@ -52,7 +52,7 @@ test('a log cut at any byte keeps every batch before the cut and goes on', () =>
   }
 })
 
-test('the last of several segments cut at any byte takes nothing from those before', () => {
+test('truncating the last segment at any byte does not affect earlier ones', () => {
   const log = writeLog({ maxBytesPerFile: 1024 })
   const last = log.batches.at(-1)!
   assert.notEqual(log.batches[0]!.file, last.file)
@@ -78,7 +78,7 @@ test('a tail of zeros, as a power cut may leave, is cut off', () => {
   }
 })
 
-test('a torn message that holds a copy of the log is not taken for the log', () => {
+test('a torn message that contains a copy of the log is not mistaken for batches', () => {
   const { files } = writeLog()
   const broker = new ManualBroker(files)
   const file = files.allFiles().find((name) => name.endsWith('.log'))!

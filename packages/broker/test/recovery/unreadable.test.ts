@@ -19,7 +19,7 @@ const SMALL = { maxBytesPerFile: 1024 }
 const COUNT = 12
 /** Segments written after an unclean stop have much higher numbers. */
 const OLD_SEGMENT = /^0{12}.*log$/
-/** Longer than all pauses between tries together. */
+/** Longer than all retry delays together. */
 const GIVEN_UP_MS = 10_000
 
 interface Backlog {
@@ -30,7 +30,7 @@ interface Backlog {
   readonly bodies: readonly (readonly string[])[]
 }
 
-/** A backlog that nobody has read, in four or more segments. */
+/** An unread backlog in four or more segments. */
 function leaveBacklog(delayMs = 0): Backlog {
   const files = freshFiles()
   const broker = new ManualBroker(files, SMALL)
@@ -69,7 +69,7 @@ function pass(broker: ManualBroker, ms: number): void {
 
 describe('a segment that cannot be read', () => {
   for (const at of [0, 1, 3]) {
-    test(`is given up after a few tries, and all others are delivered (number ${at})`, () => {
+    test(`is skipped after a few retries, and all others are delivered (number ${at})`, () => {
       const { faulty, segments, bodies } = leaveBacklog()
       const broker = new ManualBroker(faulty, SMALL)
       for (const call of ['read', 'readLater'] as const) {
@@ -106,7 +106,7 @@ describe('a segment that cannot be read', () => {
     assert.deepEqual(namesOf(reader.received), bodies.flat().toSorted())
   })
 
-  test('loses nothing while the disk as a whole is away', () => {
+  test('loses nothing while the whole disk is unavailable', () => {
     const { faulty, bodies } = leaveBacklog()
     const broker = new ManualBroker(faulty, SMALL)
     for (const call of ['open', 'read', 'readLater'] as const) faulty.fail(call, inputOutput)
@@ -119,7 +119,7 @@ describe('a segment that cannot be read', () => {
     assert.deepEqual(namesOf(reader.received), bodies.flat().toSorted())
   })
 
-  test('that has one bad page loses the messages on it alone', () => {
+  test('because of one bad page loses only the messages on that page', () => {
     const { faulty, segments, bodies } = leaveBacklog()
     const broker = new ManualBroker(faulty, SMALL)
     faulty.badPage = { file: segments[1]!, fromByte: 0, toByte: 100 }
@@ -129,7 +129,7 @@ describe('a segment that cannot be read', () => {
     assert.deepEqual(lost, bodies[1])
   })
 
-  test('because it is gone is given up', () => {
+  test('because its file is missing is skipped', () => {
     const { files, faulty, segments, bodies } = leaveBacklog()
     const broker = new ManualBroker(faulty, SMALL)
     files.remove(segments[2]!)
@@ -141,7 +141,7 @@ describe('a segment that cannot be read', () => {
 })
 
 describe('without a descriptor left', () => {
-  test('deliveries go on as soon as there is one, however long that takes', () => {
+  test('deliveries resume as soon as there is one, however long that takes', () => {
     const { faulty, bodies } = leaveBacklog()
     const broker = new ManualBroker(faulty, SMALL)
     faulty.fail('open', noDescriptor)
@@ -153,7 +153,7 @@ describe('without a descriptor left', () => {
     assert.deepEqual(namesOf(reader.received), bodies.flat().toSorted())
   })
 
-  test('a channel made now gets the deferred messages of the topic late rather than never', () => {
+  test('a new channel gets the deferred messages of the topic once they can be read', () => {
     const files = freshFiles()
     const before = new ManualBroker(files, SMALL)
     for (let i = 0; i < COUNT; i++) {
@@ -175,7 +175,7 @@ describe('without a descriptor left', () => {
     assert.deepEqual(namesOf(reader.received), expected.toSorted())
   })
 
-  test('a channel that goes around a lost segment still finds what is deferred behind it', () => {
+  test('a channel that skips a lost segment still finds the deferred messages after it', () => {
     const { files, segments, bodies } = leaveBacklog()
     const before = new ManualBroker(files, SMALL)
     before.publish(TOPIC, 'deferred', 20_000)

@@ -28,7 +28,7 @@ function clockOf(): WorkingClock {
   return clock
 }
 
-/** The messages `from`…`to`, exclusive. A message is due if its number says so. */
+/** The messages `from`…`to`, exclusive. The sequence number determines whether a message is deferred. */
 function batchOf(from: number, to: number): Buffer {
   const frames: Buffer[] = []
   for (let sequence = from; sequence < to; sequence++) {
@@ -76,7 +76,7 @@ class Gathering {
     await this.log.join(new TimeSlicer(this.clock, new AbortController().signal))
   }
 
-  /** What a log finds that is opened on the folder. */
+  /** The messages of a log opened on the folder. */
   check(): void {
     const holes = new Holes()
     const { segments, notes } = recoverSegments(this.files, this.clock, FOLDER, holes)
@@ -104,7 +104,7 @@ class Gathering {
   }
 }
 
-test('batches in order are a log at once', async () => {
+test('batches that arrive in order form the log directly', async () => {
   const gathering = new Gathering(10_000)
   gathering.add(5, 400)
   gathering.add(500, 1_000)
@@ -112,7 +112,7 @@ test('batches in order are a log at once', async () => {
   gathering.check()
 })
 
-test('copies of older messages are put where they belong, and nothing is doubled', async () => {
+test('copies of older messages are merged in order, without duplicates', async () => {
   const gathering = new Gathering(2_000)
   gathering.add(1_000, 1_200)
   gathering.add(3, 15)
@@ -125,7 +125,7 @@ test('copies of older messages are put where they belong, and nothing is doubled
 })
 
 for (const seed of [1, 2, 3, SEED + 3]) {
-  test(`any order of any batches makes the log that has each message once (seed ${seed})`, async () => {
+  test(`any batches in any order yield a log with each message once (seed ${seed})`, async () => {
     const random = new Random(seed)
     for (let round = 0; round < 100; round++) {
       const gathering = new Gathering(random.pick([1_000, 10_000, 1_000_000]))

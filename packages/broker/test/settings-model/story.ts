@@ -1,4 +1,4 @@
-// A broker whose settings change while everything else goes on, beside maps that know what must come of it.
+// Changes a broker's settings during random other operations, and compares the results with a model.
 
 import assert from 'node:assert/strict'
 
@@ -16,7 +16,7 @@ import { type Known, Truth } from './truth.ts'
 const TOPIC = 't'
 const CHANNELS = ['a', 'b'] as const
 const STEPS = 150
-/** Longer than any delay or timeout of a story. */
+/** Longer than any delay or timeout in a scenario. */
 const LONG_MS = 40_000
 const ORDERS = ['off', 'json:/k', 'json:/k', 'json:/j'] as const
 const KEYS = ['x', 'x', 'y', 'z', undefined] as const
@@ -32,7 +32,7 @@ interface Events {
   onFailed(consumer: Witness, number: number): void
 }
 
-/** Tells the truth what it gets. */
+/** Reports its deliveries to the model. */
 class Witness extends Consumer {
   readonly truth: Truth
   readonly held = new Map<number, Held>()
@@ -50,7 +50,7 @@ class Witness extends Consumer {
     this.#events = events
   }
 
-  /** What nsqd takes no answer for any more. */
+  /** The messages for which nsqd no longer accepts a response. */
   timedOut(): number[] {
     if (this.held.size === 0) return []
     const { window } = this.channel.view()
@@ -86,10 +86,10 @@ export class Story {
   readonly #truths = new Map(CHANNELS.map((name) => [name, new Truth(name)]))
   #consumers: Witness[] = []
   #published = 0
-  /** Publishes without an answer yet. */
+  /** Publishes without a response yet. */
   #unanswered: { ticket: Ticket; numbers: number[] }[] = []
   readonly #told: string[] = []
-  /** What the channels owed when they were opened. */
+  /** The pending counts of the channels when they were opened. */
   readonly #owedBefore = new Map<string, number>()
 
   constructor(seed: number) {
@@ -165,7 +165,7 @@ export class Story {
     this.#unanswered.push({ ticket, numbers })
   }
 
-  /** A message for one channel alone. */
+  /** Publishes a single-channel message. */
   #publishFor(name: (typeof CHANNELS)[number]): void {
     this.#published += 1
     const number = this.#published
@@ -181,7 +181,7 @@ export class Story {
     this.#unanswered.push({ ticket, numbers: [number] })
   }
 
-  /** Takes back a message that may have been delivered before. */
+  /** Cancels a message that may have been delivered before. */
   #cancel(): void {
     const channel = this.#channel(this.#random.pick(CHANNELS))
     const truth = this.#truths.get(channel.name as 'a' | 'b')!
@@ -218,7 +218,7 @@ export class Story {
     return JSON.stringify({ n: number, k, j })
   }
 
-  /** Part of what is to be done in a turn, or all. */
+  /** Runs part or all of a turn. */
   #turn(): void {
     const steps = this.#random.pick([1, 2, 5, Infinity])
     this.#tell(`run ${steps} steps`)
@@ -236,7 +236,7 @@ export class Story {
     })
   }
 
-  /** Takes in which publishes were answered, and what was dropped or has timed out. */
+  /** Updates the model with acknowledged publishes, drops and timeouts. */
   #watch(run: () => void): void {
     run()
     this.#lookAround()
@@ -278,7 +278,7 @@ export class Story {
     consumer.held.delete(number)
     const message = consumer.truth.messages.get(number)!
     if (message.fate !== 'in flight' || message.owner !== consumer.id) return
-    // It may be dead now.
+    // It may have been dead-lettered by now.
     message.fate = consumer.truth.maxAttempts > 0 ? 'open' : 'owed'
   }
 
@@ -401,7 +401,7 @@ export class Story {
     this.#tell('kill')
     this.#readAnswers()
     const next = this.#broker.afterKill()
-    // A process is never at work at time 0, which stands for "never".
+    // Advances the clock, because time 0 means "never".
     next.clock.standStill(1)
     this.#forgetConsumers(true)
     this.#unanswered = []
@@ -424,9 +424,9 @@ export class Story {
     }
   }
 
-  // ---- What must hold -------------------------------------------------------------------------------------------
+  // ---- Invariants -----------------------------------------------------------------------------------------------
 
-  /** Whatever came in is somewhere. */
+  /** Checks that every received message is accounted for. */
   #assertBalance(): void {
     for (const name of CHANNELS) {
       const stats = this.#channel(name).stats()
@@ -440,7 +440,7 @@ export class Story {
     }
   }
 
-  /** Consumers that only finish get everything that is owed. */
+  /** Checks that consumers that always finish get every pending message. */
   async #end(): Promise<void> {
     this.#tell('all is finished')
     for (const name of CHANNELS) {

@@ -1,29 +1,29 @@
-// What a channel owes and what it must not do, whatever its settings are: a map of messages.
+// The model of a channel under any settings: a map of its messages and their expected outcomes.
 
 import assert from 'node:assert/strict'
 
 /**
- * `owed` is to come, sooner or later. `open` may come or not: nobody was told that it is stored, it was finished but no
- * checkpoint knows yet, or it may have been dropped. `gone` does not come again.
+ * `pending` must eventually be delivered. `open` may or may not be: its publish was not acknowledged, it was finished
+ * after the last checkpoint, or it may have been dropped. `gone` must not be delivered again.
  */
 export type Fate = 'owed' | 'in flight' | 'open' | 'gone'
 
 export interface Known {
-  /** Its place among all that was published. */
+  /** Its index in publish order. */
   readonly number: number
-  /** What it says of itself, by the name of the setting that would look there. */
+  /** Its keys and ids, by the name of the setting that would read them. */
   readonly keys: Readonly<Record<string, string | undefined>>
-  /** Published with a delay. It takes its place when it is due. */
+  /** Published with a delay. It joins its key's queue when it is due. */
   readonly isDelayed: boolean
   fate: Fate
   owner: number
   /**
-   * Whether it has been handed out at its place, and a checkpoint knows. `unsure` is what was ahead of the cursor when order
-   * began: that may have moved on before places were given.
+   * Whether it has been delivered in key order, and a checkpoint records that. `unsure` if it was ahead of the cursor
+   * when ordering began, since the cursor may have moved before the messages were placed.
    */
   place: 'none' | 'unsure' | 'taken' | 'saved'
   sequence: number
-  /** Finished or dead, however often it came back. */
+  /** Finished or dead-lettered at least once. */
   isDone: boolean
 }
 
@@ -40,7 +40,7 @@ export class Truth {
     this.name = name
   }
 
-  /** A message is handed out. */
+  /** Checks and records a delivery. */
   delivered(number: number, sequence: number, attempts: number, owner: number): Known {
     const message = this.messages.get(number)
     assert.ok(message !== undefined, `${this.name} got ${number}, which nobody published`)
@@ -65,7 +65,7 @@ export class Truth {
       assert.notEqual(other.fate, 'in flight', which)
       if (other.fate !== 'owed') continue
       assert.ok(other.isDelayed || other.number > message.number, which)
-      // What was published with a delay comes behind what has been handed out.
+      // A delayed publish goes after the messages already delivered.
       const comesLater = message.isDelayed || (other.isDelayed && other.number < message.number)
       const isFirst = message.place !== 'none' || ['none', 'unsure'].includes(other.place)
       assert.ok(isFirst || !comesLater, `${which}, and had been handed out`)
@@ -78,14 +78,14 @@ export class Truth {
     )
   }
 
-  /** Some of what waits may have been dropped. */
+  /** Some waiting messages may have been dropped. */
   lostSome(): void {
     for (const message of this.messages.values()) {
       if (message.fate === 'owed') message.fate = 'open'
     }
   }
 
-  /** What is ahead of the cursor has no place yet, though it may have been handed out. */
+  /** Messages ahead of the cursor are not placed yet, even if they were delivered. */
   forgetPlacesFrom(cursor: number): void {
     for (const message of this.messages.values()) {
       if (!message.isDelayed || message.sequence < cursor || message.place === 'none') continue
@@ -93,7 +93,7 @@ export class Truth {
     }
   }
 
-  /** nsqd has stopped, in order or not. */
+  /** nsqd has shut down or crashed. */
   stopped(isKilled: boolean): void {
     for (const message of this.messages.values()) {
       if (message.fate === 'in flight') message.fate = 'owed'

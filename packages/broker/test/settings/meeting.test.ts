@@ -1,4 +1,4 @@
-// What happens where two settings meet: a test for each pair.
+// Interactions between settings: one test for each pair.
 
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
@@ -25,7 +25,7 @@ function letters(broker: MemoryBroker): string[] {
 }
 
 void suite('history', () => {
-  void test('and max_depth: it does not count', () => {
+  void test('and max_depth: history does not count', () => {
     const broker = having({ retain_for: '1d', max_depth: '100KB' }, { maxBytesPerFile: 20_000 })
     const consumer = broker.consume()
     for (let i = 0; i < 30; i++) {
@@ -36,7 +36,7 @@ void suite('history', () => {
     assert.equal(broker.c.stats().depth, 0)
   })
 
-  void test('and dedupe_by: segments stay for the longer of the two times', () => {
+  void test('and dedupe_by: segments are retained for the longer of the two times', () => {
     for (const [retainFor, dedupeFor] of [
       ['10m', '2h'],
       ['2h', '10m'],
@@ -68,7 +68,7 @@ void suite('history', () => {
 })
 
 void suite('a replay', () => {
-  void test('and deferred messages: due ones come in the order of the log, others at their time', () => {
+  void test('and deferred messages: due ones are replayed in log order, others at their due time', () => {
     const broker = having({ retain_for: '1d' })
     const consumer = broker.consume()
     broker.dpub('due', 1_000)
@@ -82,7 +82,7 @@ void suite('a replay', () => {
     assert.deepEqual(consumer.finishAll(), ['later'])
   })
 
-  void test('and ttl: what has expired stays so, unless the channel has ttl=off', () => {
+  void test('and ttl: expired messages stay expired, unless the channel has ttl=off', () => {
     const broker = having({ retain_for: '1d', ttl: '30s' })
     const consumer = broker.consume()
     broker.pub('old')
@@ -98,7 +98,7 @@ void suite('a replay', () => {
     assert.deepEqual(consumer.finishAll(), ['old', 'new'])
   })
 
-  void test('and max_depth: it is refused where the channel would be full', () => {
+  void test('and max_depth: it is refused if the channel would be full', () => {
     const broker = having({ retain_for: '1d', max_depth: 10 })
     const consumer = broker.consume()
     for (const body of bodies(1, 15)) broker.pub(body)
@@ -114,7 +114,7 @@ void suite('a replay', () => {
     assert.equal(seek(broker, 'beginning'), 15)
   })
 
-  void test('and dead letters: the pile stays, and what dies again is a new letter', () => {
+  void test('and dead letters: existing ones stay, and a message that fails again gets a new one', () => {
     const broker = having({ retain_for: '1d', max_attempts: 1 })
     const consumer = broker.consume()
     broker.pub('m')
@@ -127,14 +127,14 @@ void suite('a replay', () => {
     die()
     broker.advance(2_000)
     seek(broker, 'beginning')
-    // The letter is about the delivery before the seek, so it settles nothing after a kill.
+    // The dead letter is for the delivery before the seek, so it settles nothing after a crash.
     assert.equal(broker.afterKill().c.stats().depth, 1)
     die()
     assert.equal(broker.afterKill().c.stats().depth, 0)
     assert.deepEqual(letters(broker), ['m', 'm'])
   })
 
-  void test('and an ephemeral channel: it gets what is there, and holds no disk', () => {
+  void test('and an ephemeral channel: it replays what exists, and pins no segment', () => {
     const broker = having({ retain_for: '1h' }, { memQueueSize: 10, maxBytesPerFile: 2_000 })
     const first = broker.consume()
     for (const body of bodies(1, 100)) broker.pub(body.padEnd(100))
@@ -149,7 +149,7 @@ void suite('a replay', () => {
     assert.equal(late.takeBodies().at(-1), 'new')
   })
 
-  void test('and an ephemeral channel that begins like another: it gets all that one owes', () => {
+  void test('and an ephemeral channel that copies another: it gets all its pending messages', () => {
     const broker = having({}, { memQueueSize: 10 })
     broker.consume('c', { readyCount: 0 })
     broker.mpub(bodies(1, 100))
@@ -158,7 +158,7 @@ void suite('a replay', () => {
     assert.equal(tried.takeBodies().length, 100)
   })
 
-  void test('and a paused topic: it comes to where the pause began', () => {
+  void test('and a paused topic: it replays up to where the pause began', () => {
     const broker = having({ retain_for: '1d' })
     const consumer = broker.consume()
     broker.pub('before')
@@ -172,7 +172,7 @@ void suite('a replay', () => {
     assert.deepEqual(consumer.finishAll(), ['held'])
   })
 
-  void test('and cancelled messages: they come with the history', () => {
+  void test('and cancelled messages: they are replayed with the history', () => {
     const broker = having({ retain_for: '1d' })
     const consumer = broker.consume('c', { readyCount: 0 })
     const { from } = broker.publish('t', 'cancelled')
@@ -186,7 +186,7 @@ void suite('a replay', () => {
     assert.deepEqual(consumer.finishAll(), ['cancelled', 'm'])
   })
 
-  void test('and dedupe_by: nothing is checked', () => {
+  void test('and dedupe_by: replayed messages are not deduplicated', () => {
     const broker = having({ retain_for: '1d', dedupe_by: 'body' })
     const consumer = broker.consume()
     broker.pub('m', 'm')
@@ -199,7 +199,7 @@ void suite('a replay', () => {
 })
 
 void suite('ttl', () => {
-  void test('and deferred messages: the time counts from when they are due', () => {
+  void test('and deferred messages: the TTL starts when they are due', () => {
     const broker = having({ ttl: '30s' })
     const consumer = broker.consume()
     broker.publish('t', 'own', 100_000, { '##ttl': '5000' })
@@ -212,7 +212,7 @@ void suite('ttl', () => {
     assert.deepEqual(consumer.takeBodies(), ['d'])
   })
 
-  void test('and whatever makes a message wait: the time goes on', () => {
+  void test('and waiting messages: the TTL keeps running, whatever they wait for', () => {
     const broker = having({ ttl: '30s', rate: 0.1 })
     const consumer = broker.consume()
     broker.pub('requeued', 'slowed')
@@ -225,7 +225,7 @@ void suite('ttl', () => {
     assert.equal(broker.c.stats().expiredCount, 2)
   })
 
-  void test('and messages in flight: they are not taken back, and a failure after the end expires them', () => {
+  void test('and messages in flight: they expire only if they fail after the TTL', () => {
     const broker = having({ ttl: '30s', max_attempts: 1 })
     const consumer = broker.consume('c', { msgTimeoutMs: HOUR_MS })
     broker.pub('finished', 'failed')
@@ -239,7 +239,7 @@ void suite('ttl', () => {
     assert.deepEqual([finishCount, expiredCount, deadCount], [1, 1, 0])
   })
 
-  void test('and dead letters: what has expired is no letter, and letters do not expire', () => {
+  void test('and dead letters: expired messages are not dead-lettered, and dead letters do not expire', () => {
     const broker = having({ max_attempts: 1 })
     const consumer = broker.consume()
     broker.publish('t', 'm', 0, { '##ttl': '5000' })
@@ -250,7 +250,7 @@ void suite('ttl', () => {
     assert.deepEqual(letters(broker), ['m'])
   })
 
-  void test('and dedupe_by: the id of what has expired stays taken', () => {
+  void test('and dedupe_by: the id of an expired message is still remembered', () => {
     const broker = having({ ttl: '10ms', dedupe_by: 'body' })
     const consumer = broker.consume('c', { readyCount: 0 })
     broker.pub('m')
@@ -272,7 +272,7 @@ void suite('max_depth', () => {
     assert.throws(() => broker.pub('m4'), PublishFailure)
   })
 
-  void test('and dead letters: they are taken though their topic is full', () => {
+  void test('and dead letters: they are accepted even if their topic is full', () => {
     const topics = [{ match: 't' }, { match: '*.dead', max_depth: 1 }]
     const broker = new MemoryBroker({ topics })
     broker.t.changeSettings({ max_attempts: 1 })
@@ -286,7 +286,7 @@ void suite('max_depth', () => {
     assert.deepEqual(letters(broker), bodies(1, 3))
   })
 
-  void test('and dedupe_by: a full topic answers a duplicate, and a refused publish takes no id', () => {
+  void test('and dedupe_by: a full topic acknowledges a duplicate, and a refused publish records no id', () => {
     const broker = having({ max_depth: 1, dedupe_by: 'body' })
     const consumer = broker.consume('c', { readyCount: 0 })
     broker.pub('first')

@@ -10,14 +10,14 @@ const rows: readonly Setting<unknown>[] = [
   ...Object.values(channelTable),
 ]
 
-/** What is read, written again in the one way to write it; undefined if it is refused. */
+/** Parses a value and returns its canonical form; undefined if it is invalid. */
 function rewritten(name: string, written: unknown): unknown {
   const row = rows.find((each) => each.name === name)!
   const value = row.read(written, LIMITS)
   return value === undefined ? undefined : row.write(value)
 }
 
-test('values are taken as JSON, TOML and command lines have them', () => {
+test('values are accepted in their JSON, TOML and command-line forms', () => {
   const cases: readonly [string, unknown, unknown][] = [
     ['dedupe_for', '300s', '5m'],
     ['dedupe_for', 300_000n, '5m'],
@@ -62,7 +62,7 @@ test('values are taken as JSON, TOML and command lines have them', () => {
   }
 })
 
-test('what is out of range or of another kind is refused', () => {
+test('values that are out of range or of the wrong type are refused', () => {
   const cases: readonly [string, unknown][] = [
     ['dedupe_by', 'customer'],
     ['dedupe_for', '999ms'],

@@ -17,7 +17,7 @@ function rateOf(topic: string, match: string): number {
   return broker.topic(topic).settings.forChannel(c).rate
 }
 
-test('the channel is heard before the topic, and the topic before the configuration file', () => {
+test('channel settings override topic settings, which override the configuration file', () => {
   const broker = new MemoryBroker({
     topics: [
       { match: '*', rate: 1, when_full: 'drop_oldest' },
@@ -42,7 +42,7 @@ test('the channel is heard before the topic, and the topic before the configurat
   assert.equal(rate(), 2)
 })
 
-test('patterns match whole names, and those of dead letters only if they end so', () => {
+test('patterns match whole names, and match dead-letter topics only if they end in .dead', () => {
   assert.equal(rateOf('orders.eu', 'orders.*'), 7)
   assert.equal(rateOf('ordersXeu', 'orders.*'), 0)
   assert.equal(rateOf('my.orders.eu', 'orders.*'), 0)
@@ -50,7 +50,7 @@ test('patterns match whole names, and those of dead letters only if they end so'
   assert.equal(rateOf('orders.c.dead', '*.dead'), 7)
 })
 
-test('a change is refused whole, with every reason', () => {
+test('an invalid change is refused entirely, with every reason', () => {
   const broker = new MemoryBroker()
   assert.throws(
     () => broker.t.changeSettings({ rate: 5, 'when-full': 'drop', ordr_by: 'key' }),
@@ -65,7 +65,7 @@ test('a change is refused whole, with every reason', () => {
   assert.equal(broker.files.readWhole(FILE), undefined)
 })
 
-test('settings survive a restart, and go with their channel', async () => {
+test('settings survive a restart, and are deleted with their channel', async () => {
   const broker = new MemoryBroker()
   broker.consume()
   broker.t.changeSettings({ rate: 5 })
@@ -79,7 +79,7 @@ test('settings survive a restart, and go with their channel', async () => {
   assert.deepEqual(again.afterKill().t.settings.view().channels, {})
 })
 
-test('what a file says that is unknown here is kept and reported', () => {
+test('unknown entries in settings.json are preserved and reported', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ rate: 5 })
   const topic = { rate: 6, colour: 'red' }
@@ -99,7 +99,7 @@ test('what a file says that is unknown here is kept and reported', () => {
   })
 })
 
-test('with a damaged file the configuration file counts', () => {
+test('the configuration file applies while settings.json is damaged', () => {
   const topics = [{ match: '*', rate: 2 }]
   const broker = new MemoryBroker({ topics })
   broker.t.changeSettings({ rate: 5 })
@@ -128,7 +128,7 @@ test('a value that --max-req-timeout no longer allows is kept until it is change
   assert.deepEqual(broker.t.settings.view(c).own, { retry: 'off' })
 })
 
-test('more attempts than go-nsq and pynsq make are warned of', () => {
+test('max_attempts above the limit of go-nsq and pynsq causes a warning', () => {
   const topics = [
     { match: 'a', max_attempts: 5 },
     { match: 'b', max_attempts: 6 },
@@ -138,7 +138,7 @@ test('more attempts than go-nsq and pynsq make are warned of', () => {
   assert.deepEqual(others, [])
 })
 
-test('a duration without a unit in the configuration file is logged as understood', () => {
+test('a duration without a unit in the configuration file is logged with its interpretation', () => {
   const { notes } = new MemoryBroker({ topics: [{ match: 'a', ttl: 3600n, retain_for: 0 }] })
   assert.deepEqual(notes, [
     'topics "a": ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',

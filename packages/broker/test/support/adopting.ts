@@ -1,4 +1,4 @@
-// What a node left behind when it died, served by another one.
+// Helpers for serving a failed node's topics on another broker.
 
 import path from 'node:path'
 
@@ -6,7 +6,7 @@ import { AdoptedTopics } from '../../src/joined/adopted-topics.ts'
 import { DATA_PATH } from './broker.ts'
 import { MemoryBroker } from './memory-broker.ts'
 
-/** A node that is going to die. The others in the tests have node id 7. */
+/** A node that will fail. The other brokers in the tests have node id 7. */
 export function otherNode(nodeId = 8): MemoryBroker {
   return new MemoryBroker({ nodeId })
 }
@@ -21,7 +21,7 @@ export function adopt(own: MemoryBroker, dead: MemoryBroker): AdoptedTopics {
   return adoptAgain(own, dead.nodeId)
 }
 
-/** Serves what was adopted before. */
+/** Serves a previous adoption again. */
 export function adoptAgain(own: MemoryBroker, nodeId = 8): AdoptedTopics {
   return new AdoptedTopics(own, { dataPath: adoptedPath(nodeId), nodeId })
 }

@@ -1,4 +1,4 @@
-// A broker on files in memory, without sockets. Turns and time only go on when a test says so.
+// A broker on in-memory files, without sockets. Turns and time advance only when a test asks.
 
 import { setImmediate as turn } from 'node:timers/promises'
 
@@ -34,7 +34,7 @@ export interface Received {
   readonly attempts: number
 }
 
-/** A consumer that takes everything and answers when told. */
+/** A consumer that accepts everything and responds on request. */
 export class Reader implements Subscriber {
   readonly id: number
   readonly msgTimeoutMs = 60_000
@@ -168,7 +168,7 @@ export class ManualBroker extends Broker {
     return this.channel(topic, channelName).finish(reader, Buffer.from(id, 'latin1'), 0)
   }
 
-  /** Does everything that is under way, without letting time pass. */
+  /** Runs all pending work without advancing time. */
   run(): void {
     this.clock.run()
   }
@@ -184,7 +184,7 @@ export class ManualBroker extends Broker {
     super.onDefect(error)
   }
 
-  /** Stops in order. */
+  /** Shuts down gracefully. */
   override async close(): Promise<void> {
     const closing = { isDone: false }
     const closed = super.close().finally(() => (closing.isDone = true))
@@ -196,7 +196,7 @@ export class ManualBroker extends Broker {
   }
 }
 
-/** What a new consumer of the channel gets when nobody answers, deferred messages included. */
+/** What a new consumer of the channel receives without responding, including deferred messages. */
 export function drain(broker: ManualBroker, topic: string, channel: string): Received[] {
   const reader = broker.subscribe(topic, channel)
   broker.run()

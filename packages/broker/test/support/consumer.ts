@@ -22,7 +22,7 @@ export interface Delivery {
   readonly body: string
   readonly attempts: number
   readonly timestampNs: bigint
-  /** JSON; undefined without any, and for who did not ask for them. */
+  /** JSON; undefined if there are none, or the consumer did not ask for them. */
   readonly headers: string | undefined
 }
 
@@ -32,11 +32,11 @@ export interface ConsumerSettings {
   readonly sampleRate?: number
   readonly takesHeaders?: boolean
   readonly name?: string
-  /** Whether it returns borrowed bytes only when told, like a slow socket. */
+  /** Whether it releases borrowed bytes only on request, like a slow socket. */
   readonly isSlow?: boolean
 }
 
-/** A subscriber that answers when a test tells it to. Checks what every session relies on. */
+/** A subscriber that responds when a test asks. Checks the invariants that sessions rely on. */
 export class Consumer implements Subscriber {
   readonly id = ++lastId
   readonly msgTimeoutMs: number
@@ -49,7 +49,7 @@ export class Consumer implements Subscriber {
   readyCount: number
   isPushedBack = false
   isClosed = false
-  /** Everything it has got. */
+  /** All deliveries so far. */
   readonly deliveries: Delivery[] = []
   /** How many messages each slice held. */
   readonly slices: number[] = []
@@ -107,14 +107,14 @@ export class Consumer implements Subscriber {
 
   // ---- What tests do --------------------------------------------------------------------------------------------
 
-  /** What came since the last call. */
+  /** The deliveries since the last call. */
   take(): Delivery[] {
     const taken = this.deliveries.slice(this.#taken)
     this.#taken = this.deliveries.length
     return taken
   }
 
-  /** Bodies of what came since the last call. */
+  /** The bodies delivered since the last call. */
   takeBodies(): string[] {
     return this.take().map(({ body }) => body)
   }
@@ -137,7 +137,7 @@ export class Consumer implements Subscriber {
     return this.channel.touch(this, Buffer.from(id), 0)
   }
 
-  /** Finishes what came since the last call, and returns the bodies. All must be its own. */
+  /** Finishes the deliveries since the last call, and returns the bodies. All must still be in flight with it. */
   finishAll(): string[] {
     return this.take().map((delivery) => {
       assert.equal(this.finish(delivery), 'done')

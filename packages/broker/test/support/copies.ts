@@ -1,6 +1,6 @@
 import type { Copies } from '../../src/copies.ts'
 
-/** Copies to nowhere. */
+/** A replicator that discards everything. */
 export const copies: Copies = {
   closedBecause: undefined,
   isCopied: () => true,

@@ -34,14 +34,14 @@ export const inputOutput = (): Error => systemError('EIO', 'i/o error')
 /** What a file system reports that has become read-only. */
 export const readOnly = (): Error => systemError('EROFS', 'read-only file system')
 
-/** Files that fail when a test says so. */
+/** A file system with fault injection. */
 export class FaultyFiles implements LogFiles {
   readonly #inner: MemoryFiles
   readonly #names = new Map<number, string>()
   readonly #failures = new Map<FailingCall, { error: () => Error; file: RegExp }>()
   /** Bytes that the device can no longer read. A read returns what comes before them, or fails. */
   badPage: { readonly file: string; readonly fromByte: number; readonly toByte: number } | undefined
-  /** How many bytes the device still takes. A write beyond that is cut short, and the next one fails. */
+  /** The remaining capacity in bytes. A write beyond it is cut short, and the next one fails. */
   roomBytes = Infinity
 
   constructor(inner: MemoryFiles) {

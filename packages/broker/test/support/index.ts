@@ -1,4 +1,4 @@
-// For the tests of packages that stand on the broker: `@tsq/broker/testing`.
+// Test helpers for packages that depend on the broker: `@tsq/broker/testing`.
 
 export { MemoryBroker } from './memory-broker.ts'
 export { Consumer } from './consumer.ts'

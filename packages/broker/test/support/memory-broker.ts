@@ -7,7 +7,7 @@ import { Consumer, type ConsumerSettings } from './consumer.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 
-/** A broker on files in memory, with one topic `t` and a channel `c` unless told otherwise. */
+/** A broker on in-memory files, with a topic `t` and a channel `c` by default. */
 export class MemoryBroker extends ManualBroker {
   readonly files: MemoryFiles
   readonly #options: Partial<BrokerOptions>
@@ -23,7 +23,7 @@ export class MemoryBroker extends ManualBroker {
     this.#options = options
   }
 
-  /** Stops in order and starts again, `downMs` later. */
+  /** Shuts down gracefully and restarts `downMs` later. */
   async reopen(downMs = 0, options = this.#options): Promise<MemoryBroker> {
     await this.close()
     this.clock.advance(downMs)

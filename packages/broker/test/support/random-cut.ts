@@ -2,7 +2,7 @@ import type { Random } from '@tsq/testing'
 
 import { HARSHEST_CUT, type PowerCut } from '../../src/in-memory/memory-files.ts'
 
-/** A power cut after which each file and each name has its own fate; or, now and then, the harshest. */
+/** A power cut with an independent random outcome for each file and name; occasionally the worst case. */
 export function randomCut(random: Random): PowerCut {
   if (random.chance(0.2)) return HARSHEST_CUT
   return {

@@ -21,7 +21,7 @@ export interface Disk {
   readonly blockBytes: number
 }
 
-/** Files in memory that stop at every change, and tell what a crash would leave then. */
+/** An in-memory file system that calls back at every change, and computes what a crash would leave at that point. */
 export class RecordingFiles implements LogFiles {
   /** The clock of the process that uses the files. */
   clock: Pick<Clock, 'soon'>
@@ -33,7 +33,7 @@ export class RecordingFiles implements LogFiles {
   #descriptors = 0
   /** How many names have changed. */
   #changes = 0
-  /** How many of these changes are in the journal for sure. */
+  /** How many of these changes are known to be in the journal. */
   #journalled = 0
 
   constructor(clock: Pick<Clock, 'soon'>, disk: Disk, root = new StoredFolder()) {
@@ -42,7 +42,7 @@ export class RecordingFiles implements LogFiles {
     this.#root = root
   }
 
-  /** What a killed process leaves: all that it has done. */
+  /** The files after a process crash, which loses no completed write. */
   afterKill(): RecordingFiles {
     return this.#copy(
       (folder) => folder.entries,
@@ -148,7 +148,7 @@ export class RecordingFiles implements LogFiles {
     const changes = this.#changes
     this.clock.soon(() => {
       synced()
-      // Both file systems write their journal for it.
+      // Both ext4 and XFS commit their journal on a sync.
       this.#journalled = Math.max(this.#journalled, changes)
       this.onChange({ what: 'sync', file })
       done(null)

@@ -7,7 +7,7 @@ import { doAll } from '../../src/steps.ts'
 import type { MemoryBroker } from './memory-broker.ts'
 
 /**
- * Makes a channel of topic `t` begin at a place, as a user would write it. Returns how many messages it will get.
+ * Moves a channel of topic `t` to a position, given as a user would write it. Returns how many messages it will get.
  *
  * @throws {TopicFull}
  */

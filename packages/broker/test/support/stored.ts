@@ -2,12 +2,13 @@
 //
 // - Names are created, replaced and removed in order, by a journal. Any number of the last changes is lost, but none that came
 //   before a sync.
-// - Each block that was written since the last sync of its file is on the device or not, whatever its place. One that is not
-//   reads as zeros. The file has a length that it had at some moment since.
+// - Each block written since the last sync of its file may or may not be on the device, regardless of its offset. A
+// missing
+//   block reads as zeros. The file has one of the lengths that it has had since the sync.
 
 import type { Random } from '@tsq/testing'
 
-/** How a power cut goes. */
+/** The parameters of a power cut. */
 export interface PowerCut {
   readonly random: Random
   readonly blockBytes: number
@@ -19,11 +20,11 @@ export class StoredFile {
   /** Nothing below `#length` is ever written again, so that copies can share it. */
   #bytes: Buffer = Buffer.alloc(0)
   #length = 0
-  /** What the device is sure to have. */
+  /** The content that is known to be on the device. */
   #synced: Buffer = Buffer.alloc(0)
   /** Up to here the content has not changed since then. */
   #settledBytes = 0
-  /** How long the file has been since then. */
+  /** The lengths that the file has had since then. */
   #lengths: number[] = []
   #cuts = 0
 
@@ -61,7 +62,7 @@ export class StoredFile {
     this.#cuts += 1
   }
 
-  /** Begins to bring the content to the device. What is returned must run when it is there. */
+  /** Starts a sync. The returned function must run when it completes. */
   sync(): () => void {
     const { content } = this
     const cuts = this.#cuts
@@ -94,7 +95,7 @@ export type Stored = StoredFile | StoredFolder
 export type Entries = ReadonlyMap<string, Stored>
 
 export class StoredFolder {
-  /** What it has held since it was synced, oldest first. */
+  /** Its versions since the last sync, oldest first. */
   #versions: { readonly change: number; readonly entries: Entries }[]
 
   constructor(entries: Entries = new Map()) {

@@ -1,8 +1,8 @@
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 
-/** Time that also passes a little whenever somebody looks at it, as if work took some. */
+/** A clock that advances a little on every read, as if work took time. */
 export class WorkingClock extends ManualClock {
-  /** How much time each look takes. */
+  /** How much time each read takes. */
   costMs = 0
   /** How often a timer was set. */
   timers = 0
