@@ -2,7 +2,7 @@ import { type OnDefect, rethrow } from './assert.ts'
 import type { Clock } from './clock.ts'
 
 /** A target of {@link Alarms}, which owns `alarmAt` and `alarmSlot`. */
-export interface Sleeper {
+export interface AlarmTarget {
   /** When it will be called, or Infinity. */
   alarmAt: number
   /** Its index in the heap, or -1. */
@@ -12,7 +12,7 @@ export interface Sleeper {
 }
 
 /** How long due alarms run before yielding to the event loop. */
-const STRETCH_MS = 4
+const SLICE_MS = 4
 /** The delay before a target that threw is called again. */
 export const RETRY_MS = 1_000
 
@@ -21,7 +21,7 @@ export class Alarms {
   readonly #clock: Clock
   readonly #onDefect: OnDefect
   /** A binary heap by `alarmAt`, with each sleeper in it at most once. */
-  readonly #heap: Sleeper[] = []
+  readonly #heap: AlarmTarget[] = []
   #cancel: (() => void) | undefined
   #timerAt = Infinity
 
@@ -34,31 +34,31 @@ export class Alarms {
     return this.#heap.length
   }
 
-  /** Calls `sleeper` no later than at `time`. */
-  set(sleeper: Sleeper, time: number): void {
-    if (time >= sleeper.alarmAt) return
-    this.#put(sleeper, time)
+  /** Calls `target` no later than at `time`. */
+  set(target: AlarmTarget, time: number): void {
+    if (time >= target.alarmAt) return
+    this.#put(target, time)
     this.#arm()
   }
 
   /** Does not call the sleeper again. */
-  drop(sleeper: Sleeper): void {
-    const slot = sleeper.alarmSlot
+  drop(target: AlarmTarget): void {
+    const slot = target.alarmSlot
     if (slot === -1) return
-    sleeper.alarmAt = Infinity
-    sleeper.alarmSlot = -1
+    target.alarmAt = Infinity
+    target.alarmSlot = -1
     const last = this.#heap.pop()!
-    if (last === sleeper) return
+    if (last === target) return
     this.#place(last, slot)
-    this.#sink(slot)
-    this.#rise(last.alarmSlot)
+    this.#siftDown(slot)
+    this.#siftUp(last.alarmSlot)
   }
 
   close(): void {
     this.#cancel?.()
-    for (const sleeper of this.#heap.splice(0)) {
-      sleeper.alarmAt = Infinity
-      sleeper.alarmSlot = -1
+    for (const target of this.#heap.splice(0)) {
+      target.alarmAt = Infinity
+      target.alarmSlot = -1
     }
   }
 
@@ -67,25 +67,25 @@ export class Alarms {
     if (first === undefined || first.alarmAt >= this.#timerAt) return
     this.#cancel?.()
     this.#timerAt = first.alarmAt
-    this.#cancel = this.#clock.after(first.alarmAt - this.#clock.now(), () => this.#ring())
+    this.#cancel = this.#clock.after(first.alarmAt - this.#clock.now(), () => this.#fire())
   }
 
-  #ring(): void {
+  #fire(): void {
     this.#timerAt = Infinity
     const now = this.#clock.now()
     while (this.#heap.length > 0 && this.#heap[0]!.alarmAt <= now) {
-      const sleeper = this.#heap[0]!
-      this.drop(sleeper)
-      const next = this.#wake(sleeper, now)
-      if (next < sleeper.alarmAt) this.#put(sleeper, next)
-      if (this.#clock.now() - now > STRETCH_MS) break
+      const target = this.#heap[0]!
+      this.drop(target)
+      const next = this.#wake(target, now)
+      if (next < target.alarmAt) this.#put(target, next)
+      if (this.#clock.now() - now > SLICE_MS) break
     }
     this.#arm()
   }
 
-  #wake(sleeper: Sleeper, now: number): number {
+  #wake(target: AlarmTarget, now: number): number {
     try {
-      return sleeper.wake(now)
+      return target.wake(now)
     } catch (error) {
       this.#onDefect(error)
       return now + RETRY_MS
@@ -93,42 +93,42 @@ export class Alarms {
   }
 
   /** `time` must be earlier than the target's current alarm. */
-  #put(sleeper: Sleeper, time: number): void {
-    sleeper.alarmAt = time
-    if (sleeper.alarmSlot === -1) this.#place(sleeper, this.#heap.length)
-    this.#rise(sleeper.alarmSlot)
+  #put(target: AlarmTarget, time: number): void {
+    target.alarmAt = time
+    if (target.alarmSlot === -1) this.#place(target, this.#heap.length)
+    this.#siftUp(target.alarmSlot)
   }
 
-  #place(sleeper: Sleeper, slot: number): void {
-    this.#heap[slot] = sleeper
-    sleeper.alarmSlot = slot
+  #place(target: AlarmTarget, slot: number): void {
+    this.#heap[slot] = target
+    target.alarmSlot = slot
   }
 
-  #rise(slot: number): void {
-    const sleeper = this.#heap[slot]!
+  #siftUp(slot: number): void {
+    const target = this.#heap[slot]!
     let at = slot
     while (at > 0) {
       const parent = this.#heap[(at - 1) >> 1]!
-      if (parent.alarmAt <= sleeper.alarmAt) break
+      if (parent.alarmAt <= target.alarmAt) break
       const freed = parent.alarmSlot
       this.#place(parent, at)
       at = freed
     }
-    this.#place(sleeper, at)
+    this.#place(target, at)
   }
 
-  #sink(slot: number): void {
+  #siftDown(slot: number): void {
     const heap = this.#heap
-    const sleeper = heap[slot]!
+    const target = heap[slot]!
     let at = slot
     for (;;) {
       let child = at * 2 + 1
       if (child >= heap.length) break
       if (child + 1 < heap.length && heap[child + 1]!.alarmAt < heap[child]!.alarmAt) child += 1
-      if (heap[child]!.alarmAt >= sleeper.alarmAt) break
+      if (heap[child]!.alarmAt >= target.alarmAt) break
       this.#place(heap[child]!, at)
       at = child
     }
-    this.#place(sleeper, at)
+    this.#place(target, at)
   }
 }

@@ -8,22 +8,22 @@ import { type Clock, GuardedClock } from './clock.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { DiskPressure } from './compaction/disk-pressure.ts'
 import { ClosedTopic } from './joined/closed-topic.ts'
-import type { Copies } from './copies.ts'
+import type { Copies } from './replicator.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
-import { MOST_HELD } from './channel/order/key-order.ts'
-import { settleBuried } from './dead/after-kill.ts'
-import { hasLetters } from './dead/letter.ts'
+import { MAX_HELD } from './channel/order/key-order.ts'
+import { recoverDeadLetters } from './dead/recovery.ts'
+import { hasLetters } from './dead/format.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
 import type { TopicPart } from './topic/part.ts'
 import { ChunkPool } from './log/memory/chunk-pool.ts'
 import { DiskHealth, probeWith } from './log/disk/disk-health.ts'
-import { LogFigures } from './log/figures.ts'
+import { LogMetrics } from './log/metrics.ts'
 import type { LogFiles } from './log/files.ts'
-import { Leftovers } from './log/disk/leftovers.ts'
+import { DiskRetryQueue } from './log/disk/disk-retry-queue.ts'
 import { OpenFiles } from './log/disk/open-files.ts'
 import type { LogContext } from './log/context.ts'
-import type { Note } from './note.ts'
+import type { Note } from './logger.ts'
 import type { BrokerOptions } from './options.ts'
 import { PublishFailure } from './publishing/outcomes.ts'
 import { TopicRules } from './settings/rules.ts'
@@ -108,7 +108,7 @@ export class Broker implements TopicHost {
    */
   constructor(
     options: BrokerOptions,
-    world: {
+    context: {
       files: LogFiles
       clock: Clock
       random: () => number
@@ -117,16 +117,16 @@ export class Broker implements TopicHost {
       pool?: ChunkPool | undefined
     },
   ) {
-    const { files } = world
+    const { files } = context
     const onDefect = (error: unknown): void => this.onDefect(error)
-    const clock = new GuardedClock(world.clock, onDefect)
+    const clock = new GuardedClock(context.clock, onDefect)
     this.clock = clock
-    this.random = world.random
-    this.note = world.note
-    const { copies } = world
+    this.random = context.random
+    this.note = context.note
+    const { copies } = context
     this.copies = copies
     // The turn catches its members' exceptions itself, so it gets the unguarded clock.
-    this.turn = new Turn(world.clock, onDefect)
+    this.turn = new Turn(context.clock, onDefect)
     this.alarms = new Alarms(clock, onDefect)
     this.compactor = new Compactor(clock, onDefect)
     this.nodeId = options.nodeId
@@ -137,7 +137,7 @@ export class Broker implements TopicHost {
       maxMsgTimeoutMs: options.maxMsgTimeoutMs,
       maxChannelConsumers: options.maxChannelConsumers,
       memQueueSize: options.memQueueSize,
-      mostHeld: MOST_HELD,
+      mostHeld: MAX_HELD,
       prefersNear: options.prefersNear,
       latencyWindowMs:
         options.e2eLatencyPercentiles.length > 0 ? options.e2eLatencyWindowMs : undefined,
@@ -145,16 +145,16 @@ export class Broker implements TopicHost {
     this.topicRules = new TopicRules(options.topics, options)
     for (const text of this.topicRules.warnings) this.note('warn', text)
     this.logContext = {
-      pool: world.pool ?? new ChunkPool(options.tailBytes),
+      pool: context.pool ?? new ChunkPool(options.tailBytes),
       openFiles: new OpenFiles(files, options.maxOpenFiles, onDefect),
       clock,
-      figures: new LogFigures(),
+      figures: new LogMetrics(),
       disk: new DiskHealth(
         clock,
         probeWith(files, path.join(options.dataPath, PROBE_FILE)),
         onDefect,
       ),
-      leftovers: new Leftovers(clock),
+      leftovers: new DiskRetryQueue(clock),
       options: {
         ackAfter: options.ackAfter,
         maxBytesPerFile: options.maxBytesPerFile,
@@ -178,7 +178,7 @@ export class Broker implements TopicHost {
       if (copies?.isCopied(folder.name) === true) this.#closed.set(folder.name, folder)
       else this.#open(folder, this.#uncleanStops)
     }
-    if (this.#uncleanStops > 0) this.#settleBuried()
+    if (this.#uncleanStops > 0) this.#recoverDeadLetters()
   }
 
   get size(): number {
@@ -191,7 +191,7 @@ export class Broker implements TopicHost {
   }
 
   /** The index of this topic in the sorted list, or where to insert it. */
-  #placeOf(name: string): number {
+  #indexOf(name: string): number {
     let from = 0
     let to = this.#sorted.length
     while (from < to) {
@@ -274,7 +274,7 @@ export class Broker implements TopicHost {
 
   #add(topic: Topic): Topic {
     this.#topics.set(topic.name, topic)
-    this.#sorted.splice(this.#placeOf(topic.name), 0, topic)
+    this.#sorted.splice(this.#indexOf(topic.name), 0, topic)
     return topic
   }
 
@@ -343,13 +343,13 @@ export class Broker implements TopicHost {
       this.#closed.delete(closed.name)
       this.watcher?.topicCreated(topic)
     }
-    if (this.#uncleanStops > 0) this.#settleBuried()
+    if (this.#uncleanStops > 0) this.#recoverDeadLetters()
     for (const topic of this.list()) if (topic.isCopied) this.catalog?.topicOpened(topic)
   }
 
-  #settleBuried(): void {
+  #recoverDeadLetters(): void {
     const parts = this.#sorted.map(({ own }) => own)
-    settleBuried(parts, this.logContext.options.ackAfter)
+    recoverDeadLetters(parts, this.logContext.options.ackAfter)
   }
 
   /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
@@ -369,7 +369,7 @@ export class Broker implements TopicHost {
 
   #forget(topic: Topic): void {
     this.#topics.delete(topic.name)
-    this.#sorted.splice(this.#placeOf(topic.name), 1)
+    this.#sorted.splice(this.#indexOf(topic.name), 1)
     for (const channel of topic.channels.values()) this.checkpointer.drop(channel)
     this.#byTopic.delete(topic)
   }
@@ -420,7 +420,7 @@ export class Broker implements TopicHost {
     const pressure = new DiskPressure(dataPath, this.logContext, this.compactor, this.note)
     disk.beforeWrite = (bytes): void => pressure.beforeWrite(bytes)
     disk.onFull = (): boolean => pressure.makeRoom()
-    disk.onWell = (): void => {
+    disk.onRecovered = (): void => {
       this.#folders.mark()
       this.note('info', 'DISK: writable again')
     }
@@ -442,8 +442,8 @@ export class Broker implements TopicHost {
     for (const adopted of this.adopted) await adopted.close()
     // Dead-letter topics first: a failed message is settled only once its dead letter is stored.
     const topics = this.list()
-    await this.#closeAll(topics.filter(isDead))
-    await this.#closeAll(topics.filter((topic) => !isDead(topic)))
+    await this.#closeAll(topics.filter(isDeadLetter))
+    await this.#closeAll(topics.filter((topic) => !isDeadLetter(topic)))
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
     const isPersisted = [...this.#topics.values()].every((topic) => topic.own.saver.isPersisted)
     if (!isPersisted) return
@@ -479,6 +479,6 @@ function removalOf(topic: string): string {
   return `remove topic ${topic}`
 }
 
-function isDead({ name }: Topic): boolean {
+function isDeadLetter({ name }: Topic): boolean {
   return hasLetters(name)
 }

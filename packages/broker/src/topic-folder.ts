@@ -14,7 +14,7 @@ import path from 'node:path'
 import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
-import type { TopicCopy } from './copies.ts'
+import type { TopicCopy } from './replicator.ts'
 import type { LastRetention } from './history/last-retention.ts'
 import type { LogFiles } from './log/files.ts'
 import { refuseNewer } from './newer-format.ts'
@@ -155,11 +155,11 @@ export class TopicFolder {
   *writeChannelInSteps(
     name: string,
     checkpoint: readonly Uint8Array[],
-    mustLast: boolean,
+    mustBeDurable: boolean,
     isRoutine = false,
   ): Steps<void> {
     const file = this.#channelFile(name)
-    const sync = this.#sync && mustLast
+    const sync = this.#sync && mustBeDurable
     if (sync || !this.#isUnchanged(file, checkpoint)) {
       yield* this.#files.replaceInSteps(file, checkpoint, sync)
     }
@@ -296,7 +296,7 @@ export class TopicFolders {
       if (entry.startsWith('.')) continue
       const folder = path.join(this.root, entry)
       if (entry.startsWith(HALF_MADE) || entry.startsWith(HALF_DELETED)) {
-        this.#removeLitter(folder)
+        this.#removeAbandoned(folder)
         continue
       }
       const name = parseTopicName(decodeName(entry))
@@ -317,7 +317,7 @@ export class TopicFolders {
     return this.#epoch
   }
 
-  #removeLitter(folder: string): void {
+  #removeAbandoned(folder: string): void {
     try {
       this.#files.removeFolder(folder)
     } catch {

@@ -3,11 +3,11 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { Alarms, type Sleeper } from '../src/alarms.ts'
+import { Alarms, type AlarmTarget } from '../src/alarms.ts'
 import { ManualClock } from '../src/in-memory/manual-clock.ts'
 
 /** Requests alarms at given times, and records when they fire. */
-class Dreamer implements Sleeper {
+class RecordingTarget implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   readonly wakes: number[] = []
@@ -33,8 +33,8 @@ class Dreamer implements Sleeper {
 test('a target is woken at each of its times, in order', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
-  const late = new Dreamer(alarms)
-  const early = new Dreamer(alarms)
+  const late = new RecordingTarget(alarms)
+  const early = new RecordingTarget(alarms)
   late.sleepUntil(300)
   late.sleepUntil(100)
   early.sleepUntil(50)
@@ -55,42 +55,42 @@ test('all alarms share one timer, and none is set without alarms', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   assert.equal(clock.pending, 0)
-  const sleepers = Array.from({ length: 100 }, () => new Dreamer(alarms))
-  for (const [i, sleeper] of sleepers.entries()) sleeper.sleepUntil(1_000 - i)
+  const targets = Array.from({ length: 100 }, () => new RecordingTarget(alarms))
+  for (const [i, target] of targets.entries()) target.sleepUntil(1_000 - i)
   assert.equal(clock.pending, 1)
   clock.advance(1_000)
   assert.equal(clock.pending, 0)
-  for (const [i, sleeper] of sleepers.entries()) assert.deepEqual(sleeper.wakes, [1_000 - i])
+  for (const [i, target] of targets.entries()) assert.deepEqual(target.wakes, [1_000 - i])
 })
 
 test('a dropped target is not woken unless it sets a new alarm', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
-  const sleeper = new Dreamer(alarms)
-  sleeper.sleepUntil(10)
-  alarms.drop(sleeper)
+  const target = new RecordingTarget(alarms)
+  target.sleepUntil(10)
+  alarms.drop(target)
   assert.equal(alarms.size, 0)
   clock.advance(20)
-  assert.deepEqual(sleeper.wakes, [])
-  sleeper.sleepUntil(30)
+  assert.deepEqual(target.wakes, [])
+  target.sleepUntil(30)
   clock.advance(10)
-  assert.deepEqual(sleeper.wakes, [10, 30])
+  assert.deepEqual(target.wakes, [10, 30])
 })
 
 test('an alarm set during a wake fires too', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
   const wakes: number[] = []
-  const sleeper: Sleeper = {
+  const target: AlarmTarget = {
     alarmAt: Infinity,
     alarmSlot: -1,
     wake(now) {
       wakes.push(now)
-      if (wakes.length < 4) alarms.set(sleeper, now + 5)
+      if (wakes.length < 4) alarms.set(target, now + 5)
       return now + 7
     },
   }
-  alarms.set(sleeper, 1)
+  alarms.set(target, 1)
   clock.advance(16)
   assert.deepEqual(wakes, [1, 6, 11, 16])
 })
@@ -98,27 +98,27 @@ test('an alarm set during a wake fires too', () => {
 test('nothing is woken after closing', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
-  const sleeper = new Dreamer(alarms)
-  sleeper.sleepUntil(10)
+  const target = new RecordingTarget(alarms)
+  target.sleepUntil(10)
   alarms.close()
   clock.advance(20)
-  assert.deepEqual(sleeper.wakes, [])
+  assert.deepEqual(target.wakes, [])
   assert.equal(clock.pending, 0)
 })
 
 test('a distant alarm stays in the heap once while nearer ones keep preceding it', () => {
   const clock = new ManualClock()
   const alarms = new Alarms(clock)
-  const sleeper = new Dreamer(alarms)
-  sleeper.sleepUntil(100_000)
+  const target = new RecordingTarget(alarms)
+  target.sleepUntil(100_000)
   for (let i = 0; i < 500; i++) {
-    sleeper.sleepUntil(clock.now() + 10)
+    target.sleepUntil(clock.now() + 10)
     clock.advance(10)
   }
-  assert.equal(sleeper.wakes.length, 500)
+  assert.equal(target.wakes.length, 500)
   assert.equal(alarms.size, 1)
   clock.advance(100_000)
-  assert.equal(sleeper.wakes.length, 501)
+  assert.equal(target.wakes.length, 501)
 })
 
 test('every alarm fires at its exact time, in whatever order they were set', () => {
@@ -131,29 +131,29 @@ test('every alarm fires at its exact time, in whatever order they were set', () 
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const clock = new ManualClock()
       const alarms = new Alarms(clock)
-      const sleepers = Array.from({ length: 4 }, () => new Dreamer(alarms))
+      const targets = Array.from({ length: 4 }, () => new RecordingTarget(alarms))
       const asked: number[][] = [[], [], [], []]
       for (const one of steps) {
         if ('advance' in one) {
           clock.advance(one.advance)
         } else if ('drop' in one) {
-          alarms.drop(sleepers[one.drop]!)
-          sleepers[one.drop] = new Dreamer(alarms)
+          alarms.drop(targets[one.drop]!)
+          targets[one.drop] = new RecordingTarget(alarms)
           asked[one.drop] = []
         } else {
           const time = clock.now() + one.inMs
-          sleepers[one.who]!.sleepUntil(time)
+          targets[one.who]!.sleepUntil(time)
           asked[one.who]!.push(time)
         }
         for (const [who, times] of asked.entries()) {
           const due = times.filter((time) => time < clock.now()).toSorted((a, b) => a - b)
-          assert.deepEqual(sleepers[who]!.wakes.slice(0, due.length), due)
+          assert.deepEqual(targets[who]!.wakes.slice(0, due.length), due)
         }
       }
       clock.advance(100)
       for (const [who, times] of asked.entries()) {
         assert.deepEqual(
-          sleepers[who]!.wakes,
+          targets[who]!.wakes,
           times.toSorted((a, b) => a - b),
         )
       }
@@ -165,8 +165,8 @@ test('a target that throws is retried and does not delay the others', () => {
   const clock = new ManualClock()
   const defects: unknown[] = []
   const alarms = new Alarms(clock, (error) => defects.push(error))
-  const broken = new Dreamer(alarms)
-  const sound = new Dreamer(alarms)
+  const broken = new RecordingTarget(alarms)
+  const sound = new RecordingTarget(alarms)
   const wake = broken.wake.bind(broken)
   broken.wake = () => {
     throw new Error('broken')

@@ -13,12 +13,12 @@ import { JsonPointer } from '../src/json-pointer.ts'
 const NAMES = ['id', '0', 'a', 'a/b', '~', 'é', '"', '\\', '', '__proto__', '😀']
 const SCALARS = ['7', '-0', '1.5e-3', '1E+9', '0.10', 'true', 'null', '""', '"x y"', '"\\u00e9\\n"']
 const SPACES = ['', '', '', ' ', '\n\t', '\r ']
-const MOST_STEPS = 3
+const MAX_STEPS = 3
 
 /** The names of members that lead into a document, if there are any. */
 function pathInto(random: Random, document: unknown): string[] {
   const names: string[] = []
-  for (let value = document; names.length < MOST_STEPS;) {
+  for (let value = document; names.length < MAX_STEPS;) {
     if (typeof value !== 'object' || value === null) break
     const members = Object.entries(value)
     if (members.length === 0) break
@@ -85,7 +85,7 @@ export function checkAgainstParse(count: number, seed: number): { values: number
   const random = new Random(seed)
   const seen = { values: 0, broken: 0 }
   for (let i = 0; i < count; i++) {
-    const whole = Buffer.from(documentOf(random, random.between(1, MOST_STEPS + 1)))
+    const whole = Buffer.from(documentOf(random, random.between(1, MAX_STEPS + 1)))
     const document = random.chance(0.4) ? broken(random, whole) : whole
     const names = pathInto(random, JSON.parse(whole.toString()))
     const steps = names.map((name) => name.replaceAll('~', '~0').replaceAll('/', '~1'))

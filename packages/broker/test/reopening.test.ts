@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { freshFiles, ManualBroker } from './support/broker.ts'
 import { bodies } from './support/consumer.ts'
-import { copies } from './support/copies.ts'
+import { copies } from './support/null-replicator.ts'
 import { FaultyFiles, noSpace } from './support/faulty-files.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 

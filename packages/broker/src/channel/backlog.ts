@@ -17,10 +17,10 @@ export class Backlog {
   readonly #memQueueSize: number | undefined
   readonly #window: Window
   readonly #deferral: Deferral
-  readonly #again: Redelivery
+  readonly #redelivery: Redelivery
   readonly #counts: ChannelCounts
   /** Undefined if nothing is ever dropped. */
-  #kept: MaxDepth | undefined
+  #limit: MaxDepth | undefined
 
   constructor(
     host: { readonly log: TopicLog; readonly releasedSequence: number },
@@ -31,21 +31,21 @@ export class Backlog {
     this.#memQueueSize = memQueueSize
     this.#window = channel.window
     this.#deferral = channel.deferral
-    this.#again = channel.again
+    this.#redelivery = channel.redelivery
     this.#counts = channel.counts
-    if (memQueueSize !== undefined) this.#kept = { messages: memQueueSize, bytes: Infinity }
+    if (memQueueSize !== undefined) this.#limit = { messages: memQueueSize, bytes: Infinity }
   }
 
   /** Returns whether there may be something to drop. */
   apply({ maxDepth, whenFull }: ChannelValues): boolean {
     const { messages, bytes } = maxDepth
     if (this.#memQueueSize !== undefined) {
-      this.#kept = { messages: Math.min(messages, this.#memQueueSize), bytes }
+      this.#limit = { messages: Math.min(messages, this.#memQueueSize), bytes }
     } else {
       const isLimited = messages < Infinity || bytes < Infinity
-      this.#kept = isLimited && whenFull === 'drop_oldest' ? maxDepth : undefined
+      this.#limit = isLimited && whenFull === 'drop_oldest' ? maxDepth : undefined
     }
-    return this.#kept !== undefined
+    return this.#limit !== undefined
   }
 
   /** Starts or stops counting the bytes waiting behind the cursor. @param schedule requests another dispatch of the channel. */
@@ -70,35 +70,36 @@ export class Backlog {
 
   /** Returns whether anything was dropped, in which case the caller should call again. */
   dropOldest(): boolean {
-    if (this.#kept === undefined) return false
-    if (this.#dropWaitingBytes(this.#kept.bytes)) return true
-    const hasDroppedHeld = this.#dropHeld(this.#kept.messages)
+    if (this.#limit === undefined) return false
+    if (this.#dropWaitingBytes(this.#limit.bytes)) return true
+    const hasDroppedHeld = this.#dropHeld(this.#limit.messages)
     // An ephemeral channel never drops a message that it has already delivered.
-    const hasDropped = this.#memQueueSize === undefined && this.#dropAgain(this.#kept.messages)
-    return this.#dropFresh(this.#kept) || hasDropped || hasDroppedHeld
+    const hasDropped =
+      this.#memQueueSize === undefined && this.#dropRedeliveries(this.#limit.messages)
+    return this.#dropFresh(this.#limit) || hasDropped || hasDroppedHeld
   }
 
   /** Drops held and requeued messages, which are older than new ones, while the backlog exceeds `max` bytes. */
-  #dropWaitingBytes(most: number): boolean {
+  #dropWaitingBytes(max: number): boolean {
     const { waitingBytes: bytes, order, cursor } = this.#window
     // An estimate is no reason to drop a message.
     if (bytes === undefined || bytes.hasEstimates || bytes.total === bytes.deferred) return false
-    const room = most - this.#host.log.diskBytesBetween(cursor, this.#host.releasedSequence)
+    const room = max - this.#host.log.diskBytesBetween(cursor, this.#host.releasedSequence)
     let dropped = 0
     for (; dropped < MAX_AT_ONCE && bytes.total - bytes.deferred > room; dropped++) {
       if (order?.dropOldest() === true) continue
-      if (this.#again.next(this.#window) === 0) break
-      this.#window.settle(this.#again.shift())
+      if (this.#redelivery.next(this.#window) === 0) break
+      this.#window.settle(this.#redelivery.shift())
     }
     this.#counts.dropped += dropped
     return dropped > 0
   }
 
   /** Drops messages held for their key first. Otherwise one stalled key would evict the new messages of all other keys. */
-  #dropHeld(most: number): boolean {
+  #dropHeld(max: number): boolean {
     const { order } = this.#window
     if (order === undefined) return false
-    const excess = order.heldCount + this.#again.length + this.freshCount - most
+    const excess = order.heldCount + this.#redelivery.length + this.freshCount - max
     let dropped = 0
     while (dropped < Math.min(excess, MAX_AT_ONCE) && order.dropOldest()) dropped += 1
     this.#counts.dropped += dropped
@@ -106,12 +107,16 @@ export class Backlog {
   }
 
   /** Drops messages awaiting redelivery, which are older than undelivered ones. */
-  #dropAgain(most: number): boolean {
-    const again = this.#again
-    const excess = Math.min(again.length + this.freshCount - most, again.length, MAX_AT_ONCE)
+  #dropRedeliveries(max: number): boolean {
+    const redelivery = this.#redelivery
+    const excess = Math.min(
+      redelivery.length + this.freshCount - max,
+      redelivery.length,
+      MAX_AT_ONCE,
+    )
     for (let i = 0; i < excess; i++) {
-      this.#window.settle(again.next(this.#window))
-      again.shift()
+      this.#window.settle(redelivery.next(this.#window))
+      redelivery.shift()
     }
     this.#counts.dropped += Math.max(excess, 0)
     return excess > 0
@@ -121,15 +126,15 @@ export class Backlog {
    * Drops new messages, but not deferred ones. An ephemeral channel must not prevent log deletion, and no channel may
    * fill the memory of an ephemeral topic.
    */
-  #dropFresh(kept: MaxDepth): boolean {
+  #dropFresh(limit: MaxDepth): boolean {
     const { log, releasedSequence } = this.#host
     const { cursor, droppedAhead } = this.#window
-    if (releasedSequence - cursor <= kept.messages && kept.bytes === Infinity) return false
+    if (releasedSequence - cursor <= limit.messages && limit.bytes === Infinity) return false
     // Deferred messages do not count: a large number of them would otherwise cause every new message to be dropped.
     const deferred = this.#deferral.aheadCount
     const gone = droppedAhead.countIn(cursor, releasedSequence)
-    const messages = kept.messages + deferred + gone
-    return this.dropBelow(log.oldestOf(releasedSequence, { ...kept, messages }))
+    const messages = limit.messages + deferred + gone
+    return this.dropBelow(log.oldestOf(releasedSequence, { ...limit, messages }))
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. Returns whether it moved the cursor. */

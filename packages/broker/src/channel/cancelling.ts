@@ -1,7 +1,7 @@
 import type { ChannelName } from '@tsq/protocol'
 
-import { sequenceOf } from '../history/places.ts'
-import { isForAnother, dueAloneIn } from '../log/one-channel.ts'
+import { sequenceOf } from '../history/positions.ts'
+import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
@@ -37,7 +37,7 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
   const channels = [...owner.channels.values()].filter(
-    ({ name }) => !isForAnother(due, dueAloneIn(name)),
+    ({ name }) => !isForAnother(due, singleChannelMarkerOf(name)),
   )
   if (sequence >= owner.releasedSequence) {
     if (!isDryRun) await new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))

@@ -1,6 +1,6 @@
 // Hot: `expect` runs for every slice that is delivered, the rest for every message that times out or comes due.
 
-import { type Alarms, RETRY_MS, type Sleeper } from '../alarms.ts'
+import { type Alarms, RETRY_MS, type AlarmTarget } from '../alarms.ts'
 import { DEFERRED, IN_FLIGHT } from './window/cells.ts'
 import { DeadlineQueue, TimeHeap } from './queues.ts'
 import type { Window } from './window/window.ts'
@@ -16,7 +16,7 @@ export interface TimeEvents {
 }
 
 /** Tracks the in-flight deadlines and due times of the messages in a channel's window. */
-export class ChannelTimes implements Sleeper {
+export class ChannelTimes implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   deferredCount = 0
@@ -106,13 +106,13 @@ export class ChannelTimes implements Sleeper {
   }
 
   /** Times out at most `max` messages of the first record. Returns how many. */
-  #timeOutFirst(queue: DeadlineQueue, timeoutMs: number, now: number, most: number): number {
+  #timeOutFirst(queue: DeadlineQueue, timeoutMs: number, now: number, max: number): number {
     const fires = queue.peekTime()
     const to = queue.peekTo()
     let count = 0
     for (let sequence = this.#firstUnsettled(queue.peekFrom()); sequence < to; sequence++) {
       if (!this.#isOfRecord(sequence, timeoutMs, fires)) continue
-      if (count === most) {
+      if (count === max) {
         queue.cutTo(sequence)
         return count
       }

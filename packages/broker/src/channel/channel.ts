@@ -3,7 +3,7 @@
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import type { Alarms } from '../alarms.ts'
-import { type AnswerOutcome, ChannelFull, type RequeueKind } from './window/answers.ts'
+import { type AnswerOutcome, ChannelFull, type RequeueKind } from './window/outcomes.ts'
 import { Backlog } from './backlog.ts'
 import { KeyOrder } from './order/key-order.ts'
 import { ChannelTimes, type TimeEvents } from './channel-times.ts'
@@ -17,22 +17,22 @@ import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
 import { CLIENT_MAX_ATTEMPTS } from './failures.ts'
 import { FreshFrames } from './delivery/fresh-frames.ts'
-import { HandOut } from './delivery/hand-out.ts'
+import { Dispatcher } from './delivery/dispatcher.ts'
 import { Isolation } from './delivery/isolation.ts'
 import type { ChannelHost, ChannelLimits } from './host.ts'
 import type { Chunk } from '../log/memory/chunk.ts'
 import type { Holes, Range } from '../log/holes.ts'
-import { dueAloneIn, isForAnother } from '../log/one-channel.ts'
+import { singleChannelMarkerOf, isForAnother } from '../log/single-channel.ts'
 import type { Counterparts } from './counterparts.ts'
 import type { ChannelView } from '../peek/listing.ts'
 import { Rate } from './delivery/rate.ts'
 import { Redelivery } from './delivery/redelivery.ts'
 import { Responses } from './responses.ts'
 import { Retries } from './retries.ts'
-import { Share } from './stats/share.ts'
-import { checkpointOf, forgetCompacted, restoreParts } from './standing.ts'
+import { ChannelDepth } from './stats/channel-depth.ts'
+import { checkpointOf, forgetCompacted, restoreParts } from './channel-checkpoint.ts'
 import { LatencyWindow } from './stats/latency-window.ts'
-import { CHANNEL_DEFAULTS } from '../settings/said.ts'
+import { CHANNEL_DEFAULTS } from '../settings/overrides.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import { doAll, type Steps } from '../steps.ts'
 import { type Subscriber, totalInFlight } from '../subscriber.ts'
@@ -72,7 +72,7 @@ export class Channel implements TimeEvents {
   /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
   joined: Counterparts<Channel> | undefined
   /** What the turn runs to dispatch its messages: the channel itself, or its `JoinedChannel`. */
-  pumper: Pumper = this
+  dispatchTarget: Pumper = this
   /** Time from publish to FIN; undefined if disabled. Joined channels share that of the node's own channel. */
   latency: LatencyWindow | undefined
   /** The effective settings. */
@@ -89,13 +89,13 @@ export class Channel implements TimeEvents {
   readonly #times: ChannelTimes
   readonly #deferral: Deferral
   readonly #fresh: FreshFrames
-  readonly #again = new Redelivery()
+  readonly #redelivery = new Redelivery()
   readonly #counts = new ChannelCounts()
   readonly #backlog: Backlog
-  readonly #share: Share
+  readonly #depth: ChannelDepth
   readonly #expiry: Expiry
   readonly #parts: ChannelParts
-  readonly #handOut: HandOut
+  readonly #dispatcher: Dispatcher
   readonly #retries: Retries<Channel>
   readonly #random: () => number
   readonly #responses: Responses
@@ -105,7 +105,7 @@ export class Channel implements TimeEvents {
   /** Undefined without `order_by`. */
   #order: KeyOrder | undefined
   /** The pseudo due time that marks messages addressed to this channel only (see `log/single-channel.ts`). */
-  readonly #dueAlone: number
+  readonly #singleChannelMarker: number
   /** The end of the log at the last seek. Messages below are being replayed. */
   #replayEnd = 0
 
@@ -117,7 +117,7 @@ export class Channel implements TimeEvents {
   ) {
     this.name = name
     this.isEphemeral = isEphemeralName(name)
-    this.#dueAlone = dueAloneIn(name)
+    this.#singleChannelMarker = singleChannelMarkerOf(name)
     this.epoch = Math.floor(shared.random() * EPOCHS)
     this.#host = host
     this.#clock = shared.clock
@@ -137,7 +137,7 @@ export class Channel implements TimeEvents {
     })
     this.#deferral = new Deferral(host.log, this.#window, dueTimes, {
       clock: shared.clock,
-      dueAlone: this.#dueAlone,
+      singleChannelMarker: this.#singleChannelMarker,
       onAbsorbed: onChanged,
       onDue: (sequence) => this.cameDue(sequence),
     })
@@ -149,18 +149,23 @@ export class Channel implements TimeEvents {
       dueTimes,
       deferral: this.#deferral,
       fresh: this.#fresh,
-      again: this.#again,
+      redelivery: this.#redelivery,
       counts: this.#counts,
     }
-    const isShort = this.isEphemeral || host.log.isEphemeral
+    const isMemoryBound = this.isEphemeral || host.log.isEphemeral
     this.#parts = parts
-    this.#backlog = new Backlog(host, isShort ? shared.limits.memQueueSize : undefined, parts)
+    this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, parts)
     this.#retries = new Retries<Channel>(this, host, shared, parts)
     this.#responses = new Responses(this, host, shared, parts, this.#retries)
-    this.#share = new Share(host, parts, this.#backlog, this.#retries)
+    this.#depth = new ChannelDepth(host, parts, this.#backlog, this.#retries)
     this.#expiry = new Expiry(shared.clock, parts, onChanged)
     const delivery = new Delivery(host, shared, parts, this.#expiry)
-    this.#handOut = new HandOut(parts, delivery, shared.limits.prefersNear === true, onChanged)
+    this.#dispatcher = new Dispatcher(
+      parts,
+      delivery,
+      shared.limits.prefersNear === true,
+      onChanged,
+    )
   }
 
   // ---- Subscribers ----------------------------------------------------------------------------------------------
@@ -184,16 +189,16 @@ export class Channel implements TimeEvents {
     const at = this.subscribers.indexOf(subscriber)
     if (at === -1) return
     this.subscribers.splice(at, 1)
-    this.#handOut.forget(subscriber)
+    this.#dispatcher.forget(subscriber)
     this.isolation.forget(subscriber)
-    if (subscriber.inFlight > 0) this.#takeBackFrom(subscriber, inFlight === 1)
+    if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1)
     this.joined?.unsubscribe(subscriber, inFlight)
     if (this.subscribers.length === 0 && this.isEphemeral && !this.isExiting) {
       this.#host.channelAbandoned(this)
     }
   }
 
-  #takeBackFrom(subscriber: Subscriber, wasAlone: boolean): void {
+  #requeueFrom(subscriber: Subscriber, wasAlone: boolean): void {
     const held = this.#window.heldBy(subscriber.id, subscriber.inFlight)
     for (const sequence of held) {
       if (this.#host.isStopping) this.#retries.deliverSoon(sequence)
@@ -206,13 +211,13 @@ export class Channel implements TimeEvents {
 
   /** Called when the subscriber may have capacity again. */
   ready(subscriber: Subscriber): void {
-    this.#handOut.list(subscriber)
-    if (!this.isDirty && this.#handOut.hasReady) this.#host.channelChanged(this)
+    this.#dispatcher.list(subscriber)
+    if (!this.isDirty && this.#dispatcher.hasReady) this.#host.channelChanged(this)
   }
 
   /** Picks up subscribers whose capacity was freed in a joined channel. */
   listReady(): void {
-    for (const subscriber of this.subscribers) this.#handOut.list(subscriber)
+    for (const subscriber of this.subscribers) this.#dispatcher.list(subscriber)
   }
 
   // ---- Delivery -------------------------------------------------------------------------------------------------
@@ -220,7 +225,7 @@ export class Channel implements TimeEvents {
   /** Called when the log has finished reading messages from disk. */
   readBack(): void {
     this.#fresh.isAwaited = false
-    this.#again.isAwaited = false
+    this.#redelivery.isAwaited = false
     this.#retries.readBack()
     if (this.#window.waitingBytes !== undefined) this.#window.waitingBytes.isAwaited = false
     if (this.#order !== undefined) this.#order.isAwaited = false
@@ -244,14 +249,14 @@ export class Channel implements TimeEvents {
     this.#window.waitingBytes?.measure()
     if (!this.isPaused && this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
-      this.#handOut.run(released, this.#order, this.rate, this.isolation)
+      this.#dispatcher.run(released, this.#order, this.rate, this.isolation)
     }
-    if (this.#fresh.isPassing) {
-      this.#fresh.isPassing = false
+    if (this.#fresh.needsAnotherTurn) {
+      this.#fresh.needsAnotherTurn = false
       this.#host.channelChanged(this)
     }
     this.#warnings.checkMissingKeys(this.settings.orderBy)
-    this.#retries.sendLetters()
+    this.#retries.sendDeadLetters()
     // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
     const isReplaying = this.isEphemeral && this.#window.cursor < this.#replayEnd
     if (!isReplaying && this.#backlog.dropOldest()) {
@@ -312,7 +317,7 @@ export class Channel implements TimeEvents {
   }
 
   /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
-  settleBuried(sequences: readonly number[]): boolean {
+  settleDeadLettered(sequences: readonly number[]): boolean {
     return dropMessages(this.#parts, sequences).length > 0
   }
 
@@ -349,7 +354,7 @@ export class Channel implements TimeEvents {
 
   /** Registers a deferred message that has just been committed and counted by {@link received}. */
   absorb(sequence: number, dueMs: number): void {
-    if (isForAnother(dueMs, this.#dueAlone)) this.#counts.received -= 1
+    if (isForAnother(dueMs, this.#singleChannelMarker)) this.#counts.received -= 1
     this.#deferral.absorb(sequence, dueMs)
   }
 
@@ -376,7 +381,7 @@ export class Channel implements TimeEvents {
     const released = this.#host.releasedSequence
     this.#counts.dropped += this.owedCount
     this.#window.reset(Math.max(released, this.#window.cursor))
-    this.#again.clear()
+    this.#redelivery.clear()
     this.#retries.clear()
     this.#order?.clear()
     this.#times.clear()
@@ -397,7 +402,7 @@ export class Channel implements TimeEvents {
   /** Restarts at `sequence`, as if the channel had been created there. Messages in flight are forgotten. */
   seek(sequence: number): void {
     const { releasedSequence } = this.#host
-    this.#startOver()
+    this.#resetForSeek()
     this.#window.reset(sequence)
     this.#deferral.restart(releasedSequence)
     this.receivedBetween(sequence, releasedSequence)
@@ -405,7 +410,7 @@ export class Channel implements TimeEvents {
   }
 
   /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
-  #startOver(): void {
+  #resetForSeek(): void {
     this.empty()
     this.epoch = (this.epoch + 1) % EPOCHS
     // An ephemeral topic has no disk to replay from.
@@ -414,10 +419,10 @@ export class Channel implements TimeEvents {
 
   /** Restarts at the exact position of another channel of the topic, including its pending messages. */
   copy(other: Channel): void {
-    const place = decodeCheckpoint(Buffer.concat(doAll(other.checkpoint())))!
-    this.#startOver()
+    const position = decodeCheckpoint(Buffer.concat(doAll(other.checkpoint())))!
+    this.#resetForSeek()
     this.#deferral.clear(0)
-    this.restore({ ...place, isPaused: this.isPaused, epoch: this.epoch })
+    this.restore({ ...position, isPaused: this.isPaused, epoch: this.epoch })
     this.absorbFromLog()
     this.#counts.received += this.owedCount
     this.#host.channelChanged(this)
@@ -546,8 +551,8 @@ export class Channel implements TimeEvents {
   /** Read-only access to the channel's internals. */
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
-    const { window, again, dueTimes } = this.#parts
-    return { window, again, log, releasedSequence, dueTimes }
+    const { window, redelivery, dueTimes } = this.#parts
+    return { window, again: redelivery, log, releasedSequence, dueTimes }
   }
 
   /** Frees memory allocated for a burst. */
@@ -586,12 +591,12 @@ export class Channel implements TimeEvents {
 
   /** How many messages are unsettled or were never delivered. */
   get owedCount(): number {
-    return this.#share.owed
+    return this.#depth.pending
   }
 
   /** Waiting messages of its own log, including deferred ones. */
   get waitingCount(): number {
-    return this.#share.waiting
+    return this.#depth.waiting
   }
 
   /** The size of deferred, requeued and held messages behind the cursor; 0 unless `max_depth` is a size. */
@@ -601,7 +606,7 @@ export class Channel implements TimeEvents {
 
   /** Includes the adopted channels joined to it. */
   stats(): ChannelStats {
-    const own = this.#share.stats()
+    const own = this.#depth.stats()
     return this.joined?.addStatsTo(own) ?? own
   }
 }

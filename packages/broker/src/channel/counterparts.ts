@@ -1,6 +1,6 @@
 import type { Subscriber } from '../subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
-import type { AnswerOutcome, RequeueKind } from './window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from './window/outcomes.ts'
 
 /** The channels of the same name in a topic's other logs, which serve the same subscribers. `JoinedChannel` implements it. */
 export interface Counterparts<C> {

@@ -1,7 +1,7 @@
 // Hot: runs for every slice that is delivered.
 
 import type { Clock } from '../clock.ts'
-import { isForAnother } from '../log/one-channel.ts'
+import { isForAnother } from '../log/single-channel.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { DueTimes } from './due-times.ts'
 import { DEFERRED, DUE, WAITING } from './window/cells.ts'
@@ -28,7 +28,7 @@ export class Deferral {
   readonly #onAbsorbed: () => void
   readonly #onDue: (sequence: number) => void
   /** The pseudo due time that marks messages addressed to this channel only. */
-  readonly #dueAlone: number
+  readonly #singleChannelMarker: number
   /** After a seek, messages below are delivered in log order if they came due before `#inPlaceMs` or are for this channel only. */
   #inPlaceEnd = 0
   /** Unix ms. */
@@ -40,7 +40,7 @@ export class Deferral {
     dueTimes: DueTimes,
     shared: {
       clock: Clock
-      dueAlone: number
+      singleChannelMarker: number
       onAbsorbed: () => void
       onDue: (sequence: number) => void
     },
@@ -49,7 +49,7 @@ export class Deferral {
     this.#window = window
     this.#dueTimes = dueTimes
     this.#clock = shared.clock
-    this.#dueAlone = shared.dueAlone
+    this.#singleChannelMarker = shared.singleChannelMarker
     this.#onAbsorbed = shared.onAbsorbed
     this.#onDue = shared.onDue
     this.absorbedSequence = window.cursor
@@ -92,7 +92,7 @@ export class Deferral {
     this.absorbedSequence = sequence + 1
     this.aheadCount += 1
     // The cursor skips it, like a deferred message that has been finished.
-    if (isForAnother(dueMs, this.#dueAlone)) return
+    if (isForAnother(dueMs, this.#singleChannelMarker)) return
     if (sequence < this.#inPlaceEnd && dueMs <= this.#inPlaceMs) {
       this.#window.addStraggler(sequence, DUE, 0)
       this.dueCount += 1
@@ -110,7 +110,7 @@ export class Deferral {
   countForOthers(from: number, to: number): number {
     let count = 0
     const visit = (sequence: number, dueMs: number): void => {
-      if (isForAnother(dueMs, this.#dueAlone) && this.#log.isThere(sequence)) count += 1
+      if (isForAnother(dueMs, this.#singleChannelMarker) && this.#log.isThere(sequence)) count += 1
     }
     this.#log.forEachDeferred(from, visit, to)
     return count

@@ -9,7 +9,7 @@ import type { Window } from './window/window.ts'
  * @returns the messages that were removed.
  */
 export function dropMessages(parts: ChannelParts, sequences: readonly number[]): number[] {
-  const { window, times, deferral, again } = parts
+  const { window, times, deferral, redelivery } = parts
   const isDeferred = deferredAhead(parts, sequences)
   const taken = sequences.filter((sequence) => {
     const state = window.stateOf(sequence)
@@ -25,7 +25,7 @@ export function dropMessages(parts: ChannelParts, sequences: readonly number[]):
     }
     if (state !== WAITING && state !== DEFERRED && state !== DUE) return false
     window.settle(sequence)
-    if (state === WAITING) again.drop()
+    if (state === WAITING) redelivery.drop()
     else if (state === DUE) deferral.dueCount -= 1
     else times.deferredCount -= 1
     return true

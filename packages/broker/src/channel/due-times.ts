@@ -4,7 +4,7 @@
 // an earlier time than that, the channel counts on from the written time until the wall clock catches up. No message then
 // waits longer than it had left, and what the channel stores does not depend on the wrong clock.
 
-import type { Alarms, Sleeper } from '../alarms.ts'
+import type { Alarms, AlarmTarget } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
 import type { ChannelTimes } from './channel-times.ts'
 
@@ -27,7 +27,7 @@ interface Correction {
   lastDeadline: number
 }
 
-export class DueTimes implements Sleeper {
+export class DueTimes implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   readonly #clock: Clock
@@ -100,10 +100,9 @@ export class DueTimes implements Sleeper {
   #readWallOffset(): number {
     const before = this.#clock.now()
     const wallMs = this.#clock.wallMs()
-    const leastMs = wallMs - this.#clock.now()
-    const isStillValid =
-      this.#wallOffsetMs > leastMs - 1 && this.#wallOffsetMs < wallMs - before + 1
-    if (!isStillValid) this.#wallOffsetMs = leastMs
+    const minMs = wallMs - this.#clock.now()
+    const isStillValid = this.#wallOffsetMs > minMs - 1 && this.#wallOffsetMs < wallMs - before + 1
+    if (!isStillValid) this.#wallOffsetMs = minMs
     return this.#wallOffsetMs
   }
 

@@ -15,6 +15,6 @@ export interface ChannelParts {
   readonly dueTimes: DueTimes
   readonly deferral: Deferral
   readonly fresh: FreshFrames
-  readonly again: Redelivery
+  readonly redelivery: Redelivery
   readonly counts: ChannelCounts
 }

@@ -3,7 +3,7 @@
 import { assert } from '../assert.ts'
 
 const NOTHING = new Float64Array(0)
-const SMALLEST = 16
+const MIN_CAPACITY = 16
 const NOT_EMPTY = 'the queue is not empty'
 
 /** A queue of numbers, first in, first out. */
@@ -31,9 +31,9 @@ export class NumberQueue {
   }
 
   /** The smallest of the oldest `max` items, or Infinity. */
-  least(most: number): number {
+  least(max: number): number {
     let least = Infinity
-    for (let i = 0; i < this.length && i < most; i++) {
+    for (let i = 0; i < this.length && i < max; i++) {
       least = Math.min(least, this.#items[(this.#head + i) & (this.#items.length - 1)]!)
     }
     return least
@@ -55,7 +55,7 @@ export class NumberQueue {
   }
 
   #grow(): void {
-    const items = new Float64Array(Math.max(SMALLEST, this.#items.length * 2))
+    const items = new Float64Array(Math.max(MIN_CAPACITY, this.#items.length * 2))
     for (let i = 0; i < this.length; i++) {
       items[i] = this.#items[(this.#head + i) & (this.#items.length - 1)]!
     }
@@ -71,7 +71,7 @@ export class TimeHeap {
   length = 0
 
   push(time: number, sequence: number): void {
-    if (this.length === this.#times.length) this.#resize(Math.max(SMALLEST, this.length * 2))
+    if (this.length === this.#times.length) this.#resize(Math.max(MIN_CAPACITY, this.length * 2))
     let at = this.length++
     while (at > 0) {
       const parent = (at - 1) >> 1
@@ -119,7 +119,7 @@ export class TimeHeap {
 
   clear(): void {
     this.length = 0
-    if (this.#times.length > 1024) this.#resize(SMALLEST)
+    if (this.#times.length > 1024) this.#resize(MIN_CAPACITY)
   }
 
   #resize(capacity: number): void {
@@ -144,7 +144,7 @@ const COMPACT_FROM = 4_096
  */
 export class DeadlineQueue {
   /** For each record: when it fires, its first sequence number, and its end. */
-  #records = new Float64Array(SMALLEST * RECORD_CELLS)
+  #records = new Float64Array(MIN_CAPACITY * RECORD_CELLS)
   #head = 0
   #compactAt = COMPACT_FROM
   length = 0

@@ -10,7 +10,7 @@ import type { ChannelLimits } from './host.ts'
 import type { ChannelParts } from './parts.ts'
 import type { LatencyWindow } from './stats/latency-window.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import type { AnswerOutcome, RequeueKind } from './window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from './window/outcomes.ts'
 import { IN_FLIGHT } from './window/cells.ts'
 import type { Window } from './window/window.ts'
 
@@ -67,7 +67,7 @@ export class Responses {
     if (outcome !== 'done') return outcome
     this.#counts.finished += 1
     latency?.record(publishedAt)
-    this.#answered(subscriber)
+    this.#responded(subscriber)
     return 'done'
   }
 
@@ -89,7 +89,7 @@ export class Responses {
       const isAttempt = kind === 'failed' && this.#channel.settings.countRequeues
       this.#retries.failed(sequence, 'requeued', subscriber, delayMs, isAttempt)
     }
-    this.#answered(subscriber)
+    this.#responded(subscriber)
     return 'done'
   }
 
@@ -116,8 +116,8 @@ export class Responses {
     this.#channel.ready(subscriber)
   }
 
-  #answered(subscriber: Subscriber): void {
-    assert(subscriber.inFlight > 0, 'a subscriber answers only what it holds')
+  #responded(subscriber: Subscriber): void {
+    assert(subscriber.inFlight > 0, 'a subscriber responds only to its messages in flight')
     this.#counts.inFlight -= 1
     subscriber.inFlight -= 1
     this.#channel.markChanged()

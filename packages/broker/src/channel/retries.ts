@@ -2,10 +2,10 @@
 
 import type { Alarms } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
-import { DeadLetters, type DyingChannel, type DyingHost } from '../dead/dead-letters.ts'
+import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead/dead-letters.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import type { Subscriber } from '../subscriber.ts'
-import { DYING, WAITING } from './window/cells.ts'
+import { DEAD_LETTERING, WAITING } from './window/cells.ts'
 import type { ChannelTimes } from './channel-times.ts'
 import { CLIENT_MAX_ATTEMPTS, type Failure, waitAfter } from './failures.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
@@ -15,13 +15,13 @@ import type { Window } from './window/window.ts'
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25
 
-interface RetryingChannel extends DyingChannel {
+interface RetryingChannel extends DeadLetterSource {
   readonly isEphemeral: boolean
   readonly isDirty: boolean
   readonly settings: ChannelValues
 }
 
-interface RetryingHost<C> extends DyingHost<C> {
+interface RetryingHost<C> extends DeadLetterHost<C> {
   readonly releasedSequence: number
 }
 
@@ -34,7 +34,7 @@ export class Retries<C extends RetryingChannel> {
   readonly #random: () => number
   readonly #window: Window
   readonly #times: ChannelTimes
-  readonly #again: Redelivery
+  readonly #redelivery: Redelivery
   /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
 
@@ -51,7 +51,7 @@ export class Retries<C extends RetryingChannel> {
     this.#random = shared.random
     this.#window = parts.window
     this.#times = parts.times
-    this.#again = parts.again
+    this.#redelivery = parts.redelivery
   }
 
   /**
@@ -72,7 +72,7 @@ export class Retries<C extends RetryingChannel> {
     const { settings } = this.#channel
     const { maxAttempts } = settings
     if (counts && maxAttempts > 0 && attempts >= maxAttempts) {
-      this.#bury(sequence, why, consumer)
+      this.#deadLetter(sequence, why, consumer)
       return
     }
     if (!counts) this.#window.uncount(sequence)
@@ -92,7 +92,7 @@ export class Retries<C extends RetryingChannel> {
     const { settings } = this.#channel
     const isExhausted = settings.maxAttempts > 0 && attempts >= settings.maxAttempts
     if (isExhausted && wasAlone) {
-      this.#bury(sequence, 'connection lost', consumer)
+      this.#deadLetter(sequence, 'connection lost', consumer)
       return
     }
     let due = this.#clock.now() + waitAfter(attempts, settings)
@@ -126,7 +126,7 @@ export class Retries<C extends RetryingChannel> {
   /** Queues a message ahead of the backlog. For messages that no consumer rejected. */
   deliverSoon(sequence: number): void {
     // Queue first, so that a message in state WAITING is in the queue even if something throws.
-    this.#again.pushFirst(sequence)
+    this.#redelivery.pushFirst(sequence)
     this.#window.setState(sequence, WAITING)
     if (!this.#channel.isDirty) this.#host.channelChanged(this.#channel)
   }
@@ -139,14 +139,14 @@ export class Retries<C extends RetryingChannel> {
   }
 
   #deliverLater(sequence: number): void {
-    this.#again.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
+    this.#redelivery.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
     this.#window.setState(sequence, WAITING)
     if (!this.#channel.isDirty) this.#host.channelChanged(this.#channel)
   }
 
   // ---- Dead letters ---------------------------------------------------------------------------------------------
 
-  #bury(sequence: number, why: Failure, consumer: Subscriber | undefined): void {
+  #deadLetter(sequence: number, why: Failure, consumer: Subscriber | undefined): void {
     if (this.#channel.isEphemeral || this.#host.log.isEphemeral) {
       this.#channel.settleDead(sequence, false)
       return
@@ -154,23 +154,23 @@ export class Retries<C extends RetryingChannel> {
     const parts = { window: this.#window, clock: this.#clock, alarms: this.#alarms }
     this.#dead ??= new DeadLetters(this.#channel, this.#host, parts)
     this.#dead.add(sequence, why, consumer)
-    this.#window.setState(sequence, DYING)
+    this.#window.setState(sequence, DEAD_LETTERING)
   }
 
   /** Failed messages whose dead letters are not acknowledged yet. */
-  get dyingCount(): number {
+  get deadLetteringCount(): number {
     return this.#dead?.count ?? 0
   }
 
   /** Publishes pending dead letters. */
-  sendLetters(): void {
+  sendDeadLetters(): void {
     this.#dead?.send()
   }
 
   /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
-  giveUpLetters(): boolean {
+  cancelDeadLetters(): boolean {
     for (const sequence of this.#dead?.takeBack() ?? []) this.deliverSoon(sequence)
-    return this.dyingCount === 0
+    return this.deadLetteringCount === 0
   }
 
   /** Called when the log has finished reading messages from disk. */

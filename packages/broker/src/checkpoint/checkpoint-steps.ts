@@ -1,5 +1,5 @@
 import { DEFERRED, DROPPED, HELD } from '../channel/window/cells.ts'
-import { type ChannelPlace, CheckpointEncoder } from './checkpoint.ts'
+import { type ChannelPosition, CheckpointEncoder } from './checkpoint.ts'
 import { sortInSteps } from './sort-in-steps.ts'
 import type { Steps } from '../steps.ts'
 import type { Window } from '../channel/window/window.ts'
@@ -22,7 +22,7 @@ const STEP = 4_096
  * @param wallOffsetMs to add to a time on the broker's clock to get Unix ms.
  */
 export function* encodeInSteps(
-  place: ChannelPlace,
+  position: ChannelPosition,
   window: Window,
   wallOffsetMs: number,
 ): Steps<readonly Uint8Array[]> {
@@ -30,7 +30,7 @@ export function* encodeInSteps(
   const dropped = [...sequencesIn(window.droppedAhead.ranges())]
   const omitted = window.order && droppedIn(window)
   const sequences = yield* sortInSteps(window.unsettledSequences())
-  const encoder = new CheckpointEncoder(place, dropped, sequences.length)
+  const encoder = new CheckpointEncoder(position, dropped, sequences.length)
   for (let start = 0; start < sequences.length; start += STEP) {
     const end = Math.min(start + STEP, sequences.length)
     let next = start

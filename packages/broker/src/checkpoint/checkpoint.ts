@@ -28,7 +28,7 @@ const DROPPED = 2 ** 31
 const DELIVERED = 2 ** 30
 
 /** A channel's position, without its unsettled messages. */
-export interface ChannelPlace {
+export interface ChannelPosition {
   /** The next message to be delivered for the first time. */
   readonly cursor: number
   /** Deferred messages below are among the unsettled ones, or settled. */
@@ -41,7 +41,7 @@ export interface ChannelPlace {
 }
 
 /** The persistent state of a channel. */
-export interface ChannelCheckpoint extends ChannelPlace {
+export interface ChannelCheckpoint extends ChannelPosition {
   readonly unsettled: UnsettledMessages
   /** Messages ahead of the cursor that are not to be delivered, ascending. */
   readonly dropped: readonly number[]
@@ -64,16 +64,16 @@ export class CheckpointEncoder {
    * @param dropped as in {@link ChannelCheckpoint}.
    * @param max the maximum number of messages to add. Overestimating is cheap, since untouched pages are not resident.
    */
-  constructor(place: ChannelPlace, dropped: readonly number[], most: number) {
+  constructor(position: ChannelPosition, dropped: readonly number[], max: number) {
     this.#dropped = dropped
-    this.#writtenMs = place.writtenMs
-    this.#head = Buffer.allocUnsafeSlow(HEADER_BYTES + (most + 1) * RANGE_BYTES)
-    this.#specials = Buffer.allocUnsafeSlow((most + dropped.length) * SPECIAL_BYTES)
+    this.#writtenMs = position.writtenMs
+    this.#head = Buffer.allocUnsafeSlow(HEADER_BYTES + (max + 1) * RANGE_BYTES)
+    this.#specials = Buffer.allocUnsafeSlow((max + dropped.length) * SPECIAL_BYTES)
     this.#head.write(MAGIC, 'latin1')
-    const flags = (place.epoch << EPOCH_SHIFT) | (place.isPaused ? PAUSED : 0)
+    const flags = (position.epoch << EPOCH_SHIFT) | (position.isPaused ? PAUSED : 0)
     this.#head.writeUInt32BE(flags >>> 0, CHECKED_OFFSET)
-    writeUint64(this.#head, 16, place.cursor)
-    writeUint64(this.#head, 24, place.absorbed)
+    writeUint64(this.#head, 16, position.cursor)
+    writeUint64(this.#head, 24, position.absorbed)
   }
 
   /**
@@ -167,7 +167,7 @@ export function decodeCheckpoint(content: Buffer): ChannelCheckpoint | undefined
   }
 }
 
-function readWrittenMs(content: Buffer, specialsStart: number): Pick<ChannelPlace, 'writtenMs'> {
+function readWrittenMs(content: Buffer, specialsStart: number): Pick<ChannelPosition, 'writtenMs'> {
   if (specialsStart === HEADER_BYTES) return {}
   const writtenMs = readUint64(content, specialsStart - RANGE_BYTES)
   return writtenMs === readUint64(content, specialsStart - 8) ? { writtenMs } : {}

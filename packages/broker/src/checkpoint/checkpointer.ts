@@ -12,14 +12,14 @@ interface CheckpointedPart {
 
 const INTERVAL_MS = 1_000
 /** How long checkpoints are written before yielding to the event loop. */
-const STRETCH_MS = 4
+const SLICE_MS = 4
 const PAUSE_MS = 10
 /**
  * The minimum delay until a channel's next checkpoint, per step of its last one. A step is a fraction of a millisecond
  * of work. Steps are counted rather than timed: otherwise a slow disk would delay a small channel's checkpoints for
  * seconds, and a crash would redeliver everything finished in that time.
  */
-const REST_MS_A_STEP = 4
+const DELAY_MS_PER_STEP = 4
 
 /**
  * Writes checkpoints of the channels that have changed, in rounds about a second apart. A channel with many unsettled
@@ -87,7 +87,7 @@ export class Checkpointer {
     let isDone: boolean
     do {
       isDone = this.#isDoneAfterStep(this.#steps)
-    } while (!isDone && this.#clock.now() - start <= STRETCH_MS)
+    } while (!isDone && this.#clock.now() - start <= SLICE_MS)
     if (!isDone) {
       this.#later(PAUSE_MS)
       return
@@ -125,7 +125,7 @@ export class Checkpointer {
       steps += 1
       yield
     }
-    channel.nextSaveMs = this.#clock.now() + steps * REST_MS_A_STEP
+    channel.nextSaveMs = this.#clock.now() + steps * DELAY_MS_PER_STEP
     if (!topic.isExiting) topic.deleteUnneeded()
   }
 }

@@ -31,9 +31,9 @@ export class TopicSaver {
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'leftovers'>
   /** Whether channels were created that `topic.json` does not list yet. */
-  #hasUnnamedChannel = false
+  #hasUnlistedChannel = false
   /** Channels with a large checkpoint that a caller is waiting for. */
-  readonly #inStretches = new Set<Channel>()
+  readonly #savingInBackground = new Set<Channel>()
   /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
   readonly #removals = new Map<ChannelName, SaveWaiters>()
   /** Waiters for the next write of `topic.json`. */
@@ -66,13 +66,13 @@ export class TopicSaver {
     this.saveChannel(channel, true)
     if (channel.isEphemeral) return
     // Its name is written in the next round of checkpoints: thousands of channels may be created at once.
-    this.#hasUnnamedChannel = true
+    this.#hasUnlistedChannel = true
     this.#topic.channelUnsaved(channel)
   }
 
   /** @param mustBeDurable whether this checkpoint must survive a power cut. */
-  saveChannel(channel: Channel, mustLast = false): void {
-    doAll(this.saveChannelInSteps(channel, mustLast, false))
+  saveChannel(channel: Channel, mustBeDurable = false): void {
+    doAll(this.saveChannelInSteps(channel, mustBeDurable, false))
   }
 
   /**
@@ -82,8 +82,8 @@ export class TopicSaver {
    * write is retried.
    */
   saveChannelSoon(channel: Channel, saved: () => void): void {
-    if (this.#inStretches.has(channel)) {
-      this.#saveInStretches(channel, saved)
+    if (this.#savingInBackground.has(channel)) {
+      this.#saveInBackground(channel, saved)
       return
     }
     const steps = this.saveChannelInSteps(channel, true, false)
@@ -93,14 +93,14 @@ export class TopicSaver {
       return
     }
     steps.return()
-    this.#inStretches.add(channel)
-    this.#saveInStretches(channel, saved)
+    this.#savingInBackground.add(channel)
+    this.#saveInBackground(channel, saved)
   }
 
   /** Does not restart a checkpoint in progress. Otherwise repeated requests could prevent any from completing. */
-  #saveInStretches(channel: Channel, saved: () => void): void {
+  #saveInBackground(channel: Channel, saved: () => void): void {
     channel.onceSaved(() => {
-      this.#inStretches.delete(channel)
+      this.#savingInBackground.delete(channel)
       saved()
     })
     this.#topic.channelAwaitsSave(channel)
@@ -111,8 +111,8 @@ export class TopicSaver {
    *
    * @param isRoutine whether this is a periodic checkpoint.
    */
-  *saveChannelInSteps(channel: Channel, mustLast = false, isRoutine = true): Steps<void> {
-    const steps = this.#saveChannel(channel, mustLast, isRoutine)
+  *saveChannelInSteps(channel: Channel, mustBeDurable = false, isRoutine = true): Steps<void> {
+    const steps = this.#saveChannel(channel, mustBeDurable, isRoutine)
     channel.saving = steps
     try {
       while (steps.next().done !== true) {
@@ -124,7 +124,7 @@ export class TopicSaver {
     }
   }
 
-  *#saveChannel(channel: Channel, mustLast: boolean, isRoutine: boolean): Steps<void> {
+  *#saveChannel(channel: Channel, mustBeDurable: boolean, isRoutine: boolean): Steps<void> {
     channel.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
@@ -141,12 +141,12 @@ export class TopicSaver {
     const content = yield* channel.checkpoint()
     try {
       // Whether a channel is paused must survive a power cut.
-      const lasts = mustLast || isPaused || channel.isSavedPaused
+      const isDurable = mustBeDurable || isPaused || channel.isSavedPaused
       const isPauseSaved = isPaused === channel.isSavedPaused
       yield* this.#folder.writeChannelInSteps(
         channel.name,
         content,
-        lasts,
+        isDurable,
         isRoutine && isPauseSaved,
       )
       channel.savedCount += 1
@@ -159,7 +159,7 @@ export class TopicSaver {
       this.#failed(`checkpoint of channel(${channel.name})`, error as Error)
       this.#topic.channelUnsaved(channel)
     }
-    if (this.#hasUnnamedChannel && !mustLast) this.saveState()
+    if (this.#hasUnlistedChannel && !mustBeDurable) this.saveState()
     channel.trim()
   }
 
@@ -248,7 +248,7 @@ export class TopicSaver {
 
   #writeState(): void {
     this.#folder?.writeState(this.#state())
-    this.#hasUnnamedChannel = false
+    this.#hasUnlistedChannel = false
     this.#stateWaiters.end()
   }
 
@@ -276,7 +276,7 @@ export class TopicSaver {
 
   #failed(what: string, error: Error): void {
     this.isPersisted = false
-    const isNews = this.#context.disk.failed(error)
-    if (isNews) this.#topic.note('error', `${what} failed - ${error.message}`)
+    const shouldLog = this.#context.disk.failed(error)
+    if (shouldLog) this.#topic.note('error', `${what} failed - ${error.message}`)
   }
 }

@@ -1,4 +1,4 @@
-const SMALLEST = 16
+const MIN_CAPACITY = 16
 
 /**
  * The unsettled messages of a channel, ascending by sequence number, with one array for each property. There may be a
@@ -36,7 +36,7 @@ export class UnsettledMessages {
 
   #grow(): void {
     const { sequence, dueMs, attempts, wasDelivered } = this
-    const capacity = Math.max(SMALLEST, this.length * 2)
+    const capacity = Math.max(MIN_CAPACITY, this.length * 2)
     this.sequence = new Float64Array(capacity)
     this.dueMs = new Float64Array(capacity)
     this.attempts = new Uint16Array(capacity)

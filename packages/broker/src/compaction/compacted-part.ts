@@ -1,10 +1,10 @@
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { Past } from '../history/past.ts'
+import type { LogCleaner } from '../history/log-cleaner.ts'
 import type { PartState } from '../topic/part-state.ts'
 
 /** What compaction needs of a topic part. */
 export interface CompactedPart extends PartState {
-  readonly past: Past
+  readonly past: LogCleaner
   readonly saver: TopicSaver
   deleteUnneeded(): void
 }

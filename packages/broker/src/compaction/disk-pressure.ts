@@ -1,4 +1,4 @@
-import type { Note } from '../note.ts'
+import type { Note } from '../logger.ts'
 import type { LogContext } from '../log/context.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import type { Compactor } from './compactor.ts'
@@ -69,7 +69,7 @@ export class DiskPressure {
     let oldestMs = Infinity
     let kept: CompactedPart | undefined
     for (const topic of this.#compactor.topics) {
-      // Nobody knows how much of it is wanted.
+      // Its retention settings are unknown.
       if (topic.settings.isDamaged) continue
       if (topic.past.isNeededForDedupe) {
         kept = topic
@@ -87,7 +87,7 @@ export class DiskPressure {
       )
       return false
     }
-    oldest.past.giveUpOldest()
+    oldest.past.discardOldest()
     const until = new Date(oldestMs).toISOString()
     this.#warn(`DISK: full, deleting the history of topic ${oldest.name} up to ${until}`)
     return true

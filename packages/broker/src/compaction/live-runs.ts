@@ -27,7 +27,7 @@ export function* visitLiveRuns(
   live: LiveMessages,
   visitor: RunVisitor,
 ): Steps<void> {
-  for (let index = 0; index < segment.placeCount && !segment.isRemoved; index++) {
+  for (let index = 0; index < segment.indexEntryCount && !segment.isRemoved; index++) {
     const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
     if (live.next(firstSequence) >= endSequence) continue
     // Opened again after each pause, in which the file may have been closed.

@@ -3,7 +3,7 @@
 //   1. write <first>.log.compacting and sync it       after a crash: the draft is removed
 //   2. remove <first>.index                           the index is rebuilt
 //   3. rename the draft to <first>.log                either file has all live messages of the first segment
-//   4. sync the folder, then delete the other files   they are recognised as superseded (log/superseded.ts)
+//   4. sync the folder, then delete the other files   they are recognised as superseded (log/disk/superseded.ts)
 
 import path from 'node:path'
 
@@ -99,16 +99,16 @@ export class Rewrite {
     const source = this.#sources[0]!
     // Channels count the deferred messages ahead of them, which this does not read.
     if (source.isRemoved || (this.#end > this.#live.cursor && source.deferredBatches > 0)) return
-    let kept = source.placeCount
+    let kept = source.indexEntryCount
     while (kept > 1 && this.#live.next(source.blockAt(kept - 1).firstSequence) >= this.#end)
       kept -= 1
-    if (kept === source.placeCount) return
+    if (kept === source.indexEntryCount) return
     this.#files.remove(source.indexFile)
     this.#files.syncFolder(this.#folder)
     const { descriptor } = this.#context.openFiles.use(source.file, 'append')
     // The result is no longer among the segments that await a sync.
     this.#files.sync(descriptor)
-    this.#files.truncate(descriptor, source.placeAt(kept))
+    this.#files.truncate(descriptor, source.indexOffsetAt(kept))
     this.#result.scan(this.#files, descriptor, false)
     this.#result.isDoubtful = source.isDoubtful
     this.#switchOver()
@@ -144,7 +144,7 @@ export class Rewrite {
     frames.copy(batch, BATCH_HEADER_BYTES)
     this.#pending.push(batch)
     result.addBatch(batch.length, run, skipped)
-    result.noteTime(publishedMsAt(frames, 0))
+    result.recordPublishTime(publishedMsAt(frames, 0))
     if (result.bytes - this.#writtenBytes >= WRITE_BYTES) this.#flush()
   }
 

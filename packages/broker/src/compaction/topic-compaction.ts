@@ -146,7 +146,7 @@ export class TopicCompaction {
   }
 
   #isUsable(segment: Segment): boolean {
-    if (segment.isRemoved || segment.hasUnreadable || segment.placeCount === 0) return false
+    if (segment.isRemoved || segment.hasUnreadable || segment.indexEntryCount === 0) return false
     return this.#hasCome(this.#stateOf(segment).retryAtMs)
   }
 
@@ -191,13 +191,13 @@ export class TopicCompaction {
     const unread = live.unreadIn(firstSequence, endSequence)
     const isAllUnread = unread >= messageCount && segment.deferredBatches === 0
     if (isAllUnread || unsettled >= messageCount || bytes < this.#tinyBytes) return undefined
-    const mostBytes = bytes * (isUrgent ? LIVE_SHARE_UNDER_PRESSURE : LIVE_SHARE)
+    const maxBytes = bytes * (isUrgent ? LIVE_SHARE_UNDER_PRESSURE : LIVE_SHARE)
     const count = unsettled + unread
     const state = this.#stateOf(segment)
     let { measured } = state
     if (measured !== undefined && measured.count !== count) {
-      const leastBytes = measured.bytes - (measured.count - count) * measured.largestBytes
-      if (leastBytes > mostBytes) return undefined
+      const minBytes = measured.bytes - (measured.count - count) * measured.largestBytes
+      if (minBytes > maxBytes) return undefined
       if (!isUrgent && !this.#hasCome(measured.atMs + IDLE_MS)) return undefined
       measured = undefined
     }
@@ -211,7 +211,7 @@ export class TopicCompaction {
     // The active segment may have grown beyond the snapshot in a pause.
     if (segment.isRemoved || segment.endSequence > end) return undefined
     state.measured = measured
-    if (measured.bytes > mostBytes) return undefined
+    if (measured.bytes > maxBytes) return undefined
     if (segment === this.#segments.active) this.#segments.seal()
     return measured.bytes
   }

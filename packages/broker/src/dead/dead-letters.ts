@@ -1,6 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import { RETRY_MS, type Alarms, type Sleeper } from '../alarms.ts'
+import { RETRY_MS, type Alarms, type AlarmTarget } from '../alarms.ts'
 import { type Failure, FAILURES } from '../channel/failures.ts'
 import { NumberQueue } from '../channel/queues.ts'
 import type { Window } from '../channel/window/window.ts'
@@ -9,15 +9,15 @@ import type { Chunk } from '../log/memory/chunk.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
 import type { Subscriber } from '../subscriber.ts'
-import { writeLetter } from './letter.ts'
+import { encodeDeadLetter } from './format.ts'
 
 /** The maximum number of dead letters written per turn. */
-const MOST_AT_ONCE = 1_024
+const MAX_AT_ONCE = 1_024
 /**
  * The maximum number of dead letters whose messages are still listed in a checkpoint. Recovery scans twice as many, so
  * that none of these messages is redelivered after a crash.
  */
-const MOST_UNSAVED = 50_000
+const MAX_UNSAVED = 50_000
 /** The number of queue entries per message. */
 const FIELDS = 4
 
@@ -29,16 +29,16 @@ export interface Hold {
 /** The topic part that stores a channel's dead letters. */
 export interface DeadLetterTopic {
   readonly endSequence: number
-  readonly letterHolds: Set<Hold>
+  readonly deadLetterHolds: Set<Hold>
   readonly intake: {
-    publishLetter(letter: Buffer): void
+    publishDeadLetter(letter: Buffer): void
     awaitAck(waiter: AckWaiter): void
     outcomeOf(from: number, to: number): PublishOutcome
   }
 }
 
 /** What dead-lettering needs of the source channel. */
-export interface DyingChannel {
+export interface DeadLetterSource {
   readonly name: ChannelName
   readonly epoch: number
   /** Called when a message's dead letter is stored, or the message turns out to be lost. */
@@ -50,7 +50,7 @@ export interface DyingChannel {
 }
 
 /** What dead-lettering needs of the source topic. */
-export interface DyingHost<C> {
+export interface DeadLetterHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   /** The channel's dead-letter topic. @throws {PublishFailure} */
@@ -65,13 +65,13 @@ export interface DyingHost<C> {
  * Publishes messages that used up their attempts to the channel's dead-letter topic. A message stays pending until its
  * dead letter is acknowledged. Failed publishes are retried.
  */
-export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
+export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   /** Set while a message is being read from disk. */
   isAwaited = false
   readonly #channel: C
-  readonly #host: DyingHost<C>
+  readonly #host: DeadLetterHost<C>
   readonly #window: Window
   readonly #clock: Clock
   readonly #alarms: Alarms
@@ -89,7 +89,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
 
   constructor(
     channel: C,
-    host: DyingHost<C>,
+    host: DeadLetterHost<C>,
     { window, clock, alarms }: { window: Window; clock: Clock; alarms: Alarms },
   ) {
     this.#channel = channel
@@ -104,7 +104,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
     return this.#waiting.length / FIELDS + this.#sent.length / (FIELDS + 1)
   }
 
-  /** Adds a message, whose state must be `DYING`. @param consumer the subscriber of its last delivery. */
+  /** Adds a message, whose state must be `DEAD_LETTERING`. @param consumer the subscriber of its last delivery. */
   add(sequence: number, why: Failure, consumer: Subscriber | undefined): void {
     if (this.count === 0) this.#consumers.clear()
     if (consumer?.name !== undefined && !this.#consumers.has(consumer.id)) {
@@ -134,15 +134,15 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
   #moveTo(topic: DeadLetterTopic): void {
     if (topic === this.#topic) return
     this.acked()
-    this.#topic?.letterHolds.delete(this.#hold)
+    this.#topic?.deadLetterHolds.delete(this.#hold)
     this.#topic = topic
     this.#hold = { from: Infinity }
-    topic.letterHolds.add(this.#hold)
+    topic.deadLetterHolds.add(this.#hold)
   }
 
   #sendSome(topic: DeadLetterTopic): void {
     const waiting = this.#waiting
-    let left = Math.min(MOST_AT_ONCE, MOST_UNSAVED - this.#unsaved)
+    let left = Math.min(MAX_AT_ONCE, MAX_UNSAVED - this.#unsaved)
     for (; left > 0 && waiting.length > 0; left--) {
       const sequence = waiting.peek()
       const chunk = this.#host.log.chunkAt(sequence)
@@ -155,7 +155,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
         for (let i = 0; i < FIELDS; i++) waiting.shift()
         continue
       }
-      const letter = writeLetter(chunk.bytes, start, chunk.hasHeaders(sequence), {
+      const letter = encodeDeadLetter(chunk.bytes, start, chunk.hasHeaders(sequence), {
         from: `${this.#host.name}/${this.#channel.name}`,
         epoch: this.#channel.epoch,
         attempts: this.#window.attemptsOf(sequence),
@@ -164,14 +164,14 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
         by: this.#consumers.get(waiting.at(3)),
       })
       const number = topic.endSequence
-      topic.intake.publishLetter(letter)
+      topic.intake.publishDeadLetter(letter)
       this.#hold.from = Math.min(this.#hold.from, number)
       this.#unsaved += 1
       this.#sent.push(number)
       for (let i = 0; i < FIELDS; i++) this.#sent.push(waiting.shift())
     }
     if (this.#sent.length > 0) topic.intake.awaitAck(this)
-    if (waiting.length > 0 && left === 0 && this.#unsaved < MOST_UNSAVED)
+    if (waiting.length > 0 && left === 0 && this.#unsaved < MAX_UNSAVED)
       this.#host.channelChanged(this.#channel)
   }
 
@@ -220,7 +220,7 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
       hold.from = this.#unsaved === 0 ? Infinity : last + 1
       if (this.#waiting.length > 0) this.#host.channelChanged(this.#channel)
     })
-    if (this.#unsaved >= MOST_UNSAVED) this.#host.channelAwaitsSave(this.#channel)
+    if (this.#unsaved >= MAX_UNSAVED) this.#host.channelAwaitsSave(this.#channel)
   }
 
   #tryLater(): void {
@@ -255,6 +255,6 @@ export class DeadLetters<C extends DyingChannel> implements AckWaiter, Sleeper {
   stop(): void {
     this.clear()
     this.#alarms.drop(this)
-    this.#topic?.letterHolds.delete(this.#hold)
+    this.#topic?.deadLetterHolds.delete(this.#hold)
   }
 }

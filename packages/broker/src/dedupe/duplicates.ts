@@ -41,7 +41,7 @@ export class Duplicates {
     const { dedupeBy, dedupeCount } = this.#settings
     if (settings.dedupeBy !== dedupeBy || settings.dedupeCount !== dedupeCount) return false
     this.#settings = settings
-    if (this.#ids !== undefined) this.#ids.lastForMs = settings.dedupeForMs
+    if (this.#ids !== undefined) this.#ids.lifetimeMs = settings.dedupeForMs
     return true
   }
 
@@ -54,7 +54,7 @@ export class Duplicates {
   }
 
   /** The same for a message that begins with its headers: length(uint16) JSON body. */
-  firstOfHeaded(source: Buffer, start: number, end: number): number {
+  firstOfWithHeaders(source: Buffer, start: number, end: number): number {
     const headers = start + HEADERS_LENGTH_BYTES
     const body = headers + source.readUInt16BE(start)
     return this.#firstOf(source, headers, body, end, this.#clock.now())

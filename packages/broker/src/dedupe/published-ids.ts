@@ -26,8 +26,8 @@ interface Slice {
  */
 export class PublishedIds {
   /** How long an id is remembered, in ms. */
-  lastForMs: number
-  readonly #most: number
+  lifetimeMs: number
+  readonly #max: number
   readonly #seed: number
   #capacity = 0
   #hashes = new Uint32Array(0)
@@ -51,12 +51,12 @@ export class PublishedIds {
    * @param count the maximum number of ids. Beyond it, each new id evicts the oldest.
    * @param seed a 32-bit hash seed, so that id collisions cannot be predicted.
    */
-  constructor(count: number, lastForMs: number, seed: number) {
+  constructor(count: number, lifetimeMs: number, seed: number) {
     // One extra, because the oldest id is evicted before the new one is looked up.
-    this.#most = count + 1
-    this.lastForMs = lastForMs
+    this.#max = count + 1
+    this.lifetimeMs = lifetimeMs
     this.#seed = seed
-    this.#growTo(Math.min(this.#most, FIRST_CAPACITY))
+    this.#growTo(Math.min(this.#max, FIRST_CAPACITY))
   }
 
   #growTo(capacity: number): void {
@@ -69,14 +69,14 @@ export class PublishedIds {
     this.#table = new Uint32Array(capacity * TABLE_FACTOR)
     for (let number = this.#oldest; number < this.#next; number++) {
       const from = number % before
-      const place = number % capacity
+      const index = number % capacity
       const hash = hashes.subarray(from * HASH_WORDS, (from + 1) * HASH_WORDS)
-      this.#hashes.set(hash, place * HASH_WORDS)
-      this.#sequences[place] = sequences[from]!
+      this.#hashes.set(hash, index * HASH_WORDS)
+      this.#sequences[index] = sequences[from]!
       if (!known.has(number)) continue
       let slot = this.#homeOf(hash[0]!)
       while (this.#table[slot] !== 0) slot = this.#after(slot)
-      this.#table[slot] = place + 1
+      this.#table[slot] = index + 1
     }
   }
 
@@ -87,21 +87,21 @@ export class PublishedIds {
   find(bytes: Uint8Array, from: number, to: number, nowMs: number): number {
     this.#expire(nowMs)
     murmurHash(bytes, from, to, this.#seed, this.#hash)
-    const place = this.#look()
-    return place === -1 || this.#numberOf(place) < this.#expired ? 0 : this.#sequenceAt(place)
+    const index = this.#probe()
+    return index === -1 || this.#numberOf(index) < this.#expired ? 0 : this.#sequenceAt(index)
   }
 
   /** Adds the id of the last lookup. Sequence numbers must increase, except after {@link forget}. */
   add(sequence: number, nowMs: number): void {
-    const place = this.#next % this.#capacity
-    this.#hashes.set(this.#hash, place * HASH_WORDS)
-    this.#sequences[place] = sequence
+    const index = this.#next % this.#capacity
+    this.#hashes.set(this.#hash, index * HASH_WORDS)
+    this.#sequences[index] = sequence
     if (sequence > this.#lastSequence) this.#lastSequence = sequence
     // Overwrites the table entry of an expired occurrence of the same id.
-    this.#table[this.#slot] = place + 1
+    this.#table[this.#slot] = index + 1
     const slice = this.#slices.at(-1)
     if (slice === undefined || nowMs >= slice.untilMs) {
-      this.#slices.push({ firstNumber: this.#next, untilMs: nowMs + this.lastForMs / SLICES })
+      this.#slices.push({ firstNumber: this.#next, untilMs: nowMs + this.lifetimeMs / SLICES })
     }
     this.#next += 1
   }
@@ -109,21 +109,21 @@ export class PublishedIds {
   /** Forgets the ids of the messages `from`…`to` (exclusive). */
   forget(from: number, to: number): void {
     for (let number = this.#next - 1; number >= this.#oldest; number--) {
-      const place = number % this.#capacity
-      const sequence = this.#sequenceAt(place)
+      const index = number % this.#capacity
+      const sequence = this.#sequenceAt(index)
       if (sequence < from) return
-      if (sequence < to) this.#removeFromTable(place)
+      if (sequence < to) this.#removeFromTable(index)
     }
   }
 
   #expire(nowMs: number): void {
     const slices = this.#slices
-    while (slices.length > 0 && slices[0]!.untilMs + this.lastForMs <= nowMs) {
+    while (slices.length > 0 && slices[0]!.untilMs + this.lifetimeMs <= nowMs) {
       slices.shift()
       this.#expired = slices[0]?.firstNumber ?? this.#next
     }
     if (this.#next - this.#oldest === this.#capacity) {
-      if (this.#capacity < this.#most) this.#growTo(this.#most)
+      if (this.#capacity < this.#max) this.#growTo(this.#max)
       else this.#removeOldest()
     }
     for (let i = 0; i < MAX_REMOVED && this.#oldest < this.#expired; i++) this.#removeOldest()
@@ -134,20 +134,20 @@ export class PublishedIds {
     this.#oldest += 1
   }
 
-  #numberOf(place: number): number {
-    const behind = place - (this.#oldest % this.#capacity)
+  #numberOf(index: number): number {
+    const behind = index - (this.#oldest % this.#capacity)
     return this.#oldest + (behind < 0 ? behind + this.#capacity : behind)
   }
 
-  #sequenceAt(place: number): number {
-    const behind = (this.#lastSequence - this.#sequences[place]!) % TWO_32
+  #sequenceAt(index: number): number {
+    const behind = (this.#lastSequence - this.#sequences[index]!) % TWO_32
     return this.#lastSequence - (behind < 0 ? behind + TWO_32 : behind)
   }
 
   // ---- The table ------------------------------------------------------------------------------------------------
 
   /** The ring index of the hash, or -1. Sets `slot`. */
-  #look(): number {
+  #probe(): number {
     const table = this.#table
     const hashes = this.#hashes
     const hash = this.#hash
@@ -175,10 +175,10 @@ export class PublishedIds {
   }
 
   /** Removes the table entry for a ring index, if any, by backward-shift deletion. */
-  #removeFromTable(place: number): void {
+  #removeFromTable(index: number): void {
     const table = this.#table
-    let gap = this.#homeOf(this.#hashes[place * HASH_WORDS]!)
-    while (table[gap] !== place + 1) {
+    let gap = this.#homeOf(this.#hashes[index * HASH_WORDS]!)
+    while (table[gap] !== index + 1) {
       if (table[gap] === 0) return
       gap = this.#after(gap)
     }

@@ -4,7 +4,7 @@
 import { readIdPrefix, readSequence, writeMessageId, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
 import type { PartSet, PartState } from '../topic/part-state.ts'
-import { firstFrom, type Start } from './places.ts'
+import { firstFrom, type Start } from './positions.ts'
 
 const MAX_RANGES = 64
 /** `first-last`, comma-separated. */
@@ -13,8 +13,8 @@ export const ID_RANGES = /^[0-9a-f]{16}-[0-9a-f]{16}(?:,[0-9a-f]{16}-[0-9a-f]{16
 /** The ids that a node replays from its own log and that an adopter may have: those with a former prefix. */
 export function replayedIds({ own }: PartSet, start: Start): string[] {
   const { log, idPrefixes } = own
-  if (idPrefixes.length === 1 || start.likeChannel !== undefined) return []
-  log.noteGaps()
+  if (idPrefixes.length === 1 || start.sourceChannel !== undefined) return []
+  log.addGapsToHoles()
   const first = Math.max(start.sequenceIn(own), log.firstSequence)
   if (first >= own.releasedSequence) return []
   const ranges: string[] = []
@@ -33,7 +33,7 @@ export function replayedIds({ own }: PartSet, start: Start): string[] {
 
 /** The same position, except that adopted logs begin after the messages that are replayed elsewhere. */
 export function exceptIds({ own, parts }: PartSet, start: Start, ranges: readonly string[]): Start {
-  if (start.likeChannel !== undefined) return start
+  if (start.sourceChannel !== undefined) return start
   const resumed = new Map<PartState, number>()
   for (const part of parts) {
     if (part === own) continue

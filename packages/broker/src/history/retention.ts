@@ -1,28 +1,28 @@
-import type { Alarms, Sleeper } from '../alarms.ts'
+import type { Alarms, AlarmTarget } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
-import type { PastSegment, TopicLog } from '../log/topic-log.ts'
+import type { SegmentView, TopicLog } from '../log/topic-log.ts'
 import type { TopicValues } from '../settings/table.ts'
 
 // Only whole segments are deleted, so history outlasts `retain_for`. A segment covers 1/16 of that time, and sealing
 // and deletion may each be 1/32 late. The total excess is at most 1/8.
-const LOOKS = 32
-const LOOKS_A_SEGMENT = 2
+const CHECKS = 32
+const CHECKS_PER_SEGMENT = 2
 /** With `retain_bytes`, history is made of at least this many segments. */
 const SEGMENTS_BY_BYTES = 8
 // Shorter intervals would create too many small segments.
-const SHORTEST_PAUSE_MS = 1_000
-const SHORTEST_PAUSE_BY_TTL_MS = 20_000
+const MIN_INTERVAL_MS = 1_000
+const MIN_TTL_INTERVAL_MS = 20_000
 /** Capped, because the wall clock may be changed in the meantime. */
-const LONGEST_PAUSE_MS = 3_600_000
+const MAX_INTERVAL_MS = 3_600_000
 
 /** Decides how long fully consumed segments are retained. */
-export class Retention implements Sleeper {
+export class Retention implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   readonly #log: TopicLog
   readonly #clock: Clock
   readonly #alarms: Alarms
-  readonly #onLook: () => void
+  readonly #onCheck: () => void
   #forMs = 0
   #maxBytes = Infinity
   #dedupeMs = 0
@@ -31,18 +31,18 @@ export class Retention implements Sleeper {
   /** Whether segments may have been retained under the previous settings. */
   #hasKept = false
   /** Messages below were deleted early to free disk space. */
-  #givenUp = 0
+  #discardedBelow = 0
 
   /** @param onCheck called periodically to expire messages and delete unneeded segments. */
   constructor(
     log: TopicLog,
     shared: { readonly clock: Clock; readonly alarms: Alarms },
-    onLook: () => void,
+    onCheck: () => void,
   ) {
     this.#log = log
     this.#clock = shared.clock
     this.#alarms = shared.alarms
-    this.#onLook = onLook
+    this.#onCheck = onCheck
   }
 
   apply({ retainForMs, retainBytes, dedupeBy, dedupeForMs }: TopicValues): void {
@@ -51,35 +51,35 @@ export class Retention implements Sleeper {
     this.#dedupeMs = dedupeBy === 'off' ? 0 : dedupeForMs
     this.#maxBytes = retainBytes === 0 ? Infinity : retainBytes
     this.#log.limitSegments(this.#maxBytes / SEGMENTS_BY_BYTES)
-    this.#lookSoon()
+    this.#checkSoon()
   }
 
   /** Retains segments for at least `ms`, regardless of `retain_for` and `retain_bytes`; 0 for no minimum. */
   keepFor(ms: number): void {
     this.#atLeastMs = ms
-    this.#lookSoon()
+    this.#checkSoon()
   }
 
   /** Sets the shortest TTL, which determines how often expiry is checked. */
   expireAfter(ttlMs: number): void {
     if (ttlMs === this.#ttlMs) return
     this.#ttlMs = ttlMs
-    this.#lookSoon()
+    this.#checkSoon()
   }
 
   get #longestMs(): number {
     return Math.max(this.#forMs, this.#dedupeMs, this.#atLeastMs)
   }
 
-  get #pauseMs(): number {
+  get #intervalMs(): number {
     const keepMs = this.#longestMs
-    const byHistoryMs = keepMs === 0 ? Infinity : Math.max(keepMs / LOOKS, SHORTEST_PAUSE_MS)
-    return Math.min(byHistoryMs, Math.max(this.#ttlMs / LOOKS, SHORTEST_PAUSE_BY_TTL_MS))
+    const byHistoryMs = keepMs === 0 ? Infinity : Math.max(keepMs / CHECKS, MIN_INTERVAL_MS)
+    return Math.min(byHistoryMs, Math.max(this.#ttlMs / CHECKS, MIN_TTL_INTERVAL_MS))
   }
 
-  #lookSoon(): void {
+  #checkSoon(): void {
     this.stop()
-    const keeps = this.#pauseMs < Infinity
+    const keeps = this.#intervalMs < Infinity
     // Also check once when retention is turned off, or an idle topic would never delete its history.
     if (keeps || this.#hasKept) this.#alarms.set(this, this.#clock.now())
     this.#hasKept = keeps
@@ -91,14 +91,14 @@ export class Retention implements Sleeper {
 
   /** The periodic check. Nothing else triggers deletion in an idle topic. */
   wake(now: number): number {
-    const pauseMs = this.#pauseMs
+    const intervalMs = this.#intervalMs
     const { activeSinceMs } = this.#log
     const ageMs = this.#clock.wallMs() - activeSinceMs
     // The clock may have been ahead when the segment was started.
-    const isOfTheFuture = activeSinceMs < Infinity && ageMs < -pauseMs
-    if (ageMs >= pauseMs * LOOKS_A_SEGMENT || isOfTheFuture) this.#log.seal()
-    this.#onLook()
-    return pauseMs === Infinity ? Infinity : now + Math.min(pauseMs, LONGEST_PAUSE_MS)
+    const isInFuture = activeSinceMs < Infinity && ageMs < -intervalMs
+    if (ageMs >= intervalMs * CHECKS_PER_SEGMENT || isInFuture) this.#log.seal()
+    this.#onCheck()
+    return intervalMs === Infinity ? Infinity : now + Math.min(intervalMs, MAX_INTERVAL_MS)
   }
 
   /** Whether `retain_for` is on. */
@@ -127,11 +127,11 @@ export class Retention implements Sleeper {
   }
 
   /** Stops retaining the oldest segment. On a full disk, accepting publishes matters more than history. */
-  giveUpOldest(end: number): void {
-    this.#givenUp = this.#oldest(end)?.endSequence ?? this.#givenUp
+  discardOldest(end: number): void {
+    this.#discardedBelow = this.#oldest(end)?.endSequence ?? this.#discardedBelow
   }
 
-  #oldest(end: number): PastSegment | undefined {
+  #oldest(end: number): SegmentView | undefined {
     if (this.#longestMs === 0) return undefined
     const now = this.#clock.wallMs()
     const past = [...this.#log.segmentsBelow(end)]
@@ -141,7 +141,7 @@ export class Retention implements Sleeper {
       const isHistory = ageMs <= this.#forMs && bytes <= this.#maxBytes
       const isWanted = isHistory || ageMs <= Math.max(this.#dedupeMs, this.#atLeastMs)
       bytes -= segment.bytes
-      return isWanted && segment.firstSequence >= this.#givenUp
+      return isWanted && segment.firstSequence >= this.#discardedBelow
     })
   }
 }
@@ -150,7 +150,7 @@ export class Retention implements Sleeper {
  * When the newest message of a segment was published, in Unix ms. If that is in the future, the clock was ahead, and
  * the next valid segment's time is used. Otherwise the segment would be retained until that future time.
  */
-function timeOf(segments: readonly PastSegment[], index: number, nowMs: number): number {
+function timeOf(segments: readonly SegmentView[], index: number, nowMs: number): number {
   const newestMs = segments[index]!.newestMs()
   if (newestMs <= nowMs) return newestMs
   for (let next = index + 1; next < segments.length; next++) {

@@ -64,7 +64,7 @@ export class ManualClock implements Clock {
   /** Runs all callbacks passed to `soon`, and those that they add. No time passes. */
   run(): void {
     for (let i = 0; this.step(); i++) {
-      if (i > MAX_STEPS) throw new Error('there is always more to be done soon')
+      if (i > MAX_STEPS) throw new Error('the event loop never becomes idle')
     }
   }
 

@@ -1,20 +1,20 @@
 import type { TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
-import type { Copies } from '../copies.ts'
+import type { Copies } from '../replicator.ts'
 import { TopicPart } from '../topic/part.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
-import { GuestHost } from './guest-host.ts'
+import { MountedDataPath } from './mounted-data-path.ts'
 
 /** How long topics are opened before yielding to the event loop. There may be thousands. */
-const STRETCH_MS = 4
+const SLICE_MS = 4
 const PAUSE_MS = 10
 /** How often to check whether all messages are settled. */
-const LOOK_MS = 1_000
+const CHECK_INTERVAL_MS = 1_000
 
 /** The local copy of a failed node's topics. */
-export interface AdoptedPlace {
+export interface AdoptedTopicsOptions {
   /** Contains the `topics` folder. */
   readonly dataPath: string
   /** The id of the node that wrote them. */
@@ -24,7 +24,7 @@ export interface AdoptedPlace {
 }
 
 /** The topics of a failed node, served alongside the broker's own until all their messages are settled. They accept no publishes. */
-export class AdoptedTopics extends GuestHost implements PartHost {
+export class AdoptedTopics extends MountedDataPath implements PartHost {
   readonly nodeId: number
   readonly copies: Copies | undefined
   readonly refusal = 'adopted topics take no publishes'
@@ -34,7 +34,7 @@ export class AdoptedTopics extends GuestHost implements PartHost {
   readonly opened: Promise<void>
   /** Called once, when all messages are settled. */
   onSettled: (() => void) | undefined
-  readonly #place: TopicFolders
+  readonly #store: TopicFolders
   /** The folders of all topics, by name. */
   readonly #folders = new Map<string, TopicFolder>()
   /** The open topics. */
@@ -50,14 +50,14 @@ export class AdoptedTopics extends GuestHost implements PartHost {
    *
    * @throws file system errors.
    */
-  constructor(own: Broker, { dataPath, nodeId, copies }: AdoptedPlace) {
+  constructor(own: Broker, { dataPath, nodeId, copies }: AdoptedTopicsOptions) {
     super(own)
     this.nodeId = nodeId
     this.copies = copies
     const { openFiles, options } = own.logContext
     const sync = options.ackAfter === 'fsync' || copies !== undefined
-    this.#place = new TopicFolders(openFiles.files, dataPath, sync)
-    for (const folder of this.#place.open((text) => this.note('error', text))) {
+    this.#store = new TopicFolders(openFiles.files, dataPath, sync)
+    for (const folder of this.#store.open((text) => this.note('error', text))) {
       this.#folders.set(folder.name, folder)
     }
     own.adopted.add(this)
@@ -80,18 +80,18 @@ export class AdoptedTopics extends GuestHost implements PartHost {
 
   #openFrom(folders: Iterator<TopicFolder>): void {
     const start = this.clock.now()
-    while (this.clock.now() - start <= STRETCH_MS) {
+    while (this.clock.now() - start <= SLICE_MS) {
       const next = folders.next()
       if (next.done === true) {
-        this.#lookLater()
-        this.#noteOpened()
+        this.#checkLater()
+        this.#resolveIfOpen()
         return
       }
       const { name } = next.value
       const serve = (): void => this.#serve(next.value)
       const error = this.logContext.leftovers.attempt(`serve topic ${name}`, serve)
       if (error === undefined) continue
-      this.note('error', `TOPIC(${name}): not served yet, will try again - ${error.message}`)
+      this.note('error', `TOPIC(${name}): not served yet, will retry - ${error.message}`)
     }
     this.#cancelTimer = this.clock.after(PAUSE_MS, () => this.#openFrom(folders))
   }
@@ -102,7 +102,7 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     if (this.#folders.get(name) !== folder) return
     const topic = this.#topics.get(name) ?? new TopicPart(name, this, folder, epoch, 0)
     this.#topics.set(name, topic)
-    this.#noteOpened()
+    this.#resolveIfOpen()
     this.#join(topic)
   }
 
@@ -117,7 +117,7 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     target.addPart(topic, isNew && target.own.catalogVersion === undefined)
   }
 
-  #noteOpened(): void {
+  #resolveIfOpen(): void {
     if (this.#topics.size === this.#folders.size) this.#resolveOpened()
   }
 
@@ -128,22 +128,22 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     return count
   }
 
-  #lookLater(): void {
-    this.#cancelTimer = this.clock.after(LOOK_MS, () => {
-      this.#joinAgain()
-      if (this.#owesNothing()) this.onSettled?.()
-      else this.#lookLater()
+  #checkLater(): void {
+    this.#cancelTimer = this.clock.after(CHECK_INTERVAL_MS, () => {
+      this.#rejoin()
+      if (this.#isSettled()) this.onSettled?.()
+      else this.#checkLater()
     })
   }
 
-  #owesNothing(): boolean {
+  #isSettled(): boolean {
     if (this.#topics.size < this.#folders.size) return false
     for (const topic of this.#topics.values()) if (unsettledIn(topic) > 0) return false
     return true
   }
 
   /** The broker's own topics may have been closed and reopened as new objects. */
-  #joinAgain(): void {
+  #rejoin(): void {
     for (const topic of this.#topics.values()) {
       if (this.own.find(topic.name) !== undefined && !this.isJoined(topic)) this.#join(topic)
     }
@@ -156,12 +156,12 @@ export class AdoptedTopics extends GuestHost implements PartHost {
     const topic = this.#topics.get(name)
     this.#folders.delete(name)
     this.#topics.delete(name)
-    this.#noteOpened()
+    this.#resolveIfOpen()
     if (topic !== undefined) this.discard(topic)
-    const remove = (): void => this.#place.remove(folder)
+    const remove = (): void => this.#store.remove(folder)
     const error = this.logContext.leftovers.attempt(`remove topic ${name}`, remove)
     if (error === undefined) return
-    this.note('error', `TOPIC(${name}): removing it failed, will try again - ${error.message}`)
+    this.note('error', `TOPIC(${name}): failed to remove its files, will retry - ${error.message}`)
   }
 
   // ---- Callbacks from topics ------------------------------------------------------------------------------------

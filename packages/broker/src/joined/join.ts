@@ -1,7 +1,7 @@
 // Connects a channel of the node's own part to its counterparts in the other parts.
 
 import type { Channel } from '../channel/channel.ts'
-import type { Start } from '../history/places.ts'
+import type { Start } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { JoinedChannel } from './joined-channel.ts'
 

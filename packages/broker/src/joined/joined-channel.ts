@@ -1,12 +1,12 @@
-import type { AnswerOutcome, RequeueKind } from '../channel/window/answers.ts'
+import type { AnswerOutcome, RequeueKind } from '../channel/window/outcomes.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
-import { CHANNEL_DEFAULTS } from '../settings/said.ts'
+import { CHANNEL_DEFAULTS } from '../settings/overrides.ts'
 import type { Subscriber } from '../subscriber.ts'
 import type { Pumper } from '../turn.ts'
 import { AdoptedFirst } from './adopted-first.ts'
-import { StandIn } from './stand-in.ts'
+import { SubscriberProxy } from './subscriber-proxy.ts'
 
 /**
  * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
@@ -16,7 +16,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
   isDirty = false
   readonly #own: Channel
   /** For each joined channel, the proxy of each subscriber. */
-  readonly #adopted = new Map<Channel, Map<Subscriber, StandIn>>()
+  readonly #adopted = new Map<Channel, Map<Subscriber, SubscriberProxy>>()
   /** Round-robin order. A channel that has delivered moves to the end, so that a long backlog cannot starve the others. */
   readonly #order: Channel[]
   readonly #adoptedFirst: AdoptedFirst
@@ -25,7 +25,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     this.#own = own
     this.#order = [own]
     this.#adoptedFirst = new AdoptedFirst(own)
-    own.pumper = this
+    own.dispatchTarget = this
   }
 
   get others(): Iterable<Channel> {
@@ -33,15 +33,15 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
   }
 
   add(channel: Channel): void {
-    const standIns = new Map<Subscriber, StandIn>()
-    this.#adopted.set(channel, standIns)
+    const proxies = new Map<Subscriber, SubscriberProxy>()
+    this.#adopted.set(channel, proxies)
     this.#order.push(channel)
-    channel.pumper = this
+    channel.dispatchTarget = this
     channel.latency = this.#own.latency
     channel.isolation = this.#own.isolation
     this.#applyTo(channel)
     this.#linkOrder()
-    for (const subscriber of this.#own.subscribers) seat(subscriber, channel, standIns)
+    for (const subscriber of this.#own.subscribers) attach(subscriber, channel, proxies)
   }
 
   /** All channels share the settings and the rate limit, except that `max_depth` never drops adopted messages. */
@@ -64,28 +64,28 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
 
   /** Detaches a channel and requeues its messages in flight. */
   remove(channel: Channel): void {
-    const standIns = this.#adopted.get(channel)
-    if (standIns === undefined) return
+    const proxies = this.#adopted.get(channel)
+    if (proxies === undefined) return
     this.#adopted.delete(channel)
     this.#order.splice(this.#order.indexOf(channel), 1)
-    channel.pumper = channel
-    for (const standIn of standIns.values()) channel.unsubscribe(standIn)
+    channel.dispatchTarget = channel
+    for (const proxy of proxies.values()) channel.unsubscribe(proxy)
     this.#own.keepCountsOf(channel)
     this.#linkOrder()
     if (this.#adopted.size > 0) return
     this.#own.joined = undefined
-    this.#own.pumper = this.#own
+    this.#own.dispatchTarget = this.#own
   }
 
   subscribe(subscriber: Subscriber): void {
-    for (const [channel, standIns] of this.#adopted) seat(subscriber, channel, standIns)
+    for (const [channel, proxies] of this.#adopted) attach(subscriber, channel, proxies)
   }
 
   unsubscribe(subscriber: Subscriber, inFlight: number): void {
-    for (const [channel, standIns] of this.#adopted) {
-      const standIn = standIns.get(subscriber)
-      standIns.delete(subscriber)
-      if (standIn !== undefined) channel.unsubscribe(standIn, inFlight)
+    for (const [channel, proxies] of this.#adopted) {
+      const proxy = proxies.get(subscriber)
+      proxies.delete(subscriber)
+      if (proxy !== undefined) channel.unsubscribe(proxy, inFlight)
     }
   }
 
@@ -115,7 +115,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
   // accepts that log's id prefix, but has different messages under the same sequence numbers.
 
   finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
-    return this.#answer(subscriber, (channel, standIn) => channel.finish(standIn, source, offset))
+    return this.#respond(subscriber, (channel, proxy) => channel.finish(proxy, source, offset))
   }
 
   requeue(
@@ -125,23 +125,23 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     delayMs: number,
     kind: RequeueKind,
   ): AnswerOutcome | undefined {
-    return this.#answer(subscriber, (channel, standIn) =>
-      channel.requeue(standIn, source, offset, delayMs, kind),
+    return this.#respond(subscriber, (channel, proxy) =>
+      channel.requeue(proxy, source, offset, delayMs, kind),
     )
   }
 
   touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
-    return this.#answer(subscriber, (channel, standIn) => channel.touch(standIn, source, offset))
+    return this.#respond(subscriber, (channel, proxy) => channel.touch(proxy, source, offset))
   }
 
-  #answer(
+  #respond(
     subscriber: Subscriber,
-    answer: (channel: Channel, standIn: StandIn) => AnswerOutcome,
+    respond: (channel: Channel, proxy: SubscriberProxy) => AnswerOutcome,
   ): AnswerOutcome | undefined {
     let outcome: AnswerOutcome | undefined
-    for (const [channel, standIns] of this.#adopted) {
-      const standIn = standIns.get(subscriber)
-      const found = standIn === undefined ? 'not in flight' : answer(channel, standIn)
+    for (const [channel, proxies] of this.#adopted) {
+      const proxy = proxies.get(subscriber)
+      const found = proxy === undefined ? 'not in flight' : respond(channel, proxy)
       if (found === 'done') return found
       if (found === 'not owned') outcome = found
     }
@@ -149,8 +149,12 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
   }
 }
 
-function seat(subscriber: Subscriber, channel: Channel, standIns: Map<Subscriber, StandIn>): void {
-  const standIn = new StandIn(subscriber)
-  channel.subscribe(standIn)
-  standIns.set(subscriber, standIn)
+function attach(
+  subscriber: Subscriber,
+  channel: Channel,
+  proxies: Map<Subscriber, SubscriberProxy>,
+): void {
+  const proxy = new SubscriberProxy(subscriber)
+  channel.subscribe(proxy)
+  proxies.set(subscriber, proxy)
 }

@@ -1,9 +1,9 @@
 import { EPOCH_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
-import type { Copies } from '../copies.ts'
-import { settleBuried } from '../dead/after-kill.ts'
-import { hasLetters, KEPT } from '../dead/letter.ts'
+import type { Copies } from '../replicator.ts'
+import { recoverDeadLetters } from '../dead/recovery.ts'
+import { hasLetters, KEPT } from '../dead/format.ts'
 import type { LogFiles } from '../log/files.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
@@ -11,7 +11,7 @@ import { FRESH_STATE, type TopicFolder, TopicFolders } from '../topic-folder.ts'
 import type { Leadership } from '../topic/leadership.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { TopicPart } from '../topic/part.ts'
-import { GuestHost } from './guest-host.ts'
+import { MountedDataPath } from './mounted-data-path.ts'
 
 /** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */
 const UNSYNCED = {
@@ -23,7 +23,7 @@ const UNSYNCED = {
 /** Dead letters are selected by their own id or their message's, so the two must differ. Partitions count epochs down from the top. */
 const DEAD_LETTER_BIT = EPOCH_LIMIT / 2
 
-export interface ShardPlace {
+export interface ShardTopicsOptions {
   /** The prefix of log lines. */
   readonly label: string
   /** Contains the `topics` folder. */
@@ -34,35 +34,35 @@ export interface ShardPlace {
 }
 
 /** The logs of a shard that this node leads: at most one partition of each topic, and their dead letters. */
-export class ShardTopics extends GuestHost implements PartHost {
+export class ShardTopics extends MountedDataPath implements PartHost {
   /** Unused: a partition's id prefix never changes. */
   readonly nodeId = 0
   readonly isAdopting = false
   readonly copies: Copies
   readonly leadership: Leadership
   readonly #label: string
-  readonly #place: TopicFolders
+  readonly #store: TopicFolders
   readonly #open = new Map<string, { readonly part: TopicPart; readonly folder: TopicFolder }>()
   #isClosed = false
 
   /** @throws file system errors. */
-  constructor(own: Broker, { label, dataPath, files, copies, leadership }: ShardPlace) {
+  constructor(own: Broker, { label, dataPath, files, copies, leadership }: ShardTopicsOptions) {
     super(own, UNSYNCED, own.logContext.openFiles.through(files))
     this.#label = label
     this.copies = copies
     this.leadership = leadership
-    this.#place = new TopicFolders(files, dataPath, false, (_, last) => copies.nextEpoch(last))
+    this.#store = new TopicFolders(files, dataPath, false, (_, last) => copies.nextEpoch(last))
     own.adopted.add(this)
   }
 
   /** Opens the logs and rebuilds their deduplication windows. @throws file system errors. */
   *open(): Steps<void> {
-    for (const folder of this.#place.open((text) => this.note('error', text))) {
+    for (const folder of this.#store.open((text) => this.note('error', text))) {
       const part = this.#add(folder)
       yield
       yield* part.restoreIds()
     }
-    settleBuried(this.parts, 'write')
+    recoverDeadLetters(this.parts, 'write')
   }
 
   get parts(): readonly TopicPart[] {
@@ -75,9 +75,9 @@ export class ShardTopics extends GuestHost implements PartHost {
 
   /** @throws file system errors. */
   create(name: TopicName, idPrefix: number): TopicPart {
-    const draft = this.#place.draft(name)
+    const draft = this.#store.draft(name)
     draft.writeState({ ...FRESH_STATE, idPrefixes: [idPrefix] })
-    const part = this.#add(this.#place.adopt(draft))
+    const part = this.#add(this.#store.adopt(draft))
     part.saver.saveState()
     return part
   }
@@ -108,7 +108,7 @@ export class ShardTopics extends GuestHost implements PartHost {
     this.#open.delete(name)
     this.separate(found.part)
     this.discard(found.part)
-    this.#place.remove(found.folder)
+    this.#store.remove(found.folder)
   }
 
   /** The broker's topic is deleted. Partitions are removed only by the catalog, since they may be of a later generation. */

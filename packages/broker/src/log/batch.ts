@@ -45,7 +45,7 @@ const DUE_OFFSET = 24
 const FLAGS_OFFSET = 32
 const SKIPPED_OFFSET = 36
 const TWO_32 = 2 ** 32
-const SMALLEST_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
+const MIN_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
 
 /** What the messages of a batch have in common. */
 export interface Batched {
@@ -134,7 +134,7 @@ export function readBatchHeader(source: Buffer, offset: number, header: BatchHea
   if ((flags & BATCH_FOR_ONE) !== 0) header.dueMs = -header.dueMs
   return (
     header.count > 0 &&
-    header.framesBytes >= header.count * SMALLEST_FRAME_BYTES &&
+    header.framesBytes >= header.count * MIN_FRAME_BYTES &&
     header.firstSequence <= Number.MAX_SAFE_INTEGER &&
     isDeferred === (header.dueMs !== 0)
   )

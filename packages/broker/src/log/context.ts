@@ -1,8 +1,8 @@
 import type { Clock } from '../clock.ts'
 import type { ChunkPool } from './memory/chunk-pool.ts'
 import type { DiskHealth } from './disk/disk-health.ts'
-import type { LogFigures } from './figures.ts'
-import type { Leftovers } from './disk/leftovers.ts'
+import type { LogMetrics } from './metrics.ts'
+import type { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import type { OpenFiles } from './disk/open-files.ts'
 
 export type AckAfter = 'memory' | 'write' | 'fsync'
@@ -23,9 +23,9 @@ export interface LogContext {
   readonly pool: ChunkPool
   readonly openFiles: OpenFiles
   readonly clock: Clock
-  readonly figures: LogFigures
+  readonly figures: LogMetrics
   readonly disk: DiskHealth
-  readonly leftovers: Leftovers
+  readonly leftovers: DiskRetryQueue
   readonly options: LogOptions
 }
 

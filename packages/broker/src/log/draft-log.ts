@@ -2,9 +2,9 @@ import type { Clock } from '../clock.ts'
 import { ChunkPool } from './memory/chunk-pool.ts'
 import type { LogContext } from './context.ts'
 import { DiskHealth } from './disk/disk-health.ts'
-import { LogFigures } from './figures.ts'
+import { LogMetrics } from './metrics.ts'
 import type { LogFiles } from './files.ts'
-import { Leftovers } from './disk/leftovers.ts'
+import { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import { OpenFiles } from './disk/open-files.ts'
 import { TopicLog } from './topic-log.ts'
 
@@ -40,10 +40,10 @@ export function draftContext(shared: {
     pool: new ChunkPool(TAIL_BYTES),
     openFiles: new OpenFiles(files, OPEN_FILES),
     clock,
-    figures: new LogFigures(),
+    figures: new LogMetrics(),
     // The caller stops at the first failure, so the disk is never probed.
     disk: new DiskHealth(clock, () => undefined),
-    leftovers: new Leftovers(clock),
+    leftovers: new DiskRetryQueue(clock),
     options: {
       ackAfter: 'write',
       maxBytesPerFile,

@@ -19,7 +19,7 @@
 import type { TimestampNs } from '@tsq/protocol'
 
 import { assert } from '../assert.ts'
-import type { TopicCopy } from '../copies.ts'
+import type { TopicCopy } from '../replicator.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { Blocks } from './reading/blocks.ts'
 import type { Chunk } from './memory/chunk.ts'
@@ -30,7 +30,7 @@ import { LogWriter } from './disk/log-writer.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
 import { ReadFailures } from './reading/read-failures.ts'
-import { behindLost, describeNote, recoverSegments } from './disk/recovery.ts'
+import { firstSafeSequence, describeNote, recoverSegments } from './disk/recovery.ts'
 import type { BatchScanner } from './reading/scan.ts'
 import type { Segment } from './disk/segment.ts'
 import { SegmentReader } from './reading/segment-reader.ts'
@@ -39,7 +39,7 @@ import type { Steps } from '../steps.ts'
 import { Tail } from './memory/tail.ts'
 
 /** A read-only view of a segment, for retention and recovery. */
-export interface PastSegment {
+export interface SegmentView {
   readonly firstSequence: number
   readonly endSequence: number
   readonly bytes: number
@@ -138,8 +138,8 @@ export class TopicLog {
    *
    * @param isPending whether a message of the range, end exclusive, is still needed.
    */
-  unsyncedSinceMs(isOwed: (from: number, to: number) => boolean): number {
-    return this.#writer?.unsynced.sinceMs(isOwed) ?? Infinity
+  unsyncedSinceMs(isPending: (from: number, to: number) => boolean): number {
+    return this.#writer?.unsynced.sinceMs(isPending) ?? Infinity
   }
 
   /** The next message's number. */
@@ -197,10 +197,10 @@ export class TopicLog {
    * Continues at `end`, or at the log's own end if that is higher. After unclean shutdowns it also skips sequence
    * numbers that may have been assigned and lost, so that no id is reused.
    */
-  resumeBehind(end: number, uncleanStops: number): void {
+  resumeAfter(end: number, uncleanStops: number): void {
     const known = Math.max(end, this.#tail.endSequence)
     const stops = this.#isEndLost ? Math.max(uncleanStops, 1) : uncleanStops
-    this.#jumpTo(stops === 0 ? known : behindLost(known, stops))
+    this.#jumpTo(stops === 0 ? known : firstSafeSequence(known, stops))
   }
 
   /** Continues at another sequence number. Everything between becomes a hole. */
@@ -276,7 +276,7 @@ export class TopicLog {
     if (this.#writer === undefined) this.#tail.markWritten()
     else this.#writer.commit()
     this.committedSequence = this.#tail.endSequence
-    assert(this.ackedSequence <= this.committedSequence, 'only what is committed is acknowledged')
+    assert(this.ackedSequence <= this.committedSequence, 'only committed messages are acknowledged')
   }
 
   /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must have been acknowledged. */
@@ -290,8 +290,8 @@ export class TopicLog {
   }
 
   /** Enlarges the read cache for out-of-order delivery, which would otherwise need one disk read per message. */
-  expectDisorder(): void {
-    this.#blocks?.expectDisorder()
+  expectRandomReads(): void {
+    this.#blocks?.expectRandomReads()
   }
 
   /** Starts to read a message back. When `onReadBack` is called it may be there, or it may be in a hole. */
@@ -331,10 +331,10 @@ export class TopicLog {
   }
 
   /** The first of the newest messages below `end` that fit within both limits. The size on disk is approximate. */
-  oldestOf(end: number, most: { readonly messages: number; readonly bytes: number }): number {
-    const byCount = most.messages === Infinity ? 0 : this.countBack(end, most.messages)
-    if (most.bytes === Infinity) return byCount
-    return Math.max(byCount, this.#segments?.firstOfNewest(end, most.bytes) ?? 0)
+  oldestOf(end: number, max: { readonly messages: number; readonly bytes: number }): number {
+    const byCount = max.messages === Infinity ? 0 : this.countBack(end, max.messages)
+    if (max.bytes === Infinity) return byCount
+    return Math.max(byCount, this.#segments?.firstOfNewest(end, max.bytes) ?? 0)
   }
 
   /**
@@ -402,7 +402,7 @@ export class TopicLog {
   }
 
   /** The segments whose messages are all below `sequence`, oldest first. */
-  *segmentsBelow(sequence: number): Iterable<PastSegment> {
+  *segmentsBelow(sequence: number): Iterable<SegmentView> {
     const times = this.#times
     for (const segment of this.#segments?.list.slice() ?? []) {
       if (segment.endSequence > sequence) return
@@ -429,7 +429,7 @@ export class TopicLog {
   }
 
   /** Adds the deleted ranges between segments to the holes, so that counts include only existing messages. */
-  noteGaps(): void {
+  addGapsToHoles(): void {
     let end = this.firstSequence
     for (const segment of this.#segments?.list ?? []) {
       this.holes.add(end, segment.firstSequence)
@@ -499,7 +499,7 @@ export class TopicLog {
     this.#writer?.stop()
     this.#blocks?.close()
     this.#segments?.close()
-    this.#tail.takeBack()
+    this.#tail.rollBack()
     this.#tail.dropBelow(Infinity)
   }
 }

@@ -27,7 +27,7 @@ const MAX_SCANS = 64
 /** Finds messages by sequence number. Ascending order is cheapest. */
 export class LogReader {
   readonly #log: TopicLog
-  readonly #mostScans: number
+  readonly #maxScans: number
   #scanner: BatchScanner | undefined
   #scans = 0
   /** The message that was found last in the scanner's batch, and where its frame begins there. */
@@ -35,9 +35,9 @@ export class LogReader {
   #lastStart = 0
 
   /** @param maxScans the maximum number of segment scans. */
-  constructor(log: TopicLog, mostScans = MAX_SCANS) {
+  constructor(log: TopicLog, maxScans = MAX_SCANS) {
     this.#log = log
-    this.#mostScans = mostScans
+    this.#maxScans = maxScans
   }
 
   /** The number of segment scans so far. */
@@ -47,11 +47,11 @@ export class LogReader {
 
   /** Whether it may open no more segments. */
   get isSpent(): boolean {
-    return this.#scans >= this.#mostScans
+    return this.#scans >= this.#maxScans
   }
 
   /** Must be called before a pause, in which the file that is being read may be closed. */
-  forgetPlace(): void {
+  resetScanner(): void {
     this.#scanner = undefined
   }
 

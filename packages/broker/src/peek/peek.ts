@@ -55,7 +55,7 @@ const SCANS_AT_ONCE = 4
 /** The maximum number of messages examined, so that no request keeps the node busy. */
 const MAX_STEPS = 100_000
 /** The maximum total size of the bodies in a response. */
-const MAX_ANSWER_BYTES = 4 * 1024 * 1024
+const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 /**
  * Shows up to `limit` messages of a channel that are in a state: waiting ones in the order of delivery, with those
@@ -69,30 +69,30 @@ export function* peekChannel(
   limits: PeekLimits,
   clientOf: (owner: number) => string | undefined,
 ): Steps<Peeked> {
-  const look = new Look(view.log, limits)
+  const request = new PeekRequest(view.log, limits)
   for (const listed of listUnsettled(view, state, limits.limit)) {
-    if (look.isDone) break
-    const found = look.find(listed.sequence)
-    if (found.kind === 'frame') look.take(found, listed, clientOf(listed.owner))
-    yield* look.pause()
+    if (request.isDone) break
+    const found = request.find(listed.sequence)
+    if (found.kind === 'frame') request.take(found, listed, clientOf(listed.owner))
+    yield* request.pause()
   }
-  if (state !== 'waiting') return look.result()
+  if (state !== 'waiting') return request.result()
   // Checked for each message, since the channel keeps running between steps.
   const isFresh = (sequence: number): boolean =>
     sequence >= view.window.cursor && isWaiting(view.window, sequence, false)
-  yield* look.walk(view.window.cursor, view.releasedSequence, isFresh)
-  return look.result()
+  yield* request.walk(view.window.cursor, view.releasedSequence, isFresh)
+  return request.result()
 }
 
 /** Shows the messages that a topic keeps for its first channel. */
 export function* peekTopic(log: TopicLog, limits: PeekLimits): Steps<Peeked> {
-  const look = new Look(log, limits)
-  yield* look.walk(log.firstSequence, log.committedSequence, () => true)
-  return look.result()
+  const request = new PeekRequest(log, limits)
+  yield* request.walk(log.firstSequence, log.committedSequence, () => true)
+  return request.result()
 }
 
 /** One request, with its limits. */
-class Look {
+class PeekRequest {
   readonly #messages: PeekedMessage[] = []
   readonly #reader: LogReader
   readonly #limits: PeekLimits
@@ -106,7 +106,7 @@ class Look {
   }
 
   get isDone(): boolean {
-    return this.#isFull || this.#steps >= MAX_STEPS || this.#bytes >= MAX_ANSWER_BYTES
+    return this.#isFull || this.#steps >= MAX_STEPS || this.#bytes >= MAX_RESPONSE_BYTES
   }
 
   get #isFull(): boolean {
@@ -127,7 +127,7 @@ class Look {
     const scans = this.#reader.scans - this.#scansBefore
     if (this.#steps % STEPS_AT_ONCE !== 0 && scans < SCANS_AT_ONCE) return
     this.#scansBefore = this.#reader.scans
-    this.#reader.forgetPlace()
+    this.#reader.resetScanner()
     yield
   }
 

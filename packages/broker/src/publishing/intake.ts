@@ -8,18 +8,18 @@ import {
   writeMessageId,
 } from '@tsq/protocol'
 
-import { KEPT } from '../dead/letter.ts'
+import { KEPT } from '../dead/format.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
-import { dueAloneIn } from '../log/one-channel.ts'
+import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
 import type { Steps } from '../steps.ts'
 import { HEADERS_FORMAT } from '../topic-folder.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { TopicCopy } from '../copies.ts'
+import type { TopicCopy } from '../replicator.ts'
 import type { PartState } from '../topic/part-state.ts'
 import type { PartHost } from '../topic/part-host.ts'
-import { refuseWhenFull } from './fullness.ts'
+import { refuseWhenFull } from './max-depth.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.ts'
 
 interface IntakePart extends PartState {
@@ -127,7 +127,7 @@ export class Intake {
     hasHeaders: boolean,
   ): number | undefined {
     const first = hasHeaders
-      ? this.#duplicates?.firstOfHeaded(source, start, end)
+      ? this.#duplicates?.firstOfWithHeaders(source, start, end)
       : this.#duplicates?.firstOf(source, start, end)
     return first ? this.#repeated(first) : undefined
   }
@@ -157,15 +157,15 @@ export class Intake {
     delayMs: number,
     isContinued = false,
   ): number {
-    const first = this.#duplicates?.firstOfHeaded(source, start, end) ?? 0
+    const first = this.#duplicates?.firstOfWithHeaders(source, start, end) ?? 0
     if (first > 0 && !this.#topic.isExiting) return this.#repeated(first)
     this.#open(isContinued ? 0 : 1, this.#host.refusal)
-    const sequence = this.#appendHeaded(source, start, end, this.#dueAfter(delayMs))
+    const sequence = this.#appendWithHeaders(source, start, end, this.#dueAfter(delayMs))
     this.#duplicates?.stored(sequence)
     return sequence
   }
 
-  #appendHeaded(source: Buffer, start: number, end: number, dueMs: number): number {
+  #appendWithHeaders(source: Buffer, start: number, end: number, dueMs: number): number {
     this.#topic.saver.raiseVersion(HEADERS_FORMAT)
     const sequence = this.#topic.log.endSequence
     this.#topic.log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, dueMs)
@@ -180,11 +180,11 @@ export class Intake {
    *
    * @throws {PublishFailure}
    */
-  publishLetter(letter: Buffer): void {
+  publishDeadLetter(letter: Buffer): void {
     this.#topic.ensureChannel(KEPT)
     this.#open(0, this.#host.ownRefusal)
     this.#topic.log.hurry()
-    this.#appendHeaded(letter, 0, letter.length, 0)
+    this.#appendWithHeaders(letter, 0, letter.length, 0)
   }
 
   /**
@@ -199,9 +199,9 @@ export class Intake {
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
     this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal)
     if (isOwn) this.#topic.log.hurry()
-    const dueMs = dueAloneIn(channel)
+    const dueMs = singleChannelMarkerOf(channel)
     return hasHeaders
-      ? this.#appendHeaded(message, 0, message.length, dueMs)
+      ? this.#appendWithHeaders(message, 0, message.length, dueMs)
       : this.#append(message, 0, message.length, dueMs)
   }
 

@@ -1,6 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { Place } from '../history/places.ts'
+import type { Place } from '../history/positions.ts'
 import type { Intake } from './intake.ts'
 
 /** Where a connection's publishes go: a topic's own log, or the leaders of its partitions. */

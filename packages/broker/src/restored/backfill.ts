@@ -2,13 +2,13 @@ import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { TimeSlicer } from '../time-slicer.ts'
-import { Series } from './series.ts'
-import { Walk } from './walk.ts'
+import { SegmentWriter } from './segment-writer.ts'
+import { SegmentIterator } from './segment-iterator.ts'
 
 /** How much is copied before it is written. */
 const WRITE_BYTES = 512 * 1024
 
-export interface FillInPlace {
+export interface BackfillOptions {
   /** The folder of the log. */
   readonly folder: string
   /** A folder for incomplete files, on the same file system. */
@@ -23,17 +23,22 @@ export interface FillInPlace {
  *
  * A crash at any moment leaves a valid log, on which the merge can be repeated.
  */
-export class FillIn {
+export class Backfill {
   readonly #segments: Segment[]
-  readonly #place: FillInPlace
+  readonly #options: BackfillOptions
   readonly #context: LogContext
   readonly #files: LogFiles
   readonly #slicer: TimeSlicer
 
   /** @param segments of the log, ascending. They are kept up to date. */
-  constructor(segments: Segment[], place: FillInPlace, context: LogContext, slicer: TimeSlicer) {
+  constructor(
+    segments: Segment[],
+    options: BackfillOptions,
+    context: LogContext,
+    slicer: TimeSlicer,
+  ) {
     this.#segments = segments
-    this.#place = place
+    this.#options = options
     this.#files = context.openFiles.files
     // A segment that is extended keeps its name, so it must not be split.
     this.#context = { ...context, options: { ...context.options, maxBytesPerFile: Infinity } }
@@ -60,7 +65,7 @@ export class FillIn {
       if (await this.#lacksSome(segment, added)) {
         await this.#join([segment, added], segment.firstSequence, segment.endSequence)
         this.#dropReplaced(segment)
-      } else if (this.#place.sync) {
+      } else if (this.#options.sync) {
         // A crashed process may have written it without syncing.
         await this.#sync(segment)
       }
@@ -74,7 +79,7 @@ export class FillIn {
   /** Whether `added` has messages within the range of `segment` that `segment` lacks. */
   #lacksSome(segment: Segment, added: Segment): Promise<boolean> {
     const from = Math.max(segment.firstSequence, added.firstSequence)
-    return this.#walk([segment, added], from, async ([known, more]) => {
+    return this.#iterate([segment, added], from, async ([known, more]) => {
       while (more!.sequence < segment.endSequence) {
         known!.skipTo(more!.sequence)
         if (known!.sequence > more!.sequence) return true
@@ -87,28 +92,28 @@ export class FillIn {
 
   /** Makes one segment of the log from the messages `from`…`to` (exclusive) that any of the sources has. */
   async #join(sources: readonly Segment[], from: number, to: number): Promise<void> {
-    const series = new Series(this.#place.scratch, this.#context)
-    await this.#walk(sources, from, async (walks) => {
+    const writer = new SegmentWriter(this.#options.scratch, this.#context)
+    await this.#iterate(sources, from, async (iterators) => {
       try {
         for (;;) {
-          const next = walks.reduce((a, b) => (b.sequence < a.sequence ? b : a))
+          const next = iterators.reduce((a, b) => (b.sequence < a.sequence ? b : a))
           if (next.sequence >= to) break
-          series.add(next.take(to))
-          for (const walk of walks) walk.skipTo(series.endSequence)
-          if (series.pendingBytes >= WRITE_BYTES) series.write()
+          writer.add(next.take(to))
+          for (const iterator of iterators) iterator.skipTo(writer.endSequence)
+          if (writer.pendingBytes >= WRITE_BYTES) writer.write()
           if (this.#slicer.isDue) await this.#slicer.pauseIfDue()
         }
-        series.close()
+        writer.close()
       } finally {
-        series.discard()
+        writer.discard()
       }
     })
-    for (const segment of series.segments) await this.#take(segment)
+    for (const segment of writer.segments) await this.#take(segment)
   }
 
   async #sync({ file }: Segment): Promise<void> {
     await syncFile(this.#files, file)
-    this.#files.syncFolder(this.#place.folder)
+    this.#files.syncFolder(this.#options.folder)
   }
 
   /** Its replacement has the same file name and overwrote it, unless its first messages were damaged. */
@@ -121,29 +126,29 @@ export class FillIn {
   }
 
   /** Reads segments side by side, from the same message on. */
-  async #walk<T>(
+  async #iterate<T>(
     segments: readonly Segment[],
     from: number,
-    read: (walks: readonly Walk[]) => Promise<T>,
+    read: (iterators: readonly SegmentIterator[]) => Promise<T>,
   ): Promise<T> {
-    const walks: Walk[] = []
+    const iterators: SegmentIterator[] = []
     try {
       for (const segment of segments) {
-        const walk = new Walk(this.#files, segment, from)
-        walks.push(walk)
-        walk.skipTo(from)
+        const iterator = new SegmentIterator(this.#files, segment, from)
+        iterators.push(iterator)
+        iterator.skipTo(from)
       }
-      return await read(walks)
+      return await read(iterators)
     } finally {
-      for (const walk of walks) walk.close()
+      for (const iterator of iterators) iterator.close()
     }
   }
 
   /** Moves a segment into the log. It replaces the one with the same first message. */
   async #take(segment: Segment): Promise<void> {
-    if (this.#place.sync) await syncFile(this.#files, segment.file)
-    segment.moveTo(this.#files, this.#place.folder)
-    if (this.#place.sync) this.#files.syncFolder(this.#place.folder)
+    if (this.#options.sync) await syncFile(this.#files, segment.file)
+    segment.moveTo(this.#files, this.#options.folder)
+    if (this.#options.sync) this.#files.syncFolder(this.#options.folder)
     const at = this.#segments.findIndex((other) => other.firstSequence >= segment.firstSequence)
     const isKnown = this.#segments[at]?.firstSequence === segment.firstSequence
     this.#segments.splice(at === -1 ? this.#segments.length : at, isKnown ? 1 : 0, segment)

@@ -6,9 +6,9 @@ import type { LogFiles } from '../log/files.ts'
 import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
 import type { Segment } from '../log/disk/segment.ts'
-import { FillIn } from './backfill.ts'
+import { Backfill } from './backfill.ts'
 import type { TimeSlicer } from '../time-slicer.ts'
-import { Series } from './series.ts'
+import { SegmentWriter } from './segment-writer.ts'
 
 /** How much is buffered per write. */
 const WRITE_BYTES = 512 * 1024
@@ -26,7 +26,7 @@ export class RestoredLog {
   readonly #context: LogContext
   readonly #files: LogFiles
   /** The first is the log itself. */
-  #series: Series[]
+  #series: SegmentWriter[]
   #pendingBytes = 0
 
   /** @param folder that does not exist yet. */
@@ -35,7 +35,7 @@ export class RestoredLog {
     this.#context = context
     this.#files = context.openFiles.files
     this.#files.makeFolder(folder)
-    this.#series = [new Series(folder, context)]
+    this.#series = [new SegmentWriter(folder, context)]
   }
 
   /** Whether {@link join} must be called before anything is added. */
@@ -64,14 +64,14 @@ export class RestoredLog {
   }
 
   /** The series that ends closest before the message, or a new one. */
-  #seriesFor(sequence: number): Series {
-    let nearest: Series | undefined
+  #seriesFor(sequence: number): SegmentWriter {
+    let nearest: SegmentWriter | undefined
     for (const series of this.#series) {
       if (series.endSequence > sequence) continue
       if (nearest === undefined || series.endSequence > nearest.endSequence) nearest = series
     }
     if (nearest !== undefined) return nearest
-    const series = new Series(this.#folderOf(this.#series.length), this.#context)
+    const series = new SegmentWriter(this.#folderOf(this.#series.length), this.#context)
     this.#series.push(series)
     return series
   }
@@ -98,14 +98,14 @@ export class RestoredLog {
    */
   async join(slicer: TimeSlicer): Promise<void> {
     for (const series of this.#series) series.close()
-    const [{ segments }, ...others] = this.#series as [Series, ...Series[]]
-    const fillIn = this.#fillIn(this.folder, segments, false, slicer)
+    const [{ segments }, ...others] = this.#series as [SegmentWriter, ...SegmentWriter[]]
+    const backfill = this.#backfill(this.folder, segments, false, slicer)
     for (const [i, series] of others.entries()) {
-      for (const segment of series.segments) await fillIn.add(segment)
+      for (const segment of series.segments) await backfill.add(segment)
       this.#files.removeFolder(this.#folderOf(i + 1))
     }
     this.#files.removeFolder(this.#scratch)
-    this.#series = [new Series(this.folder, this.#context, segments)]
+    this.#series = [new SegmentWriter(this.folder, this.#context, segments)]
   }
 
   /**
@@ -120,13 +120,13 @@ export class RestoredLog {
     await this.join(slicer)
     const { clock } = this.#context
     const { segments, notes } = recoverSegments(this.#files, clock, folder, new Holes())
-    const fillIn = this.#fillIn(folder, segments, true, slicer)
-    for (const segment of this.#series[0]!.segments) await fillIn.add(segment)
+    const backfill = this.#backfill(folder, segments, true, slicer)
+    for (const segment of this.#series[0]!.segments) await backfill.add(segment)
     return notes.map((note) => describeNote(note))
   }
 
-  #fillIn(folder: string, segments: Segment[], sync: boolean, slicer: TimeSlicer): FillIn {
-    return new FillIn(segments, { folder, scratch: this.#scratch, sync }, this.#context, slicer)
+  #backfill(folder: string, segments: Segment[], sync: boolean, slicer: TimeSlicer): Backfill {
+    return new Backfill(segments, { folder, scratch: this.#scratch, sync }, this.#context, slicer)
   }
 
   /** Closes the files without flushing. */

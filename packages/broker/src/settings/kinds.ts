@@ -25,7 +25,7 @@ export interface Setting<T> {
   /** Set if a number without a unit means milliseconds. */
   readonly isDuration?: true
   /** Parses a value from JSON, TOML or a command line. Undefined if it is invalid. */
-  read(written: unknown, limits: SettingLimits): T | undefined
+  read(raw: unknown, limits: SettingLimits): T | undefined
   /** Formats a value in canonical form. */
   write(value: T): Written
 }
@@ -48,7 +48,7 @@ export function choice<const T extends string>(
   return {
     ...row,
     allowed: row.choices.join(' or '),
-    read: (written) => row.choices.find((word) => word === wordOf(written)),
+    read: (raw) => row.choices.find((word) => word === wordOf(raw)),
     write: (value) => value,
   }
 }
@@ -58,7 +58,7 @@ export function yesOrNo(row: Description<boolean>): Setting<boolean> {
     ...row,
     allowed: 'yes or no',
     choices: ['yes', 'no'],
-    read: (written) => parseBoolean(wordOf(written)),
+    read: (raw) => parseBoolean(wordOf(raw)),
     write: (value) => (value ? 'yes' : 'no'),
   }
 }
@@ -71,8 +71,8 @@ export function number(
   return {
     ...row,
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
-    read: (written) => {
-      const value = numberOf(written)
+    read: (raw) => {
+      const value = numberOf(raw)
       if (value === undefined || (row.isWhole && !Number.isInteger(value))) return undefined
       return isIn(row, value) ? value : undefined
     },
@@ -89,8 +89,8 @@ export function span(
     ...row,
     isDuration: true,
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
-    read: (written) => {
-      const value = millisecondsOf(written)
+    read: (raw) => {
+      const value = millisecondsOf(raw)
       return value !== undefined && isIn(row, value) ? value : undefined
     },
     write: (value) => (value === 0 ? 0 : formatSpan(value)),
@@ -104,9 +104,8 @@ export function size(
   return {
     ...row,
     allowed: `a size of at least ${formatSize(row.min)}, or 0 for ${row.zero}`,
-    read: (written) => {
-      const value =
-        numberOf(written) ?? (typeof written === 'string' ? parseSize(written) : undefined)
+    read: (raw) => {
+      const value = numberOf(raw) ?? (typeof raw === 'string' ? parseSize(raw) : undefined)
       if (value === undefined || !Number.isSafeInteger(value)) return undefined
       return value === 0 || value >= row.min ? value : undefined
     },
@@ -125,10 +124,10 @@ export function source(
   return {
     ...row,
     allowed: `${row.words.join(', ')} or json:/path`,
-    read: (written) => {
-      if (isOff(written)) return 'off'
-      if (typeof written === 'string' && isPointer(written)) return written
-      return row.words.find((word) => word === wordOf(written))
+    read: (raw) => {
+      if (isOff(raw)) return 'off'
+      if (typeof raw === 'string' && isPointer(raw)) return raw
+      return row.words.find((word) => word === wordOf(raw))
     },
     write: (value) => value,
   }
@@ -157,14 +156,14 @@ function isIn({ min, max, zero }: Ranged & { readonly zero?: string }, value: nu
 }
 
 /** A scalar as a keyword: trimmed, in lower case, with `_` for `-`. Empty for anything else. */
-function wordOf(written: unknown): string {
-  const isScalar = ['string', 'number', 'bigint', 'boolean'].includes(typeof written)
-  return isScalar ? String(written).trim().toLowerCase().replaceAll('-', '_') : ''
+function wordOf(raw: unknown): string {
+  const isScalar = ['string', 'number', 'bigint', 'boolean'].includes(typeof raw)
+  return isScalar ? String(raw).trim().toLowerCase().replaceAll('-', '_') : ''
 }
 
 /** Whether the value is `off`, `no` or `false`. What 0 means depends on the setting. */
-export function isOff(written: unknown): boolean {
-  const word = wordOf(written)
+export function isOff(raw: unknown): boolean {
+  const word = wordOf(raw)
   return word !== '0' && parseBoolean(word) === false
 }
 
@@ -174,23 +173,23 @@ export function hasAmbiguousPoint(text: string): boolean {
 }
 
 /** Reads a number from JSON, TOML or a command line. `off` means 0. */
-export function numberOf(written: unknown): number | undefined {
-  if (typeof written === 'bigint' || typeof written === 'number') return Number(written)
-  if (isOff(written)) return 0
-  if (typeof written !== 'string') return undefined
+export function numberOf(raw: unknown): number | undefined {
+  if (typeof raw === 'bigint' || typeof raw === 'number') return Number(raw)
+  if (isOff(raw)) return 0
+  if (typeof raw !== 'string') return undefined
   // 1.125 is a plausible fraction; 1.500 probably means 1500.
-  const text = written.trim()
+  const text = raw.trim()
   if (hasAmbiguousPoint(text) && text.endsWith('0')) return undefined
   return /^\d+\.\d+$/.test(text) ? Number(text) : parseCount(text)
 }
 
 /** Text needs a unit. A number, which only JSON and TOML can express, means milliseconds. */
-export function millisecondsOf(written: unknown): number | undefined {
-  if (typeof written !== 'string' || isOff(written)) {
-    const value = numberOf(written)
+export function millisecondsOf(raw: unknown): number | undefined {
+  if (typeof raw !== 'string' || isOff(raw)) {
+    const value = numberOf(raw)
     return Number.isInteger(value) ? value : undefined
   }
-  const ms = parseDuration(written)
+  const ms = parseDuration(raw)
   // Rounding to 0 would turn the setting off.
   return ms === undefined || (ms !== 0 && ms < 0.5) ? undefined : Math.round(ms)
 }

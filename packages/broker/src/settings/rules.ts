@@ -1,8 +1,8 @@
 import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
-import { DEAD } from '../dead/letter.ts'
+import { DEAD } from '../dead/format.ts'
 import type { SettingLimits } from './kinds.ts'
-import { checkSettings, type Said, SettingsError, warningsOf } from './said.ts'
+import { checkSettings, type SettingOverrides, SettingsError, warningsOf } from './overrides.ts'
 
 /** A `[[topics]]` table of the configuration file: a `match` pattern and the settings of the matching topics. */
 export type TopicRule = Readonly<Record<string, unknown>>
@@ -10,7 +10,7 @@ export type TopicRule = Readonly<Record<string, unknown>>
 interface Rule {
   readonly match: string
   readonly pattern: RegExp
-  readonly said: Said
+  readonly overrides: SettingOverrides
   readonly warnings: readonly string[]
 }
 
@@ -53,7 +53,7 @@ export function checkRule({ match, ...given }: TopicRule, limits: SettingLimits)
     return {
       match,
       pattern: patternOf(match),
-      said: checkSettings(given, 'topic', limits),
+      overrides: checkSettings(given, 'topic', limits),
       warnings: [...matchWarnings(match), ...warningsOf(given)],
     }
   }

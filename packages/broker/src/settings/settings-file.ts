@@ -3,7 +3,7 @@
 // `damaged` is written to replicas and adopted topics while the original file is damaged.
 
 import { decodeChecked } from '../checked-json.ts'
-import { parseSettingsJson } from './said.ts'
+import { parseSettingsJson } from './overrides.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

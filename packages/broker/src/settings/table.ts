@@ -17,7 +17,7 @@ import {
 } from './kinds.ts'
 import { DAY_MS, formatSize, formatSpan } from './units.ts'
 
-const LONGEST_MS = 3_650 * DAY_MS
+const MAX_DURATION_MS = 3_650 * DAY_MS
 const MIB = 1024 ** 2
 
 /** A cluster has this many shards, and a topic at most one partition in each. */
@@ -49,7 +49,7 @@ export const topicTable = {
   retainForMs: span({
     name: 'retain_for',
     min: 1,
-    max: LONGEST_MS,
+    max: MAX_DURATION_MS,
     zero: 'no history',
     default: 0,
     doc: 'how long after publishing finished messages are kept for replay',
@@ -88,10 +88,10 @@ const retry: Setting<Retry | 'off'> = {
   default: 'off',
   allowed: 'off, or min..max such as 1s..10m, from 10ms to --max-req-timeout',
   doc: 'exponential backoff before a failed message is redelivered, unless the client requests a delay',
-  read: (written, { maxReqTimeoutMs }) => {
-    if (isOff(written)) return 'off'
-    if (typeof written !== 'string') return undefined
-    const [minMs, maxMs, ...more] = written.split('..').map(millisecondsOf)
+  read: (raw, { maxReqTimeoutMs }) => {
+    if (isOff(raw)) return 'off'
+    if (typeof raw !== 'string') return undefined
+    const [minMs, maxMs, ...more] = raw.split('..').map(millisecondsOf)
     if (minMs === undefined || maxMs === undefined || more.length > 0) return undefined
     return minMs >= 10 && minMs <= maxMs && maxMs <= maxReqTimeoutMs ? { minMs, maxMs } : undefined
   },
@@ -104,12 +104,12 @@ const ttl: Setting<number | 'unset' | 'off'> = {
   name: 'ttl',
   default: 'unset',
   isDuration: true,
-  allowed: `off, or a duration from 10ms to ${formatSpan(LONGEST_MS)}`,
+  allowed: `off, or a duration from 10ms to ${formatSpan(MAX_DURATION_MS)}`,
   doc: 'messages expire undelivered this long after they were published or became due; off also disables per-message TTLs',
-  read: (written) => {
-    if (isOff(written)) return 'off'
-    const ms = millisecondsOf(written)
-    return ms !== undefined && ms >= 10 && ms <= LONGEST_MS ? ms : undefined
+  read: (raw) => {
+    if (isOff(raw)) return 'off'
+    const ms = millisecondsOf(raw)
+    return ms !== undefined && ms >= 10 && ms <= MAX_DURATION_MS ? ms : undefined
   },
   write: (value) => {
     if (value === 'unset') return null
@@ -130,16 +130,15 @@ const maxDepth: Setting<MaxDepth> = {
   default: ANY_DEPTH,
   allowed: 'a number of messages such as 1000000, a size such as 20GB, or 0 for unlimited',
   doc: 'maximum backlog of a channel, in messages or bytes; requeued messages count, and so do deferred ones with when_full=refuse',
-  read: (written) => {
-    const messages = numberOf(written)
+  read: (raw) => {
+    const messages = numberOf(raw)
     if (messages === 0) return ANY_DEPTH
     if (messages !== undefined) {
       const isCount = Number.isSafeInteger(messages) && messages > 0
       return isCount ? { messages, bytes: Infinity } : undefined
     }
     // `10k` could mean messages or bytes.
-    const bytes =
-      typeof written === 'string' && /[bi]/i.test(written) ? parseSize(written) : undefined
+    const bytes = typeof raw === 'string' && /[bi]/i.test(raw) ? parseSize(raw) : undefined
     return bytes === undefined || bytes === 0 ? undefined : { messages: Infinity, bytes }
   },
   write: ({ messages, bytes }) => {

@@ -2,21 +2,21 @@ import { crc32c } from '@node-rs/crc32'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import { encodeChecked } from '../checked-json.ts'
-import { DEAD } from '../dead/letter.ts'
+import { DEAD } from '../dead/format.ts'
 import { refuseNewer } from '../newer-format.ts'
 import type { Written } from './kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
-  changed,
+  mergeOverrides,
   CHANNEL_SETTINGS,
   channelValues,
   checkSettings,
-  type Said,
+  type SettingOverrides,
   SETTINGS,
   SettingsError,
   topicValues,
   warningsOf,
-} from './said.ts'
+} from './overrides.ts'
 import { decodeSettings } from './settings-file.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
 
@@ -25,31 +25,31 @@ export const SETTINGS_FILE = 'settings.json'
 /** The settings of a topic or channel, as shown to users. */
 export interface SettingsView {
   /** The effective settings; `null` for unset. */
-  readonly settings: Said
+  readonly settings: SettingOverrides
   /** The overrides of this topic or channel itself. */
-  readonly own: Said
+  readonly own: SettingOverrides
   /** The source of each inherited setting: a pattern in the configuration file, or `the topic`. */
   readonly from: Readonly<Record<string, string>>
   /** The overrides of individual channels. Empty for a channel. */
-  readonly channels: Readonly<Record<string, Said>>
+  readonly channels: Readonly<Record<string, SettingOverrides>>
 }
 
 /** Later layers win. */
 interface Layer {
   readonly from: string
-  readonly said: Said
+  readonly overrides: SettingOverrides
 }
 
 /** Entries of the file that this version does not know or allow. They are preserved. */
-type Rest = Readonly<Record<string, unknown>>
+type Unrecognized = Readonly<Record<string, unknown>>
 
-const NOTHING: Said = {}
+const NOTHING: SettingOverrides = {}
 /** Dead letters never expire by default, even if their messages have a TTL. */
-const OF_DEAD_LETTERS: Layer = { from: 'dead letters', said: { ttl: 'off' } }
+const DEAD_LETTER_DEFAULTS: Layer = { from: 'dead letters', overrides: { ttl: 'off' } }
 /** Overrides every setting that discards messages while the real settings are unknown. */
 const KEEP_EVERYTHING: Layer = {
   from: `damaged ${SETTINGS_FILE}`,
-  said: { retain_for: '3650d', retain_bytes: 0, dedupe_by: 'off', ttl: 'off', max_depth: 0 },
+  overrides: { retain_for: '3650d', retain_bytes: 0, dedupe_by: 'off', ttl: 'off', max_depth: 0 },
 }
 const FORMAT = 1
 
@@ -68,16 +68,21 @@ export class TopicSettings {
   readonly ignored: string[] = []
   readonly #rules: TopicRules
   readonly #layers: readonly Layer[]
-  #topic: Said = NOTHING
-  readonly #channels = new Map<string, Said>()
-  readonly #rest = { topic: NOTHING as Rest, channels: new Map<string, Rest>() }
+  #topic: SettingOverrides = NOTHING
+  readonly #channels = new Map<string, SettingOverrides>()
+  readonly #unrecognized = {
+    topic: NOTHING as Unrecognized,
+    channels: new Map<string, Unrecognized>(),
+  }
 
   /** @param content of `settings.json`; undefined if there is none. */
   constructor(topic: string, rules: TopicRules, content: Buffer | undefined) {
     this.#name = topic
     this.#rules = rules
-    const said = rules.of(topic).map((rule) => ({ from: rule.match, said: rule.said }))
-    this.#layers = topic.endsWith(DEAD) ? [OF_DEAD_LETTERS, ...said] : said
+    const overrides = rules
+      .of(topic)
+      .map((rule) => ({ from: rule.match, overrides: rule.overrides }))
+    this.#layers = topic.endsWith(DEAD) ? [DEAD_LETTER_DEFAULTS, ...overrides] : overrides
     this.isSaid = content !== undefined
     if (content !== undefined) this.#read(topic, content)
   }
@@ -114,33 +119,35 @@ export class TopicSettings {
   #layersOf(channel: string | undefined): readonly Layer[] {
     // Configuration files may differ between the nodes that serve a partitioned topic.
     const rules = this.isPartitioned ? [] : this.#layers
-    const layers = [...rules, { from: 'the topic', said: this.#topic }]
-    if (channel !== undefined) layers.push({ from: 'the channel', said: this.#ownOf(channel) })
+    const layers = [...rules, { from: 'the topic', overrides: this.#topic }]
+    if (channel !== undefined) layers.push({ from: 'the channel', overrides: this.#ownOf(channel) })
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)
     return layers
   }
 
-  #ownOf(channel: string | undefined): Said {
+  #ownOf(channel: string | undefined): SettingOverrides {
     return channel === undefined ? this.#topic : (this.#channels.get(channel) ?? NOTHING)
   }
 
   /** Whether any rule or override names a setting, so that it may apply to some channel. */
   mentions(name: string): boolean {
-    const said = [
-      ...this.#layers.map((layer) => layer.said),
+    const overrides = [
+      ...this.#layers.map((layer) => layer.overrides),
       this.#topic,
       ...this.#channels.values(),
     ]
-    return said.some((each) => Object.hasOwn(each, name))
+    return overrides.some((each) => Object.hasOwn(each, name))
   }
 
   /** Equal for nodes with the same settings. Undefined if nothing is set. */
   get fingerprint(): string | undefined {
     const rows = [
-      ...Object.entries(merge(this.#layersOf(undefined).filter((one) => one !== OF_DEAD_LETTERS))),
+      ...Object.entries(
+        merge(this.#layersOf(undefined).filter((one) => one !== DEAD_LETTER_DEFAULTS)),
+      ),
       ...[...this.#channels]
         .filter(([name]) => !isEphemeralName(name))
-        .flatMap(([name, said]) => Object.entries(said).map((entry) => [name, ...entry])),
+        .flatMap(([name, overrides]) => Object.entries(overrides).map((entry) => [name, ...entry])),
     ]
     if (rows.length === 0) return undefined
     return crc32c(rows.map(String).toSorted().join('\n')).toString(16).padStart(8, '0')
@@ -153,9 +160,9 @@ export class TopicSettings {
     const from: Record<string, string> = {}
     const layers = this.#layersOf(channel).toReversed()
     for (const row of rows) {
-      const layer = layers.find(({ said }) => Object.hasOwn(said, row.name))
-      settings[row.name] = layer === undefined ? row.write(row.default) : layer.said[row.name]!
-      if (layer !== undefined && layer.said !== own) from[row.name] = layer.from
+      const layer = layers.find(({ overrides }) => Object.hasOwn(overrides, row.name))
+      settings[row.name] = layer === undefined ? row.write(row.default) : layer.overrides[row.name]!
+      if (layer !== undefined && layer.overrides !== own) from[row.name] = layer.from
     }
     const channels = channel === undefined ? Object.fromEntries(this.#channels) : {}
     return { settings, own, from, channels }
@@ -176,10 +183,10 @@ export class TopicSettings {
     if (this.isDamaged && !Object.hasOwn(change, 'retain_for')) {
       throw new SettingsError([this.damageReport!], [])
     }
-    const said = changed(this.#ownOf(channel), change)
-    this.#forgetRest(change, channel)
-    if (channel === undefined) this.#topic = said
-    else if (Object.keys(said).length > 0) this.#channels.set(channel, said)
+    const overrides = mergeOverrides(this.#ownOf(channel), change)
+    this.#forgetUnrecognized(change, channel)
+    if (channel === undefined) this.#topic = overrides
+    else if (Object.keys(overrides).length > 0) this.#channels.set(channel, overrides)
     else this.#channels.delete(channel)
     this.isSaid = true
     this.#damage = undefined
@@ -187,7 +194,7 @@ export class TopicSettings {
   }
 
   /** Replaces all overrides with validated ones. Returns whether anything changed. */
-  replace(topic: Said, channels: Readonly<Record<string, Said>>): boolean {
+  replace(topic: SettingOverrides, channels: Readonly<Record<string, SettingOverrides>>): boolean {
     const other = new TopicSettings(
       this.#name,
       this.#rules,
@@ -197,11 +204,11 @@ export class TopicSettings {
   }
 
   /** A preserved invalid value must not return once it becomes valid again. */
-  #forgetRest(change: Said, channel: ChannelName | undefined): void {
-    const { topic, channels } = this.#rest
-    const rest = channel === undefined ? topic : (channels.get(channel) ?? NOTHING)
-    const kept = Object.entries(rest).filter(([name]) => !Object.hasOwn(change, name))
-    if (channel === undefined) this.#rest.topic = Object.fromEntries(kept)
+  #forgetUnrecognized(change: SettingOverrides, channel: ChannelName | undefined): void {
+    const { topic, channels } = this.#unrecognized
+    const unrecognized = channel === undefined ? topic : (channels.get(channel) ?? NOTHING)
+    const kept = Object.entries(unrecognized).filter(([name]) => !Object.hasOwn(change, name))
+    if (channel === undefined) this.#unrecognized.topic = Object.fromEntries(kept)
     else if (kept.length > 0) channels.set(channel, Object.fromEntries(kept))
     else channels.delete(channel)
   }
@@ -217,15 +224,18 @@ export class TopicSettings {
       this.#damage = other.#damage
       this.preservesFile = false
       this.#topic = other.#topic
-      this.#rest.topic = other.#rest.topic
+      this.#unrecognized.topic = other.#unrecognized.topic
       this.#channels.clear()
-      this.#rest.channels.clear()
+      this.#unrecognized.channels.clear()
     }
     for (const name of channel === undefined ? other.#named() : [channel]) {
-      if (this.#channels.has(name) || this.#rest.channels.has(name)) continue
-      const [said, rest] = [other.#channels.get(name), other.#rest.channels.get(name)]
-      if (said !== undefined) this.#channels.set(name, said)
-      if (rest !== undefined) this.#rest.channels.set(name, rest)
+      if (this.#channels.has(name) || this.#unrecognized.channels.has(name)) continue
+      const [overrides, unrecognized] = [
+        other.#channels.get(name),
+        other.#unrecognized.channels.get(name),
+      ]
+      if (overrides !== undefined) this.#channels.set(name, overrides)
+      if (unrecognized !== undefined) this.#unrecognized.channels.set(name, unrecognized)
     }
     const isNew = !this.encode().equals(before)
     this.isSaid ||= isNew
@@ -233,18 +243,18 @@ export class TopicSettings {
   }
 
   #named(): Iterable<string> {
-    return new Set([...this.#channels.keys(), ...this.#rest.channels.keys()])
+    return new Set([...this.#channels.keys(), ...this.#unrecognized.channels.keys()])
   }
 
   /** Removes the overrides of a deleted channel. Returns whether it had any. */
   forget(channel: ChannelName): boolean {
-    const hadRest = this.#rest.channels.delete(channel)
-    return this.#channels.delete(channel) || hadRest
+    const hadUnrecognized = this.#unrecognized.channels.delete(channel)
+    return this.#channels.delete(channel) || hadUnrecognized
   }
 
   // ---- Persistence ----------------------------------------------------------------------------------------------
 
-  tellOfFile(note: (level: 'warn' | 'error', text: string) => void): void {
+  logFileProblems(note: (level: 'warn' | 'error', text: string) => void): void {
     if (this.isDamaged) note('error', this.damageReport!)
     for (const text of this.ignored) note('warn', `${SETTINGS_FILE}: ignoring ${text}`)
     for (const text of this.#warnings) note('warn', `${SETTINGS_FILE}: ${text}`)
@@ -252,12 +262,13 @@ export class TopicSettings {
 
   /** What `settings.json` holds. */
   encode(): Buffer {
-    const lasting = [...this.#channels].filter(([name]) => !isEphemeralName(name))
-    const channels = new Map<string, Rest>(this.#rest.channels)
-    for (const [name, said] of lasting) channels.set(name, { ...channels.get(name), ...said })
+    const durable = [...this.#channels].filter(([name]) => !isEphemeralName(name))
+    const channels = new Map<string, Unrecognized>(this.#unrecognized.channels)
+    for (const [name, overrides] of durable)
+      channels.set(name, { ...channels.get(name), ...overrides })
     return encodeChecked({
       version: FORMAT,
-      topic: { ...this.#rest.topic, ...this.#topic },
+      topic: { ...this.#unrecognized.topic, ...this.#topic },
       channels: Object.fromEntries(channels),
       ...(this.isDamaged ? { damaged: true } : {}),
     })
@@ -272,13 +283,13 @@ export class TopicSettings {
     if (file.isMarkedDamaged) this.#damage = 'on the node that this topic was replicated from'
     if (file.checksum === 'invalid') this.#fileDamaged('checksum mismatch; was it edited by hand?')
     else refuseNewer(`${SETTINGS_FILE} of topic ${topic}`, file.version, FORMAT)
-    const own = this.#sortOut(file.topic, 'topic')
-    this.#topic = own.said
-    this.#rest.topic = own.rest
+    const own = this.#validateStored(file.topic, 'topic')
+    this.#topic = own.overrides
+    this.#unrecognized.topic = own.unrecognized
     for (const [name, stored] of Object.entries(file.channels)) {
-      const { said, rest } = this.#sortOut(stored, 'channel')
-      if (Object.keys(said).length > 0) this.#channels.set(name, said)
-      if (Object.keys(rest).length > 0) this.#rest.channels.set(name, rest)
+      const { overrides, unrecognized } = this.#validateStored(stored, 'channel')
+      if (Object.keys(overrides).length > 0) this.#channels.set(name, overrides)
+      if (Object.keys(unrecognized).length > 0) this.#unrecognized.channels.set(name, unrecognized)
     }
     if (file.checksum !== 'absent') return
     // Written by hand, so an entry that makes no sense is a typo and not from a newer release.
@@ -292,18 +303,24 @@ export class TopicSettings {
   }
 
   /** Separates valid entries from those that this version does not know, or that `--max-req-timeout` no longer allows. */
-  #sortOut(stored: Rest, of: 'topic' | 'channel'): { said: Said; rest: Rest } {
-    let said = NOTHING
-    const rest: Record<string, unknown> = {}
-    for (const [name, written] of Object.entries(stored)) {
+  #validateStored(
+    stored: Unrecognized,
+    of: 'topic' | 'channel',
+  ): { overrides: SettingOverrides; unrecognized: Unrecognized } {
+    let overrides = NOTHING
+    const unrecognized: Record<string, unknown> = {}
+    for (const [name, raw] of Object.entries(stored)) {
       try {
-        said = changed(said, checkSettings({ [name]: written }, of, this.#rules.limits))
+        overrides = mergeOverrides(
+          overrides,
+          checkSettings({ [name]: raw }, of, this.#rules.limits),
+        )
       } catch (error) {
-        rest[name] = written
+        unrecognized[name] = raw
         this.ignored.push((error as Error).message)
       }
     }
-    return { said, rest }
+    return { overrides, unrecognized }
   }
 }
 
@@ -313,6 +330,6 @@ export function areSettings(content: Buffer): boolean {
   return file !== undefined && file.checksum !== 'invalid'
 }
 
-function merge(layers: readonly Layer[]): Said {
-  return Object.assign({}, ...layers.map(({ said }) => said)) as Said
+function merge(layers: readonly Layer[]): SettingOverrides {
+  return Object.assign({}, ...layers.map(({ overrides }) => overrides)) as SettingOverrides
 }

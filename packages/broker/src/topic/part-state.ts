@@ -2,7 +2,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Note } from '../note.ts'
+import type { Note } from '../logger.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 
 /** What the components of a topic part read of it. They import this, not the class that constructs them. */

@@ -9,15 +9,15 @@ import {
 } from '@tsq/protocol'
 
 import { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { TopicCopy } from '../copies.ts'
+import type { TopicCopy } from '../replicator.ts'
 import { Channel } from '../channel/channel.ts'
 import type { ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import type { DeadLetterTopic, Hold } from '../dead/dead-letters.ts'
-import { deadTopicName } from '../dead/letter.ts'
+import { deadTopicName } from '../dead/format.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../history/last-retention.ts'
-import { moveTo, type Start } from '../history/places.ts'
-import { Past } from '../history/past.ts'
+import { moveTo, type Start } from '../history/positions.ts'
+import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
 import { TopicLog } from '../log/topic-log.ts'
 import type { TopicStats } from '../publishing/outcomes.ts'
@@ -54,12 +54,12 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly saver: TopicSaver
   readonly settings: TopicSettings
   readonly retention: Retention
-  readonly past = new Past(this)
+  readonly past = new LogCleaner(this)
   readonly idPrefixes: number[]
   /** Dead letters in this log that are being returned. */
   readonly returning = new Set<number>()
   /** Dead letters in this log that must not be deleted yet. */
-  readonly letterHolds = new Set<Hold>()
+  readonly deadLetterHolds = new Set<Hold>()
   readonly channels = new Map<ChannelName, Channel>()
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
@@ -112,7 +112,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
       folder.copy = this.copy
     }
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
-    this.settings.tellOfFile((level, text) => this.note(level, text))
+    this.settings.logFileProblems((level, text) => this.note(level, text))
     this.saver = new TopicSaver(this, folder, host.logContext)
     this.lastRetention = owner && folder?.state.retention
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
@@ -256,7 +256,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   channelChanged(channel: Channel): void {
-    if (!channel.pumper.isDirty) this.#host.turn.addChannel(channel.pumper)
+    if (!channel.dispatchTarget.isDirty) this.#host.turn.addChannel(channel.dispatchTarget)
   }
 
   channelUnsaved(channel: Channel): void {

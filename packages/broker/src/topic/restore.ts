@@ -28,7 +28,7 @@ export function restorePart(
 ): void {
   const { log, idPrefixes } = part
   const { state } = folder
-  // These are deleted, but after a kill an old checkpoint may still name some.
+  // These are deleted, but after a crash an old checkpoint may still name some.
   log.holes.add(1, log.firstSequence)
   // New messages are numbered after all that may ever have been published, so that no id is used twice.
   let end = state.releasedSequence
@@ -60,7 +60,7 @@ export function restorePart(
     }
     restored.push(channel)
   }
-  log.resumeBehind(Math.max(end, released), uncleanStops)
+  log.resumeAfter(Math.max(end, released), uncleanStops)
   const isHeld = part.isPaused || restored.length === 0
   part.fanout.releasedSequence = isHeld
     ? Math.min(released, log.committedSequence)

@@ -1,7 +1,7 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import type { Start } from '../history/places.ts'
+import type { Start } from '../history/positions.ts'
 import { joinChannel, separateChannel } from '../joined/join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'

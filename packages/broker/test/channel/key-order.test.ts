@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { cancelMessage } from '../../src/channel/cancelling.ts'
-import { MOST_HELD } from '../../src/channel/order/key-order.ts'
+import { MAX_HELD } from '../../src/channel/order/key-order.ts'
 import { Consumer, type Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
@@ -507,10 +507,10 @@ test('a queue of due messages is delivered without further timers', () => {
 test('a key with a long backlog does not block the event loop', () => {
   const broker = ordered()
   const consumer = broker.consume()
-  const count = MOST_HELD + 10_000
+  const count = MAX_HELD + 10_000
   broker.mpub(Array.from({ length: count }, (_, i) => body(`x${i}`)))
   broker.run()
-  assert.equal(broker.c.stats().heldCount, MOST_HELD)
+  assert.equal(broker.c.stats().heldCount, MAX_HELD)
   finish(consumer, 'x0')
   assert.equal(broker.c.stats().depth, count - 1)
 })

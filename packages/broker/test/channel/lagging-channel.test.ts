@@ -109,7 +109,7 @@ test('a channel that reached the end of the log continues in a segment started s
     maxBytesPerFile: 1_024,
   })
   const evict = (): void => {
-    for (let i = 0; i < 9; i++) broker.logContext.pool.acquire(1, 1, { giveUp: () => false })
+    for (let i = 0; i < 9; i++) broker.logContext.pool.acquire(1, 1, { evict: () => false })
   }
   const consumer = broker.consume('c', { readyCount: 0 })
   for (let round = 0; round < 10; round++) {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { TopicFull } from '../../src/publishing/fullness.ts'
+import { TopicFull } from '../../src/publishing/max-depth.ts'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 

@@ -203,7 +203,7 @@ class Again implements WindowCommand {
     entry.state = this.state
     assertSame(model, window)
     window.setState(sequence, WAITING)
-    const attempts = window.deliverAgain(sequence, this.owner, model.now, model.now + 30)
+    const attempts = window.redeliver(sequence, this.owner, model.now, model.now + 30)
     Object.assign(entry, { state: IN_FLIGHT, owner: this.owner, attempts: entry.attempts + 1 })
     Object.assign(entry, { deliveredAt: model.now, deadline: model.now + 30 })
     assert.equal(attempts, entry.attempts)

@@ -59,9 +59,9 @@ test('a full ring of maximum size evicts its oldest messages to the stragglers',
 test('attempts stop at the largest number the wire can carry', () => {
   const window = new Window(1)
   window.addStraggler(0, WAITING, 65_534)
-  assert.equal(window.deliverAgain(0, 1, 0, 10), 65_535)
+  assert.equal(window.redeliver(0, 1, 0, 10), 65_535)
   window.setState(0, WAITING)
-  assert.equal(window.deliverAgain(0, 1, 0, 10), 65_535)
+  assert.equal(window.redeliver(0, 1, 0, 10), 65_535)
 })
 
 test('operations that would corrupt the window throw', () => {
@@ -69,7 +69,7 @@ test('operations that would corrupt the window throw', () => {
   window.deliverFresh(2, 1, 0, 10)
   window.settle(1)
   assert.throws(() => window.settle(1), BrokenInvariant)
-  assert.throws(() => window.deliverAgain(1, 2, 0, 10), BrokenInvariant)
-  assert.throws(() => window.deliverAgain(2, 2, 0, 10), BrokenInvariant, 'another holds it')
+  assert.throws(() => window.redeliver(1, 2, 0, 10), BrokenInvariant)
+  assert.throws(() => window.redeliver(2, 2, 0, 10), BrokenInvariant, 'another holds it')
   assert.throws(() => window.setState(3, WAITING), BrokenInvariant, 'never delivered')
 })

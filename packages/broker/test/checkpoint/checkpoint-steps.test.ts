@@ -33,7 +33,7 @@ function disturb({ window, unsettled, deferred }: Filled, random: Random): void 
       window.setDeadline(sequence, random.below(1_000))
     } else {
       window.setState(sequence, WAITING)
-      window.deliverAgain(sequence, OWNER, 0, 60)
+      window.redeliver(sequence, OWNER, 0, 60)
     }
   }
   // Enough to push old messages out of the ring.
@@ -103,7 +103,7 @@ test('a checkpoint has the latest state of each message', () => {
   steps.next()
   window.settle(1)
   window.setState(2, WAITING)
-  window.deliverAgain(2, OWNER, 0, 60)
+  window.redeliver(2, OWNER, 0, 60)
   window.setState(3, DEFERRED)
   window.setDeadline(3, 900)
   let step = steps.next()

@@ -54,14 +54,14 @@ test('a large checkpoint is written in time slices, between which other work run
   const { files, broker } = brokerWithDeferred()
   const reader = broker.subscribe('other', 'channel')
   beginRound(broker, files)
-  let stretches = 1
-  for (; savedChannel(files).unsettled === 0; stretches++) {
-    assert.ok(stretches < 1_000, 'it is never saved')
-    broker.publish('other', `between ${stretches}`)
+  let slices = 1
+  for (; savedChannel(files).unsettled === 0; slices++) {
+    assert.ok(slices < 1_000, 'it is never saved')
+    broker.publish('other', `between ${slices}`)
     broker.advance(10)
-    assert.equal(reader.received.length, stretches)
+    assert.equal(reader.received.length, slices)
   }
-  assert.ok(stretches > 2, `${stretches} stretches`)
+  assert.ok(slices > 2, `${slices} stretches`)
   assert.equal(savedChannel(files).unsettled, DEFERRED_MESSAGES)
 })
 
@@ -84,15 +84,15 @@ test('a round in progress does not undo the pause of a large channel', () => {
   for (const isPaused of [true, false]) {
     const answers: true[] = []
     broker.topic(TOPIC).setChannelPaused(channel, isPaused, () => answers.push(true))
-    let stretches = 0
-    for (; answers.length === 0; stretches++) {
-      assert.ok(stretches < 1_000, 'it is never saved')
+    let slices = 0
+    for (; answers.length === 0; slices++) {
+      assert.ok(slices < 1_000, 'it is never saved')
       assert.notEqual(savedChannel(files).isPaused, isPaused)
       broker.publish('other', 'between')
       broker.advance(10)
     }
-    assert.ok(stretches > 2, `${stretches} stretches`)
-    assert.equal(reader.received.splice(0).length, stretches)
+    assert.ok(slices > 2, `${slices} stretches`)
+    assert.equal(reader.received.splice(0).length, slices)
     // It survives a power cut, too.
     const saved = { isPaused, unsettled: DEFERRED_MESSAGES }
     assert.deepEqual(savedChannel(files.afterPowerCut(HARSHEST_CUT)), saved)

@@ -3,8 +3,8 @@ import { describe, test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { Pile } from '../../src/dead/pile.ts'
-import { findStart } from '../../src/history/places.ts'
+import { Pile } from '../../src/dead/dead-letter-queue.ts'
+import { findStart } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import { AdoptedTopics } from '../../src/joined/adopted-topics.ts'

@@ -1,12 +1,12 @@
-import { Story } from './story.ts'
+import { Scenario } from './scenario.ts'
 
 /** Checks the crash states of one scenario. Returns how many there were. */
-export async function tryStory(seed: number): Promise<number> {
-  const story = new Story(seed)
+export async function runScenario(seed: number): Promise<number> {
+  const scenario = new Scenario(seed)
   try {
-    await story.run()
+    await scenario.run()
   } catch (error) {
     throw new Error(`seed ${seed}, ${(error as Error).message}`, { cause: error })
   }
-  return story.states
+  return scenario.states
 }

@@ -2,6 +2,6 @@
 
 import { runInParts } from '@tsq/testing'
 
-import { tryStory } from './crash-states.ts'
+import { runScenario } from './crash-states.ts'
 
-await runInParts({ name: 'crash-states', unit: 'crash states', goal: 1_000_000 }, tryStory)
+await runInParts({ name: 'crash-states', unit: 'crash states', goal: 1_000_000 }, runScenario)

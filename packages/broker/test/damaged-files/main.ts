@@ -3,7 +3,7 @@
 import { Random, runInParts } from '@tsq/testing'
 
 import { check, cut, cutsOf, flip } from './damages.ts'
-import { LARGE_CHECKPOINT, LARGE_SEGMENTS, Scene } from './scene.ts'
+import { LARGE_CHECKPOINT, LARGE_SEGMENTS, DamageFixture } from './damage-fixture.ts'
 
 const FLIPS = 1_000
 /** How many damages are tried in one step. */
@@ -11,23 +11,26 @@ const STEP = 100
 /** A prime stride through the damage cases, so that every file is reached early. */
 const STRIDE = 1_000_003
 
-const segments = new Scene(LARGE_SEGMENTS)
-const checkpoint = new Scene(LARGE_CHECKPOINT)
+const segments = new DamageFixture(LARGE_SEGMENTS)
+const checkpoint = new DamageFixture(LARGE_CHECKPOINT)
 const files = [
-  ...segments.names.map((file) => ({ scene: segments, file })),
-  { scene: checkpoint, file: checkpoint.names.find((file) => file.endsWith('billing.channel'))! },
+  ...segments.names.map((file) => ({ fixture: segments, file })),
+  { fixture: checkpoint, file: checkpoint.names.find((file) => file.endsWith('billing.channel'))! },
 ]
-const sizes = files.map(({ scene, file }) => FLIPS + cutsOf(scene, file))
+const sizes = files.map(({ fixture, file }) => FLIPS + cutsOf(fixture, file))
 const goal = sizes.reduce((sum, size) => sum + size, 0)
 
 /** Checks one damage case, by its number. */
 function tryOne(number: number): void {
   let left = number
   const at = sizes.findIndex((size) => (left -= size) < 0)
-  const { scene, file } = files[at]!
+  const { fixture, file } = files[at]!
   left += sizes[at]!
   const isFlip = left < FLIPS
-  check(scene, isFlip ? flip(scene, file, new Random(number)) : cut(scene, file, left - FLIPS + 1))
+  check(
+    fixture,
+    isFlip ? flip(fixture, file, new Random(number)) : cut(fixture, file, left - FLIPS + 1),
+  )
 }
 
 await runInParts({ name: 'damaged-files', unit: 'damages', goal }, (step) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { deadTopicName } from '../../src/dead/letter.ts'
+import { deadTopicName } from '../../src/dead/format.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'
 import { Random } from '@tsq/testing'
 import { drain } from '../support/broker.ts'
@@ -22,7 +22,7 @@ function requeueAll(broker: MemoryBroker, consumer: Consumer): void {
 }
 
 /** The bodies of the waiting dead letters. */
-function pile(broker: MemoryBroker): string[] {
+function queue(broker: MemoryBroker): string[] {
   const reader = new Consumer(broker.channel(DEAD, 'kept'))
   broker.run()
   const found = reader.takeBodies()
@@ -141,7 +141,7 @@ test('a message stays pending until its dead letter can be stored', () => {
   assert.equal(tries, 2)
   broker.advance(1_000)
   assert.equal(broker.c.stats().depth, 0)
-  assert.deepEqual(pile(broker), ['m'])
+  assert.deepEqual(queue(broker), ['m'])
 })
 
 test('dead letters are still accepted while nsqd drains', () => {
@@ -150,7 +150,7 @@ test('dead letters are still accepted while nsqd drains', () => {
   broker.pub('m')
   broker.isDraining = true
   requeueAll(broker, consumer)
-  assert.deepEqual(pile(broker), ['m'])
+  assert.deepEqual(queue(broker), ['m'])
 })
 
 test('a dead-lettered message is not redelivered after a crash, however long the downtime', () => {
@@ -169,7 +169,7 @@ test('a dead-lettered message is not redelivered after a crash, however long the
     drain(again, 't', 'c').map(({ body }) => body),
     [first!.body],
   )
-  assert.deepEqual(pile(again), ['m2', 'm3', 'm4', 'm5'])
+  assert.deepEqual(queue(again), ['m2', 'm3', 'm4', 'm5'])
 })
 
 test('with --ack-after=memory, a crash does not lose a message that is being dead-lettered', () => {
@@ -227,5 +227,5 @@ test('each message that always fails is dead-lettered once, whenever nsqd crashe
   }
   const { depth, inFlightCount, deferredCount } = broker.c.stats()
   assert.deepEqual([depth, inFlightCount, deferredCount], [0, 0, 0])
-  assert.deepEqual(pile(broker).toSorted(), bodies(1, count).toSorted())
+  assert.deepEqual(queue(broker).toSorted(), bodies(1, count).toSorted())
 })

@@ -21,7 +21,7 @@ interface Published {
 }
 
 /** The messages that a channel must get, and those that it may get: after a crash, also those finished since the last checkpoint. */
-class Truth {
+class ChannelModel {
   owed = new Set<number>()
   allowed = new Set<number>()
 
@@ -31,12 +31,12 @@ class Truth {
   }
 }
 
-class Story {
+class Scenario {
   readonly #random: Random
   #broker: MemoryBroker
   #consumers: Consumer[] = []
   readonly #published: Published[] = []
-  readonly #truths = new Map<Name, Truth>(CHANNELS.map((name) => [name, new Truth()]))
+  readonly #models = new Map<Name, ChannelModel>(CHANNELS.map((name) => [name, new ChannelModel()]))
   #wasKilled = false
   readonly #told: string[] = []
 
@@ -58,8 +58,8 @@ class Story {
       for (let i = 0; i < STEPS; i++) await this.#step()
       for (const name of CHANNELS) this.#drain(name)
     } catch (error) {
-      const story = this.#told.slice(-40).join('\n')
-      throw new Error(`${(error as Error).message}\n${story}`, { cause: error })
+      const scenario = this.#told.slice(-40).join('\n')
+      throw new Error(`${(error as Error).message}\n${scenario}`, { cause: error })
     }
   }
 
@@ -90,7 +90,7 @@ class Story {
       id: this.#broker.t.intake.idOf(from),
       atMs: this.#broker.clock.wallMs(),
     })
-    for (const { owed, allowed } of this.#truths.values()) {
+    for (const { owed, allowed } of this.#models.values()) {
       owed.add(number)
       allowed.add(number)
     }
@@ -105,7 +105,7 @@ class Story {
 
   /** Checks that no delivered message is before the channel's position. */
   #look(consumer: Consumer): void {
-    const { owed, allowed } = this.#truthOf(consumer)
+    const { owed, allowed } = this.#modelOf(consumer)
     for (const { body } of consumer.deliveries.slice(this.#seen.get(consumer) ?? 0)) {
       const isRight = (this.#wasKilled ? allowed : owed).has(numberIn(body))
       assert.ok(isRight, `${consumer.channel.name} got ${body}, which it is past`)
@@ -115,8 +115,8 @@ class Story {
 
   readonly #seen = new Map<Consumer, number>()
 
-  #truthOf({ channel }: Consumer): Truth {
-    return this.#truths.get(channel.name as string as Name)!
+  #modelOf({ channel }: Consumer): ChannelModel {
+    return this.#models.get(channel.name as string as Name)!
   }
 
   #answer(): void {
@@ -135,7 +135,7 @@ class Story {
   #finish(consumer: Consumer, delivery: Delivery): void {
     const outcome = consumer.finish(delivery)
     this.#told.push(`${consumer.channel.name} finishes ${delivery.body}: ${outcome}`)
-    if (outcome === 'done') this.#truthOf(consumer).owed.delete(numberIn(delivery.body))
+    if (outcome === 'done') this.#modelOf(consumer).owed.delete(numberIn(delivery.body))
   }
 
   #seek(name: Name): void {
@@ -155,15 +155,15 @@ class Story {
     }
     this.#told.push(`${name} goes to ${place}, which is ${first}`)
     const owed = [...this.#published.keys()].filter((number) => number >= first)
-    this.#truths.get(name)!.begin(owed, owed)
+    this.#models.get(name)!.begin(owed, owed)
     assert.equal(seek(this.#broker, place, this.#broker.channel('t', name)), owed.length)
   }
 
   #copy(name: Name): void {
     const like = name === 'a' ? 'b' : 'a'
     this.#told.push(`${name} begins like ${like}`)
-    const { owed, allowed } = this.#truths.get(like)!
-    this.#truths.get(name)!.begin(owed, this.#wasKilled ? allowed : owed)
+    const { owed, allowed } = this.#models.get(like)!
+    this.#models.get(name)!.begin(owed, this.#wasKilled ? allowed : owed)
     seek(this.#broker, `channel:${like}`, this.#broker.channel('t', name))
   }
 
@@ -181,7 +181,7 @@ class Story {
     for (const consumer of this.#consumers) consumer.leave()
     this.#consumers = []
     const last = this.#broker.consume(name)
-    const { owed } = this.#truths.get(name)!
+    const { owed } = this.#models.get(name)!
     // With order only one of each key is delivered at a time.
     for (let i = 0; i < 10 || last.inFlight > 0; i++) {
       this.#broker.advance(i < 10 ? LONGEST_MS : 1)
@@ -205,7 +205,7 @@ test('after any seek a channel gets everything from that position on, and nothin
   const count = Number(process.env['TSQ_MODEL_RUNS'] ?? 300)
   for (let seed = first; seed < first + count; seed++) {
     try {
-      await new Story(seed).run()
+      await new Scenario(seed).run()
     } catch (error) {
       throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error })
     }

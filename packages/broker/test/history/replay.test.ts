@@ -5,7 +5,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { findStart, parsePlace } from '../../src/history/places.ts'
+import { findStart, parsePlace } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { doAll } from '../../src/steps.ts'
 import { ManualBroker } from '../support/broker.ts'

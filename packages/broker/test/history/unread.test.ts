@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
-import { findStart, parsePlace, viewStart } from '../../src/history/places.ts'
+import { findStart, parsePlace, viewStart } from '../../src/history/positions.ts'
 import { doAll } from '../../src/steps.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 

@@ -6,7 +6,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import { adopt, adoptAgain, otherNode } from '../support/adopting.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'
-import { copies } from '../support/copies.ts'
+import { copies } from '../support/null-replicator.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { seek } from '../support/seeking.ts'
 

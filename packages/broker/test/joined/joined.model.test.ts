@@ -13,13 +13,13 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 
 /** `TSQ_MODEL_RUNS=20000 node --test …` searches longer. */
 const RUNS = Number(process.env['TSQ_MODEL_RUNS'] ?? 150)
-const MOST_NODES = 3
+const MAX_NODES = 3
 const MSG_TIMEOUT_MS = 1_000
 /** No message times out, or comes due, just when such a step ends. */
 const STEP_MS = 300
 
 /** The state of a pending message in a channel. */
-interface Owed {
+interface Pending {
   id: string
   holder: WatchedConsumer | undefined
   /** The in-flight deadline. */
@@ -30,14 +30,14 @@ interface Owed {
 
 /** A channel's expected pending messages, by body. */
 class ModelChannel {
-  readonly owed = new Map<string, Owed>()
+  readonly owed = new Map<string, Pending>()
   isPaused = false
 
   add(body: string, due = 0): void {
     this.owed.set(body, { id: '', holder: undefined, until: 0, due })
   }
 
-  heldBy(consumer: WatchedConsumer, now: number): [string, Owed][] {
+  heldBy(consumer: WatchedConsumer, now: number): [string, Pending][] {
     return [...this.owed].filter(([, { holder, until }]) => holder === consumer && until > now)
   }
 }
@@ -68,7 +68,7 @@ class WatchedConsumer extends Consumer {
   }
 }
 
-class World {
+class Harness {
   readonly own = new MemoryBroker({ maxBytesPerFile: 1_024 })
   readonly channels = new Map<string, ModelChannel>()
   readonly adopted = new Map<number, AdoptedTopics>()
@@ -104,7 +104,7 @@ class World {
   /** Runs another node with these channels, and crashes it. */
   adopt(names: readonly string[], count: number, finished: number): void {
     const nodeId = 8 + this.adopted.size
-    if (this.adopted.size === MOST_NODES) return
+    if (this.adopted.size === MAX_NODES) return
     const dead = otherNode(nodeId)
     for (const name of names) dead.channel('t', name)
     const bodies = this.#bodies(`node ${nodeId}`, count)
@@ -185,14 +185,14 @@ class World {
   }
 }
 
-function finish({ now }: World, consumer: WatchedConsumer, most: number): void {
+function finish({ now }: Harness, consumer: WatchedConsumer, most: number): void {
   for (const [body, { id }] of consumer.model.heldBy(consumer, now).slice(0, most)) {
     assert.equal(consumer.finish({ id }), 'done')
     consumer.model.owed.delete(body)
   }
 }
 
-type Step = (world: World) => void | Promise<void>
+type Step = (world: Harness) => void | Promise<void>
 
 /** Gives a step a description for failure reports. */
 function named(name: string, step: Step): Step {
@@ -206,7 +206,7 @@ const delay = fc.constantFrom(0, 0, 50, 1_250)
 /** Something that one of the consumers does with a number. */
 function byConsumer(
   name: string,
-  act: (world: World, consumer: WatchedConsumer, count: number) => void,
+  act: (world: Harness, consumer: WatchedConsumer, count: number) => void,
 ): fc.Arbitrary<Step> {
   return fc.tuple(fc.nat({ max: 99 }), few).map(([at, count]) =>
     named(`consumer ${at} ${name} ${count}`, (world) => {
@@ -231,7 +231,7 @@ const adoptNode = fc
   )
 
 const reopen = fc
-  .integer({ min: 8, max: 7 + MOST_NODES })
+  .integer({ min: 8, max: 7 + MAX_NODES })
   .map((nodeId) => named(`reopen node ${nodeId}`, (world) => world.reopen(nodeId)))
 
 const subscribe = fc.tuple(channelName, few).map(([name, readyCount]) =>
@@ -313,7 +313,7 @@ const anyStep = fc.oneof(
 test('under any failures and adoptions, each channel gets every pending message exactly once', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(anyStep, { maxLength: 60, size: 'max' }), async (steps) => {
-      const world = new World()
+      const world = new Harness()
       for (const run of steps) {
         await run(world)
         world.check()

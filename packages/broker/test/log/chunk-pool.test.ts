@@ -23,14 +23,14 @@ class Holder implements ChunkOwner {
     return chunk
   }
 
-  giveBack(chunk: Chunk): void {
+  free(chunk: Chunk): void {
     this.chunks.splice(this.chunks.indexOf(chunk), 1)
-    this.#pool.giveBack(chunk)
+    this.#pool.free(chunk)
   }
 
-  giveUp(chunk: Chunk): boolean {
+  evict(chunk: Chunk): boolean {
     if (this.isStubborn) return false
-    this.giveBack(chunk)
+    this.free(chunk)
     return true
   }
 }
@@ -54,7 +54,7 @@ test('a returned chunk is reused', () => {
   const pool = new ChunkPool(0)
   const holder = new Holder(pool)
   const first = holder.take()
-  holder.giveBack(first)
+  holder.free(first)
   assert.equal(holder.take(), first)
   assert.equal(pool.allocatedBytes, CHUNK_BYTES)
 })
@@ -65,7 +65,7 @@ test('a borrowed chunk is reused only after it is released', () => {
   const lent = holder.take()
   lent.borrow()
   lent.borrow()
-  holder.giveBack(lent)
+  holder.free(lent)
   assert.notEqual(holder.take(), lent)
   lent.release()
   assert.notEqual(holder.take(), lent)
@@ -90,7 +90,7 @@ test("the generation changes as soon as a chunk's content is invalid", () => {
   const chunk = holder.take()
   const held = chunk.generation
   chunk.borrow()
-  holder.giveBack(chunk)
+  holder.free(chunk)
   assert.notEqual(chunk.generation, held, 'given back while borrowed')
   const lent = chunk.generation
   chunk.release()
@@ -120,7 +120,7 @@ test('the pool exceeds its budget rather than fail, and then returns to it', () 
   holder.isStubborn = true
   const chunks = Array.from({ length: 10 }, () => holder.take())
   assert.equal(pool.allocatedBytes, 10 * CHUNK_BYTES)
-  for (const chunk of chunks) holder.giveBack(chunk)
+  for (const chunk of chunks) holder.free(chunk)
   assert.equal(pool.allocatedBytes, 4 * CHUNK_BYTES)
 })
 
@@ -130,7 +130,7 @@ test('an oversized chunk has the requested size and is not pooled', () => {
   const large = holder.take(5 * CHUNK_BYTES)
   assert.equal(large.room, 5 * CHUNK_BYTES)
   assert.equal(pool.allocatedBytes, 5 * CHUNK_BYTES)
-  holder.giveBack(large)
+  holder.free(large)
   assert.equal(pool.allocatedBytes, 0)
   assert.equal(holder.take().bytes.length, CHUNK_BYTES)
 })
@@ -153,7 +153,7 @@ test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order
           assert.equal(lent.includes(taken), false, 'a borrowed chunk was handed out')
           assert.equal(holder.chunks.filter((other) => other === taken).length, 1)
         } else if (kind === 'giveBack' && chunk !== undefined) {
-          holder.giveBack(chunk)
+          holder.free(chunk)
         } else if (kind === 'borrow' && chunk !== undefined) {
           chunk.borrow()
           lent.push(chunk)
@@ -167,7 +167,7 @@ test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order
         assert.ok(pool.allocatedBytes <= Math.max(bytes + CHUNK_BYTES, 4 * CHUNK_BYTES) * 4)
       }
       for (const chunk of lent) chunk.release()
-      while (holder.chunks.length > 0) holder.giveBack(holder.chunks[0]!)
+      while (holder.chunks.length > 0) holder.free(holder.chunks[0]!)
       assert.ok(pool.allocatedBytes <= 4 * CHUNK_BYTES)
     }),
     { numRuns: 30 },
@@ -177,7 +177,7 @@ test('allocatedBytes is the sum of owned, borrowed and free chunks, in any order
 test('a message is found in its chunk by its sequence number', () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 40 }), { maxLength: 300, size: 'max' }), (sizes) => {
-      const chunk = new ChunkPool(0).acquire(1, 1_000, { giveUp: () => false })
+      const chunk = new ChunkPool(0).acquire(1, 1_000, { evict: () => false })
       fill(chunk, sizes)
       let offset = 0
       for (const [i, bytes] of sizes.entries()) {
@@ -196,7 +196,7 @@ test('the next deferred message of a chunk is found', () => {
   const sequences = fc.uniqueArray(fc.nat({ max: 80 }), { maxLength: 12 })
   fc.assert(
     fc.property(sequences, fc.nat({ max: 80 }), (deferred, cut) => {
-      const chunk = new ChunkPool(0).acquire(1, 0, { giveUp: () => false })
+      const chunk = new ChunkPool(0).acquire(1, 0, { evict: () => false })
       fill(
         chunk,
         Array.from({ length: 81 }, () => 1),
@@ -232,8 +232,8 @@ test('free chunks are released before any is evicted for an oversized one', () =
   const holder = new Holder(pool)
   for (let i = 0; i < 60; i++) holder.take()
   const kept = holder.chunks.slice(0, 10)
-  for (const chunk of holder.chunks.slice(10)) holder.giveBack(chunk)
-  for (let i = 0; i < 5; i++) holder.giveBack(holder.take(4 * CHUNK_BYTES))
+  for (const chunk of holder.chunks.slice(10)) holder.free(chunk)
+  for (let i = 0; i < 5; i++) holder.free(holder.take(4 * CHUNK_BYTES))
   assert.deepEqual(holder.chunks, kept)
   assert.ok(pool.allocatedBytes <= 64 * CHUNK_BYTES)
 })

@@ -13,19 +13,19 @@ test('a chunk tracks which messages have headers, also after a rollback', () => 
     const headed: boolean[] = []
     const push = (count: number): void => {
       for (let i = 0; i < count; i++) {
-        const isHeaded = random.chance(0.5)
-        if (isHeaded) chunk.markHeaders()
+        const hasHeaders = random.chance(0.5)
+        if (hasHeaders) chunk.markHeaders()
         chunk.push(1)
-        headed.push(isHeaded)
+        headed.push(hasHeaders)
       }
     }
     push(random.below(12))
     headed.length = random.below(headed.length + 1)
     chunk.cutBack(100 + headed.length, headed.length)
     push(random.below(6))
-    for (const [i, isHeaded] of headed.entries()) {
-      assert.equal(chunk.hasHeaders(100 + i), isHeaded)
-      const next = headed.findIndex((other, at) => at > i && other !== isHeaded)
+    for (const [i, hasHeaders] of headed.entries()) {
+      assert.equal(chunk.hasHeaders(100 + i), hasHeaders)
+      const next = headed.findIndex((other, at) => at > i && other !== hasHeaders)
       const end = Math.min(chunk.alikeUntil(100 + i), chunk.endSequence)
       assert.equal(end, next === -1 ? chunk.endSequence : 100 + next)
     }

@@ -154,7 +154,7 @@ test('unwritten messages can be rolled back completely', () => {
           tail.markWritten()
           clean.markWritten()
         } else {
-          tail.takeBack()
+          tail.rollBack()
         }
         assert.equal(tail.endSequence, clean.endSequence)
         assert.equal(tail.pendingBytes, 0)
@@ -203,15 +203,15 @@ test('only the oldest chunk can be evicted, and only when everything is written'
   const tail = makeTail()
   for (let i = 0; i < 9; i++) appendOne(tail, bodyOf(i, 60_000))
   const [first, second] = tail.chunks
-  assert.equal(tail.giveUp(first!), false)
+  assert.equal(tail.evict(first!), false)
   tail.markWritten()
-  assert.equal(tail.giveUp(second!), false)
-  assert.equal(tail.giveUp(first!), true)
+  assert.equal(tail.evict(second!), false)
+  assert.equal(tail.evict(first!), true)
   assert.equal(tail.chunks[0], second)
   const memoryOnly = new Tail(new ChunkPool(0), 1, CHUNK_BYTES, false)
   appendOne(memoryOnly, Buffer.from('a'))
   memoryOnly.markWritten()
-  assert.equal(memoryOnly.giveUp(memoryOnly.chunks[0]!), false)
+  assert.equal(memoryOnly.evict(memoryOnly.chunks[0]!), false)
 })
 
 function deferredOf(tail: Tail): [number, number][] {

@@ -5,14 +5,14 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { cancelMessage } from '../../src/channel/cancelling.ts'
 import type { Model } from './model.ts'
-import { bodyOf, idOf, ModelConsumer, type World } from './world.ts'
+import { bodyOf, idOf, ModelConsumer, type Harness } from './harness.ts'
 
 /** An operation on both the broker and its model, with a description for failure reports. */
-class Step implements fc.AsyncCommand<Model, World> {
+class Step implements fc.AsyncCommand<Model, Harness> {
   readonly #name: string
-  readonly #run: (model: Model, world: World) => void | Promise<void>
+  readonly #run: (model: Model, world: Harness) => void | Promise<void>
 
-  constructor(name: string, run: (model: Model, world: World) => void | Promise<void>) {
+  constructor(name: string, run: (model: Model, world: Harness) => void | Promise<void>) {
     this.#name = name
     this.#run = run
   }
@@ -21,7 +21,7 @@ class Step implements fc.AsyncCommand<Model, World> {
     return true
   }
 
-  async run(model: Model, world: World): Promise<void> {
+  async run(model: Model, world: Harness): Promise<void> {
     await this.#run(model, world)
     world.assertSame(model)
   }
@@ -135,7 +135,7 @@ const subscribe = fc.tuple(channelName, settings).map(
 function byConsumer(
   name: string,
   at: number,
-  run: (consumer: ModelConsumer, model: Model, world: World) => void,
+  run: (consumer: ModelConsumer, model: Model, world: Harness) => void,
 ): Step {
   return new Step(`consumer ${at} ${name}`, (model, world) => {
     const consumer = world.consumers[at % Math.max(world.consumers.length, 1)]
@@ -274,7 +274,7 @@ const reopen = fc.tuple(fc.boolean(), fc.nat({ max: 8 })).map(
 )
 
 /** Frequent commands are listed more than once. */
-export const anyCommand: fc.Arbitrary<fc.AsyncCommand<Model, World>>[] = [
+export const anyCommand: fc.Arbitrary<fc.AsyncCommand<Model, Harness>>[] = [
   publish,
   publishWithHeaders,
   publishMany,

@@ -5,14 +5,14 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { anyCommand } from './commands.ts'
 import { Model } from './model.ts'
-import { ModelConsumer, World } from './world.ts'
+import { ModelConsumer, Harness } from './harness.ts'
 
 /** `TSQ_MODEL_RUNS=20000 node --test …` searches longer. */
 const RUNS = Number(process.env['TSQ_MODEL_RUNS'] ?? 150)
 const LAST_STEPS = 40
 
 /** Checks that every pending message is eventually delivered. */
-function deliverAll(model: Model, world: World): void {
+function deliverAll(model: Model, world: Harness): void {
   for (const consumer of world.consumers) world.remove(model, consumer)
   world.broker.t.setPaused(false)
   model.setPaused(false)
@@ -54,7 +54,7 @@ test('topics and channels behave like a simple model', async () => {
   await fc.assert(
     fc.asyncProperty(commands, ackLevels, async (all, ackAfter) => {
       const model = new Model({ ackAfter, maxMsgTimeoutMs: 2_050, memQueueSize: 20 })
-      const world = new World(model)
+      const world = new Harness(model)
       await fc.asyncModelRun(() => ({ model, real: world }), all)
       deliverAll(model, world)
       await world.reopen(model, 0)

@@ -25,7 +25,7 @@ import { randomCut } from '../support/random-cut.ts'
 const CHANNELS = ['billing', 'audit']
 const LIVES = 6
 
-class World {
+class Harness {
   readonly random: Random
   readonly where: string
   readonly options: Partial<BrokerOptions>
@@ -136,8 +136,8 @@ class World {
   }
 }
 
-function run(seed: number, options: Partial<BrokerOptions>): World {
-  const world = new World(seed, options)
+function run(seed: number, options: Partial<BrokerOptions>): Harness {
+  const world = new Harness(seed, options)
   for (let life = 0; life < LIVES; life++) {
     world.live()
     world.cut()

@@ -47,7 +47,7 @@ function dueOf(sequence: number): number {
   return Math.floor(sequence / 10) % 7 === 3 ? 1_000_000 : 0
 }
 
-class Gathering {
+class RestoreFixture {
   readonly files = new MemoryFiles({ soon: (run) => queueMicrotask(run) })
   readonly clock = clockOf()
   readonly wanted = new Set<number>()
@@ -105,43 +105,43 @@ class Gathering {
 }
 
 test('batches that arrive in order form the log directly', async () => {
-  const gathering = new Gathering(10_000)
-  gathering.add(5, 400)
-  gathering.add(500, 1_000)
-  await gathering.join()
-  gathering.check()
+  const fixture = new RestoreFixture(10_000)
+  fixture.add(5, 400)
+  fixture.add(500, 1_000)
+  await fixture.join()
+  fixture.check()
 })
 
 test('copies of older messages are merged in order, without duplicates', async () => {
-  const gathering = new Gathering(2_000)
-  gathering.add(1_000, 1_200)
-  gathering.add(3, 15)
-  gathering.add(1_200, 1_300)
-  gathering.add(12, 40)
-  gathering.add(1_150, 1_320)
-  gathering.add(900, 1_003)
-  await gathering.join()
-  gathering.check()
+  const fixture = new RestoreFixture(2_000)
+  fixture.add(1_000, 1_200)
+  fixture.add(3, 15)
+  fixture.add(1_200, 1_300)
+  fixture.add(12, 40)
+  fixture.add(1_150, 1_320)
+  fixture.add(900, 1_003)
+  await fixture.join()
+  fixture.check()
 })
 
 for (const seed of [1, 2, 3, SEED + 3]) {
   test(`any batches in any order yield a log with each message once (seed ${seed})`, async () => {
     const random = new Random(seed)
     for (let round = 0; round < 100; round++) {
-      const gathering = new Gathering(random.pick([1_000, 10_000, 1_000_000]))
+      const fixture = new RestoreFixture(random.pick([1_000, 10_000, 1_000_000]))
       const range = random.pick([100, 1_000, 5_000])
       let at = random.below(range)
       for (let i = random.below(60); i > 0; i--) {
         if (random.chance(0.3)) at = random.below(range)
         const end = at + random.between(1, 50)
-        gathering.add(at + 1, end + 1)
+        fixture.add(at + 1, end + 1)
         at = end + (random.chance(0.3) ? random.below(40) : 0)
-        if (random.chance(0.2)) gathering.log.write()
-        if (gathering.log.isScattered || random.chance(0.03)) await gathering.join()
+        if (random.chance(0.2)) fixture.log.write()
+        if (fixture.log.isScattered || random.chance(0.03)) await fixture.join()
       }
-      await gathering.join()
+      await fixture.join()
       try {
-        gathering.check()
+        fixture.check()
       } catch (error) {
         throw new Error(`round ${round}: ${(error as Error).message}`, { cause: error })
       }

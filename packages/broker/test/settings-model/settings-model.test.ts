@@ -1,10 +1,10 @@
 import { test } from 'node:test'
 
-import { tryStory } from './settings-model.ts'
+import { runScenario } from './settings-model.ts'
 
 const STEPS = 6_000
 
 test('under any changes of settings, every pending message is delivered accordingly', async () => {
   let steps = 0
-  for (let seed = 1; steps < STEPS; seed++) steps += await tryStory(seed)
+  for (let seed = 1; steps < STEPS; seed++) steps += await runScenario(seed)
 })

@@ -10,7 +10,7 @@ import {
   readUint32,
 } from '@tsq/protocol'
 
-import type { AnswerOutcome } from '../../src/channel/window/answers.ts'
+import type { AnswerOutcome } from '../../src/channel/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Subscriber } from '../../src/subscriber.ts'

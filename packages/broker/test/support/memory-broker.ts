@@ -1,5 +1,5 @@
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Copies } from '../../src/copies.ts'
+import type { Copies } from '../../src/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { ManualBroker } from './broker.ts'

@@ -10,10 +10,10 @@ export function randomCut(random: Random): PowerCut {
     contentLeft(_file, content, syncedBytes) {
       const unsynced = content.length - syncedBytes
       const kept = syncedBytes + random.below(unsynced + 1)
-      const fate = random.below(4)
-      if (fate === 0) return content.subarray(0, syncedBytes)
-      if (fate === 1) return content
-      if (fate === 2) return content.subarray(0, kept)
+      const expectation = random.below(4)
+      if (expectation === 0) return content.subarray(0, syncedBytes)
+      if (expectation === 1) return content
+      if (expectation === 2) return content.subarray(0, kept)
       // The file has its length, but not its content.
       return content.fill(random.chance(0.5) ? 0 : random.below(256), kept)
     },

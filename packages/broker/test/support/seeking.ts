@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import { findStart, parsePlace, viewStart } from '../../src/history/places.ts'
-import { checkRoomFrom } from '../../src/publishing/fullness.ts'
+import { findStart, parsePlace, viewStart } from '../../src/history/positions.ts'
+import { checkRoomFrom } from '../../src/publishing/max-depth.ts'
 import { doAll } from '../../src/steps.ts'
 import type { MemoryBroker } from './memory-broker.ts'
 

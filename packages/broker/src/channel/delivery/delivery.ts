@@ -26,7 +26,7 @@ import type { Window } from '../window/window.ts'
 /** The most bytes that are copied for one redelivery. */
 const MAX_REDELIVERY_BYTES = 64 * 1024
 /** Roughly how many messages are held for their key before delivery yields to the next turn. */
-const MOST_HELD_AT_ONCE = 4_096
+const MAX_HELD_AT_ONCE = 4_096
 
 interface DeliveryHost {
   readonly log: TopicLog
@@ -42,7 +42,7 @@ export class Delivery {
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #fresh: FreshFrames
-  readonly #again: Redelivery
+  readonly #redelivery: Redelivery
   readonly #counts: ChannelCounts
   readonly #expiry: Expiry
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
@@ -62,7 +62,7 @@ export class Delivery {
     this.#window = channel.window
     this.#times = channel.times
     this.#fresh = channel.fresh
-    this.#again = channel.again
+    this.#redelivery = channel.redelivery
     this.#counts = channel.counts
     this.#expiry = expiry
   }
@@ -76,7 +76,7 @@ export class Delivery {
     if (end === 0) return false
     // The seek passed messages that must be queued under their keys before this one.
     if (this.#window.order?.isPlaced === false) return false
-    const turn = this.#again.nextTurn()
+    const turn = this.#redelivery.nextTurn()
     // The seek moved the cursor to where a requeued message goes first.
     if (turn <= this.#window.cursor) return false
     const limit = Math.min(end, turn)
@@ -90,14 +90,14 @@ export class Delivery {
     const isPicked = this.#window.order !== undefined || subscriber.sampleRate > 0
     let gone = count
     if (isPicked) gone = this.#deliverPicked(subscriber, chunk, start, count)
-    else this.#handOver(subscriber, chunk, start, fresh.offset, count)
+    else this.#send(subscriber, chunk, start, fresh.offset, count)
     if (isFromMemory) this.#counts.handedOut.add(subscriber, gone)
     // Prefetch last: to make room for the read-ahead, the pool may evict this very chunk.
     if (chunk !== previous) log.prefetch(chunkEnd)
     return true
   }
 
-  #handOver(subscriber: Subscriber, chunk: Chunk, start: number, end: number, count: number): void {
+  #send(subscriber: Subscriber, chunk: Chunk, start: number, end: number, count: number): void {
     const now = this.#clock.now()
     const deadline = now + subscriber.msgTimeoutMs
     const sequence = this.#window.cursor
@@ -107,8 +107,8 @@ export class Delivery {
     subscriber.inFlight += count
     this.#times.expect(subscriber.msgTimeoutMs, deadline, sequence, sequence + count)
     this.#window.order?.handedOut(sequence, count)
-    if (this.#window.keepsPublishing) {
-      this.#notePublishing(chunk.bytes, start, sequence, count, now)
+    if (this.#window.tracksPublishTime) {
+      this.#recordPublishTimes(chunk.bytes, start, sequence, count, now)
     }
     const hasHeaders = chunk.hasHeaders(sequence)
     if (hasHeaders !== (subscriber.takesHeaders === true)) {
@@ -121,7 +121,13 @@ export class Delivery {
   }
 
   /** Records the publish time of each message of a run, on the broker's clock. */
-  #notePublishing(bytes: Buffer, start: number, first: number, count: number, now: number): void {
+  #recordPublishTimes(
+    bytes: Buffer,
+    start: number,
+    first: number,
+    count: number,
+    now: number,
+  ): void {
     this.#clock.stamp(this.#stamp)
     const offset = millisecondsOf(this.#stamp.high, this.#stamp.low) - now
     let at = start
@@ -154,7 +160,7 @@ export class Delivery {
         order?.take(sequence)
         runCount += 1
       } else {
-        if (runCount > 0) this.#handOver(subscriber, chunk, runStart, at, runCount)
+        if (runCount > 0) this.#send(subscriber, chunk, runStart, at, runCount)
         runStart = next
         runCount = 0
         if (isFree) {
@@ -167,7 +173,7 @@ export class Delivery {
       }
       at = next
     }
-    if (runCount > 0) this.#handOver(subscriber, chunk, runStart, at, runCount)
+    if (runCount > 0) this.#send(subscriber, chunk, runStart, at, runCount)
     this.#pause(held)
     return count - held - (end - sequence)
   }
@@ -175,9 +181,9 @@ export class Delivery {
   /** Yields periodically, so that one key with a long backlog cannot block the process. */
   #pause(held: number): void {
     this.#heldInARow += held
-    if (this.#heldInARow < MOST_HELD_AT_ONCE) return
+    if (this.#heldInARow < MAX_HELD_AT_ONCE) return
     this.#heldInARow = 0
-    this.#fresh.isPassing = true
+    this.#fresh.needsAnotherTurn = true
   }
 
   #isSampled(subscriber: Subscriber): boolean {
@@ -185,35 +191,35 @@ export class Delivery {
   }
 
   /** Copies messages awaiting redelivery, updates their attempt counts, and sends them as one run. */
-  deliverAgain(subscriber: Subscriber, wanted: number): void {
+  redeliver(subscriber: Subscriber, wanted: number): void {
     const now = this.#clock.now()
     const deadline = now + subscriber.msgTimeoutMs
-    const again = this.#again
+    const redelivery = this.#redelivery
     let target: Buffer | undefined
     let length = 0
     let count = 0
-    while (count < wanted && again.isDue(this.#window.cursor)) {
-      const sequence = again.peek()
-      if (again.droppedCount > 0 && this.#window.stateOf(sequence) !== WAITING) {
-        again.skip()
+    while (count < wanted && redelivery.isDue(this.#window.cursor)) {
+      const sequence = redelivery.peek()
+      if (redelivery.droppedCount > 0 && this.#window.stateOf(sequence) !== WAITING) {
+        redelivery.skip()
         continue
       }
-      if (!again.takesSuspects && this.#window.isSuspect(sequence)) {
-        again.isolateNext()
+      if (!redelivery.takesSuspects && this.#window.isSuspect(sequence)) {
+        redelivery.isolateNext()
         continue
       }
       const chunk = this.#chunkFor(sequence)
       if (chunk === undefined) continue
       const start = chunk.offsetOf(sequence)
       if (this.#expiry.hasExpired(chunk, sequence, start)) {
-        this.#window.settle(again.shift())
+        this.#window.settle(redelivery.shift())
         this.#counts.expired += 1
         continue
       }
-      const mostBytes = frameBytesAt(chunk.bytes, start) + HEADERS_KIND_BYTES
-      target ??= Buffer.allocUnsafe(redeliveryBytes(mostBytes, Math.min(wanted, again.length)))
-      if (length + mostBytes > target.length) break
-      again.shift()
+      const maxBytes = frameBytesAt(chunk.bytes, start) + HEADERS_KIND_BYTES
+      target ??= Buffer.allocUnsafe(redeliveryBytes(maxBytes, Math.min(wanted, redelivery.length)))
+      if (length + maxBytes > target.length) break
+      redelivery.shift()
       this.#counts.handedOut.add(subscriber, 1)
       if (!this.#isSampled(subscriber)) {
         this.#window.settle(sequence)
@@ -221,32 +227,32 @@ export class Delivery {
         continue
       }
       const frameBytes = copyFor(subscriber, chunk, sequence, start, target, length)
-      const attempts = this.#markAgain(sequence, subscriber, now, deadline)
+      const attempts = this.#markRedelivered(sequence, subscriber, now, deadline)
       // Counted one by one, so that this message is requeued if the next one throws.
       this.#counts.inFlight += 1
       subscriber.inFlight += 1
       writeAttempts(target, length, attempts)
-      if (this.#window.keepsPublishing) this.#notePublishing(target, length, sequence, 1, now)
+      if (this.#window.tracksPublishTime) this.#recordPublishTimes(target, length, sequence, 1, now)
       this.#times.expect(subscriber.msgTimeoutMs, deadline, sequence, sequence + 1)
       length += frameBytes
       count += 1
     }
-    this.#tellLost()
+    this.#logLost()
     if (count > 0) subscriber.deliver(target!.subarray(0, length), count, undefined)
   }
 
   /** Delivers the next suspect, unless it must be read from disk first. */
   deliverSuspect(subscriber: Subscriber): void {
-    this.#again.takesSuspects = true
+    this.#redelivery.takesSuspects = true
     try {
-      this.deliverAgain(subscriber, 1)
+      this.redeliver(subscriber, 1)
     } finally {
-      this.#again.takesSuspects = false
+      this.#redelivery.takesSuspects = false
     }
   }
 
   /** Logs one line for all of them, since whole segments may be lost. */
-  #tellLost(): void {
+  #logLost(): void {
     if (this.#lost === undefined) return
     const { count, from, to } = this.#lost
     this.#lost = undefined
@@ -255,12 +261,17 @@ export class Delivery {
   }
 
   /** Marks a message as redelivered. If that throws, it is queued behind the others, so that it cannot block them. */
-  #markAgain(sequence: number, subscriber: Subscriber, now: number, deadline: number): number {
+  #markRedelivered(
+    sequence: number,
+    subscriber: Subscriber,
+    now: number,
+    deadline: number,
+  ): number {
     try {
-      return this.#window.deliverAgain(sequence, subscriber.id, now, deadline)
+      return this.#window.redeliver(sequence, subscriber.id, now, deadline)
     } catch (error) {
       if (this.#window.stateOf(sequence) === WAITING) {
-        this.#again.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
+        this.#redelivery.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
       }
       throw error
     }
@@ -272,11 +283,11 @@ export class Delivery {
     const chunk = log.chunkAt(sequence)
     if (chunk !== undefined) return chunk
     if (log.isThere(sequence)) {
-      this.#again.isAwaited = true
+      this.#redelivery.isAwaited = true
       log.request(sequence)
       return undefined
     }
-    this.#again.shift()
+    this.#redelivery.shift()
     this.#window.settle(sequence)
     this.#counts.dropped += 1
     this.#lost ??= { count: 0, from: sequence, to: sequence }

@@ -48,7 +48,7 @@ export class Expiry {
   readonly #window: Window
   readonly #deferral: Deferral
   readonly #fresh: FreshFrames
-  readonly #again: Redelivery
+  readonly #redelivery: Redelivery
   readonly #counts: ChannelCounts
   readonly #onExpired: () => void
   readonly #ownTtl = new HeaderFinder(OWN_TTL)
@@ -62,7 +62,7 @@ export class Expiry {
     this.#window = channel.window
     this.#deferral = channel.deferral
     this.#fresh = channel.fresh
-    this.#again = channel.again
+    this.#redelivery = channel.redelivery
     this.#counts = channel.counts
     this.#onExpired = onExpired
   }
@@ -94,7 +94,7 @@ export class Expiry {
       this.#count(passed)
       left -= passed
       if (left <= 0) {
-        this.#fresh.isPassing = true
+        this.#fresh.needsAnotherTurn = true
         return 0
       }
       runEnd = this.#fresh.seek(released)
@@ -103,14 +103,14 @@ export class Expiry {
   }
 
   /** The number of expired messages at the start of the run at the cursor, up to `max`. */
-  #expiredIn(runEnd: number, most: number): number {
+  #expiredIn(runEnd: number, max: number): number {
     const { chunk, offset } = this.#fresh
     const { cursor } = this.#window
     const hasOwn = !this.#isOff && chunk!.hasHeaders(cursor)
     // Timestamps only increase, so the check stops at the first unexpired frame.
     if (!hasOwn && this.#ttlMs === Infinity) return 0
     const now = this.#clock.wallMs()
-    const end = Math.min(runEnd, cursor + most)
+    const end = Math.min(runEnd, cursor + max)
     let sequence = cursor
     let at = offset
     while (sequence < end && this.#isOver(chunk!, at, hasOwn, now, 0)) {
@@ -148,7 +148,7 @@ export class Expiry {
   passSegments(released: number): void {
     if (this.#ttlMs === Infinity) return
     const end = endOfExpired(this.#log, released, this.#clock.wallMs(), this.#ttlMs)
-    this.#dropAgain(end)
+    this.#dropRedeliveries(end)
     const { cursor, droppedAhead } = this.#window
     if (end <= cursor) return
     const ahead = this.#deferral.aheadCount + droppedAhead.countIn(cursor, end)
@@ -157,12 +157,12 @@ export class Expiry {
   }
 
   /** Expires the oldest messages awaiting redelivery. The rest follow at the next check. */
-  #dropAgain(end: number): void {
+  #dropRedeliveries(end: number): void {
     for (let i = 0; i < MAX_DROPPED; i++) {
-      const sequence = this.#again.next(this.#window)
+      const sequence = this.#redelivery.next(this.#window)
       if (sequence === 0 || sequence >= end) return
       if (this.#clock.now() - this.#waitsSince(sequence) <= this.#ttlMs) return
-      this.#again.shift()
+      this.#redelivery.shift()
       this.#window.settle(sequence)
       this.#count(1)
     }

@@ -22,7 +22,7 @@ export class FreshFrames {
   /** Set while the next message is being read from disk. */
   isAwaited = false
   /** Set when work was cut short and must continue in the next turn. */
-  isPassing = false
+  needsAnotherTurn = false
   readonly #log: TopicLog
   readonly #window: Window
   readonly #deferral: Deferral
@@ -65,7 +65,7 @@ export class FreshFrames {
         if (this.#deferral.pass()) hasDue = true
         passes += 1
         if (passes < MAX_PASSES) continue
-        this.isPassing = true
+        this.needsAnotherTurn = true
         return 0
       }
       if (hasDue) return 0
@@ -107,12 +107,12 @@ export class FreshFrames {
   }
 
   /** Advances `offset` past up to `max` frames, as many as fit in a slice. Returns how many. */
-  take(most: number): number {
+  take(max: number): number {
     const { bytes } = this.chunk!
     const start = this.offset
     let end = start
     let count = 0
-    while (count < most && (end - start < MAX_SLICE_BYTES || count === 0)) {
+    while (count < max && (end - start < MAX_SLICE_BYTES || count === 0)) {
       end += frameBytesAt(bytes, end)
       count += 1
     }

@@ -8,12 +8,12 @@ export interface Locality {
 /** For a consumer that sent no topology, and for all consumers unless topology-aware consumption is enabled. */
 export const ANYWHERE: Locality = { kind: 'global', rank: 0 }
 
-interface Placed {
+interface HasLocality {
   readonly locality?: Locality
 }
 
 /** Moves one of the nearest subscribers to the front. Returns how many are equally near. The list must not be empty. */
-export function bringNearestForward(ready: Placed[]): number {
+export function bringNearestForward(ready: HasLocality[]): number {
   let rank = -1
   let at = 0
   let count = 0
@@ -35,7 +35,7 @@ export class LocalityCounts {
   region = 0
   global = 0
 
-  add({ locality = ANYWHERE }: Placed, count: number): void {
+  add({ locality = ANYWHERE }: HasLocality, count: number): void {
     this[locality.kind] += count
   }
 }

@@ -1,6 +1,6 @@
 // Hot if a rate is set: runs for every slice that is delivered.
 
-import type { Alarms, Sleeper } from '../../alarms.ts'
+import type { Alarms, AlarmTarget } from '../../alarms.ts'
 import type { Clock } from '../../clock.ts'
 
 /** The bucket holds this much time's worth of tokens. */
@@ -9,24 +9,24 @@ const BURST_MS = 100
 const ROUNDING = 1e-6
 
 /** A token bucket that limits a channel's deliveries per second. */
-export class Rate implements Sleeper {
+export class Rate implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   readonly #perSecond: number
-  readonly #most: number
+  readonly #capacity: number
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #onMore: () => void
   /** Fractional. */
-  #left: number
+  #tokens: number
   #countedMs: number
 
   /** @param onMore called when tokens are available again after {@link room} returned 0. */
   constructor(perSecond: number, clock: Clock, alarms: Alarms, onMore: () => void) {
     this.#perSecond = perSecond
     // Always more than one, or the tokens that accrue while an alarm is late would be lost.
-    this.#most = 1 + (perSecond * BURST_MS) / 1_000
-    this.#left = this.#most
+    this.#capacity = 1 + (perSecond * BURST_MS) / 1_000
+    this.#tokens = this.#capacity
     this.#clock = clock
     this.#alarms = alarms
     this.#onMore = onMore
@@ -37,15 +37,15 @@ export class Rate implements Sleeper {
   room(): number {
     const now = this.#clock.now()
     const more = ((now - this.#countedMs) * this.#perSecond) / 1_000
-    this.#left = Math.min(this.#left + more, this.#most)
+    this.#tokens = Math.min(this.#tokens + more, this.#capacity)
     this.#countedMs = now
-    const room = Math.floor(this.#left + ROUNDING)
-    if (room < 1) this.#alarms.set(this, now + ((1 - this.#left) * 1_000) / this.#perSecond)
+    const room = Math.floor(this.#tokens + ROUNDING)
+    if (room < 1) this.#alarms.set(this, now + ((1 - this.#tokens) * 1_000) / this.#perSecond)
     return room
   }
 
   take(count: number): void {
-    this.#left -= count
+    this.#tokens -= count
   }
 
   wake(): number {

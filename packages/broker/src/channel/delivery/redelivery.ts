@@ -3,7 +3,7 @@ import { NumberQueue } from '../queues.ts'
 import type { Window } from '../window/window.ts'
 
 /** The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in memory. */
-const MOST_AHEAD = 10_000
+const MAX_AHEAD = 10_000
 
 /**
  * The queue of messages awaiting redelivery. Messages from a closed connection and delayed publishes go first. Requeued
@@ -53,7 +53,7 @@ export class Redelivery {
       return
     }
     this.#behind.push(sequence)
-    this.#turns.push(Math.min(Math.max(end, cursor), cursor + MOST_AHEAD))
+    this.#turns.push(Math.min(Math.max(end, cursor), cursor + MAX_AHEAD))
   }
 
   /** Whether there is a message to deliver before the new one at `cursor`. */
@@ -80,8 +80,8 @@ export class Redelivery {
   }
 
   /** The lowest sequence number among the oldest `max` messages of each queue, or Infinity. */
-  least(most: number): number {
-    return Math.min(this.#first.least(most), this.#behind.least(most), this.#suspects.least(most))
+  least(max: number): number {
+    return Math.min(this.#first.least(max), this.#behind.least(max), this.#suspects.least(max))
   }
 
   shift(): number {

@@ -15,19 +15,19 @@ import type { Order } from '../window/order.ts'
 import type { Window } from '../window/window.ts'
 
 /** The maximum number of held messages. The cursor stops at this limit. */
-export const MOST_HELD = 100_000
+export const MAX_HELD = 100_000
 /** The maximum number of messages queued under their keys per turn. */
-const MOST_AT_ONCE = 4_096
+const MAX_AT_ONCE = 4_096
 /** Above this count, dropped messages are unlinked from their key queues without waiting to reach the head. */
-const MOST_DROPPED = 1_024
+const MAX_DROPPED = 1_024
 
 /** The part of `Retries` that ordering needs. */
-interface Comebacks {
+interface Redeliverer {
   deliverSoon(sequence: number): void
   /** @param due the earliest delivery time, on the broker's clock; 0 for now. */
   deliverAt(sequence: number, due: number): void
   /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
-  giveUpLetters(): boolean
+  cancelDeadLetters(): boolean
 }
 
 /**
@@ -51,9 +51,9 @@ export class KeyOrder implements Order {
   readonly #limits: { readonly mostHeld: number }
   readonly #channel: ChannelParts
   readonly #window: Window
-  readonly #comebacks: Comebacks
+  readonly #redeliverer: Redeliverer
   #seed: number
-  readonly #lines = new KeyTable()
+  readonly #tails = new KeyTable()
   readonly #hash = new Uint32Array(4)
   #key: ValueFinder
   /** Messages that were unsettled when ordering began and are not placed yet, ascending. */
@@ -62,7 +62,7 @@ export class KeyOrder implements Order {
   readonly #due = new NumberQueue()
   /** False until the unsettled messages have been collected. Nothing is delivered before that. */
   #hasBegun = false
-  #gathering: Steps<void> | undefined
+  #collecting: Steps<void> | undefined
   /** The key from the last call of {@link isFree}. */
   #found = 0
   /** The keys of the run that is being assembled for delivery. */
@@ -81,18 +81,18 @@ export class KeyOrder implements Order {
     orderBy: string,
     limits: { readonly mostHeld: number },
     channel: ChannelParts,
-    comebacks: Comebacks,
+    redeliverer: Redeliverer,
     seed: number,
   ) {
     this.#key = new ValueFinder(orderBy, '##key')
     this.#limits = limits
     this.#channel = channel
     this.#window = channel.window
-    this.#comebacks = comebacks
+    this.#redeliverer = redeliverer
     this.#seed = seed
     this.#window.setOrder(this)
-    this.#channel.again.isOrdered = true
-    this.#channel.log.expectDisorder()
+    this.#channel.redelivery.isOrdered = true
+    this.#channel.log.expectRandomReads()
   }
 
   // ---- Placing --------------------------------------------------------------------------------------------------
@@ -106,21 +106,21 @@ export class KeyOrder implements Order {
   /** Rebuilds the key queues from all unsettled messages, once nothing is in flight. */
   begin(): void {
     this.#hasBegun = false
-    this.#gathering = undefined
+    this.#collecting = undefined
   }
 
   /** Places unplaced messages. Returns false while some remain; nothing may be delivered until then. */
   place(): boolean {
     if (this.isPlaced) return true
-    if (this.isAwaited || !(this.#hasBegun || this.#gather())) return false
-    for (let i = 0; i < MOST_AT_ONCE; i++) {
+    if (this.isAwaited || !(this.#hasBegun || this.#collect())) return false
+    for (let i = 0; i < MAX_AT_ONCE; i++) {
       const isEarlier = this.#earlier.length > 0
       const queue = isEarlier ? this.#earlier : this.#due
       if (queue.length === 0) return true
       if (!this.#place(queue.peek(), isEarlier)) return false
       queue.shift()
     }
-    this.#channel.fresh.isPassing = true
+    this.#channel.fresh.needsAnotherTurn = true
     return false
   }
 
@@ -129,27 +129,27 @@ export class KeyOrder implements Order {
   }
 
   /** Collects the messages to place, one step per call. Returns whether it is done. */
-  #gather(): boolean {
-    if (this.#channel.counts.inFlight > 0 || !this.#comebacks.giveUpLetters()) return false
-    this.#gathering ??= this.#gatherInSteps()
-    if (this.#gathering.next().done === true) {
-      this.#gathering = undefined
+  #collect(): boolean {
+    if (this.#channel.counts.inFlight > 0 || !this.#redeliverer.cancelDeadLetters()) return false
+    this.#collecting ??= this.#collectInSteps()
+    if (this.#collecting.next().done === true) {
+      this.#collecting = undefined
       this.#hasBegun = true
     } else {
-      this.#channel.fresh.isPassing = true
+      this.#channel.fresh.needsAnotherTurn = true
     }
     return this.#hasBegun
   }
 
-  *#gatherInSteps(): Steps<void> {
+  *#collectInSteps(): Steps<void> {
     const window = this.#window
-    const { again } = this.#channel
-    this.#clearLines()
+    const { redelivery } = this.#channel
+    this.#clearQueues()
     this.#earlier.clear()
     window.forgetKeys()
-    for (let i = 1; again.next(window) !== 0; i++) {
-      this.#hold(again.shift())
-      if (i % MOST_AT_ONCE === 0) yield
+    for (let i = 1; redelivery.next(window) !== 0; i++) {
+      this.#hold(redelivery.shift())
+      if (i % MAX_AT_ONCE === 0) yield
     }
     const sequences = yield* sortInSteps(window.unsettledSequences())
     for (let i = 0; i < sequences.length; i++) {
@@ -160,7 +160,7 @@ export class KeyOrder implements Order {
       // A delayed publish is not placed until it is due.
       const hasPlace = state === DEFERRED && !isAhead && window.wasDelivered(sequence)
       if (state === HELD || state === DROPPED || hasPlace) this.#earlier.push(sequence)
-      if (i % MOST_AT_ONCE === 0) yield
+      if (i % MAX_AT_ONCE === 0) yield
     }
   }
 
@@ -186,14 +186,14 @@ export class KeyOrder implements Order {
     }
     // A lost message gets no key. Delivery detects and reports the loss.
     const key = chunk === undefined ? 0 : this.#keyAt(chunk, sequence, chunk.offsetOf(sequence))
-    const last = key === 0 ? 0 : this.#lines.get(key)
+    const last = key === 0 ? 0 : this.#tails.get(key)
     if (key !== 0 && sequence >= window.cursor) {
       this.heldCount -= 1
       deferral.dueCount += 1
       window.setState(sequence, DUE)
       return true
     }
-    if (key !== 0) this.#lineUp(sequence, key, last)
+    if (key !== 0) this.#enqueue(sequence, key, last)
     else if (window.attemptsOf(sequence) === 0) this.#channel.counts.missingKey += 1
     if (last === 0) {
       if (state === HELD) this.#free(sequence)
@@ -204,10 +204,10 @@ export class KeyOrder implements Order {
     return true
   }
 
-  #lineUp(sequence: number, key: number, last: number): void {
+  #enqueue(sequence: number, key: number, last: number): void {
     this.#window.setKey(sequence, key)
     if (last !== 0) this.#window.setNext(last, sequence)
-    this.#lines.set(key, sequence)
+    this.#tails.set(key, sequence)
   }
 
   /** @param due the earliest delivery time, on the broker's clock; 0 for now. */
@@ -229,7 +229,7 @@ export class KeyOrder implements Order {
       return
     }
     this.heldCount -= 1
-    this.#comebacks.deliverAt(sequence, this.#window.deadlineOf(sequence))
+    this.#redeliverer.deliverAt(sequence, this.#window.deadlineOf(sequence))
   }
 
   // ---- New messages ---------------------------------------------------------------------------------------------
@@ -244,7 +244,7 @@ export class KeyOrder implements Order {
     this.#found = key
     if (key === 0) return true
     if (this.isBlocked?.(key) === true) return false
-    const last = this.#lines.get(key)
+    const last = this.#tails.get(key)
     // Queued messages are all behind the cursor, unless an exception prevented a delivery.
     return last === 0 || last >= sequence
   }
@@ -253,7 +253,7 @@ export class KeyOrder implements Order {
   take(sequence: number): void {
     const key = this.#found
     if (key === 0) this.#channel.counts.missingKey += 1
-    else this.#lines.set(key, sequence)
+    else this.#tails.set(key, sequence)
     if (this.#runCount === this.#runKeys.length) this.#growRun()
     this.#runKeys[this.#runCount] = key
     this.#runCount += 1
@@ -270,8 +270,8 @@ export class KeyOrder implements Order {
     const sequence = this.#window.cursor
     this.#window.hold()
     this.#countHeld(sequence)
-    const last = this.#lines.get(this.#found)
-    this.#lineUp(sequence, this.#found, last)
+    const last = this.#tails.get(this.#found)
+    this.#enqueue(sequence, this.#found, last)
     if (last === 0) this.#blocked.set(this.#found, sequence)
   }
 
@@ -305,7 +305,7 @@ export class KeyOrder implements Order {
   /** A deferred message is due. A requeued one is already placed; a delayed publish is placed now. */
   cameDue(sequence: number): void {
     if (this.#window.keyOf(sequence) !== 0) {
-      this.#comebacks.deliverSoon(sequence)
+      this.#redeliverer.deliverSoon(sequence)
       return
     }
     this.#due.push(sequence)
@@ -325,7 +325,7 @@ export class KeyOrder implements Order {
     }
     window.setKey(sequence, 0)
     if (next === 0) {
-      this.#lines.delete(key)
+      this.#tails.delete(key)
       this.onKeyDone?.(key)
     } else {
       this.#free(next)
@@ -343,8 +343,8 @@ export class KeyOrder implements Order {
       this.leave(sequence)
       this.#forget(sequence)
     }
-    if (this.isPlaced && this.droppedCount > Math.max(MOST_DROPPED, this.heldCount)) {
-      this.#closeGaps()
+    if (this.isPlaced && this.droppedCount > Math.max(MAX_DROPPED, this.heldCount)) {
+      this.#unlinkDropped()
     }
   }
 
@@ -358,7 +358,7 @@ export class KeyOrder implements Order {
 
   #findOldest(): number {
     let sequence = this.#oldestHeld
-    for (let i = 0; i < MOST_AT_ONCE; i++) {
+    for (let i = 0; i < MAX_AT_ONCE; i++) {
       if (this.#window.stateOf(sequence) === HELD) return sequence
       sequence += 1
     }
@@ -377,7 +377,7 @@ export class KeyOrder implements Order {
   }
 
   /** Unlinks all dropped messages. Otherwise the queue of a stalled key could grow without limit. */
-  #closeGaps(): void {
+  #unlinkDropped(): void {
     const window = this.#window
     const first = Array.from(this.#blocked.keys(), (key) => this.#blocked.get(key))
     window.forEachUnsettled((sequence, state) => {
@@ -397,7 +397,7 @@ export class KeyOrder implements Order {
         next = following
       }
       window.setNext(kept, 0)
-      this.#lines.set(key, kept)
+      this.#tails.set(key, kept)
     }
   }
 
@@ -412,12 +412,12 @@ export class KeyOrder implements Order {
 
   /** Whether a message with this key is unsettled. Covers only messages behind the cursor. */
   has(key: number): boolean {
-    return this.#lines.get(key) !== 0
+    return this.#tails.get(key) !== 0
   }
 
   /** Whether {@link has} may be true for some key. A deferred publish has no key until it is due. */
   get mayHaveKeys(): boolean {
-    return this.#lines.count > 0 || (!this.isPlaced && this.#window.unsettled > 0)
+    return this.#tails.count > 0 || (!this.isPlaced && this.#window.unsettled > 0)
   }
 
   /** Delivers the first message of a key, unless it is still blocked. */
@@ -432,8 +432,8 @@ export class KeyOrder implements Order {
     for (const key of this.#blocked.keys()) this.unblock(key)
   }
 
-  #clearLines(): void {
-    this.#lines.clear()
+  #clearQueues(): void {
+    this.#tails.clear()
     this.#blocked.clear()
     this.onKeyDone?.(0)
   }
@@ -442,10 +442,10 @@ export class KeyOrder implements Order {
 
   /** Called when the channel is emptied. */
   clear(): void {
-    this.#clearLines()
+    this.#clearQueues()
     this.#earlier.clear()
     this.#due.clear()
-    this.#gathering = undefined
+    this.#collecting = undefined
     this.heldCount = 0
     this.droppedCount = 0
     this.#oldestHeld = 0
@@ -453,10 +453,10 @@ export class KeyOrder implements Order {
 
   /** Turns ordering off. Held messages are delivered soon, or when they are due. */
   end(): void {
-    const { again, deferral, times } = this.#channel
+    const { redelivery, deferral, times } = this.#channel
     const window = this.#window
     window.setOrder(undefined)
-    again.isOrdered = false
+    redelivery.isOrdered = false
     const held: number[] = []
     const dropped: number[] = []
     window.forEachUnsettled((sequence, state) => {
@@ -471,7 +471,7 @@ export class KeyOrder implements Order {
         times.defer(sequence, due)
         continue
       }
-      again.pushFirst(sequence)
+      redelivery.pushFirst(sequence)
       window.setState(sequence, WAITING)
     }
     this.clear()

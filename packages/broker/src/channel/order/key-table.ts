@@ -1,6 +1,6 @@
 // Hot: runs for every message of an ordered channel.
 
-const SMALLEST = 64
+const MIN_CAPACITY = 64
 const NO_KEYS = new Uint32Array(0)
 const NO_SEQUENCES = new Float64Array(0)
 
@@ -68,7 +68,7 @@ export class KeyTable {
   #grow(): void {
     const keys = this.#keys
     const last = this.#last
-    const capacity = Math.max(SMALLEST, keys.length * 2)
+    const capacity = Math.max(MIN_CAPACITY, keys.length * 2)
     this.#keys = new Uint32Array(capacity)
     this.#last = new Float64Array(capacity)
     this.#mask = capacity - 1

@@ -15,7 +15,7 @@ export const DROPPED = 5
 /** Has come due, and is delivered when the cursor reaches it. */
 export const DUE = 6
 /** Has used up its attempts, and its dead letter is not stored yet. */
-export const DYING = 7
+export const DEAD_LETTERING = 7
 
 const NO_TIMES = new Float64Array(0)
 const NO_KEYS = new Uint32Array(0)
@@ -37,14 +37,14 @@ export interface Cells {
   readonly next: Float64Array
 }
 
-export function makeCells(capacity: number, keepsPublishing: boolean, keepsKeys = false): Cells {
+export function makeCells(capacity: number, tracksPublishTime: boolean, keepsKeys = false): Cells {
   return {
     state: new Uint8Array(capacity),
     owner: new Int32Array(capacity),
     attempts: new Uint16Array(capacity),
     deadline: new Float64Array(capacity),
     deliveredAt: new Float64Array(capacity),
-    publishedAt: keepsPublishing ? new Float64Array(capacity) : NO_TIMES,
+    publishedAt: tracksPublishTime ? new Float64Array(capacity) : NO_TIMES,
     key: keepsKeys ? new Uint32Array(capacity) : NO_KEYS,
     next: keepsKeys ? new Float64Array(capacity) : NO_TIMES,
   }

@@ -1,6 +1,6 @@
 import { type Cells, IN_FLIGHT, makeCells, NO_CELLS, SETTLED, withKeys } from './cells.ts'
 
-const SMALLEST = 16
+const MIN_CAPACITY = 16
 const EMPTY = -1
 const NO_KEYS = new Float64Array(0)
 
@@ -13,11 +13,11 @@ export class Stragglers {
   count = 0
   #keys = NO_KEYS
   #mask = 0
-  readonly #keepsPublishing: boolean
+  readonly #tracksPublishTime: boolean
   #keepsKeys = false
 
-  constructor(keepsPublishing = false) {
-    this.#keepsPublishing = keepsPublishing
+  constructor(tracksPublishTime = false) {
+    this.#tracksPublishTime = tracksPublishTime
   }
 
   /** Allocates or frees the key cells. */
@@ -138,9 +138,9 @@ export class Stragglers {
   #grow(): void {
     const oldKeys = this.#keys
     const oldCells = this.cells
-    const capacity = Math.max(SMALLEST, oldKeys.length * 2)
+    const capacity = Math.max(MIN_CAPACITY, oldKeys.length * 2)
     this.#keys = new Float64Array(capacity).fill(EMPTY)
-    this.cells = makeCells(capacity, this.#keepsPublishing, this.#keepsKeys)
+    this.cells = makeCells(capacity, this.#tracksPublishTime, this.#keepsKeys)
     this.#mask = capacity - 1
     for (let slot = 0; slot < oldKeys.length; slot++) {
       const sequence = oldKeys[slot]!

@@ -3,7 +3,7 @@
 import { MAX_ATTEMPTS } from '@tsq/protocol'
 
 import { assert } from '../../assert.ts'
-import type { AnswerOutcome } from './answers.ts'
+import type { AnswerOutcome } from './outcomes.ts'
 import { Holes } from '../../log/holes.ts'
 import {
   type Cells,
@@ -19,11 +19,11 @@ import type { Order } from './order.ts'
 import { Stragglers } from './stragglers.ts'
 import type { WaitingBytes } from './waiting-bytes.ts'
 
-const SMALLEST_RING = 64
+const MIN_RING = 64
 /** The largest ring. Beyond that its oldest unsettled messages are moved to the stragglers. */
-const LARGEST_RING = 1 << 17
+const MAX_RING = 1 << 17
 /** An idle ring that is larger than this is freed. */
-const KEPT_RING = 1 << 10
+const MAX_IDLE_RING = 1 << 10
 /** Stored in the owner cell, which is unused until the next delivery overwrites it. */
 const SUSPECT = -1
 
@@ -55,14 +55,14 @@ export class Window {
   /** How many messages in the ring are unsettled. */
   #unsettled = 0
 
-  readonly keepsPublishing: boolean
+  readonly tracksPublishTime: boolean
 
   /** @param tracksPublishTime whether to store each message's publish time. */
-  constructor(floor: number, keepsPublishing = false) {
+  constructor(floor: number, tracksPublishTime = false) {
     this.floor = floor
     this.cursor = floor
-    this.keepsPublishing = keepsPublishing
-    this.stragglers = new Stragglers(keepsPublishing)
+    this.tracksPublishTime = tracksPublishTime
+    this.stragglers = new Stragglers(tracksPublishTime)
   }
 
   /** How many messages are unsettled, behind the cursor or deferred ahead of it. */
@@ -186,10 +186,10 @@ export class Window {
   }
 
   /** Marks a waiting message as delivered again. Returns its attempts, including this one. */
-  deliverAgain(sequence: number, owner: number, now: number, deadline: number): number {
+  redeliver(sequence: number, owner: number, now: number, deadline: number): number {
     const cells = this.#cellsOf(sequence)
     const slot = this.#slotOf(sequence)
-    assert(cells.state[slot] === WAITING, 'a message is handed out to one subscriber at a time')
+    assert(cells.state[slot] === WAITING, 'a message is delivered to one subscriber at a time')
     const attempts = Math.min(cells.attempts[slot]! + 1, this.maxAttempts)
     this.waitingBytes?.update(sequence, IN_FLIGHT)
     cells.state[slot] = IN_FLIGHT
@@ -343,7 +343,7 @@ export class Window {
 
   /** Frees memory allocated for a burst. */
   trim(): void {
-    if (this.floor === this.cursor && this.#capacity > KEPT_RING) this.#dropRing()
+    if (this.floor === this.cursor && this.#capacity > MAX_IDLE_RING) this.#dropRing()
   }
 
   // ---- Keys (ordered channels only) -----------------------------------------------------------------------------
@@ -435,7 +435,7 @@ export class Window {
     const needed = this.cursor - this.floor + count
     if (needed <= this.#capacity) return
     const isDense = this.#unsettled * 4 >= this.cursor - this.floor
-    if (this.#capacity === 0 || needed <= SMALLEST_RING || (isDense && needed <= LARGEST_RING)) {
+    if (this.#capacity === 0 || needed <= MIN_RING || (isDense && needed <= MAX_RING)) {
       this.#growTo(needed)
       return
     }
@@ -451,11 +451,11 @@ export class Window {
   }
 
   #growTo(needed: number): void {
-    let capacity = SMALLEST_RING
+    let capacity = MIN_RING
     while (capacity < needed) capacity *= 2
     const old = this.#ring
     const oldMask = this.#mask
-    const ring = makeCells(capacity, this.keepsPublishing, this.order !== undefined)
+    const ring = makeCells(capacity, this.tracksPublishTime, this.order !== undefined)
     const mask = capacity - 1
     for (let sequence = this.floor; sequence < this.cursor; sequence++) {
       const from = sequence & oldMask
@@ -465,7 +465,7 @@ export class Window {
       ring.attempts[to] = old.attempts[from]!
       ring.deadline[to] = old.deadline[from]!
       ring.deliveredAt[to] = old.deliveredAt[from]!
-      if (this.keepsPublishing) ring.publishedAt[to] = old.publishedAt[from]!
+      if (this.tracksPublishTime) ring.publishedAt[to] = old.publishedAt[from]!
       if (this.order === undefined || this.#capacity === 0) continue
       ring.key[to] = old.key[from]!
       ring.next[to] = old.next[from]!

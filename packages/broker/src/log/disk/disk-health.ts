@@ -17,12 +17,12 @@ export class DiskHealth {
   /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
   beforeWrite: (bytes: number) => void = () => undefined
   /** Runs when the disk recovers. If it throws, the disk still counts as failed. */
-  onWell: () => void = () => undefined
+  onRecovered: () => void = () => undefined
   readonly #clock: Clock
   readonly #probe: Probe
   readonly #onDefect: OnDefect
   /** False once an attempt has freed nothing, until the next probe. */
-  #hasSpare = true
+  #canFreeSpace = true
   #isMakingRoom = false
   #isProbing = false
   #isClosed = false
@@ -42,10 +42,10 @@ export class DiskHealth {
       this.#onDefect(error)
       return false
     }
-    const isNews = codeOf(this.failure) !== codeOf(error)
+    const shouldLog = codeOf(this.failure) !== codeOf(error)
     this.failure = error
     this.suspect()
-    return isNews
+    return shouldLog
   }
 
   /** Whether space matters more than how long it takes to free it. */
@@ -55,14 +55,14 @@ export class DiskHealth {
 
   /** Frees space if a write failed because the disk is full. Returns whether to retry the write. */
   makeRoomAfter(error: Error | undefined): boolean {
-    if (!isFull(error) || !this.#hasSpare) return false
+    if (!isFull(error) || !this.#canFreeSpace) return false
     this.#isMakingRoom = true
     try {
-      this.#hasSpare = this.onFull()
+      this.#canFreeSpace = this.onFull()
     } finally {
       this.#isMakingRoom = false
     }
-    return this.#hasSpare
+    return this.#canFreeSpace
   }
 
   /** Schedules a probe, even if no write has failed. */
@@ -72,7 +72,7 @@ export class DiskHealth {
     this.#clock.after(PROBE_INTERVAL_MS, () => {
       if (this.#isClosed) return
       try {
-        this.#hasSpare = true
+        this.#canFreeSpace = true
         this.makeRoomAfter(this.failure)
       } finally {
         this.#probe((error) => this.#probed(error))
@@ -89,7 +89,7 @@ export class DiskHealth {
     }
     if (this.failure === undefined) return
     try {
-      this.onWell()
+      this.onRecovered()
       this.failure = undefined
     } catch (cause) {
       this.failed(cause as Error)

@@ -1,7 +1,7 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
 import { isDefect } from '../../assert.ts'
-import type { TopicCopy } from '../../copies.ts'
+import type { TopicCopy } from '../../replicator.ts'
 import { PublishFailure } from '../../publishing/outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
@@ -14,7 +14,7 @@ const MEMORY_FLUSH_BYTES = 1024 * 1024
 /** How many failed ranges are remembered for publishers that have not been notified yet. */
 const MAX_FAILED_RANGES = 1_024
 /** How often a write is attempted on a full disk while space can be freed. One deleted segment may not be enough. */
-const MOST_TRIES = 4
+const MAX_TRIES = 4
 /** The maximum number of syncs that closing waits for. */
 const LAST_SYNCS = 3
 
@@ -119,7 +119,7 @@ export class LogWriter {
   #writeRuns(): void {
     const { runs, runCount, pendingBytes } = this.#tail
     this.#context.disk.beforeWrite(pendingBytes)
-    for (let triesLeft = MOST_TRIES; ; triesLeft--) {
+    for (let triesLeft = MAX_TRIES; ; triesLeft--) {
       try {
         this.#segments.write(runs, runCount)
         return
@@ -144,7 +144,7 @@ export class LogWriter {
       return
     }
     const end = this.#tail.endSequence
-    this.#tail.takeBack()
+    this.#tail.rollBack()
     const from = this.#tail.endSequence
     this.#addFailed(from, end, error)
     this.#holes.add(from, end)

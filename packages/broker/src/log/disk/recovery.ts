@@ -10,11 +10,11 @@ import { isSuperseded } from './superseded.ts'
 import { findUnreadable } from '../reading/unreadable.ts'
 
 /** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
-const LOST_AT_MOST = 2 ** 22
+const MAX_LOST = 2 ** 22
 /** After this many consecutive unclean shutdowns, ranges of sequence numbers are reused. */
-const STRETCHES = 32
+const RANGES = 32
 /** No lost message can have had a sequence number further than this beyond the end of the log. */
-export const FURTHEST_LOST = (2 * STRETCHES + 4) * LOST_AT_MOST
+export const MAX_LOST_DISTANCE = (2 * RANGES + 4) * MAX_LOST
 
 /** A problem found in a segment, for the log and for `tsq check`. */
 export interface RecoveryNote {
@@ -63,7 +63,7 @@ export function recoverSegments(
     const previous = segments.at(-1)
     if (previous !== undefined && isSuperseded(files, first, previous)) {
       tidyUp(() => {
-        // A killed process may not have synced the name of the file that replaces it.
+        // A crashed process may not have synced the name of the file that replaces it.
         files.syncFolder(folder)
         removeFiles(files, segment)
       })
@@ -198,10 +198,10 @@ function isForbidden(error: unknown): boolean {
  *
  * @param end of the log on disk.
  */
-export function behindLost(end: number, uncleanStops: number): number {
-  let stretch = Math.ceil(end / LOST_AT_MOST) + 1
-  while (stretch % (2 * STRETCHES) !== (2 * uncleanStops) % (2 * STRETCHES)) stretch += 1
-  return stretch * LOST_AT_MOST
+export function firstSafeSequence(end: number, uncleanStops: number): number {
+  let range = Math.ceil(end / MAX_LOST) + 1
+  while (range % (2 * RANGES) !== (2 * uncleanStops) % (2 * RANGES)) range += 1
+  return range * MAX_LOST
 }
 
 export function describeNote(note: RecoveryNote): string {

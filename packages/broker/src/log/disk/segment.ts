@@ -99,7 +99,7 @@ export class Segment {
   }
 
   /** Records the publish time of the last batch added. */
-  noteTime(publishedMs: number): void {
+  recordPublishTime(publishedMs: number): void {
     if (this.oldestMs === 0) this.oldestMs = publishedMs
     if (publishedMs < this.newestMs) this.isInOrder = false
     else this.newestMs = publishedMs
@@ -171,28 +171,28 @@ export class Segment {
     )
   }
 
-  get placeCount(): number {
+  get indexEntryCount(): number {
     return this.#offsets.length
   }
 
   /** The byte offset of an index entry. */
-  placeAt(index: number): number {
+  indexOffsetAt(index: number): number {
     return this.#offsets[index]!
   }
 
   writeIndex(files: LogFiles, sync: boolean): void {
-    const places = this.#sequences.length
-    const pairs = places + this.gaps.length
+    const entries = this.#sequences.length
+    const pairs = entries + this.gaps.length
     const content = Buffer.alloc(INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES)
     content.write(INDEX_MAGIC, 'latin1')
     content.writeUInt32BE(this.gaps.length + (this.isDoubtful ? DOUBTFUL : 0), INDEX_GAPS_OFFSET)
     writeUint64(content, 16, this.endSequence)
     writeUint64(content, 24, this.bytes)
     writeUint64(content, 32, this.deferredBatches)
-    writeUint64(content, 40, places)
+    writeUint64(content, 40, entries)
     for (let i = 0; i < pairs; i++) {
       const at = INDEX_HEADER_BYTES + i * INDEX_PAIR_BYTES
-      const [first, second] = this.gaps[i - places] ?? [this.#sequences[i]!, this.#offsets[i]!]
+      const [first, second] = this.gaps[i - entries] ?? [this.#sequences[i]!, this.#offsets[i]!]
       writeUint64(content, at, first)
       writeUint64(content, at + 8, second)
     }
@@ -216,11 +216,11 @@ export class Segment {
 
   /** How long the file was when its index was written; undefined if the index is missing or damaged. */
   indexedBytes(files: Pick<LogFiles, 'readWhole'>): number | undefined {
-    const content = this.#readSoundIndex(files)
+    const content = this.#readValidIndex(files)
     return content && readUint64(content, 24)
   }
 
-  #readSoundIndex(files: Pick<LogFiles, 'readWhole'>): Buffer | undefined {
+  #readValidIndex(files: Pick<LogFiles, 'readWhole'>): Buffer | undefined {
     const content = files.readWhole(this.indexFile)
     if (content === undefined || content.length < INDEX_HEADER_BYTES) return undefined
     if (content.toString('latin1', 0, INDEX_MAGIC.length) !== INDEX_MAGIC) return undefined
@@ -234,10 +234,10 @@ export class Segment {
 
   /** Fills the segment from its index file. Returns false if that is missing, damaged, or for another length. */
   readIndex(files: Pick<LogFiles, 'readWhole'>, fileBytes: number): boolean {
-    const content = this.#readSoundIndex(files)
+    const content = this.#readValidIndex(files)
     if (content === undefined || readUint64(content, 24) !== fileBytes) return false
-    const places = readUint64(content, 40)
-    const pairs = places + gapsIn(content)
+    const entries = readUint64(content, 40)
+    const pairs = entries + gapsIn(content)
     this.endSequence = readUint64(content, 16)
     this.bytes = fileBytes
     this.deferredBatches = readUint64(content, 32)
@@ -245,7 +245,7 @@ export class Segment {
       const at = INDEX_HEADER_BYTES + i * INDEX_PAIR_BYTES
       const first = readUint64(content, at)
       const second = readUint64(content, at + 8)
-      if (i >= places) {
+      if (i >= entries) {
         this.gaps.push([first, second])
         this.#skipped += second - first
         continue
@@ -275,12 +275,12 @@ export class Segment {
     while (scanner.next()) {
       this.bytes = scanner.offset
       const { header } = scanner
-      this.addBatch(scanner.endOfSound - scanner.offset, header, header.skipped)
-      if (checkFrames) this.noteTime(publishedMsAt(scanner.frames(), 0))
+      this.addBatch(scanner.validEnd - scanner.offset, header, header.skipped)
+      if (checkFrames) this.recordPublishTime(publishedMsAt(scanner.frames(), 0))
     }
-    const isBelieved =
-      scanner.isUnbroken && isLastSound(files, descriptor, scanner.offset, unreadable)
-    if (!checkFrames && !isBelieved) return this.scan(files, descriptor, true)
+    const isTrusted =
+      scanner.isUnbroken && isLastBatchValid(files, descriptor, scanner.offset, unreadable)
+    if (!checkFrames && !isTrusted) return this.scan(files, descriptor, true)
     return scanner.damages
   }
 }
@@ -290,7 +290,7 @@ function gapsIn(index: Buffer): number {
 }
 
 /** No header follows the last batch to confirm it, so its CRC is checked. */
-function isLastSound(
+function isLastBatchValid(
   files: LogFiles,
   descriptor: number,
   fromByte: number,

@@ -2,7 +2,7 @@ import type { Clock } from '../../clock.ts'
 import { BATCH_HEADER_BYTES, MAX_SKIPPED } from '../batch.ts'
 import type { LogContext } from '../context.ts'
 import { isFull, isShortage } from './disk-health.ts'
-import type { Leftovers } from './leftovers.ts'
+import type { DiskRetryQueue } from './disk-retry-queue.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
 import { isMissing } from '../files.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
@@ -27,7 +27,7 @@ export class Segments {
   readonly #maxBytesPerFile: number
   /** Whether the name of a new file must be durable before its content counts as synced. */
   readonly #syncNames: boolean
-  readonly #leftovers: Leftovers
+  readonly #leftovers: DiskRetryQueue
   #active: Segment | undefined
   #activeFile: OpenFile | undefined
   /** Segments that were sealed since the last sync. */
@@ -119,7 +119,7 @@ export class Segments {
       const run = runs[i]!
       const bytes = BATCH_HEADER_BYTES + run.end - run.start
       segment.addBatch(bytes, run, this.#skippedBefore(runs, i))
-      segment.noteTime(publishedMsAt(run.chunk.bytes, run.start))
+      segment.recordPublishTime(publishedMsAt(run.chunk.bytes, run.start))
     }
   }
 
@@ -150,18 +150,18 @@ export class Segments {
    * later.
    */
   #cutBack(segment: Segment, descriptor: number, cause: Error): void {
-    let isSound = segment.bytes > 0 && (isFull(cause) || isShortage(cause))
+    let canContinue = segment.bytes > 0 && (isFull(cause) || isShortage(cause))
     try {
       if (segment.bytes === 0) this.#dropEmpty(segment)
       else if (descriptor !== -1) this.#open.files.truncate(descriptor, segment.bytes)
     } catch {
-      isSound = false
+      canContinue = false
       const { message } = cause
       throw new TornWriteError(`${message}, and ${segment.file} ends in an incomplete batch`, {
         cause,
       })
     } finally {
-      if (!isSound) this.seal()
+      if (!canContinue) this.seal()
     }
   }
 

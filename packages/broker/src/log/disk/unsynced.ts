@@ -41,8 +41,8 @@ export class Unsynced {
    *
    * @param isPending whether a message of the range, end exclusive, is still needed. Losing the others is harmless.
    */
-  sinceMs(isOwed: (from: number, to: number) => boolean): number {
-    if (this.#failed !== NONE && !isOwed(this.#failed.sequence, this.#failedEnd)) {
+  sinceMs(isPending: (from: number, to: number) => boolean): number {
+    if (this.#failed !== NONE && !isPending(this.#failed.sequence, this.#failedEnd)) {
       this.#failed = NONE
     }
     return Math.min(this.#failed.ms, this.#syncing.ms, this.#written.ms)

@@ -5,12 +5,12 @@ import type { LogFiles } from '../files.ts'
 import type { Run } from '../memory/tail.ts'
 
 /** How many batches are written in one system call. Linux takes at most 1,024 buffers, and a batch needs two. */
-const MAX_BATCHES_A_WRITE = 256
+const MAX_BATCHES_PER_WRITE = 256
 /** A batch up to this size is copied into one buffer, since a gathered write has a higher fixed cost. */
 const SHORT_BATCH_BYTES = 640
 
-const headers = Buffer.allocUnsafeSlow(MAX_BATCHES_A_WRITE * BATCH_HEADER_BYTES)
-const headerViews = Array.from({ length: MAX_BATCHES_A_WRITE }, (_, i) =>
+const headers = Buffer.allocUnsafeSlow(MAX_BATCHES_PER_WRITE * BATCH_HEADER_BYTES)
+const headerViews = Array.from({ length: MAX_BATCHES_PER_WRITE }, (_, i) =>
   headers.subarray(i * BATCH_HEADER_BYTES, (i + 1) * BATCH_HEADER_BYTES),
 )
 const shortBatch = Buffer.allocUnsafeSlow(SHORT_BATCH_BYTES)
@@ -40,10 +40,10 @@ export function writeBatches(
     return
   }
   let next = endSequence
-  for (let from = 0; from < count; from += MAX_BATCHES_A_WRITE) {
+  for (let from = 0; from < count; from += MAX_BATCHES_PER_WRITE) {
     const buffers: Uint8Array[] = []
     let bytes = 0
-    for (let i = 0; i < MAX_BATCHES_A_WRITE && from + i < count; i++) {
+    for (let i = 0; i < MAX_BATCHES_PER_WRITE && from + i < count; i++) {
       const run = runs[from + i]!
       const frames = run.chunk.bytes.subarray(run.start, run.end)
       writeBatchHeader(headers, i * BATCH_HEADER_BYTES, frames, run, run.firstSequence - next)

@@ -42,7 +42,7 @@ export class ChunkPool {
   }
 
   /** Returns a chunk to the pool. It is reused once no socket borrows from it. */
-  giveBack(chunk: Chunk): void {
+  free(chunk: Chunk): void {
     if (chunk.owner === undefined) return
     chunk.owner = undefined
     this.#live.delete(chunk)
@@ -60,7 +60,7 @@ export class ChunkPool {
     let tries = 0
     for (const chunk of this.#live) {
       if (this.#allocatedBytes + size <= this.#budgetBytes || tries++ >= MAX_EVICTION_TRIES) break
-      if (chunk.owner?.giveUp(chunk) !== true) {
+      if (chunk.owner?.evict(chunk) !== true) {
         // A chunk that cannot be evicted moves to the end, so that the next request tries others.
         this.#live.delete(chunk)
         this.#live.add(chunk)

@@ -10,11 +10,11 @@ export const CHUNK_BYTES = 256 * 1024
 
 /** How many messages are between two marks. Marks are shortcuts for finding a message in its chunk. */
 const MARK_EVERY = 64
-const SMALLEST_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
+const MIN_FRAME_BYTES = MESSAGE_FRAME_HEADER_BYTES + 1
 
 export interface ChunkOwner {
   /** Returns the chunk to the pool if all its bytes are on disk. Returns whether it did. */
-  giveUp(chunk: Chunk): boolean
+  evict(chunk: Chunk): boolean
 }
 
 /** The owner of a borrowed slice. `release` must be called once the bytes are no longer needed. */
@@ -55,7 +55,7 @@ export class Chunk implements Lender {
 
   constructor(bytes: Buffer, recycle: (chunk: Chunk) => void) {
     this.bytes = bytes
-    this.#marks = new Uint32Array(Math.ceil(bytes.length / SMALLEST_FRAME_BYTES / MARK_EVERY) + 1)
+    this.#marks = new Uint32Array(Math.ceil(bytes.length / MIN_FRAME_BYTES / MARK_EVERY) + 1)
     this.#recycle = recycle
   }
 
@@ -76,7 +76,7 @@ export class Chunk implements Lender {
   }
 
   release(): void {
-    assert(this.#borrows > 0, 'what is borrowed is given back once')
+    assert(this.#borrows > 0, 'a borrowed chunk is released once')
     this.#borrows -= 1
     if (this.#borrows === 0 && this.owner === undefined) this.#recycle(this)
   }
@@ -163,7 +163,7 @@ export class Chunk implements Lender {
 
   /** Where the frame of a message begins. */
   offsetOf(sequence: number): number {
-    assert(this.has(sequence), 'a message is looked for in the chunk that holds it')
+    assert(this.has(sequence), 'the chunk contains the requested message')
     const gaps = this.#skipped === 0 ? 0 : countUpTo(this.#gapBounds, sequence) / 2
     const index = sequence - this.firstSequence - (gaps === 0 ? 0 : this.#skippedTotals[gaps - 1]!)
     const mark = (index / MARK_EVERY) | 0

@@ -16,7 +16,7 @@ import { publishedMsAt } from '../reading/frame-time.ts'
 import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 import type { ChunkPool } from './chunk-pool.ts'
-import { type IsNeeded, LeftBehind } from './left-behind.ts'
+import { type IsNeeded, EvacuatedMessages } from './evacuated-messages.ts'
 
 /** Size of a message's length in an MPUB. The header of its frame replaces it. */
 const MPUB_SIZE_BYTES = 4
@@ -52,21 +52,21 @@ export class Tail implements ChunkOwner {
   heldBytes = 0
   readonly #pool: ChunkPool
   readonly #limitBytes: number
-  readonly #isGivable: boolean
+  readonly #isEvictable: boolean
   /** Only for a topic without a disk. */
-  readonly #leftBehind: LeftBehind | undefined
+  readonly #evacuated: EvacuatedMessages | undefined
 
   /**
    * @param limitBytes the maximum size of written messages to keep in memory; the oldest chunks are dropped first.
    * @param isEvictable false for a topic without a disk, whose chunks the pool must not evict.
    */
-  constructor(pool: ChunkPool, endSequence: number, limitBytes: number, isGivable: boolean) {
+  constructor(pool: ChunkPool, endSequence: number, limitBytes: number, isEvictable: boolean) {
     this.#pool = pool
     this.endSequence = endSequence
     this.writtenSequence = endSequence
     this.#limitBytes = limitBytes
-    this.#isGivable = isGivable
-    this.#leftBehind = isGivable ? undefined : new LeftBehind()
+    this.#isEvictable = isEvictable
+    this.#evacuated = isEvictable ? undefined : new EvacuatedMessages()
   }
 
   /** Sequence number of the oldest message in memory. */
@@ -189,10 +189,10 @@ export class Tail implements ChunkOwner {
     for (let i = chunks.length - 1; i >= 0; i--) {
       const chunk = chunks[i]!
       if (sequence >= chunk.firstSequence) {
-        return chunk.has(sequence) ? chunk : this.#leftBehind?.find(sequence)
+        return chunk.has(sequence) ? chunk : this.#evacuated?.find(sequence)
       }
     }
-    return this.#leftBehind?.find(sequence)
+    return this.#evacuated?.find(sequence)
   }
 
   /** Visits the deferred messages from `from` on, in order. */
@@ -220,20 +220,20 @@ export class Tail implements ChunkOwner {
     this.writtenSequence = this.endSequence
     this.runCount = 0
     this.pendingBytes = 0
-    while (this.heldBytes > this.#limitBytes && this.chunks.length > 1 && this.#isGivable) {
+    while (this.heldBytes > this.#limitBytes && this.chunks.length > 1 && this.#isEvictable) {
       this.dropOldest()
     }
   }
 
   /** Removes everything that was appended since the last write. */
-  takeBack(): void {
+  rollBack(): void {
     for (let i = this.runCount - 1; i >= 0; i--) {
       const run = this.runs[i]!
       run.chunk.cutBack(run.firstSequence, run.start)
     }
     if (this.runCount > 0) this.endSequence = this.runs[0]!.firstSequence
     while (this.chunks.length > 0 && this.chunks[this.chunks.length - 1]!.count === 0) {
-      this.#giveBack(this.chunks.pop()!)
+      this.#free(this.chunks.pop()!)
     }
     this.runCount = 0
     this.pendingBytes = 0
@@ -264,28 +264,28 @@ export class Tail implements ChunkOwner {
       const { firstSequence, endSequence } = chunk
       const isOld = endSequence <= sequence
       if (isOld && !isNeeded(firstSequence, endSequence)) {
-        this.#giveBack(chunk)
+        this.#free(chunk)
         continue
       }
       if (isOld) old += 1
       chunks[kept++] = chunk
     }
     chunks.length = kept
-    if (this.#leftBehind === undefined) return
-    const given = this.#leftBehind.takeFrom(chunks.slice(0, old), isNeeded)
+    if (this.#evacuated === undefined) return
+    const given = this.#evacuated.takeFrom(chunks.slice(0, old), isNeeded)
     if (given.length === 0) return
     const gone = new Set(given)
-    for (const chunk of given) this.#giveBack(chunk)
+    for (const chunk of given) this.#free(chunk)
     chunks.splice(0, old, ...chunks.slice(0, old).filter((chunk) => !gone.has(chunk)))
   }
 
   dropOldest(): void {
     const chunk = this.chunks.shift()
-    if (chunk !== undefined) this.#giveBack(chunk)
+    if (chunk !== undefined) this.#free(chunk)
   }
 
-  giveUp(chunk: Chunk): boolean {
-    if (!this.#isGivable || chunk !== this.chunks[0]) return false
+  evict(chunk: Chunk): boolean {
+    if (!this.#isEvictable || chunk !== this.chunks[0]) return false
     if (chunk.endSequence > this.writtenSequence || this.pendingBytes > 0) return false
     this.dropOldest()
     return true
@@ -293,19 +293,16 @@ export class Tail implements ChunkOwner {
 
   /** Continues at `sequence`, which must not be below `endSequence`. */
   jumpTo(sequence: number): void {
-    assert(
-      this.runCount === 0 && sequence >= this.endSequence,
-      'no number is given to two messages',
-    )
+    assert(this.runCount === 0 && sequence >= this.endSequence, 'sequence numbers are never reused')
     while (this.chunks.length > 0) this.dropOldest()
-    this.#leftBehind?.clear()
+    this.#evacuated?.clear()
     this.endSequence = sequence
     this.writtenSequence = sequence
   }
 
-  #giveBack(chunk: Chunk): void {
+  #free(chunk: Chunk): void {
     this.heldBytes -= chunk.bytes.length
-    this.#pool.giveBack(chunk)
+    this.#pool.free(chunk)
   }
 
   #chunkWithRoom(frameBytes: number): Chunk {

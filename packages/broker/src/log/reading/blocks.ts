@@ -116,21 +116,21 @@ export class Blocks implements ChunkOwner {
   }
 
   /** Enlarges the cache, because messages will be delivered out of log order. */
-  expectDisorder(): void {
+  expectRandomReads(): void {
     this.#maxBlocks = MAX_BLOCKS_OUT_OF_ORDER
   }
 
-  giveUp(chunk: Chunk): boolean {
+  evict(chunk: Chunk): boolean {
     const at = this.#blocks.indexOf(chunk)
     if (at === -1) return false
     this.#blocks.splice(at, 1)
-    this.#pool.giveBack(chunk)
+    this.#pool.free(chunk)
     return true
   }
 
   close(): void {
     this.#isClosed = true
-    for (const block of this.#blocks.splice(0)) this.#pool.giveBack(block)
+    for (const block of this.#blocks.splice(0)) this.#pool.free(block)
   }
 
   /** No segment has this message. It is in a gap between two segments, or was deleted. */
@@ -156,22 +156,22 @@ export class Blocks implements ChunkOwner {
     const chunk = this.#pool.acquire(wanted, sequence, this)
     const done = this.#open.pinUntil(file, (error: Error | null, got: number) => {
       if (this.#isClosed) {
-        this.#pool.giveBack(chunk)
+        this.#pool.free(chunk)
         return
       }
       if (segment.isRemoved) {
         // The offsets are invalid in the compacted file that replaced it. The readers will request the message again.
-        this.#pool.giveBack(chunk)
+        this.#pool.free(chunk)
         this.#loading.delete(sequence)
         this.#events.onLoaded()
         return
       }
       try {
-        this.#digest(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
+        this.#decode(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
       } catch (defect) {
         // Retried like a read error. Otherwise its readers would wait forever.
         if (this.#loading.has(sequence)) {
-          this.#pool.giveBack(chunk)
+          this.#pool.free(chunk)
           this.#fail(segment, sequence, defect as Error)
         }
         throw defect
@@ -188,7 +188,7 @@ export class Blocks implements ChunkOwner {
   }
 
   /** Turns the bytes read into a chunk of frames from `sequence` on. Reads more if that message is further on in the file. */
-  #digest(
+  #decode(
     segment: Segment,
     sequence: number,
     offset: number,
@@ -236,7 +236,7 @@ export class Blocks implements ChunkOwner {
       this.#finish(segment, sequence, chunk, offset + at)
       return
     }
-    this.#pool.giveBack(chunk)
+    this.#pool.free(chunk)
     const isOver = readable - offset - at < BATCH_HEADER_BYTES
     if (read.error !== null) this.#fail(segment, sequence, read.error)
     else if (isDamaged || isOver || read.isCut) this.#skipDamage(segment, sequence)
@@ -255,7 +255,7 @@ export class Blocks implements ChunkOwner {
     this.#nextSegment = segment
     this.#loading.delete(sequence)
     this.#blocks.push(chunk)
-    if (this.#blocks.length > this.#maxBlocks) this.giveUp(this.#blocks[0]!)
+    if (this.#blocks.length > this.#maxBlocks) this.evict(this.#blocks[0]!)
     this.#events.onLoaded()
   }
 
@@ -323,7 +323,7 @@ function readFully(
   done: (error: Error | null, bytesRead: number) => void,
 ): void {
   let read = 0
-  const goOn = (): void =>
+  const readNext = (): void =>
     files.readLater(
       descriptor,
       target.subarray(read),
@@ -332,8 +332,8 @@ function readFully(
       (error, bytes) => {
         if (error === null) read += bytes
         if (error !== null || bytes === 0 || read === length) done(error, read)
-        else goOn()
+        else readNext()
       },
     )
-  goOn()
+  readNext()
 }

@@ -47,14 +47,14 @@ export class LogTimes {
 
   /** Reads the time of the first and the last batch. */
   #learn(segment: Segment): void {
-    if (segment.isLost || segment.placeCount === 0) return
+    if (segment.isLost || segment.indexEntryCount === 0) return
     try {
-      segment.noteTime(this.#timeAt(segment, 0))
-      const fromByte = segment.placeAt(segment.placeCount - 1)
+      segment.recordPublishTime(this.#timeAt(segment, 0))
+      const fromByte = segment.indexOffsetAt(segment.indexEntryCount - 1)
       const scanner = this.#scan(segment, fromByte, false)
       let last = fromByte
       while (scanner.next()) last = scanner.offset
-      segment.noteTime(this.#timeAt(segment, last))
+      segment.recordPublishTime(this.#timeAt(segment, last))
     } catch {
       // An unreadable segment counts as old. Delivery reports the read error.
     }
@@ -75,16 +75,16 @@ export class LogTimes {
 
   *#findIn(segment: Segment, publishedMs: number): Steps<number | undefined> {
     try {
-      let fromByte = segment.isInOrder ? this.#placeBefore(segment, publishedMs) : 0
+      let fromByte = segment.isInOrder ? this.#offsetBefore(segment, publishedMs) : 0
       while (fromByte < segment.bytes && !segment.isRemoved) {
         // Opened again after each pause, in which the file may have been closed.
         const scanner = this.#scan(segment, fromByte, true)
-        while (scanner.endOfSound - fromByte < STEP_BYTES) {
+        while (scanner.validEnd - fromByte < STEP_BYTES) {
           if (!scanner.next()) return undefined
           const found = firstIn(scanner, publishedMs)
           if (found !== undefined) return found
         }
-        fromByte = scanner.endOfSound
+        fromByte = scanner.validEnd
         yield
       }
     } catch {
@@ -94,15 +94,15 @@ export class LogTimes {
   }
 
   /** The offset of the last index entry whose batch is older than `publishedMs`. */
-  #placeBefore(segment: Segment, publishedMs: number): number {
+  #offsetBefore(segment: Segment, publishedMs: number): number {
     let low = 0
-    let high = segment.placeCount - 1
+    let high = segment.indexEntryCount - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if (this.#timeAt(segment, segment.placeAt(middle)) < publishedMs) low = middle
+      if (this.#timeAt(segment, segment.indexOffsetAt(middle)) < publishedMs) low = middle
       else high = middle - 1
     }
-    return segment.placeCount === 0 ? 0 : segment.placeAt(low)
+    return segment.indexEntryCount === 0 ? 0 : segment.indexOffsetAt(low)
   }
 }
 

@@ -81,7 +81,7 @@ export class BatchScanner {
   }
 
   /** The end of the last batch found. What follows is damaged. */
-  get endOfSound(): number {
+  get validEnd(): number {
     return this.#next
   }
 
@@ -199,6 +199,6 @@ export function deferredBatches(
     const { firstSequence, count, dueMs } = scanner.header
     if (dueMs !== 0) found.push({ firstSequence, count, dueMs, publishedMs: scanner.publishedMs() })
   }
-  const isBelieved = checkFrames || scanner.isUnbroken
-  return isBelieved ? found : deferredBatches(files, descriptor, range, true)
+  const isTrusted = checkFrames || scanner.isUnbroken
+  return isTrusted ? found : deferredBatches(files, descriptor, range, true)
 }

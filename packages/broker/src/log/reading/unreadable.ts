@@ -66,17 +66,17 @@ export function findUnreadableLater(
 ): void {
   const target = Buffer.allocUnsafe(BLOCK_BYTES)
   const steps = survey(fileBytes, clock)
-  const goOn = (step: IteratorResult<Attempt, Holes>): void => {
+  const readNext = (step: IteratorResult<Attempt, Holes>): void => {
     if (step.done === true) {
       done(step.value)
       return
     }
     const { position, length } = step.value
     files.readLater(descriptor, target, length, position, (error, read) =>
-      goOn(steps.next(error === null && read === length)),
+      readNext(steps.next(error === null && read === length)),
     )
   }
-  goOn(steps.next())
+  readNext(steps.next())
 }
 
 /** Like `files.read`, but returns zeros, which are not a batch, for what is known to be unreadable. */

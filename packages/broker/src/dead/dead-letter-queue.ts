@@ -4,7 +4,7 @@ import { SETTLED } from '../channel/window/cells.ts'
 import type { Channel } from '../channel/channel.ts'
 import { isWaiting } from '../channel/dropping.ts'
 import { sortInSteps } from '../checkpoint/sort-in-steps.ts'
-import { sequenceOf } from '../history/places.ts'
+import { sequenceOf } from '../history/positions.ts'
 import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
@@ -12,8 +12,8 @@ import type { Publisher } from '../publishing/publisher.ts'
 import type { Steps } from '../steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
-import { KEPT, readMessage } from './letter.ts'
-import { deadIdOf, type LetterChoice, LetterFilter } from './letter-filter.ts'
+import { KEPT, readMessage } from './format.ts'
+import { deadIdOf, type LetterChoice, DeadLetterFilter } from './filter.ts'
 
 /** How many dead letters are processed per step. */
 const STEP = 512
@@ -150,24 +150,24 @@ export class Pile {
 
   /** Visits the matching dead letters, oldest first. Returns how many were not claimed. */
   *#visit(choice: LetterChoice, take: Take): Steps<number> {
-    const filter = new LetterFilter(choice)
-    let meant = 0
+    const filter = new DeadLetterFilter(choice)
+    let matching = 0
     let taken = 0
     let isFull = false
     for (const dead of this.#parts) {
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
       // Without a filter they can be counted without being read.
-      if (filter.isOpen) meant += kept.owedCount - kept.inFlightCount - dead.returning.size
+      if (filter.matchesAll) matching += kept.owedCount - kept.inFlightCount - dead.returning.size
       yield* eachWaiting(dead, kept, (sequence, frame) => {
         if (!filter.matches(frame)) return true
-        if (!filter.isOpen) meant += 1
+        if (!filter.matchesAll) matching += 1
         isFull ||= !take({ kept, dead, sequence }, frame)
         if (!isFull) taken += 1
-        return !isFull || !filter.isOpen
+        return !isFull || !filter.matchesAll
       })
     }
-    return Math.max(0, meant - taken)
+    return Math.max(0, matching - taken)
   }
 }
 
@@ -181,7 +181,7 @@ function partitionOf({ parts }: Topic, { dead }: Claimed, id = ''): TopicPart | 
 function* eachWaiting(
   dead: TopicPart,
   kept: Channel,
-  look: (sequence: number, frame: FoundFrame) => boolean,
+  predicate: (sequence: number, frame: FoundFrame) => boolean,
 ): Steps<void> {
   const { window, log } = kept.view()
   const reader = new LogReader(log, Infinity)
@@ -192,14 +192,14 @@ function* eachWaiting(
     if (dead.returning.has(sequence)) return true
     const found = reader.find(sequence)
     if (found.kind === 'gap') next = found.next
-    else if (isWaiting(window, sequence, found.isDeferred)) return look(sequence, found)
+    else if (isWaiting(window, sequence, found.isDeferred)) return predicate(sequence, found)
     return true
   }
   let steps = 0
   function* pause(): Steps<void> {
     steps += 1
     if (steps % STEP !== 0) return
-    reader.forgetPlace()
+    reader.resetScanner()
     yield
   }
   let fresh = window.cursor

@@ -10,7 +10,7 @@ import type { AckAfter } from '../../src/log/context.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import { DATA_PATH, ManualBroker, type Reader, type Ticket } from '../support/broker.ts'
-import { Aftermath, type Crash, HEADED, isCheckpointLost } from './aftermath.ts'
+import { RecoveryCheck, type Crash, HEADERS_MARK, isCheckpointLost } from './recovery-check.ts'
 import { Known, type KnownChannel, type KnownTopic, type Publish } from './known.ts'
 import { type Change, RecordingFiles } from '../support/recording-files.ts'
 
@@ -25,12 +25,12 @@ interface OpenPublish extends Publish {
   readonly ticket: Ticket
 }
 
-export class Story {
+export class Scenario {
   /** How many crash states were checked. */
   states = 0
   readonly #random: Random
   /** A separate random source for crashes, so that checking more of them does not change the scenario. */
-  readonly #fate: Random
+  readonly #expectation: Random
   readonly #options: Partial<BrokerOptions> & { readonly ackAfter: AckAfter }
   readonly #known = new Known()
   #files: RecordingFiles
@@ -45,7 +45,7 @@ export class Story {
   constructor(seed: number) {
     const random = new Random(seed)
     this.#random = random
-    this.#fate = new Random(random.below(2 ** 32))
+    this.#expectation = new Random(random.below(2 ** 32))
     this.#options = {
       ackAfter: random.pick(['write', 'fsync', 'fsync', 'memory']),
       maxBytesPerFile: random.pick([600, 3_000, 100_000]),
@@ -101,13 +101,19 @@ export class Story {
   }
 
   #cut(): RecordingFiles {
-    return this.#files.afterPowerCut(this.#fate, this.#fate.chance(0.5))
+    return this.#files.afterPowerCut(this.#expectation, this.#expectation.chance(0.5))
   }
 
   #try(crash: Crash, files: RecordingFiles): void {
     this.states += 1
-    const aftermath = new Aftermath(crash, this.#known, files, this.#options, this.#clock.wallMs())
-    aftermath.check(this.#fate.chance(0.25))
+    const recoveryCheck = new RecoveryCheck(
+      crash,
+      this.#known,
+      files,
+      this.#options,
+      this.#clock.wallMs(),
+    )
+    recoveryCheck.check(this.#expectation.chance(0.25))
   }
 
   #throwFailure(): void {
@@ -212,7 +218,7 @@ export class Story {
     const count = random.pick([1, 1, 1, random.between(2, 8)])
     const headers =
       count === 1 && random.chance(0.2) ? { a: 'b'.repeat(random.below(50)) } : undefined
-    const mark = headers === undefined ? '' : HEADED
+    const mark = headers === undefined ? '' : HEADERS_MARK
     const bodies = Array.from({ length: count }, () => {
       const padding = random.pick([0, 10, 100, random.below(random.pick([600, 5_000]))])
       return `${++this.#bodies} to ${topic.name}${mark} ${'.'.repeat(padding)}`

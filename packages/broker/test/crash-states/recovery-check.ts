@@ -16,12 +16,12 @@ const LATER_MS = 30_000
 const pool = new ChunkPool(64 * 1024 * 1024)
 
 /** Marks the body of a message with headers. */
-export const HEADED = ' with headers'
+export const HEADERS_MARK = ' with headers'
 
 export type Crash = 'kill' | 'power cut'
 
 /** What the next process on the files must find after a crash. */
-export class Aftermath {
+export class RecoveryCheck {
   readonly #crash: Crash
   readonly #known: Known
   readonly #files: RecordingFiles
@@ -139,7 +139,7 @@ export class Aftermath {
   #checkFormats(): void {
     for (const [key, { received }] of this.#readers) {
       const name = key.slice(0, key.indexOf('/'))
-      if (!received.some(({ body }) => body.includes(HEADED))) continue
+      if (!received.some(({ body }) => body.includes(HEADERS_MARK))) continue
       const state = decodeState(this.#files.readWhole(`${DATA_PATH}/topics/${name}/${STATE_FILE}`))
       assert.equal(state?.version, HEADERS_FORMAT, `${key} has headers`)
     }

@@ -17,13 +17,13 @@ export function checkpointOf(
   const { cursor } = window
   const offsetMs = dueTimes.offsetMs()
   const writtenMs = Math.floor(clock.now() + offsetMs)
-  const place = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch, writtenMs }
-  return encodeInSteps(place, window, offsetMs)
+  const position = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch, writtenMs }
+  return encodeInSteps(position, window, offsetMs)
 }
 
 /** Resumes from a checkpoint. Messages that were in flight are queued for redelivery. */
 export function restoreParts(
-  { log, window, deferral, dueTimes, again }: ChannelParts,
+  { log, window, deferral, dueTimes, redelivery }: ChannelParts,
   checkpoint: ChannelCheckpoint,
   clock: Clock,
 ): void {
@@ -46,7 +46,7 @@ export function restoreParts(
     window.addStraggler(sequence, WAITING, unsettled.attempts[i]!, wasDelivered)
     const dueMs = unsettled.dueMs[i]!
     if (dueMs > nowMs) dueTimes.defer(sequence, dueMs, offsetMs)
-    else again.pushFirst(sequence)
+    else redelivery.pushFirst(sequence)
   }
 }
 

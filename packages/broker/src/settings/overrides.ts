@@ -12,7 +12,7 @@ import {
 } from './kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
 
-export type Said = Readonly<Record<string, Written>>
+export type SettingOverrides = Readonly<Record<string, Written>>
 
 const topicRows = byName(topicTable)
 const channelRows = byName(channelTable)
@@ -52,43 +52,43 @@ export function checkSettings(
   given: Readonly<Record<string, unknown>>,
   of: 'topic' | 'channel',
   limits: SettingLimits,
-): Said {
+): SettingOverrides {
   const problems: string[] = []
   const unknown: string[] = []
-  const said: Record<string, Written> = {}
-  for (const [spelling, written] of Object.entries(given)) {
+  const overrides: Record<string, Written> = {}
+  for (const [spelling, raw] of Object.entries(given)) {
     const name = spelling.replaceAll('-', '_')
     const row = allRows.get(name)
     if (row === undefined) {
       unknown.push(spelling)
     } else if (of === 'channel' && !channelRows.has(name)) {
       problems.push(`${name}: can only be set on a topic, not on a channel`)
-    } else if (written === null) {
-      said[name] = null
+    } else if (raw === null) {
+      overrides[name] = null
     } else {
-      const value = row.read(written, limits)
+      const value = row.read(raw, limits)
       if (value === undefined)
-        problems.push(`${name}=${shown(written)}: must be ${row.allowed}${hintFor(row, written)}`)
-      else said[name] = row.write(value)
+        problems.push(`${name}=${shown(raw)}: must be ${row.allowed}${hintFor(row, raw)}`)
+      else overrides[name] = row.write(value)
     }
   }
   if (problems.length > 0 || unknown.length > 0) throw new SettingsError(problems, unknown)
-  return said
+  return overrides
 }
 
-function shown(written: unknown): string {
-  return JSON.stringify(written, (_key, value: unknown) =>
+function shown(raw: unknown): string {
+  return JSON.stringify(raw, (_key, value: unknown) =>
     typeof value === 'bigint' ? Number(value) : value,
   )
 }
 
 /** Names the likely cause of an invalid value. */
-function hintFor(row: Setting<unknown>, written: unknown): string {
-  if (typeof written !== 'string') return ''
-  const hint = (row.allowed.includes('json:') && pointerHint(written)) || typographyHint(written)
+function hintFor(row: Setting<unknown>, raw: unknown): string {
+  if (typeof raw !== 'string') return ''
+  const hint = (row.allowed.includes('json:') && pointerHint(raw)) || typographyHint(raw)
   if (hint !== '') return hint
-  if (/\d[.,' ]\d{3}(?!\d)/.test(written)) return ' (omit thousands separators)'
-  return row.isDuration && /^[1-9]\d*$/.test(written) ? ` (add a unit, such as ${written}s)` : ''
+  if (/\d[.,' ]\d{3}(?!\d)/.test(raw)) return ' (omit thousands separators)'
+  return row.isDuration && /^[1-9]\d*$/.test(raw) ? ` (add a unit, such as ${raw}s)` : ''
 }
 
 /** Matches the strings and numbers of valid JSON. */
@@ -117,21 +117,21 @@ export function parseSettingsJson(text: string): unknown {
  * @param given by name, as the user wrote them.
  */
 export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
-  return Object.entries(given).flatMap(([spelling, written]) => {
+  return Object.entries(given).flatMap(([spelling, raw]) => {
     const row = allRows.get(spelling.replaceAll('-', '_'))
-    return (row && warningFor(row, written)) ?? []
+    return (row && warningFor(row, raw)) ?? []
   })
 }
 
-function warningFor(row: Setting<unknown>, written: unknown): string | undefined {
-  const value = row.read(written, { maxReqTimeoutMs: Infinity })
+function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
+  const value = row.read(raw, { maxReqTimeoutMs: Infinity })
   if (value === undefined || typeof value === 'string' || value === 0) return undefined
-  const setting = `${row.name}=${String(written)}`
-  if (typeof written === 'string' && hasAmbiguousPoint(written)) {
+  const setting = `${row.name}=${String(raw)}`
+  if (typeof raw === 'string' && hasAmbiguousPoint(raw)) {
     return `${setting} is read as ${row.write(value)}: "." is a decimal point, not a thousands separator`
   }
   if (typeof value !== 'number') return undefined
-  if (row.isDuration && typeof written !== 'string') {
+  if (row.isDuration && typeof raw !== 'string') {
     return `${setting} has no unit and is read as milliseconds: ${formatDuration(value)}. Write "${value}s" for seconds`
   }
   if (row !== channelTable.maxAttempts || value <= CLIENT_MAX_ATTEMPTS) return undefined
@@ -139,28 +139,31 @@ function warningFor(row: Setting<unknown>, written: unknown): string | undefined
 }
 
 /** Applies a patch. A null value removes the override. */
-export function changed(before: Said, change: Said): Said {
+export function mergeOverrides(
+  before: SettingOverrides,
+  change: SettingOverrides,
+): SettingOverrides {
   return Object.fromEntries(
-    Object.entries({ ...before, ...change }).filter(([, written]) => written !== null),
+    Object.entries({ ...before, ...change }).filter(([, raw]) => raw !== null),
   )
 }
 
-export function topicValues(said: Said, limits: SettingLimits): TopicValues {
-  return valuesOf(topicTable, said, limits) as TopicValues
+export function topicValues(overrides: SettingOverrides, limits: SettingLimits): TopicValues {
+  return valuesOf(topicTable, overrides, limits) as TopicValues
 }
 
-export function channelValues(said: Said, limits: SettingLimits): ChannelValues {
-  return valuesOf(channelTable, said, limits) as ChannelValues
+export function channelValues(overrides: SettingOverrides, limits: SettingLimits): ChannelValues {
+  return valuesOf(channelTable, overrides, limits) as ChannelValues
 }
 
 function valuesOf(
   table: Readonly<Record<string, Setting<unknown>>>,
-  said: Said,
+  overrides: SettingOverrides,
   limits: SettingLimits,
 ): unknown {
   const entries = Object.entries(table).map(([key, row]) => {
-    const written = said[row.name]
-    return [key, written === undefined ? row.default : row.read(written, limits)]
+    const raw = overrides[row.name]
+    return [key, raw === undefined ? row.default : row.read(raw, limits)]
   })
   return Object.freeze(Object.fromEntries(entries))
 }

@@ -30,8 +30,8 @@ export class ModelConsumer extends Consumer {
     assert.equal(this.modelChannel.isPaused, false, 'delivered though paused')
     for (const { id, body, attempts, headers } of this.take()) {
       const number = Number.parseInt(body, 10)
-      const isHeaded = this.takesHeaders && this.#model.headed.has(number)
-      assert.equal(headers, isHeaded ? `{"number":${number}}` : undefined)
+      const hasHeaders = this.takesHeaders && this.#model.headed.has(number)
+      assert.equal(headers, hasHeaders ? `{"number":${number}}` : undefined)
       assert.equal(id, idOf(number))
       assert.equal(body, bodyOf(number, body.length))
       this.modelChannel.delivered(number, attempts, this.id, this.#model.now, this.msgTimeoutMs)
@@ -40,7 +40,7 @@ export class ModelConsumer extends Consumer {
 }
 
 /** The broker under test and its consumers. */
-export class World {
+export class Harness {
   broker: MemoryBroker
   consumers: ModelConsumer[] = []
 

@@ -47,7 +47,7 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
 /** A position, resolved in each part of a topic. */
 export class Start {
   /** The channel whose position is copied. */
-  readonly likeChannel: ChannelName | undefined
+  readonly sourceChannel: ChannelName | undefined
   /** The channel that keeps its unfinished messages from before this position. */
   readonly keepsUnreadOf: ChannelName | undefined
   readonly #sequences: ReadonlyMap<PartState, number>
@@ -55,13 +55,13 @@ export class Start {
 
   constructor(
     sequences: ReadonlyMap<PartState, number>,
-    likeChannel?: ChannelName,
+    sourceChannel?: ChannelName,
     keepsUnreadOf?: ChannelName,
     resumed: ReadonlyMap<PartState, number> = new Map(),
   ) {
     this.#resumed = resumed
     this.#sequences = sequences
-    this.likeChannel = likeChannel
+    this.sourceChannel = sourceChannel
     this.keepsUnreadOf = keepsUnreadOf
   }
 
@@ -72,7 +72,7 @@ export class Start {
 
   /** The same position, but these parts begin later because another log replays the messages in between. */
   resumingAt(resumed: ReadonlyMap<PartState, number>): Start {
-    return new Start(this.#sequences, this.likeChannel, this.keepsUnreadOf, resumed)
+    return new Start(this.#sequences, this.sourceChannel, this.keepsUnreadOf, resumed)
   }
 
   /** Undefined if the part begins at the position itself, as it must while it keeps older unfinished messages. */
@@ -90,18 +90,18 @@ export class Start {
 }
 
 /** Resolves a position. Undefined if there is no such message or channel. */
-export function* findStart({ own, parts }: PartSet, place: Place): Steps<Start | undefined> {
-  if (place.kind === 'channel') {
-    return own.channels.has(place.name) ? new Start(new Map(), place.name) : undefined
+export function* findStart({ own, parts }: PartSet, position: Place): Steps<Start | undefined> {
+  if (position.kind === 'channel') {
+    return own.channels.has(position.name) ? new Start(new Map(), position.name) : undefined
   }
-  if (place.kind !== 'message') {
+  if (position.kind !== 'message') {
     const found = new Map<PartState, number>()
-    for (const one of parts) found.set(one, yield* sequenceAt(one, place))
+    for (const one of parts) found.set(one, yield* sequenceAt(one, position))
     return new Start(found)
   }
-  const owner = parts.find((one) => sequenceOf(one, place.id) !== undefined)
+  const owner = parts.find((one) => sequenceOf(one, position.id) !== undefined)
   if (owner === undefined) return undefined
-  const sequence = sequenceOf(owner, place.id)!
+  const sequence = sequenceOf(owner, position.id)!
   const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
   const found = new Map([[owner, sequence]])
   for (const one of parts) {
@@ -112,11 +112,11 @@ export function* findStart({ own, parts }: PartSet, place: Place): Steps<Start |
 
 function* sequenceAt(
   topic: PartState,
-  place: Exclude<Place, { kind: 'message' | 'channel' }>,
+  position: Exclude<Place, { kind: 'message' | 'channel' }>,
 ): Steps<number> {
-  if (place.kind === 'beginning') return 0
-  if (place.kind === 'end') return Infinity
-  return yield* topic.log.findPublished(place.ms)
+  if (position.kind === 'beginning') return 0
+  if (position.kind === 'end') return Infinity
+  return yield* topic.log.findPublished(position.ms)
 }
 
 /** Undefined for the id of another topic, or one that has not been assigned yet. */
@@ -130,9 +130,9 @@ export function sequenceOf({ log, idPrefixes }: PartState, id: string): number |
 /** Moves a channel to a position. The caller must save its checkpoint. */
 export function moveTo(start: Start, topic: PartState, channel: Channel): void {
   const { channels, log, releasedSequence } = topic
-  const source = start.likeChannel && channels.get(start.likeChannel)
+  const source = start.sourceChannel && channels.get(start.sourceChannel)
   if (source === undefined) {
-    log.noteGaps()
+    log.addGapsToHoles()
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
     const sequence = Math.min(from, releasedSequence)
     const resumed = start.resumedIn(topic)
@@ -163,8 +163,8 @@ export function viewStart({ parts }: PartSet, start: Start, name = start.keepsUn
   let first: First | undefined
   for (const one of parts) {
     const { log } = one
-    log.noteGaps()
-    const source = start.likeChannel && one.channels.get(start.likeChannel)
+    log.addGapsToHoles()
+    const source = start.sourceChannel && one.channels.get(start.sourceChannel)
     const from = Math.max(source?.floor ?? start.sequenceIn(one), log.firstSequence)
     messages +=
       source?.owedCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)

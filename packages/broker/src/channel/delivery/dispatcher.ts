@@ -9,7 +9,7 @@ import type { ChannelParts } from '../parts.ts'
 import type { Rate } from './rate.ts'
 
 /** Distributes a channel's messages among its ready subscribers. */
-export class HandOut {
+export class Dispatcher {
   readonly #parts: ChannelParts
   readonly #delivery: Delivery
   readonly #prefersNear: boolean
@@ -65,10 +65,10 @@ export class HandOut {
     rate: Rate | undefined,
     isolation: Isolation,
   ): void {
-    const { again, fresh } = this.#parts
-    const suspects = again.suspectCount
+    const { redelivery, fresh } = this.#parts
+    const suspects = redelivery.suspectCount
     if (suspects === 0 && !isolation.isActive) {
-      this.#share(released, order, rate)
+      this.#distribute(released, order, rate)
     } else {
       const hasChanged = this.#isolate(order, rate, isolation)
       const reserved: Subscriber[] = []
@@ -77,19 +77,19 @@ export class HandOut {
         else this.#ready.push(subscriber)
       }
       try {
-        this.#share(released, order, rate)
+        this.#distribute(released, order, rate)
       } finally {
         for (const subscriber of reserved) this.#ready.push(subscriber)
       }
-      if (hasChanged) fresh.isPassing = true
+      if (hasChanged) fresh.needsAnotherTurn = true
     }
     // Asks for another run: new suspects need a subscriber, or a reserved subscriber may be free again.
-    if (again.suspectCount !== suspects) fresh.isPassing = true
+    if (redelivery.suspectCount !== suspects) fresh.needsAnotherTurn = true
   }
 
   /** Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns whether a reservation changed. */
   #isolate(order: KeyOrder | undefined, rate: Rate | undefined, isolation: Isolation): boolean {
-    const { again } = this.#parts
+    const { redelivery } = this.#parts
     let hasChanged = false
     const isPlaced = order?.place() ?? true
     for (const subscriber of this.#ready.slice()) {
@@ -98,8 +98,8 @@ export class HandOut {
         hasChanged = true
         continue
       }
-      if (again.suspectCount === 0 || subscriber.room() <= 0) continue
-      isolation.drain(subscriber, again)
+      if (redelivery.suspectCount === 0 || subscriber.room() <= 0) continue
+      isolation.drain(subscriber, redelivery)
       if (!isPlaced || totalInFlight(subscriber) > 0 || rate?.room() === 0) continue
       this.#delivery.deliverSuspect(subscriber)
       this.#onChanged()
@@ -110,13 +110,13 @@ export class HandOut {
     return hasChanged
   }
 
-  #share(released: number, order: KeyOrder | undefined, rate: Rate | undefined): void {
-    const { window, fresh, again, counts } = this.#parts
+  #distribute(released: number, order: KeyOrder | undefined, rate: Rate | undefined): void {
+    const { window, fresh, redelivery, counts } = this.#parts
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {
       if (order !== undefined && !order.place()) break
-      const canRedeliver = again.isDue(window.cursor)
-      const isHeldUp = fresh.isAwaited || fresh.isPassing || order?.isFull === true
+      const canRedeliver = redelivery.isDue(window.cursor)
+      const isHeldUp = fresh.isAwaited || fresh.needsAnotherTurn || order?.isFull === true
       const canDeliverFresh = window.cursor < released && !isHeldUp
       if (!canRedeliver && !canDeliverFresh) break
       const allowed = rate === undefined ? Infinity : rate.room()
@@ -128,13 +128,13 @@ export class HandOut {
         subscriber.isListed = false
         continue
       }
-      const waiting = Math.max(released - window.cursor, 0) + again.length
+      const waiting = Math.max(released - window.cursor, 0) + redelivery.length
       const share = Math.min(room, Math.ceil(waiting / near), allowed)
       const before = counts.inFlight
-      const isOverdue = again.nextTurn() <= window.cursor
+      const isOverdue = redelivery.nextTurn() <= window.cursor
       if (canRedeliver && (!canDeliverFresh || this.#redeliversNext || isOverdue)) {
         this.#redeliversNext = false
-        this.#delivery.deliverAgain(subscriber, share)
+        this.#delivery.redeliver(subscriber, share)
         this.#onChanged()
       } else {
         this.#redeliversNext = true
@@ -144,6 +144,6 @@ export class HandOut {
       if (subscriber.room() > 0) this.#ready.push(subscriber)
       else subscriber.isListed = false
     }
-    this.#hasBacklog = again.length > 0 || window.cursor < released
+    this.#hasBacklog = redelivery.length > 0 || window.cursor < released
   }
 }

@@ -6,7 +6,7 @@ import type { Segment } from '../log/disk/segment.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
 /** Iterates over the messages of a segment in order. */
-export class Walk {
+export class SegmentIterator {
   /** The next message; Infinity at the end. */
   sequence = -Infinity
   readonly #files: LogFiles
@@ -55,8 +55,8 @@ export class Walk {
     const bytes = Buffer.from(this.#scanner.frames().subarray(start, this.#at))
     const count = this.sequence - firstSequence
     this.skipTo(this.sequence)
-    const place = { chunk: { bytes }, start: 0, end: bytes.length }
-    return { ...place, firstSequence, count, dueMs, hasHeaders }
+    const run = { chunk: { bytes }, start: 0, end: bytes.length }
+    return { ...run, firstSequence, count, dueMs, hasHeaders }
   }
 
   #advance(sequence: number): void {

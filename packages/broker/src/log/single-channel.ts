@@ -4,7 +4,7 @@
 import { crc32c } from '@node-rs/crc32'
 
 /** The pseudo due time of messages addressed to this channel only. */
-export function dueAloneIn(channel: string): number {
+export function singleChannelMarkerOf(channel: string): number {
   return -(crc32c(channel) || 1)
 }
 

@@ -5,13 +5,13 @@ import { Checkpointer } from '../checkpoint/checkpointer.ts'
 import type { Clock } from '../clock.ts'
 import type { Compactor } from '../compaction/compactor.ts'
 import type { LogContext, LogOptions } from '../log/context.ts'
-import { Leftovers } from '../log/disk/leftovers.ts'
+import { DiskRetryQueue } from '../log/disk/disk-retry-queue.ts'
 import type { TopicRules } from '../settings/rules.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Turn } from '../turn.ts'
 
 /** Hosts the logs of an additional data path, sharing a broker's memory, open files, timers and turn. */
-export class GuestHost {
+export class MountedDataPath {
   readonly clock: Clock
   readonly random: () => number
   readonly turn: Turn
@@ -41,7 +41,7 @@ export class GuestHost {
       openFiles,
       options: { ...own.logContext.options, ...logOptions },
       // The broker's retry queue is keyed by topic name, and the same names may occur here.
-      leftovers: new Leftovers(own.clock),
+      leftovers: new DiskRetryQueue(own.clock),
     }
     this.checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))
   }

@@ -6,7 +6,7 @@ import { type Subscriber, totalInFlight } from '../subscriber.ts'
  * Represents a subscriber in a joined channel. It keeps its own in-flight count, which also uses up the subscriber's
  * capacity.
  */
-export class StandIn implements Subscriber {
+export class SubscriberProxy implements Subscriber {
   readonly id: number
   isListed = false
   readonly #subscriber: Subscriber

@@ -1,7 +1,7 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import { type Start, viewStart } from '../history/places.ts'
+import { type Start, viewStart } from '../history/positions.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
@@ -23,7 +23,7 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Start):
     const { messages } = viewStart(all, start)
     if (messages >= maxDepth.messages) throw full(messages, 'messages')
   } else if (maxDepth.bytes < Infinity) {
-    const like = start.likeChannel && topic.channels.get(start.likeChannel)
+    const like = start.sourceChannel && topic.channels.get(start.sourceChannel)
     const from = like?.cursor ?? start.sequenceIn(topic)
     const bytes =
       topic.log.diskBytesBetween(from, topic.log.endSequence) + (like?.bytesBehindCursor ?? 0)
@@ -31,9 +31,9 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Start):
   }
 
   function full(waiting: number, unit: string): TopicFull {
-    const most = channelTable.maxDepth.write(maxDepth)
+    const max = channelTable.maxDepth.write(maxDepth)
     const would = `${topic.name}/${channel} would have ${waiting} ${unit} waiting`
-    return new TopicFull(`${would}, max_depth is ${most}: set max_depth=0 for the channel first`)
+    return new TopicFull(`${would}, max_depth is ${max}: set max_depth=0 for the channel first`)
   }
 }
 
@@ -58,7 +58,7 @@ export function refuseWhenFull(topic: PartState): void {
     const bytes = ahead + (channel?.bytesBehindCursor ?? 0)
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
     const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
-    const most = channelTable.maxDepth.write(maxDepth)
-    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${most}`)
+    const max = channelTable.maxDepth.write(maxDepth)
+    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${max}`)
   }
 }

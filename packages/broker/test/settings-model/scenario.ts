@@ -11,7 +11,7 @@ import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Ticket } from '../support/broker.ts'
 import { Consumer, type Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
-import { type Known, Truth } from './truth.ts'
+import { type Known, ChannelModel } from './channel-model.ts'
 
 const TOPIC = 't'
 const CHANNELS = ['a', 'b'] as const
@@ -29,24 +29,24 @@ interface Held extends Delivery {
 
 interface Events {
   onBefore(): void
-  onFailed(consumer: Witness, number: number): void
+  onFailed(consumer: ModelConsumer, number: number): void
 }
 
 /** Reports its deliveries to the model. */
-class Witness extends Consumer {
-  readonly truth: Truth
+class ModelConsumer extends Consumer {
+  readonly model: ChannelModel
   readonly held = new Map<number, Held>()
   readonly #events: Events
 
   /** @param events `onBefore` is called before each delivery, `onFailed` for one that is known to have timed out. */
   constructor(
     channel: Channel,
-    truth: Truth,
+    model: ChannelModel,
     settings: { readyCount: number; msgTimeoutMs: number },
     events: Events,
   ) {
     super(channel, settings)
-    this.truth = truth
+    this.model = model
     this.#events = events
   }
 
@@ -70,7 +70,7 @@ class Witness extends Consumer {
       // It has timed out here.
       if (this.held.has(n)) this.#events.onFailed(this, n)
       this.#events.onBefore()
-      const known = this.truth.delivered(n, sequence, delivery.attempts, this.id)
+      const known = this.model.delivered(n, sequence, delivery.attempts, this.id)
       this.held.set(n, { ...delivery, sequence })
       this.channel.onceSaved(() => {
         if (known.place === 'taken') known.place = 'saved'
@@ -79,18 +79,18 @@ class Witness extends Consumer {
   }
 }
 
-export class Story {
+export class Scenario {
   readonly #random: Random
   readonly #mostHeld: number
   #broker: MemoryBroker
-  readonly #truths = new Map(CHANNELS.map((name) => [name, new Truth(name)]))
-  #consumers: Witness[] = []
+  readonly #models = new Map(CHANNELS.map((name) => [name, new ChannelModel(name)]))
+  #consumers: ModelConsumer[] = []
   #published = 0
   /** Publishes without a response yet. */
   #unanswered: { ticket: Ticket; numbers: number[] }[] = []
   readonly #told: string[] = []
   /** The pending counts of the channels when they were opened. */
-  readonly #owedBefore = new Map<string, number>()
+  readonly #pendingBefore = new Map<string, number>()
 
   constructor(seed: number) {
     this.#random = new Random(seed)
@@ -114,8 +114,8 @@ export class Story {
       await this.#end()
       return STEPS
     } catch (error) {
-      const story = this.#told.slice(-Number(process.env['TSQ_MODEL_STEPS'] ?? 40)).join('\n')
-      throw new Error(`${(error as Error).message}\n${story}`, { cause: error })
+      const scenario = this.#told.slice(-Number(process.env['TSQ_MODEL_STEPS'] ?? 40)).join('\n')
+      throw new Error(`${(error as Error).message}\n${scenario}`, { cause: error })
     }
   }
 
@@ -172,7 +172,7 @@ export class Story {
     const text = this.#bodyOf(number, true)
     this.#tell(`publish ${text} for ${name}`)
     for (const other of CHANNELS) {
-      if (other !== name) this.#truths.get(other)!.messages.delete(number)
+      if (other !== name) this.#models.get(other)!.messages.delete(number)
     }
     const { t } = this.#broker
     const { name: channel } = this.#channel(name)
@@ -184,18 +184,19 @@ export class Story {
   /** Cancels a message that may have been delivered before. */
   #cancel(): void {
     const channel = this.#channel(this.#random.pick(CHANNELS))
-    const truth = this.#truths.get(channel.name as 'a' | 'b')!
-    const known = [...truth.messages.values()].filter(
-      ({ fate, sequence }) => fate === 'owed' && sequence < Infinity,
+    const model = this.#models.get(channel.name as 'a' | 'b')!
+    const known = [...model.messages.values()].filter(
+      ({ expectation, sequence }) => expectation === 'pending' && sequence < Infinity,
     )
     if (known.length === 0) return
     const message = this.#random.pick(known)
     this.#lookAround()
-    if (message.fate !== 'owed' || channel.take([message.sequence], false).length === 0) return
+    if (message.expectation !== 'pending' || channel.take([message.sequence], false).length === 0)
+      return
     this.#tell(`cancel ${message.number} of ${channel.name}`)
-    message.fate = 'open'
+    message.expectation = 'open'
     channel.onceSaved(() => {
-      if (message.fate === 'open') message.fate = 'gone'
+      if (message.expectation === 'open') message.expectation = 'gone'
     })
   }
 
@@ -203,12 +204,12 @@ export class Story {
     const k = this.#random.pick(KEYS)
     const j = this.#random.pick(KEYS)
     const keys = { 'json:/k': k, 'json:/j': j }
-    for (const truth of this.#truths.values()) {
-      truth.messages.set(number, {
+    for (const model of this.#models.values()) {
+      model.messages.set(number, {
         number,
         keys,
         isDelayed,
-        fate: 'open',
+        expectation: 'open',
         owner: 0,
         place: 'none',
         sequence: Infinity,
@@ -245,21 +246,21 @@ export class Story {
   #lookAround(): void {
     this.#readAnswers()
     this.#timedOut()
-    for (const [name, truth] of this.#truths) {
+    for (const [name, model] of this.#models) {
       const { droppedCount, expiredCount } = this.#channel(name).stats()
-      if (droppedCount + expiredCount > truth.lostCount) truth.lostSome()
-      truth.lostCount = droppedCount + expiredCount
+      if (droppedCount + expiredCount > model.lostCount) model.lostSome()
+      model.lostCount = droppedCount + expiredCount
     }
   }
 
   #readAnswers(): void {
     this.#unanswered = this.#unanswered.filter(({ ticket, numbers }) => {
       if (this.#broker.outcome(TOPIC, ticket) !== 'acknowledged') return true
-      for (const truth of this.#truths.values()) {
+      for (const model of this.#models.values()) {
         for (const [i, number] of numbers.entries()) {
-          const message = truth.messages.get(number)
-          if (message?.fate !== 'open' || message.isDone) continue
-          message.fate = 'owed'
+          const message = model.messages.get(number)
+          if (message?.expectation !== 'open' || message.isDone) continue
+          message.expectation = 'pending'
           message.sequence = ticket.from + i
         }
       }
@@ -274,12 +275,12 @@ export class Story {
     }
   }
 
-  #failed(consumer: Witness, number: number): void {
+  #failed(consumer: ModelConsumer, number: number): void {
     consumer.held.delete(number)
-    const message = consumer.truth.messages.get(number)!
-    if (message.fate !== 'in flight' || message.owner !== consumer.id) return
+    const message = consumer.model.messages.get(number)!
+    if (message.expectation !== 'in flight' || message.owner !== consumer.id) return
     // It may have been dead-lettered by now.
-    message.fate = consumer.truth.maxAttempts > 0 ? 'open' : 'owed'
+    message.expectation = consumer.model.maxAttempts > 0 ? 'open' : 'pending'
   }
 
   #subscribe(): void {
@@ -295,16 +296,16 @@ export class Story {
     const settings = { readyCount, msgTimeoutMs }
     const events = {
       onBefore: (): void => this.#lookAround(),
-      onFailed: (consumer: Witness, number: number): void => this.#failed(consumer, number),
+      onFailed: (consumer: ModelConsumer, number: number): void => this.#failed(consumer, number),
     }
-    const truth = this.#truths.get(name)!
-    this.#consumers.push(new Witness(this.#channel(name), truth, settings, events))
+    const model = this.#models.get(name)!
+    this.#consumers.push(new ModelConsumer(this.#channel(name), model, settings, events))
   }
 
   #leave(): void {
     if (this.#consumers.length === 0) return
     const consumer = this.#random.pick(this.#consumers)
-    this.#tell(`a consumer of ${consumer.truth.name} leaves`)
+    this.#tell(`a consumer of ${consumer.model.name} leaves`)
     this.#consumers = this.#consumers.filter((other) => other !== consumer)
     consumer.leave()
     for (const number of consumer.held.keys()) this.#failed(consumer, number)
@@ -318,7 +319,7 @@ export class Story {
       const delayMs = this.#random.pick([0, 0, 200, 3_000])
       if (kind === 'nothing') continue
       this.#tell(
-        `${consumer.truth.name} ${kind} ${number}${kind === 'FIN' ? '' : ` ${delayMs} ms`}`,
+        `${consumer.model.name} ${kind} ${number}${kind === 'FIN' ? '' : ` ${delayMs} ms`}`,
       )
       if (kind === 'FIN') this.#finish(consumer, number, delivery)
       else if (consumer.requeue(delivery, delayMs, kind === 'REQ') === 'done') {
@@ -327,14 +328,14 @@ export class Story {
     }
   }
 
-  #finish(consumer: Witness, number: number, delivery: Delivery): void {
+  #finish(consumer: ModelConsumer, number: number, delivery: Delivery): void {
     assert.equal(consumer.finish(delivery), 'done', `FIN ${number}`)
     consumer.held.delete(number)
-    const message = consumer.truth.messages.get(number)!
-    message.fate = 'open'
+    const message = consumer.model.messages.get(number)!
+    message.expectation = 'open'
     message.isDone = true
     consumer.channel.onceSaved(() => {
-      if (message.fate === 'open') message.fate = 'gone'
+      if (message.expectation === 'open') message.expectation = 'gone'
     })
   }
 
@@ -357,11 +358,11 @@ export class Story {
     this.#tell(`${name} ${JSON.stringify(change)}`)
     const channel = this.#channel(name)
     this.#broker.t.changeSettings(change, channel.name)
-    const truth = this.#truths.get(name)!
-    truth.maxAttempts = channel.settings.maxAttempts
-    if (channel.settings.orderBy === truth.orderBy) return
-    truth.orderBy = channel.settings.orderBy
-    truth.forgetPlacesFrom(channel.cursor)
+    const model = this.#models.get(name)!
+    model.maxAttempts = channel.settings.maxAttempts
+    if (channel.settings.orderBy === model.orderBy) return
+    model.orderBy = channel.settings.orderBy
+    model.forgetPlacesFrom(channel.cursor)
   }
 
   #pause(): void {
@@ -375,15 +376,15 @@ export class Story {
     this.#tell(`empty ${name}`)
     this.#watch(() => this.#broker.run())
     this.#broker.t.emptyChannel(this.#channel(name))
-    const truth = this.#truths.get(name)!
-    for (const message of truth.messages.values()) {
-      if (message.fate === 'gone') continue
-      message.fate = 'open'
+    const model = this.#models.get(name)!
+    for (const message of model.messages.values()) {
+      if (message.expectation === 'gone') continue
+      message.expectation = 'open'
       this.#channel(name).onceSaved(() => {
-        if (message.fate === 'open') message.fate = 'gone'
+        if (message.expectation === 'open') message.expectation = 'gone'
       })
     }
-    for (const consumer of this.#consumers) if (consumer.truth === truth) consumer.held.clear()
+    for (const consumer of this.#consumers) if (consumer.model === model) consumer.held.clear()
   }
 
   // ---- Stopping -------------------------------------------------------------------------------------------------
@@ -409,18 +410,18 @@ export class Story {
   }
 
   #forgetConsumers(isKilled: boolean): void {
-    for (const truth of this.#truths.values()) truth.stopped(isKilled)
+    for (const model of this.#models.values()) model.stopped(isKilled)
     this.#consumers = []
   }
 
   #opened(broker: MemoryBroker): void {
     this.#broker = broker
     Object.assign(broker.channelLimits, { mostHeld: this.#mostHeld })
-    for (const [name, truth] of this.#truths) {
+    for (const [name, model] of this.#models) {
       const channel = this.#channel(name)
-      truth.forgetPlacesFrom(channel.cursor)
-      truth.lostCount = 0
-      this.#owedBefore.set(name, channel.owedCount)
+      model.forgetPlacesFrom(channel.cursor)
+      model.lostCount = 0
+      this.#pendingBefore.set(name, channel.owedCount)
     }
   }
 
@@ -432,7 +433,7 @@ export class Story {
       const stats = this.#channel(name).stats()
       const there = stats.depth + stats.inFlightCount + stats.deferredCount
       const left = stats.finishCount + stats.droppedCount + stats.expiredCount + stats.deadCount
-      const came = stats.messageCount + (this.#owedBefore.get(name) ?? 0)
+      const came = stats.messageCount + (this.#pendingBefore.get(name) ?? 0)
       const { window } = this.#channel(name).view()
       if (window.unsettled === stats.inFlightCount)
         assert.equal(this.#channel(name).bytesBehindCursor, 0)
@@ -459,8 +460,8 @@ export class Story {
         this.#watch(() => this.#broker.run())
       }
     }
-    for (const [name, truth] of this.#truths) {
-      const missing = [...truth.messages.values()].filter(isMissing).map(({ number }) => number)
+    for (const [name, model] of this.#models) {
+      const missing = [...model.messages.values()].filter(isMissing).map(({ number }) => number)
       assert.deepEqual(missing, [], `never delivered by ${name}`)
       const { depth, inFlightCount, deferredCount, heldCount } = this.#channel(name).stats()
       const left = [depth, inFlightCount, deferredCount, heldCount]
@@ -475,8 +476,8 @@ export class Story {
   }
 }
 
-function isMissing({ fate }: Known): boolean {
-  return fate === 'owed' || fate === 'in flight'
+function isMissing({ expectation }: Known): boolean {
+  return expectation === 'pending' || expectation === 'in flight'
 }
 
 function sequenceOf(id: string): number {

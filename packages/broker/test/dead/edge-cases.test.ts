@@ -41,7 +41,7 @@ function takeBack(files: MemoryFiles, early: MemoryFiles): void {
 
 /** Simulates a power cut that loses the message `m` but keeps its dead letter. */
 async function cutAfter(
-  bury: (broker: MemoryBroker, consumer: Consumer) => void,
+  deadLetter: (broker: MemoryBroker, consumer: Consumer) => void,
 ): Promise<MemoryBroker> {
   const first = dying()
   assert.equal(first.c.stats().depth, 0)
@@ -50,7 +50,7 @@ async function cutAfter(
   const broker = first.afterKill()
   const consumer = broker.consume()
   broker.pub('m')
-  bury(broker, consumer)
+  deadLetter(broker, consumer)
   broker.run()
   const { files } = await broker.reopen()
   takeBack(files, early)

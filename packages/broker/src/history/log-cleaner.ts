@@ -4,7 +4,7 @@ import type { Hold } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
 
-interface PastHost {
+interface CleanerHost {
   readonly isEphemeral: boolean
   /** Undefined unless the log is in a shard. */
   readonly leadership?: unknown
@@ -12,21 +12,21 @@ interface PastHost {
   readonly retention: Retention
   readonly channels: ReadonlyMap<string, Channel>
   /** Dead letters in this log that must not be deleted yet. */
-  readonly letterHolds: Iterable<Hold>
+  readonly deadLetterHolds: Iterable<Hold>
   /** Messages from here on have not been released to channels. */
   readonly releasedSequence: number
 }
 
 /** Deletes the consumed part of a topic's log, except for what is retained as history. */
-export class Past {
+export class LogCleaner {
   readonly listed: ListedSegments
-  readonly #topic: PastHost
+  readonly #topic: CleanerHost
   /** Where history and the deduplication window began when messages were last deleted. */
   #retainedSequence = 0
   /** The cursor of the slowest channel at that time. */
   #lastEnd = 0
 
-  constructor(topic: PastHost) {
+  constructor(topic: CleanerHost) {
     this.#topic = topic
     this.listed = new ListedSegments(topic)
   }
@@ -43,7 +43,7 @@ export class Past {
 
   /** Deletes the messages that all channels have consumed and that are not retained as history. */
   deleteUnneeded(): void {
-    const { channels, letterHolds, log, retention } = this.#topic
+    const { channels, deadLetterHolds, log, retention } = this.#topic
     if (this.#end < this.#lastEnd) this.listed.reset()
     this.#lastEnd = this.#end
     let end = retention.startOf(this.#lastEnd)
@@ -51,7 +51,7 @@ export class Past {
     const current = log.segments?.list.findLast(({ firstSequence }) => firstSequence < end)
     const isPartlyPast = current !== undefined && current.endSequence > end
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
-    for (const { from } of letterHolds) end = Math.min(end, from)
+    for (const { from } of deadLetterHolds) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
       for (const channel of channels.values()) {
         // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
@@ -72,17 +72,17 @@ export class Past {
 
   /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
-    const { letterHolds, releasedSequence, retention } = this.#topic
+    const { deadLetterHolds, releasedSequence, retention } = this.#topic
     let end = retention.startOf(this.#end)
     // Segments that a channel has not passed yet may become history.
     if (end === this.#end) end = retention.startOf(releasedSequence)
-    for (const { from } of letterHolds) end = Math.min(end, from)
+    for (const { from } of deadLetterHolds) end = Math.min(end, from)
     return end
   }
 
   /** Whether dead letters must stay until the channel they came from is saved. */
   get hasHolds(): boolean {
-    for (const { from } of this.#topic.letterHolds) if (from < Infinity) return true
+    for (const { from } of this.#topic.deadLetterHolds) if (from < Infinity) return true
     return false
   }
 
@@ -105,8 +105,8 @@ export class Past {
   }
 
   /** Deletes the oldest segment of history, to free space on a full disk. */
-  giveUpOldest(): void {
-    this.#topic.retention.giveUpOldest(this.#end)
+  discardOldest(): void {
+    this.#topic.retention.discardOldest(this.#end)
     this.deleteUnneeded()
   }
 

@@ -3,13 +3,13 @@ import { frameBytesAt, HeaderFinder, readSequence } from '@tsq/protocol'
 import { BATCH_HEADER_BYTES, emptyBatchHeader, readBatchHeader } from '../log/batch.ts'
 import { batchesBetween } from '../log/cut-batches.ts'
 import type { AckAfter } from '../log/context.ts'
-import { FURTHEST_LOST } from '../log/disk/recovery.ts'
+import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { hasLetters } from './letter.ts'
+import { hasLetters } from './format.ts'
 
 /** How many of a topic's newest dead letters are scanned. */
-const MOST_LETTERS = 100_000
+const MAX_LETTERS = 100_000
 
 const FROM = new HeaderFinder('##dead_from')
 const ID = new HeaderFinder('##dead_id')
@@ -20,12 +20,12 @@ const ID = new HeaderFinder('##dead_id')
  *
  * With `--ack-after=fsync` only synced dead letters count, because the new checkpoints will survive a power cut.
  */
-export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): void {
+export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
   for (const dead of topics) {
     if (!hasLetters(dead.name)) continue
     try {
-      forEachLetter(dead.log, ackAfter === 'fsync', (from, id) => {
+      forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id) => {
         const ids = byFrom.get(from)
         if (ids === undefined) byFrom.set(from, [id])
         else ids.push(id)
@@ -43,12 +43,14 @@ export function settleBuried(topics: readonly TopicPart[], ackAfter: AckAfter): 
     // A power cut may have lost the messages but not their dead letters. Their ids must not be reused.
     const all = [...byFrom].filter(([from]) => from.startsWith(`${topic.name}/`))
     const last = numbersOf(all.flatMap(([, ids]) => ids)).at(-1) ?? 0
-    topic.log.resumeBehind(last + 1, 0)
+    topic.log.resumeAfter(last + 1, 0)
     for (const channel of topic.channels.values()) {
       const ofChannel = `/${channel.epoch}`
       const ids = byFrom.get(`${topic.name}/${channel.name}`) ?? []
-      const buried = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
-      const isChanged = channel.settleBuried(buried.filter((one) => topic.log.isThere(one)))
+      const deadLettered = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
+      const isChanged = channel.settleDeadLettered(
+        deadLettered.filter((one) => topic.log.isThere(one)),
+      )
       if (isChanged) topic.saver.saveChannel(channel, true)
     }
   }
@@ -59,21 +61,21 @@ function sequencesIn({ log, idPrefixes }: TopicPart, ids: readonly string[]): nu
   const end = log.committedSequence
   return ids
     .map((id) => readSequence(Buffer.from(id, 'latin1'), 0, idPrefixes, end))
-    .filter((sequence) => sequence !== -1 && sequence < end + FURTHEST_LOST)
+    .filter((sequence) => sequence !== -1 && sequence < end + MAX_LOST_DISTANCE)
     .toSorted((a, b) => a - b)
 }
 
-function forEachLetter(
+function forEachDeadLetter(
   log: TopicLog,
-  mustLast: boolean,
+  mustBeDurable: boolean,
   visit: (from: string, id: string) => void,
 ): void {
-  const start = log.countBack(log.committedSequence, MOST_LETTERS)
+  const start = log.countBack(log.committedSequence, MAX_LETTERS)
   const header = emptyBatchHeader()
   for (const segment of log.segmentsBelow(Infinity)) {
     const { firstSequence, endSequence, isDoubtful } = segment
-    if (endSequence <= start || (mustLast && isDoubtful)) continue
-    if (mustLast) segment.sync()
+    if (endSequence <= start || (mustBeDurable && isDoubtful)) continue
+    if (mustBeDurable) segment.sync()
     for (const batch of batchesBetween(log, Math.max(start, firstSequence), endSequence)) {
       readBatchHeader(batch, 0, header)
       if (!header.hasHeaders) continue

@@ -43,7 +43,7 @@ export function hasLetters(topic: string): boolean {
 }
 
 /** The failure details recorded in a dead letter's headers. */
-export interface Death {
+export interface FailureDetails {
   /** The topic and the channel, as `orders/billing`. */
   readonly from: string
   /** The channel's epoch. A message that fails again after a seek gets a new dead letter. */
@@ -56,24 +56,24 @@ export interface Death {
 }
 
 /** The prefix of the headers that only dead letters have. */
-const OF_DEATH = '##dead_'
+const DEAD_HEADER_PREFIX = '##dead_'
 
 /** Builds a dead letter from the message at `start`, in PUB_EXT format: length(uint16) JSON body. */
-export function writeLetter(
+export function encodeDeadLetter(
   frames: Buffer,
   start: number,
   hasHeaders: boolean,
-  { from, epoch, attempts, atMs, why, by }: Death,
+  { from, epoch, attempts, atMs, why, by }: FailureDetails,
 ): Buffer {
   const body = start + MESSAGE_BODY_OFFSET
   const id = frames.toString('latin1', body - MESSAGE_ID_BYTES, body)
-  return changeHeaders(frames, start, hasHeaders, (name) => name.startsWith(OF_DEATH), {
-    [`${OF_DEATH}from`]: from,
-    [`${OF_DEATH}id`]: `${id}/${epoch}`,
-    [`${OF_DEATH}attempts`]: String(attempts),
-    [`${OF_DEATH}at`]: new Date(atMs).toISOString(),
-    [`${OF_DEATH}why`]: why,
-    ...(by === undefined ? {} : { [`${OF_DEATH}by`]: by }),
+  return changeHeaders(frames, start, hasHeaders, (name) => name.startsWith(DEAD_HEADER_PREFIX), {
+    [`${DEAD_HEADER_PREFIX}from`]: from,
+    [`${DEAD_HEADER_PREFIX}id`]: `${id}/${epoch}`,
+    [`${DEAD_HEADER_PREFIX}attempts`]: String(attempts),
+    [`${DEAD_HEADER_PREFIX}at`]: new Date(atMs).toISOString(),
+    [`${DEAD_HEADER_PREFIX}why`]: why,
+    ...(by === undefined ? {} : { [`${DEAD_HEADER_PREFIX}by`]: by }),
   })
 }
 
@@ -85,15 +85,15 @@ export interface Message {
 
 /** Rebuilds the original message from the dead letter at `start`, without its original delay. */
 export function readMessage(frames: Buffer, start: number, hasHeaders: boolean): Message {
-  const bytes = changeHeaders(frames, start, hasHeaders, isOfLetter, {})
+  const bytes = changeHeaders(frames, start, hasHeaders, isDeadLetterHeader, {})
   const body = HEADERS_LENGTH_BYTES + bytes.readUInt16BE(0)
   // The headers are `{}`. Omitting them keeps the topic in the format that older versions can read.
   if (body === HEADERS_LENGTH_BYTES + 2) return { bytes: bytes.subarray(body), hasHeaders: false }
   return { bytes, hasHeaders: true }
 }
 
-function isOfLetter(name: string): boolean {
-  return name.startsWith(OF_DEATH) || name === '##defer'
+function isDeadLetterHeader(name: string): boolean {
+  return name.startsWith(DEAD_HEADER_PREFIX) || name === '##defer'
 }
 
 function changeHeaders(

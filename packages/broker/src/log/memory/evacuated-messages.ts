@@ -18,10 +18,10 @@ export type IsNeeded = (from: number, to: number) => boolean
  * copied out individually, so that they do not pin whole chunks in memory. The search is expensive, so it runs only
  * when the number of old chunks has doubled.
  */
-export class LeftBehind {
+export class EvacuatedMessages {
   readonly #messages = new Map<number, Chunk>()
-  #lookAtChunks = FEW_CHUNKS
-  #lookAtMessages = FEW_MESSAGES
+  #chunkThreshold = FEW_CHUNKS
+  #messageThreshold = FEW_MESSAGES
 
   find(sequence: number): Chunk | undefined {
     return this.#messages.get(sequence)
@@ -30,10 +30,10 @@ export class LeftBehind {
   /** Copies the needed messages out of sparse chunks, and returns those chunks, which can now be freed. */
   takeFrom(chunks: readonly Chunk[], isNeeded: IsNeeded): Chunk[] {
     this.#prune(isNeeded)
-    if (chunks.length < this.#lookAtChunks) return []
-    const given = chunks.filter((chunk) => this.#take(chunk, isNeeded))
-    this.#lookAtChunks = Math.max(FEW_CHUNKS, 2 * (chunks.length - given.length))
-    return given
+    if (chunks.length < this.#chunkThreshold) return []
+    const evacuated = chunks.filter((chunk) => this.#take(chunk, isNeeded))
+    this.#chunkThreshold = Math.max(FEW_CHUNKS, 2 * (chunks.length - evacuated.length))
+    return evacuated
   }
 
   clear(): void {
@@ -59,11 +59,11 @@ export class LeftBehind {
   }
 
   #prune(isNeeded: IsNeeded): void {
-    if (this.#messages.size < this.#lookAtMessages) return
+    if (this.#messages.size < this.#messageThreshold) return
     for (const sequence of this.#messages.keys()) {
       if (!isNeeded(sequence, sequence + 1)) this.#messages.delete(sequence)
     }
-    this.#lookAtMessages = Math.max(FEW_MESSAGES, 2 * this.#messages.size)
+    this.#messageThreshold = Math.max(FEW_MESSAGES, 2 * this.#messages.size)
   }
 }
 

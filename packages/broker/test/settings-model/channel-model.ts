@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
  * `pending` must eventually be delivered. `open` may or may not be: its publish was not acknowledged, it was finished
  * after the last checkpoint, or it may have been dropped. `gone` must not be delivered again.
  */
-export type Fate = 'owed' | 'in flight' | 'open' | 'gone'
+export type Expectation = 'pending' | 'in flight' | 'open' | 'gone'
 
 export interface Known {
   /** Its index in publish order. */
@@ -15,7 +15,7 @@ export interface Known {
   readonly keys: Readonly<Record<string, string | undefined>>
   /** Published with a delay. It joins its key's queue when it is due. */
   readonly isDelayed: boolean
-  fate: Fate
+  expectation: Expectation
   owner: number
   /**
    * Whether it has been delivered in key order, and a checkpoint records that. `unsure` if it was ahead of the cursor
@@ -28,7 +28,7 @@ export interface Known {
 }
 
 /** One channel as its consumers and operators know it. */
-export class Truth {
+export class ChannelModel {
   readonly name: string
   readonly messages = new Map<number, Known>()
   orderBy = 'off'
@@ -44,12 +44,12 @@ export class Truth {
   delivered(number: number, sequence: number, attempts: number, owner: number): Known {
     const message = this.messages.get(number)
     assert.ok(message !== undefined, `${this.name} got ${number}, which nobody published`)
-    assert.notEqual(message.fate, 'gone', `${this.name} got ${number} again`)
-    assert.notEqual(message.fate, 'in flight', `${this.name} got ${number} twice`)
+    assert.notEqual(message.expectation, 'gone', `${this.name} got ${number} again`)
+    assert.notEqual(message.expectation, 'in flight', `${this.name} got ${number} twice`)
     const most = this.maxAttempts || Infinity
     assert.ok(attempts <= most, `delivery ${attempts} of ${number}, max_attempts is ${most}`)
     this.#assertOrder(message)
-    message.fate = 'in flight'
+    message.expectation = 'in flight'
     message.owner = owner
     if (message.place === 'none') message.place = 'taken'
     message.sequence = sequence
@@ -62,8 +62,8 @@ export class Truth {
     for (const other of this.messages.values()) {
       if (other === message || other.keys[this.orderBy] !== key) continue
       const which = `${this.name}: ${message.number} went out before ${other.number} was settled, both of ${key}`
-      assert.notEqual(other.fate, 'in flight', which)
-      if (other.fate !== 'owed') continue
+      assert.notEqual(other.expectation, 'in flight', which)
+      if (other.expectation !== 'pending') continue
       assert.ok(other.isDelayed || other.number > message.number, which)
       // A delayed publish goes after the messages already delivered.
       const comesLater = message.isDelayed || (other.isDelayed && other.number < message.number)
@@ -74,14 +74,14 @@ export class Truth {
 
   heldBy(owner: number): Known[] {
     return [...this.messages.values()].filter(
-      ({ fate, owner: holder }) => fate === 'in flight' && holder === owner,
+      ({ expectation, owner: holder }) => expectation === 'in flight' && holder === owner,
     )
   }
 
   /** Some waiting messages may have been dropped. */
   lostSome(): void {
     for (const message of this.messages.values()) {
-      if (message.fate === 'owed') message.fate = 'open'
+      if (message.expectation === 'pending') message.expectation = 'open'
     }
   }
 
@@ -96,7 +96,7 @@ export class Truth {
   /** nsqd has shut down or crashed. */
   stopped(isKilled: boolean): void {
     for (const message of this.messages.values()) {
-      if (message.fate === 'in flight') message.fate = 'owed'
+      if (message.expectation === 'in flight') message.expectation = 'pending'
       if (isKilled && message.place === 'taken') message.place = 'none'
     }
   }

@@ -54,7 +54,7 @@ export interface LetterChoice {
   readonly why?: Failure | undefined
 }
 
-export class LetterFilter {
+export class DeadLetterFilter {
   readonly #choice: LetterChoice
   readonly #pointer: JsonPointer | undefined
   readonly #values: ReadonlySet<string>
@@ -72,7 +72,7 @@ export class LetterFilter {
   }
 
   /** Whether it matches every dead letter. */
-  get isOpen(): boolean {
+  get matchesAll(): boolean {
     const { ids, where, why } = this.#choice
     return ids === undefined && where === undefined && why === undefined
   }

@@ -1,4 +1,4 @@
-import type { Copies } from '../../src/copies.ts'
+import type { Copies } from '../../src/replicator.ts'
 
 /** A replicator that discards everything. */
 export const copies: Copies = {

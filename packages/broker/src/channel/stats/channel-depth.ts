@@ -3,20 +3,20 @@ import type { ChannelHost } from '../host.ts'
 import type { ChannelParts } from '../parts.ts'
 import type { ChannelStats } from './stats.ts'
 
-type ShareHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
+type DepthHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
 
 /** Computes a channel's depth and statistics for one log. */
-export class Share {
-  readonly #host: ShareHost
+export class ChannelDepth {
+  readonly #host: DepthHost
   readonly #parts: ChannelParts
   readonly #backlog: Backlog
-  readonly #retries: { readonly dyingCount: number }
+  readonly #retries: { readonly deadLetteringCount: number }
 
   constructor(
-    host: ShareHost,
+    host: DepthHost,
     parts: ChannelParts,
     backlog: Backlog,
-    retries: { readonly dyingCount: number },
+    retries: { readonly deadLetteringCount: number },
   ) {
     this.#host = host
     this.#parts = parts
@@ -25,7 +25,7 @@ export class Share {
   }
 
   /** Unsettled and undelivered messages. */
-  get owed(): number {
+  get pending(): number {
     const { window } = this.#parts
     return this.#backlog.freshCount + window.unsettled - (window.order?.droppedCount ?? 0)
   }
@@ -36,9 +36,9 @@ export class Share {
   }
 
   get #depth(): number {
-    const { window, again, deferral } = this.#parts
-    const comingAgain = again.length + deferral.dueCount + this.#retries.dyingCount
-    return this.#backlog.freshCount + comingAgain + (window.order?.heldCount ?? 0)
+    const { window, redelivery, deferral } = this.#parts
+    const redeliverable = redelivery.length + deferral.dueCount + this.#retries.deadLetteringCount
+    return this.#backlog.freshCount + redeliverable + (window.order?.heldCount ?? 0)
   }
 
   stats(): ChannelStats {

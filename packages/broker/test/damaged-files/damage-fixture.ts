@@ -37,7 +37,7 @@ export interface Damage {
   readonly isCut: boolean
 }
 
-export class Scene {
+export class DamageFixture {
   /** All files but empty ones. */
   readonly names: readonly string[]
   readonly #files: MemoryFiles
@@ -96,12 +96,12 @@ export class Scene {
     const owed = bodies.filter((body) => isCheckpointLost || !this.#finished.has(body))
     assert.deepEqual(bodiesOf(readers[0]!.received), bodies.toSorted())
     assert.deepEqual(bodiesOf(readers[1]!.received), owed.toSorted())
-    this.#checkTold(damage, hit, notes)
+    this.#checkLogged(damage, hit, notes)
     assert.ok(broker.topic('new').own.epoch > this.#lastEpoch, 'an epoch is given again')
     for (const topic of broker.list()) topic.own.exit()
   }
 
-  #checkTold({ file, at, isCut }: Damage, hit: readonly WrittenBatch[], notes: string): void {
+  #checkLogged({ file, at, isCut }: Damage, hit: readonly WrittenBatch[], notes: string): void {
     const name = path.basename(file)
     if (name === `${CHANNEL}.channel`) assert.match(notes, /channel\(billing\) is damaged/)
     if (name === `${WAITING}.channel`) assert.match(notes, /channel\(waiting\) is damaged/)

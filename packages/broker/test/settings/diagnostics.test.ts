@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { expectedWhere } from '../../src/dead/letter-filter.ts'
+import { expectedWhere } from '../../src/dead/filter.ts'
 import { TopicRules } from '../../src/settings/rules.ts'
-import { checkSettings } from '../../src/settings/said.ts'
+import { checkSettings } from '../../src/settings/overrides.ts'
 
 const LIMITS = { maxReqTimeoutMs: Infinity }
 

@@ -5,7 +5,7 @@ import { Segments } from '../log/disk/segments.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
 /** Writes a series of batches with ascending sequence numbers to segments. */
-export class Series {
+export class SegmentWriter {
   endSequence: number
   readonly #segments: Segments
   readonly #runs: WrittenRun[] = []

@@ -1,7 +1,7 @@
 import { Histogram } from '@tsq/protocol'
 
 /** Counters and timings of all logs since startup, for `/metrics`. */
-export class LogFigures {
+export class LogMetrics {
   commits = 0
   writeFailures = 0
   syncFailures = 0

@@ -2,11 +2,11 @@ import type { Clock } from '../../clock.ts'
 
 const RETRY_MS = 10_000
 /** How long tasks run before yielding to the event loop. Freeing a large file's blocks takes milliseconds. */
-const STRETCH_MS = 4
+const SLICE_MS = 4
 const PAUSE_MS = 10
 
 /** Retries failed disk operations, such as removing a file, until they succeed. */
-export class Leftovers {
+export class DiskRetryQueue {
   readonly #clock: Clock
   /** Keyed by description. */
   readonly #tasks = new Map<string, () => void>()
@@ -69,7 +69,7 @@ export class Leftovers {
     const start = this.#clock.now()
     // A copy, since tasks that fail again are added at the end.
     this.#round ??= new Map(this.#tasks).entries()
-    while (this.#clock.now() - start <= STRETCH_MS) {
+    while (this.#clock.now() - start <= SLICE_MS) {
       const next = this.#round.next()
       if (next.done === true) {
         this.#round = undefined

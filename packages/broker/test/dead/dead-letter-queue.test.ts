@@ -3,8 +3,8 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { LetterChoice } from '../../src/dead/letter-filter.ts'
-import { Pile, type RunSteps, type Taken } from '../../src/dead/pile.ts'
+import type { LetterChoice } from '../../src/dead/filter.ts'
+import { Pile, type RunSteps, type Taken } from '../../src/dead/dead-letter-queue.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'
 import { doAll } from '../../src/steps.ts'
@@ -34,7 +34,7 @@ function withLetters(
   return broker
 }
 
-function pileOf(broker: MemoryBroker): Pile {
+function queueOf(broker: MemoryBroker): Pile {
   return new Pile(broker.topic(DEAD), (steps) => Promise.resolve(doAll(steps)))
 }
 
@@ -52,8 +52,8 @@ function where(value: string): LetterChoice {
   return { where: { pointer: '/customer/id', value } }
 }
 
-function giveBack(broker: MemoryBroker, choice = ALL, limit = 1_000): Promise<Taken> {
-  return finished(broker, pileOf(broker).return(broker.t, 'c' as ChannelName, choice, limit))
+function free(broker: MemoryBroker, choice = ALL, limit = 1_000): Promise<Taken> {
+  return finished(broker, queueOf(broker).return(broker.t, 'c' as ChannelName, choice, limit))
 }
 
 function left(broker: MemoryBroker): string[] {
@@ -66,7 +66,7 @@ function orderOf(id: number): string {
 
 test('dead letters are returned to their channel only, as new messages with the original content', async () => {
   const broker = withLetters(['m1', 'm2'], { '##id': 'i', note: 1 })
-  assert.deepEqual(await giveBack(broker), { count: 2, left: 0 })
+  assert.deepEqual(await free(broker), { count: 2, left: 0 })
   const consumer = broker.consume('c', { takesHeaders: true })
   broker.run()
   assert.deepEqual(
@@ -100,8 +100,8 @@ test('damage before the dead letters is skipped quickly, however many messages i
       assert.ok(pauses < 10)
     }
   }
-  const pile = new Pile(damaged.topic(DEAD), run)
-  const { count } = await finished(damaged, pile.return(damaged.t, 'c' as ChannelName, ALL, 10))
+  const queue = new Pile(damaged.topic(DEAD), run)
+  const { count } = await finished(damaged, queue.return(damaged.t, 'c' as ChannelName, ALL, 10))
   assert.equal(count, 1)
   assert.deepEqual(bodiesOf(drain(damaged, 't', 'c')), ['m2'])
 })
@@ -109,7 +109,7 @@ test('damage before the dead letters is skipped quickly, however many messages i
 test('after a return resolves, a crash restores no dead letter and loses no message', async () => {
   for (const ackAfter of ['write', 'memory'] as const) {
     const broker = withLetters(bodies(1, 3), undefined, { ackAfter, syncTimeoutMs: 60_000 })
-    await giveBack(broker, ALL, 2)
+    await free(broker, ALL, 2)
     const killed = broker.afterKill()
     assert.deepEqual(left(killed), ['m3'])
     assert.deepEqual(bodiesOf(drain(killed, 't', 'c')), ['m1', 'm2'])
@@ -119,41 +119,41 @@ test('after a return resolves, a crash restores no dead letter and loses no mess
 
 test('a limit leaves the newest dead letters and reports how many remain', async () => {
   const broker = withLetters(bodies(1, 10))
-  assert.deepEqual(await giveBack(broker, ALL, 4), { count: 4, left: 6 })
-  assert.deepEqual(await giveBack(broker, ALL, 4), { count: 4, left: 2 })
-  assert.deepEqual(await giveBack(broker, ALL, 4), { count: 2, left: 0 })
-  assert.deepEqual(await giveBack(broker, ALL, 4), { count: 0, left: 0 })
+  assert.deepEqual(await free(broker, ALL, 4), { count: 4, left: 6 })
+  assert.deepEqual(await free(broker, ALL, 4), { count: 4, left: 2 })
+  assert.deepEqual(await free(broker, ALL, 4), { count: 2, left: 0 })
+  assert.deepEqual(await free(broker, ALL, 4), { count: 0, left: 0 })
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), bodies(1, 10).toSorted())
 })
 
 test('dead letters are selected by a number or string in the body', async () => {
   const customers = ['"c7"', '7', '"7"', '8', 'null']
   const broker = withLetters(customers.map((id) => `{"customer":{"id":${id}}}`))
-  assert.deepEqual(await giveBack(broker, where('7'), 1), { count: 1, left: 1 })
-  assert.deepEqual(await giveBack(broker, where('7')), { count: 1, left: 0 })
-  assert.deepEqual(await giveBack(broker, where('c7')), { count: 1, left: 0 })
-  assert.deepEqual(await giveBack(broker, where('c8')), { count: 0, left: 0 })
+  assert.deepEqual(await free(broker, where('7'), 1), { count: 1, left: 1 })
+  assert.deepEqual(await free(broker, where('7')), { count: 1, left: 0 })
+  assert.deepEqual(await free(broker, where('c7')), { count: 1, left: 0 })
+  assert.deepEqual(await free(broker, where('c8')), { count: 0, left: 0 })
   assert.equal(broker.channel(DEAD, 'kept').stats().depth, 2)
 })
 
 test('a value in the body matches however its encoder wrote it', async () => {
   const customers = ['"A&B"', '"A\\u0026B"', '7.0', '"7.0"']
   const broker = withLetters(customers.map((id) => `{"customer":{"id":${id}}}`))
-  assert.deepEqual(await giveBack(broker, where('A&B')), { count: 2, left: 0 })
-  assert.deepEqual(await giveBack(broker, where('7')), { count: 1, left: 0 })
+  assert.deepEqual(await free(broker, where('A&B')), { count: 2, left: 0 })
+  assert.deepEqual(await free(broker, where('7')), { count: 1, left: 0 })
 })
 
 test('dead letters are selected by failure reason, message id or their own id', async () => {
   const broker = withLetters(bodies(1, 4))
-  const listed = await pileOf(broker).list(ALL, { limit: 3, maxBytes: 1 })
+  const listed = await queueOf(broker).list(ALL, { limit: 3, maxBytes: 1 })
   assert.equal(listed.left, 1)
   const [first, second] = listed.messages
   const deadId = (JSON.parse(second!.headers!) as Record<string, string>)['##dead_id']!.split(
     '/',
   )[0]!
-  assert.deepEqual(await giveBack(broker, { why: 'timed out' }), { count: 0, left: 0 })
+  assert.deepEqual(await free(broker, { why: 'timed out' }), { count: 0, left: 0 })
   const ids = new Set([first!.id, deadId, 'f'.repeat(16)])
-  assert.deepEqual(await giveBack(broker, { ids, why: 'requeued' }), { count: 2, left: 0 })
+  assert.deepEqual(await free(broker, { ids, why: 'requeued' }), { count: 2, left: 0 })
   assert.deepEqual(left(broker), ['m3', 'm4'])
 })
 
@@ -167,11 +167,11 @@ test('ten thousand dead letters are returned by id, by value or all, to their ch
   const other = broker.consume('other')
   broker.run()
   assert.equal(other.finishAll().length, count)
-  const { messages } = await pileOf(broker).list(ALL, { limit: 100, maxBytes: 100 })
+  const { messages } = await queueOf(broker).list(ALL, { limit: 100, maxBytes: 100 })
   const ids = new Set(messages.map(({ id }) => id))
-  assert.deepEqual(await giveBack(broker, { ids }), { count: 100, left: 0 })
-  assert.deepEqual(await giveBack(broker, where('c3'), count), { count: 1_980, left: 0 })
-  assert.deepEqual(await giveBack(broker, ALL, count), { count: 7_920, left: 0 })
+  assert.deepEqual(await free(broker, { ids }), { count: 100, left: 0 })
+  assert.deepEqual(await free(broker, where('c3'), count), { count: 1_980, left: 0 })
+  assert.deepEqual(await free(broker, ALL, count), { count: 7_920, left: 0 })
   assert.deepEqual(other.take(), [])
   assert.equal(other.channel.stats().messageCount, count)
   const consumer = broker.consume()
@@ -183,7 +183,7 @@ test("in an ordered channel, a returned message joins the end of its key's queue
   const broker = withLetters([orderOf(1)])
   broker.t.changeSettings({ order_by: 'json:/customer' })
   broker.pub(orderOf(2), orderOf(3))
-  await giveBack(broker)
+  await free(broker)
   broker.pub(orderOf(4))
   const consumer = broker.consume()
   const came: string[] = []
@@ -199,9 +199,9 @@ test("in an ordered channel, a returned message joins the end of its key's queue
 test('two concurrent requests get different dead letters', async () => {
   const broker = withLetters(bodies(1, 5))
   const answers = await Promise.all([
-    giveBack(broker, ALL, 3),
-    giveBack(broker, ALL, 3),
-    finished(broker, pileOf(broker).drop(ALL, 3)),
+    free(broker, ALL, 3),
+    free(broker, ALL, 3),
+    finished(broker, queueOf(broker).drop(ALL, 3)),
   ])
   assert.deepEqual(
     answers.map(({ count }) => count),
@@ -217,7 +217,7 @@ test('a dead letter in flight is skipped, and a requeued one can be returned', a
   reader.setReady(0)
   const [held, refused] = reader.take()
   reader.requeue(refused!, 30_000)
-  assert.deepEqual(await giveBack(broker), { count: 2, left: 0 })
+  assert.deepEqual(await free(broker), { count: 2, left: 0 })
   assert.equal(reader.finish(held!), 'done')
   assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m2', 'm3'])
 })
@@ -234,7 +234,7 @@ test('dropped dead letters free their disk space, even without a consumer', asyn
   const segments = (): number =>
     broker.files.allFiles().filter((file) => /dead.*\.log$/.test(file)).length
   assert.ok(segments() > 10)
-  assert.deepEqual(await finished(broker, pileOf(broker).drop(ALL, 1_000)), { count: 50, left: 0 })
+  assert.deepEqual(await finished(broker, queueOf(broker).drop(ALL, 1_000)), { count: 50, left: 0 })
   broker.advance(3_000)
   assert.ok(segments() <= 1)
   assert.equal(broker.channel(DEAD, 'kept').stats().droppedCount, 50)
@@ -242,7 +242,7 @@ test('dropped dead letters free their disk space, even without a consumer', asyn
 
 test('a return in progress completes when the dead-letter topic is deleted', async () => {
   const broker = withLetters(bodies(1, 3))
-  const returning = pileOf(broker).return(broker.t, 'c' as ChannelName, ALL, 10)
+  const returning = queueOf(broker).return(broker.t, 'c' as ChannelName, ALL, 10)
   broker.delete(DEAD)
   const { count } = await finished(broker, returning)
   assert.equal(count, 3)
@@ -255,14 +255,14 @@ test('a dead letter that cannot be republished stays in the queue', async () => 
   broker.t.intake.publishFor = () => {
     throw new PublishFailure('no space')
   }
-  await assert.rejects(giveBack(broker), PublishFailure)
+  await assert.rejects(free(broker), PublishFailure)
   broker.t.intake.publishFor = publish
-  assert.deepEqual(await giveBack(broker), { count: 1, left: 0 })
+  assert.deepEqual(await free(broker), { count: 1, left: 0 })
 })
 
 test('a returned message that fails again gets a new dead letter', async () => {
   const broker = withLetters(['m'])
-  await giveBack(broker)
+  await free(broker)
   const consumer = broker.consume()
   broker.run()
   consumer.requeue(consumer.newest, 0)
