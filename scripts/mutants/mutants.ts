@@ -31,7 +31,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'does not deliver again after a disconnect',
     file: 'broker/dist/src/channel/channel.js',
-    text: 'this.#takeBackFrom(subscriber, inFlight === 1);',
+    text: 'this.#requeueFrom(subscriber, inFlight === 1);',
     replacement: '',
   },
   {
@@ -79,8 +79,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'delivers the dead again after a kill',
-    file: 'broker/dist/src/dead/after-kill.js',
-    text: 'channel.settleBuried(buried.filter((one) => topic.log.isThere(one)))',
+    file: 'broker/dist/src/dead/recovery.js',
+    text: 'channel.settleDeadLettered(deadLettered.filter((one) => topic.log.isThere(one)))',
     replacement: 'false',
   },
   {
@@ -103,7 +103,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'returns dead letters and keeps them',
-    file: 'broker/dist/src/dead/pile.js',
+    file: 'broker/dist/src/dead/dead-letter-queue.js',
     text: 'await this.#run(takeInSteps(stored, true));',
     replacement: '',
   },

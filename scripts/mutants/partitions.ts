@@ -141,12 +141,12 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   simulated(
     'redelivers what has a dead letter',
     'broker/dist/src/joined/shard-topics.js',
-    "settleBuried(this.parts, 'write');",
+    "recoverDeadLetters(this.parts, 'write');",
     '',
   ),
   {
     name: 'partitions: purges the dedupe window',
-    file: 'broker/dist/src/history/past.js',
+    file: 'broker/dist/src/history/log-cleaner.js',
     text: 'return retention.isOn &&',
     replacement: 'return false &&',
     caughtBy: 'partition scenarios',

@@ -50,7 +50,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'packages/broker/test/checkpoint/checkpointer': 10,
   'packages/broker/test/crash-states/crash-states': 30,
   'packages/broker/test/damaged-files/damaged-files': 10,
-  'packages/broker/test/dead/stories': 10,
+  'packages/broker/test/dead/edge-cases': 10,
   'packages/broker/test/history/replay.model': 15,
   'packages/broker/test/recovery/damage': 10,
   'packages/broker/test/recovery/power-cut': 10,
