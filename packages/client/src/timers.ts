@@ -19,6 +19,8 @@ export interface TickListener {
 export class Ticker {
   /** How many pauses it has detected. */
   pauses = 0
+  /** Their total length, roughly. */
+  pausedMs = 0
   readonly #intervalMs: number
   readonly #listener: TickListener
   readonly #timer: NodeJS.Timeout
@@ -48,7 +50,10 @@ export class Ticker {
     this.#monotonicMs = monotonicMs
     this.#wallMs = wallMs
     const isPause = elapsedMs > this.#intervalMs + PAUSE_MS
-    if (isPause) this.pauses++
+    if (isPause) {
+      this.pauses++
+      this.pausedMs += elapsedMs
+    }
     this.#listener.onCheck?.(elapsedMs, isPause)
   }
 

@@ -39,7 +39,7 @@ import { Outbox } from '../transport/outbox.ts'
 import { loadCodec } from '../transport/snappy-codec.ts'
 import { SocketTransport, upgradeToTls } from '../transport/socket.ts'
 import type { Transport, TransportSink } from '../transport/transport.ts'
-import { Watchdog } from './watchdog.ts'
+import { maxIdleMs, Watchdog } from './watchdog.ts'
 
 /** Receives what a connection reads once it is ready. Called from socket events, so it must not throw. */
 export interface ConnectionHandler {
@@ -139,6 +139,9 @@ export class Connection implements TransportSink {
       signal?.throwIfAborted()
       await connection.#handshake()
       if (connection.#isClosed) throw connection.#failure ?? connection.#lost()
+      // A response that waited out a long pause does not show that nsqd has kept the connection.
+      timeout.check()
+      if (timeout.pausedMs >= maxIdleMs(options)) throw connection.#lost()
     } catch (error) {
       const failure = connection.#failure
       connection.destroy()

@@ -8,6 +8,12 @@ import type { ConnectionOptions } from './connection-options.ts'
 /** nsqd drops a client that has sent nothing for two heartbeat intervals. This leaves a margin. */
 const IDLE_INTERVALS = 1.75
 
+/** How long a connection may stay idle before its peer or a proxy may have dropped it. */
+export function maxIdleMs(options: ConnectionOptions): number {
+  const { heartbeatIntervalMs, readTimeoutMs } = options
+  return IDLE_INTERVALS * (heartbeatIntervalMs === -1 ? readTimeoutMs : heartbeatIntervalMs)
+}
+
 export interface WatchdogEvents {
   onTick(elapsedMs: number): void
   onTimeout(error: ConnectionError): void
@@ -49,7 +55,7 @@ export class Watchdog {
       onTick: () => this.#onTick(tickMs),
       onCheck: (elapsedMs, isPause) => {
         this.#idleMs += elapsedMs
-        if (isPause) events.onPause(this.#idleMs >= IDLE_INTERVALS * beatMs)
+        if (isPause) events.onPause(this.#idleMs >= maxIdleMs(options))
       },
     }).unref()
   }

@@ -55,6 +55,24 @@ for (const Kind of [Producer, ProducerPool]) {
   })
 }
 
+void test('a connection whose handshake spans a long pause is not used', async (t) => {
+  const suspend = suspender(t)
+  await using fake: FakeNsqd = await FakeNsqd.start({
+    onCommand: ({ name }, session) => {
+      if (name !== 'IDENTIFY' || session !== fake.sessions[0]) return false
+      suspend(60_000)
+      session.pause()
+      return false
+    },
+  })
+  await using producer = new Producer({ nsqd: fake.address })
+  await producer.publish('t', '1')
+  assert.deepEqual(
+    fake.sessions.map(({ commands }) => commands),
+    [[], ['PUB t 1']],
+  )
+})
+
 void test('responses that arrived during a long pause are read before the connection is replaced', async (t) => {
   const suspend = suspender(t)
   await using node = await Node.start()
