@@ -20,7 +20,7 @@ export interface Trace {
   starts: number
   running: number
   isFinished: boolean
-  /** Whether a handler has taken longer than nsqd allows, so that deliveries may overlap. */
+  /** Whether a handler has taken longer than nsqd allows, so that deliveries may overlap and its REQ may hit a later one. */
   wasLate: boolean
   /** Whether it was in flight during a fault, which may cost it attempts. */
   metFault: boolean
@@ -101,7 +101,7 @@ export class History {
     inFlight.set(data.toString('latin1', 10, 26), trace)
     trace.metFault ||= this.isFaulty()
     this.check(
-      trace.metFault || attempts <= trace.starts + 1,
+      trace.metFault || trace.wasLate || attempts <= trace.starts + 1,
       'a message that no handler saw costs no attempt',
       `${n} has attempt ${attempts} after ${trace.starts} starts`,
     )

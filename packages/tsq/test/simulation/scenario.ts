@@ -94,8 +94,9 @@ async function play(
     isEmpty = cluster.isEmpty
   }
   history.check(isEmpty, 'the backlog drains')
-  history.traces.forEach(({ isAcknowledged, isFinished, metFault, starts }, n) => {
-    const mayBeDead = cluster.maxAttempts > 0 && (metFault || starts >= cluster.maxAttempts)
+  history.traces.forEach(({ isAcknowledged, isFinished, metFault, wasLate, starts }, n) => {
+    const mayBeDead =
+      cluster.maxAttempts > 0 && (metFault || wasLate || starts >= cluster.maxAttempts)
     history.check(
       !isAcknowledged || isFinished || mayBeDead,
       'only failures make a dead letter',
