@@ -38,7 +38,7 @@ export class Drain {
     return sum(this.#broker.list())
   }
 
-  /** Those among them that wait for somebody to look after them. */
+  /** The part of `left` that is dead letters, which only an operator can clear. */
   get deadLeft(): number {
     return sum(this.#broker.list().filter(({ name }) => hasLetters(name)))
   }
@@ -71,7 +71,7 @@ export class Drain {
 function sum(topics: readonly Topic[]): number {
   let left = 0
   for (const topic of topics) {
-    // What an ephemeral topic holds without a channel is lost at the stop anyway.
+    // The backlog of an ephemeral topic without channels is lost at shutdown anyway.
     if (!topic.isEphemeral) left += topic.stats().depth
     for (const channel of topic.channels.values()) {
       const { depth, inFlightCount, deferredCount } = channel.stats()

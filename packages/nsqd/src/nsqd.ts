@@ -71,7 +71,7 @@ export class Nsqd implements AsyncDisposable {
   readonly options: NsqdOptions
   readonly logger: Logger
   readonly broker: Broker
-  /** Runs long work, such as statistics, without holding up messages. */
+  /** Runs long work, such as statistics, in time slices so that it does not delay messages. */
   readonly slicer = new TimeSlicer(new SystemClock())
   readonly lookupds: Lookupds
   readonly lags: Lags
@@ -102,7 +102,7 @@ export class Nsqd implements AsyncDisposable {
    * Opens the data path and listens. If that fails, closes what was opened so far.
    *
    * @param stopping ends the wait for NATS, as `--quorum-timeout` does.
-   * @throws {StartupError} with a sentence for the operator about the option, data path or address at fault.
+   * @throws {StartupError} with a message that names the option, data path or address at fault.
    */
   static async start(
     given: Partial<NsqdOptions> = {},
@@ -385,7 +385,7 @@ export class Nsqd implements AsyncDisposable {
     return this.options.broadcastHttpPort || Math.max(this.httpPort, 0)
   }
 
-  /** Where others reach this node. */
+  /** The addresses that this node advertises. */
   get addresses(): NodeAddresses {
     const { broadcastAddress } = this.options
     return {
@@ -452,7 +452,7 @@ export class Nsqd implements AsyncDisposable {
     return runningHandlers(allParts(this.broker)) > 0 ? this.options.shutdownGraceMs : 0
   }
 
-  /** Stops accepting, answers what is in hand, persists every topic and channel, releases the data path. */
+  /** Stops accepting connections, answers pending commands, flushes every topic and channel, and releases the data path. */
   close(): Promise<void> {
     this.#closing ??= stayAlive(this.#shutDown())
     return this.#closing
@@ -467,7 +467,7 @@ export class Nsqd implements AsyncDisposable {
     const coordinator = this.replication?.coordinator
     await waitOutGrace(this.broker, this.options.shutdownGraceMs, coordinator?.shards)
     if (coordinator !== undefined) await coordinator.handOver()
-    // 1. Consumers are no longer sent here. That they must leave is no failure of what they hold.
+    // 1. Stop advertising this node. Messages in flight on the connections closed below do not count as failed.
     this.broker.isStopping = true
     const isDrained = this.isDraining && this.messagesLeft === 0
     this.#drain.close()
@@ -488,7 +488,7 @@ export class Nsqd implements AsyncDisposable {
     this.#certificates.close()
     // 3. Consumers are gone, and their messages in flight are back on their channels: write logs and checkpoints.
     await this.broker.close()
-    // 4. The copy has all of that too, and other nodes know that this one stops in order.
+    // 4. Flush the replica stream, and record the graceful shutdown for other nodes.
     await this.replication?.stop(isDrained)
     // 5. Another nsqd may use the data path.
     await this.#lock.release()

@@ -5,8 +5,8 @@ import type { Broker, Clock, TopicPart } from '@tsq/broker'
 const CHECK_MS = 20
 
 /**
- * Holds back the deliveries of these logs, and waits for the responses to those in flight. A message that times out no longer
- * counts. Returns how many are left at `endMs`.
+ * Pauses delivery from these logs, and waits for consumers to respond to the messages in flight. A message that times out
+ * no longer counts. Returns how many are left at `endMs`.
  */
 export async function finishHandlers(
   clock: Clock,

@@ -7,17 +7,17 @@ import { Grant } from './grant.ts'
 /** A longer secret is refused. It would not fit into a URL, and building one would take long. */
 const MAX_SECRET_BYTES = 16 * 1024
 
-/** What an auth server is told about a client besides its secret. */
+/** The client details that are sent to an auth server with the secret. */
 export interface AuthClient {
   /** Empty on a Unix socket. */
   readonly remoteIp: string
   readonly isTls: boolean
-  /** Of the client's certificate; empty without one. */
+  /** From the client's certificate; empty without one. */
   readonly commonName: string
 }
 
 export interface AuthServersOptions {
-  /** `host:port` or a URL each. */
+  /** Each is `host:port` or a URL. */
   readonly addresses: readonly string[]
   readonly method: 'GET' | 'POST'
   readonly client: HttpClient
@@ -36,7 +36,7 @@ export class AuthServers {
     this.#options = options
   }
 
-  /** Asks the servers one after the other, starting with a random one, until one gives a valid answer. Undefined if none does. */
+  /** Queries the servers in turn, starting at a random one, until one gives a valid response. Undefined if none does. */
   async ask(secret: Buffer, client: AuthClient, signal: AbortSignal): Promise<Grant | undefined> {
     const { addresses, random = Math.random, logger } = this.#options
     if (secret.length > MAX_SECRET_BYTES) {
@@ -83,7 +83,7 @@ export class AuthServers {
       }
     }
     const { status, text } = await client.ask(url, { method, signal, ...body })
-    // Without the answer's text, which may contain the secret.
+    // The error omits the response body, which may contain the secret.
     if (status !== 200) throw new Error(`HTTP status ${status}`)
     return new Grant(text)
   }

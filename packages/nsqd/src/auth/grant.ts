@@ -15,7 +15,7 @@ export class Grant {
   readonly ttlMs: number
   readonly #authorizations: readonly Authorization[]
 
-  /** @throws {Error} if any part of the answer is invalid. */
+  /** @throws {Error} if any part of the response is invalid. */
   constructor(answer: string) {
     const fields = objectOf(JSON.parse(answer), 'the response')
     const { ttl } = fields

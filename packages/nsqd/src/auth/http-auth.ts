@@ -16,13 +16,13 @@ interface KnownGrant {
   readonly expiresAt: number
 }
 
-/** Checks the secrets of HTTP requests. What the auth servers allow is remembered for as long as they say. */
+/** Checks the secrets of HTTP requests, and caches each grant for its TTL. */
 export class HttpAuth {
   readonly #servers: AuthServers
   readonly #tries: Tries
   /** Grants by secret and client, least recently used first. An expired one stays until it is used again. */
   readonly #grants = new Map<string, KnownGrant>()
-  /** Questions under way, so that requests with the same secret share one answer. */
+  /** Queries in progress, so that concurrent requests with the same secret share one. */
   readonly #asking = new Map<string, Promise<Grant>>()
 
   constructor(servers: AuthServers) {
@@ -31,7 +31,7 @@ export class HttpAuth {
   }
 
   /**
-   * Returns at once if the secret is known, otherwise when the auth servers have answered.
+   * Returns synchronously if the grant is cached, otherwise a promise for the auth servers' decision.
    *
    * @param needed undefined if any valid secret will do.
    * @throws {HttpError} 401 `AUTH_FIRST` or `AUTH_FAILED`, 403 `UNAUTHORIZED`, 429 `TOO_MANY_ATTEMPTS`
@@ -60,7 +60,7 @@ export class HttpAuth {
   }
 
   async #askServers(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
-    // A secret that was valid before is not limited by failed tries from the same address.
+    // A secret that was valid before is exempt from the rate limit of its address.
     const wasGood = this.#grants.delete(key)
     const isTry = this.#tries.begin(client.remoteIp)
     if (!isTry && !wasGood) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')

@@ -4,17 +4,17 @@ import type { Transport } from '../session/transport.ts'
 import type { AuthClient, AuthServers } from './auth-servers.ts'
 import type { Grant, Permission } from './grant.ts'
 
-/** The answer to AUTH, with its keys in NSQ's order. */
+/** The response to AUTH, with its keys in NSQ's order. */
 export interface AuthAnswer {
   readonly identity: string
   readonly identity_url: string
   readonly permission_count: number
 }
 
-/** The peer to authorize. Read when an auth server is asked, since TLS may have been negotiated since. */
+/** The peer to authorize. Read at each query, because TLS may have been negotiated in the meantime. */
 type AuthorizedPeer = Pick<Transport, 'remoteHost' | 'tls'>
 
-/** What one connection may do after AUTH. While an auth server is being asked, the command waits; it is then run again. */
+/** The permissions of one connection after AUTH. A command that needs an auth server query waits, and then runs again. */
 export class SessionAuth {
   readonly #servers: AuthServers
   readonly #peer: AuthorizedPeer
@@ -23,7 +23,7 @@ export class SessionAuth {
   #secret: Buffer = Buffer.alloc(0)
   #grant: Grant | undefined
   #expiresAt = 0
-  /** The servers' answer, until the waiting command runs again and takes it. */
+  /** The query's result, until the waiting command runs again and consumes it. */
   #outcome: { grant: Grant | undefined } | undefined
   #isAsking = false
   /** The topic last published to. The client may go on publishing to it until the grant expires. */
@@ -78,7 +78,7 @@ export class SessionAuth {
     return this.#check('SUB', 'subscribe', topic, channel)
   }
 
-  /** The connection is gone. */
+  /** Cancels any query, because the connection has closed. */
   abandon(): void {
     this.#abandoned.abort()
   }
@@ -98,7 +98,7 @@ export class SessionAuth {
     throw new ProtocolError('E_UNAUTHORIZED', `AUTH failed for ${what}`)
   }
 
-  /** The servers' answer about the secret. Undefined if they still have to be asked, which this starts. */
+  /** Consumes the result of the query. If there is none yet, starts the query and returns undefined. */
   #ask(): { grant: Grant | undefined } | undefined {
     const outcome = this.#outcome
     if (outcome !== undefined) {

@@ -1,24 +1,24 @@
 import type { Clock } from '@tsq/broker'
 
 const MAX_TRIES = 50
-/** One try is forgotten each time this has passed. */
+/** One attempt expires per interval. */
 const FORGOTTEN_AFTER_MS = 1_000
 const MAX_ADDRESSES = 10_000
 
 /**
- * Limits how often an address may try secrets that are not known to be valid: 50 times at once, then once a second. So guesses don't
- * flood the auth servers, and clients that were refused while the servers were down soon get in again.
+ * Limits how often an address may try secrets that are not known to be valid: a burst of 50, then one per second. Guesses
+ * cannot flood the auth servers, and clients that were refused during an outage of those servers recover quickly.
  */
 export class Tries {
   readonly #clock: Clock
-  /** When all tries of each address will be forgotten. The address with the oldest last try comes first. */
+  /** When all attempts of each address will have expired. Ordered by last attempt, oldest first. */
   readonly #clearAt = new Map<string, number>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Counts a try. Returns false, and does not count it, if there were too many. */
+  /** Counts an attempt. Returns false, without counting it, if the address is over the limit. */
   begin(address: string): boolean {
     const now = this.#clock.now()
     const clearAt = Math.max(this.#clearAt.get(address) ?? 0, now) + FORGOTTEN_AFTER_MS
@@ -32,7 +32,7 @@ export class Tries {
     return true
   }
 
-  /** Takes back a try, since its secret was valid. */
+  /** Refunds an attempt whose secret was valid. */
   succeeded(address: string): void {
     const clearAt = this.#clearAt.get(address)
     if (clearAt !== undefined) this.#clearAt.set(address, clearAt - FORGOTTEN_AFTER_MS)

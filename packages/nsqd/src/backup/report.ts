@@ -9,7 +9,7 @@ export interface BackupReport {
   readonly createdAt: string
   readonly topics: number
   readonly bytes: number
-  /** Sentences about what is left out or needs attention. */
+  /** Messages for the operator about what was skipped or needs attention. */
   readonly notes: readonly string[]
 }
 

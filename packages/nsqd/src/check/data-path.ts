@@ -11,7 +11,7 @@ import { NodeFiles } from '../system/node-files.ts'
 import type { DataPathReport, Finding, Progress, TopicReport } from './report.ts'
 import { TopicCheck } from './topic-check.ts'
 
-/** Called often with the progress made. */
+/** Called after each segment. */
 export type OnProgress = (progress: Progress) => void
 
 /**

@@ -24,7 +24,7 @@ export interface SegmentReport {
   /** Whether some messages have headers. */
   readonly hasHeaders: boolean
   readonly damages: readonly Damage[]
-  /** Sentences about batches that have a valid checksum but impossible contents. */
+  /** Descriptions of batches that have a valid checksum but invalid contents. */
   readonly oddities: readonly string[]
   /** Whether the index file agrees; undefined if it is missing or damaged. */
   readonly isIndexRight: boolean | undefined
@@ -138,7 +138,7 @@ function findWrongId(
   return -1
 }
 
-/** The first message of a batch whose headers cannot be told from its body, or -1. */
+/** The first message of a batch whose headers are malformed, or -1. */
 function findBrokenHeaders(frames: Buffer, firstSequence: number): number {
   let sequence = firstSequence
   for (let at = 0; at < frames.length; sequence++) {

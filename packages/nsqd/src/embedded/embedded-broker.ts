@@ -26,17 +26,17 @@ import { openLoopback } from './loopback.ts'
 import { MovableClock } from './movable-clock.ts'
 import { saveOptions } from './saved-options.ts'
 
-/** Where a broker in memory believes its files to be. */
+/** The data path of an in-memory broker, in its simulated file system. */
 const MEMORY_PATH = '/memory'
-/** A timer that never comes due keeps the process alive. */
+/** The interval of a timer that only keeps the process alive. */
 const FOR_LONG_MS = 2 ** 31 - 1
 
 /**
- * An nsqd without ports, in the program itself. Producers and consumers take it in place of an address; its folder is that
- * of an nsqd.
+ * An in-process nsqd without ports. Producers and consumers accept it instead of an address. Its data path has the same
+ * format as nsqd's.
  */
 export class EmbeddedBroker implements AsyncDisposable {
-  /** What events and errors of the client call it. */
+  /** The broker's name in the client's events and errors. */
   readonly address: string
   readonly #broker: Broker
   readonly #sessions: Sessions
@@ -101,7 +101,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     return callRoute(this.#routes, method, target, body)
   }
 
-  /** Answers what is in hand, writes everything down and lets go of the folder. Close producers and consumers before. */
+  /** Answers pending commands, flushes everything to disk and releases the data path. Close producers and consumers first. */
   close(): Promise<void> {
     this.#closing ??= this.#shutDown()
     return this.#closing
@@ -120,9 +120,9 @@ export class EmbeddedBroker implements AsyncDisposable {
   }
 }
 
-/** For tests: it forgets everything, and time passes as they like. */
+/** A broker for tests. It stores nothing on disk, and its clock can be advanced. */
 export class InMemoryBroker extends EmbeddedBroker {
-  /** What a consumer's back-off goes by. */
+  /** The clock that consumers use for backoff. */
   readonly clock: { now(): number; after(ms: number, run: () => void): { cancel(): void } }
   readonly #clock: MovableClock
 
@@ -139,8 +139,8 @@ export class InMemoryBroker extends EmbeddedBroker {
   }
 
   /**
-   * Lets so many milliseconds pass at once: what is deferred comes due, what nobody answered times out, back-off ends.
-   * Resolves when handlers have had what came of it.
+   * Advances the clock by `ms` at once: deferred messages become due, unanswered messages time out, and backoff ends.
+   * Resolves once handlers have received the resulting messages.
    *
    * @throws {RangeError} unless `ms` is a finite number, 0 or more.
    */
@@ -149,7 +149,7 @@ export class InMemoryBroker extends EmbeddedBroker {
   }
 }
 
-/** @throws {StartupError} when the folder cannot be used, or an nsqd or another program has it. */
+/** @throws {StartupError} if the data path is unusable, or locked by an nsqd or another program. */
 export async function openDurable(given: Partial<NsqdOptions>): Promise<EmbeddedBroker> {
   const { dataPath = '' } = given
   if (dataPath === '') throw new StartupError('a broker needs a dataPath, or inMemory: true')
@@ -172,7 +172,7 @@ export function openInMemory(given: Partial<NsqdOptions>): InMemoryBroker {
   return new InMemoryBroker(withDefaults(nsqdOptions, given, nsqdRules), problemLogger())
 }
 
-/** What an operator must know, such as damage, is told on standard error. */
+/** Logs only errors, such as damaged files, to standard error. */
 function problemLogger(): Logger {
   return createLogger({ level: 'error', prefix: '[tsq] ' })
 }

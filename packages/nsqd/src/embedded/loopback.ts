@@ -3,11 +3,11 @@ import { Duplex } from 'node:stream'
 /** One end of a connection that never leaves the process. */
 class Loopback extends Duplex {
   peer: Loopback | undefined
-  /** A write waits here until the peer takes more. */
+  /** The callback of a write that is blocked until the peer reads more. */
   #onWanted: (() => void) | undefined
 
   override _write(bytes: Buffer, _encoding: string, done: () => void): void {
-    // Whoever writes may use its memory again once this is done, and whoever reads may keep what it gets.
+    // Copied, because the writer may reuse its buffer after `done` and the reader may keep what it receives.
     this.#hand(Buffer.from(bytes), done)
   }
 
@@ -55,8 +55,8 @@ class Loopback extends Duplex {
 }
 
 /**
- * Both ends of a new connection: the client's, which ends when the other does, and the server's. Each closes when both sides have
- * sent their last, as sockets do.
+ * Returns the client's and the server's end of a new connection. The client's ends when the server's does. Like a socket,
+ * each closes once both sides have finished writing.
  */
 export function openLoopback(): [Duplex, Duplex] {
   const ends: [Loopback, Loopback] = [

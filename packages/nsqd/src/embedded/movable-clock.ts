@@ -8,14 +8,14 @@ interface Timer {
   cancel: () => void
 }
 
-/** What a timer brought is over when the broker has done nothing for so many turns of the event loop: handlers need a few. */
+/** A timer's effects count as complete once the broker has been idle for this many event loop turns. Handlers need a few. */
 const QUIET_TURNS = 20
-/** A program may publish without end, so no more turns than this are waited for. Enough for 10,000 messages one by one. */
+/** Bounds the wait for idleness, since a program may publish forever. Enough for 10,000 sequential messages. */
 const MOST_TURNS = 10_000
 const NS_PER_MS = 1_000_000n
 const TWO_32 = 2n ** 32n
 
-/** Goes by itself, and faster where a test says so. */
+/** The system clock, plus an offset that tests can advance. */
 export class MovableClock extends SystemClock {
   #aheadMs = 0
   #isQuiet = true
@@ -59,7 +59,7 @@ export class MovableClock extends SystemClock {
     super.soon(run)
   }
 
-  /** Lets so much time pass at once. Whatever comes due on the way happens in its order, before this resolves. */
+  /** Jumps ahead by `ms`. Timers that become due on the way run in order before this resolves. */
   async advance(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) {
       throw new RangeError(
@@ -88,7 +88,7 @@ export class MovableClock extends SystemClock {
     return next
   }
 
-  /** Waits until all is quiet, or for so many turns. Returns whether it is. */
+  /** Waits up to `maxTurns` for the broker to become idle. Returns whether it did. */
   async #calmDown(mostTurns: number): Promise<boolean> {
     let quietTurns = 0
     for (let turn = 0; turn < mostTurns && quietTurns < QUIET_TURNS; turn++) {

@@ -9,7 +9,8 @@ const FILE = '.gossip-id'
 const IDENTITY = /^[\da-f]{16}$/
 
 /**
- * A random id that stays with the data path. It lets other nodes tell a restart from another node at the same address.
+ * A random id that is stored in the data path. It lets peers distinguish a restart from a different node at the same
+ * address.
  * Undefined if the disk fails; they then compare host names and ports.
  */
 export function gossipIdentity(dataPath: string, logger: Logger): string | undefined {

@@ -5,12 +5,12 @@ import { flagParam } from '../http/params.ts'
 
 type Gossip = Pick<GossipMember, 'change' | 'directory' | 'tombstones'>
 
-/** Deleting a name that this node lacks deletes it for all nodes, as at an nsqlookupd. */
+/** As on an nsqlookupd, deleting a name that this node lacks removes it from the cluster-wide registry. */
 const DELETING = ['/topic/delete', '/channel/delete']
 
 /**
- * nsqd's routes where it can be asked in place of an nsqlookupd. nsqadmin sends both kinds of deletion to the same address then, so the
- * second one finds nothing to delete and must succeed all the same.
+ * Adapts the routes for a node that also serves the nsqlookupd API. nsqadmin then sends both the nsqlookupd and the nsqd
+ * deletion to the same address, so the second one finds nothing to delete and must still succeed.
  */
 export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
   return routes.map((route) => {
@@ -31,7 +31,7 @@ export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
   })
 }
 
-/** What only an nsqlookupd has. It stays open where others need a secret, since few clients send one there. */
+/** The nsqlookupd routes. They are exempt from `--http-auth`, since few clients send a secret with lookups. */
 export function openRoutes({ directory, tombstones }: Gossip): Route[] {
   const tombstone: Route = {
     method: 'POST',

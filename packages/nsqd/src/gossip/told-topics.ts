@@ -1,7 +1,7 @@
 import type { Channel, Topic, TopicWatcher } from '@tsq/broker'
 import type { GossipMember } from '@tsq/clusterinfo/gossip'
 
-/** Tells the nodes that gossip of topics and channels here, and hands each event on. */
+/** Announces this node's topic and channel changes over gossip, and passes each event to the next watcher. */
 export class ToldTopics implements TopicWatcher {
   readonly #gossip: Pick<GossipMember, 'change'>
   readonly #next: TopicWatcher

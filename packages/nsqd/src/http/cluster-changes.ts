@@ -60,7 +60,7 @@ export function changeTopic(
   })
 }
 
-/** Whether another node has carried out this request already, so that what it names may be gone. */
+/** Whether another node has already applied this request, in which case its topic or channel may no longer exist. */
 export function isApplied({ broker, replication }: AdminHost, request: HttpRequest): boolean {
   const { requestId } = clusterParams(request)
   const entry = replication?.coordinator?.catalog.get(request.query.get('topic') ?? '')

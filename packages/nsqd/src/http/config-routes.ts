@@ -17,7 +17,7 @@ import type { Nsqd } from '../nsqd.ts'
 import { maxDeferMs } from '../options/defer-limit.ts'
 import { nsqdOptions } from '../options/options.ts'
 
-/** Options whose words NSQ's nsqd shows as numbers. */
+/** Options whose values NSQ's nsqd reports as numbers. */
 const NUMBERS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   log_level: LOG_LEVEL_NUMBERS,
   tls_required: { false: 0, 'tcp-https': 1, true: 2 },

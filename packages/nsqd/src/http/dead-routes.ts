@@ -26,10 +26,10 @@ import {
 import { messagesReply } from './peek-routes.ts'
 import { SETTLE_LIMIT } from './spec/endpoints.ts'
 
-/** How long an answer waits for a checkpoint, which is written about once a second. */
+/** How long a response waits for a checkpoint, which is written about once a second. */
 const MAX_WAIT_MS = 30_000
 
-/** What becomes of dead letters, and of messages that nobody wants any more. */
+/** Routes that list, return and drop dead letters, and cancel messages. */
 export function deadRoutes(nsqd: AdminHost): Route[] {
   return [
     {
@@ -97,17 +97,17 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     return { count, left: matching - count }
   }
 
-  /** The pile is undefined while nothing has died. */
+  /** `queue` is undefined until the channel has had a dead letter. */
   function pileOf(request: HttpRequest): { topic: Topic; pile: Pile | undefined } {
     const { topicName, channelName } = topicChannelParams(request)
     const topic = topicOf(nsqd, topicName)
     const dead = nsqd.broker.find(deadTopicName(topicName, channelName) ?? '')
-    // A channel may be gone while its letters are there. Without either the name is wrong.
+    // Dead letters can outlive their channel, so respond with 404 only if both are missing.
     if (dead === undefined) channelOf(topic, channelName)
     return { topic, pile: dead && new Pile(dead, (steps) => nsqd.slicer.run(steps)) }
   }
 
-  /** What was asked for is done all the same, and lasts once the disk takes it. */
+  /** Responds with 503 after MAX_WAIT_MS. The change still takes effect, and becomes durable once the disk accepts writes. */
   async function inTime<T>(work: Promise<T>): Promise<T> {
     let cancel: (() => void) | undefined
     const late = new Promise<never>((_, reject) => {

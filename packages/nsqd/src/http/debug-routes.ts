@@ -88,7 +88,7 @@ function profileRoutes(): Route[] {
 /**
  * Reads a sampling rate in nanoseconds; 0 or less for none.
  *
- * @throws {HttpError} in the words of nsqd 1.3.0.
+ * @throws {HttpError} with the error text of nsqd 1.3.0.
  */
 function readRate(text: string): number {
   const isNumber = /^[+-]?[0-9]+$/.test(text)

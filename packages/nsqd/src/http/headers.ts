@@ -16,16 +16,16 @@ import { checkHeaded, publishHeaded } from '../session/headed-message.ts'
 import type { Batch } from './mpub-body.ts'
 
 const SIZE_BYTES = 4
-/** Begins the HTTP headers that become headers of the message. */
+/** The prefix of HTTP headers that become message headers. */
 const PREFIX = 'x-nsqext-'
 const TRACE_CONTEXT = new Set(['traceparent', 'tracestate', 'baggage'])
 
 /**
- * The headers that a request gives its messages, as JSON: its own that begin with `x-nsqext-`, and some parameters. Undefined if
- * it gives none.
+ * Builds the message headers, as JSON, from a request's `x-nsqext-` headers and query parameters. Undefined if there are
+ * none.
  *
- * @param parameters each is for the header with `##` before its name.
- * @param keepsTrace whether to take its trace context too.
+ * @param parameters query parameters to copy; `name` becomes the header `##name`.
+ * @param keepsTrace whether to copy the W3C trace context headers too.
  */
 export function headersFor(
   request: HttpRequest,
@@ -44,19 +44,19 @@ export function headersFor(
   return entries.length === 0 ? undefined : Buffer.from(JSON.stringify(Object.fromEntries(entries)))
 }
 
-/** Node.js takes the bytes of headers for Latin-1. */
+/** Node.js decodes header bytes as Latin-1. */
 function textOf(value: string | readonly string[] | undefined): string {
   return Buffer.from([value ?? ''].flat().join(', '), 'latin1').toString()
 }
 
-/** `30s`, or milliseconds. What is neither is refused with the other headers. */
+/** Converts a duration such as `30s` to milliseconds. Anything else is passed on, for the header validation to check. */
 function inMs(text: string): string {
   const ms = parseDuration(text)
   return ms === undefined ? text : String(Math.round(ms))
 }
 
 /**
- * A message as PUB_EXT sends it.
+ * Encodes and validates a message in the PUB_EXT format.
  *
  * @throws {HttpError} 400 `INVALID_HEADER`, 413 `MSG_TOO_BIG`.
  */
@@ -93,13 +93,13 @@ export class HeadedBatch {
       at += SIZE_BYTES + bytes
     }
     this.#message = headedMessage(headers, Buffer.alloc(longest), options)
-    // A topic that takes no duplicates would store only the first.
+    // A topic with deduplication would store only the first.
     if (count > 1 && new HeaderFinder('##id').find(headers, 0, headers.length)) {
       throw new HttpError(400, 'INVALID_HEADER header ##id is for a single message')
     }
   }
 
-  /** Publishes the messages that are in the batch from `start` to `end`. Otherwise as `Intake.publishMany`. */
+  /** Publishes the batch's messages between the offsets `start` and `end`. See `Intake.publishMany`. */
   publish(topic: Publisher, start: number, end: number, isContinued: boolean): number {
     const message = this.#message
     let from = Infinity

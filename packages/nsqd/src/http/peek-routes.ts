@@ -67,7 +67,7 @@ async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
   return nsqd.slicer.run(peekAll(channels, limits, peek))
 }
 
-/** Looks at one after the other, adopted ones first, since their messages are older. */
+/** Peeks at each source in turn until the limit is reached. Callers put adopted ones first, since their messages are older. */
 function* peekAll<T>(
   all: readonly T[],
   limits: PeekLimits,
@@ -85,7 +85,7 @@ function* peekAll<T>(
   return { messages, complete }
 }
 
-/** The channel to look at; or the topic, if its messages still wait for a first channel. */
+/** The channel to peek at, or only the topic if it has no channels yet. */
 function targetOf(
   nsqd: Nsqd,
   request: HttpRequest,

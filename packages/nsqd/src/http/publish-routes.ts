@@ -84,7 +84,7 @@ function isIdWanted({ query }: HttpRequest): boolean {
   return query.get('answer') === 'id'
 }
 
-/** Publishes a message that no other channel of the topic gets. */
+/** Publishes a message to a single channel of the topic. */
 function publishForOne(
   nsqd: Nsqd,
   request: HttpRequest,
@@ -111,7 +111,7 @@ function readDelay(text: string | undefined, options: NsqdOptions): number {
   throw new HttpError(400, 'INVALID_DEFER', {}, detail)
 }
 
-/** Creates the topic if necessary. If the disk refuses that, the message is refused too. */
+/** Creates the topic if necessary. If that fails on disk, the publish is refused. */
 function topicFor(nsqd: Nsqd, name: TopicName): Publisher {
   return orRefuse(nsqd, name, () => nsqd.broker.topic(name).openPublisher())
 }
@@ -124,7 +124,7 @@ function orRefuse<T>(nsqd: Nsqd, topic: TopicName, publish: () => T): T {
   }
 }
 
-/** Answers like NSQ's nsqd, whatever the reason, since clients compare the text. NSQ has no copies. */
+/** Uses NSQ's `EXITING` for any local failure, since clients compare the text. Only features that NSQ lacks have other codes. */
 function refusal(
   { broker, replication }: Nsqd,
   topic: TopicName,
@@ -139,7 +139,7 @@ function refusal(
   return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }
 
-/** Publishes the messages in the body, and returns the answer. */
+/** Publishes the messages in the body, and returns the response. */
 function* publishBody(
   nsqd: Nsqd,
   name: TopicName,
@@ -157,8 +157,8 @@ function* publishBody(
 }
 
 /**
- * Publishes ten thousand messages at a time, so that others are served in between. Returns from where on all messages must
- * be acknowledged.
+ * Publishes ten thousand messages per step, so that other clients are served in between. Returns the lowest position that
+ * must be acknowledged.
  */
 function* publishBatch(
   nsqd: Nsqd,
@@ -187,9 +187,9 @@ function* publishBatch(
 }
 
 /**
- * Resolves to the answer once everything published since `from` is as safe as `--ack-after` asks for.
+ * Resolves to the response once everything published since `from` is as durable as `--ack-after` requires.
  *
- * @param named the message whose id is the answer.
+ * @param named the sequence number of the message whose id replaces `OK`.
  */
 function acknowledged(nsqd: Nsqd, topic: Publisher, from: number, named?: number): Promise<string> {
   const to = topic.endSequence

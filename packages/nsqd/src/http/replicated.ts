@@ -2,12 +2,12 @@ import { HttpError, type Route } from '@tsq/daemon'
 
 import type { Replication } from '../replication/replication.ts'
 
-/** Begin the paths of what changes topics, their channels and single messages. */
+/** Path prefixes of the routes that change topics, channels or single messages. */
 const CHANGING = ['/topic/', '/channel/', '/dead/', '/message/']
 
 /**
- * The routes with `--replicate-to`: what changes copied topics and their channels is answered once it is in the copy too. Otherwise an
- * operator could empty a channel, lose the machine, and see the messages again.
+ * With `--replicate-to`, delays the response to a change of a replicated topic until the change is in the replica stream.
+ * Otherwise an operator could empty a channel, lose the machine, and see the messages again.
  */
 export function replicated(
   routes: readonly Route[],
@@ -20,11 +20,11 @@ export function replicated(
       ...route,
       handle: async (request) => {
         const topic = request.query.get('topic') ?? ''
-        // It may delete the topic.
+        // Looked up first, because the handler may delete the topic.
         const adopted = replication.adoptedWith(topic)
         const answer = await route.handle(request)
         if (!replication.isReplicated(topic)) return answer
-        // It is in effect here all the same, and reaches the copy when that can be written.
+        // The change is in effect locally either way, and is replicated once the stream is writable.
         if (!(await replication.written(adopted))) throw new HttpError(503, 'NOT_REPLICATED')
         return answer
       },

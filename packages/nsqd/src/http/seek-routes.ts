@@ -27,7 +27,7 @@ import {
   topicOf,
 } from './params.ts'
 
-/** `/channel/create`, which can begin in the past, and `/channel/seek`, which goes back there. */
+/** `/channel/create`, which can start at an earlier position, and `/channel/seek`, which moves an existing channel. */
 export function seekRoutes(nsqd: AdminHost): Route[] {
   return [
     {
@@ -36,7 +36,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
       handle: async (request) => {
         const { topicName, channelName } = topicChannelParams(request)
         const topic = topicOf(nsqd, topicName)
-        // Like nsqd 1.3.0, which knows no such parameter.
+        // Behaves like nsqd 1.3.0, which has no `from`.
         if (!request.query.has('from') || topic.channels.has(channelName)) {
           if (request.query.has('from')) placeParam(request, 'from')
           if (flagParam(request, 'dry_run')) return undefined
@@ -75,9 +75,9 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const found = await nsqd.slicer.run(findStart(topic, place))
     if (found === undefined)
       throw new HttpError(404, place.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND')
-    // Somebody may have deleted it while the place was searched for.
+    // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
-    // Or made the channel. Then it stays where it is.
+    // The channel may have been created during the search. It then keeps its position.
     if (param === 'from' && topic.channels.has(name)) return undefined
     const replayed = replayedIds(topic, found)
     const once = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])

@@ -23,7 +23,7 @@ const NOT_IN_CATALOG =
 
 type Values = Readonly<Record<string, Written>>
 
-/** `/topic/settings`: what counts for a topic or one of its channels, and where that comes from. */
+/** `/topic/settings`: reads and changes the settings of a topic or channel. */
 export function settingsRoutes(nsqd: AdminHost): Route[] {
   const { broker } = nsqd
   const path = '/topic/settings'
@@ -47,7 +47,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const isOfChannel = request.query.has('channel')
         const values = check(given, isOfChannel ? 'channel' : 'topic')
         if (values['partitions']) checkPartitionable(topicParam(request))
-        // Only now, since a change that is refused must not make a topic.
+        // After validation, so that a refused change does not create the topic.
         const topic = isOfChannel ? topicOf(nsqd, topicParam(request)) : topicFor(request)
         const channel = channelParam(request, topic)
         await changeTopic(nsqd, request, { kind: 'set', channel, values }, () =>

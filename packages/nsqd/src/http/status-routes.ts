@@ -10,7 +10,7 @@ import { NSQ_VERSION } from '../version.ts'
 import { booleanParam } from './params.ts'
 
 const NS_PER_MS = 1_000_000
-/** What NSQ's nsqd does not have, so that others know what they may ask for. */
+/** The extensions to NSQ that `/info` advertises, so that clients can detect them. */
 export const FEATURES = [
   'settings',
   'headers',

@@ -1,5 +1,5 @@
-// To tombstone a node, nsqadmin sends it the same `/topic/delete` that deletes a topic. A partitioned topic has one set of messages for
-// the whole cluster, so the two must be told apart.
+// To tombstone a node, nsqadmin sends it the same `/topic/delete` that deletes a topic. A partitioned topic has one set of
+// messages for the whole cluster, so the two cases must be distinguished.
 
 import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'

@@ -29,7 +29,7 @@ export interface ImportOptions {
 
 export interface ImportReport {
   readonly topics: readonly ImportedTopic[]
-  /** Sentences that say what was left out, and why. */
+  /** Messages that say what was skipped, and why. */
   readonly leftOut: readonly string[]
   /** Modification time of `nsqd.dat`. If it changes, NSQ's nsqd has run again. */
   readonly metadataTimeMs: number

@@ -26,7 +26,7 @@ import { LENGTH_BYTES, RECORD_HEADER_BYTES, type UnreadRange } from './record-sc
 import { checkSpace } from './space.ts'
 
 const COMMIT_BYTES = 1024 * 1024
-/** Pauses after this many messages, so that the process can do other things. */
+/** Yields to the event loop after this many messages. */
 const STRETCH = 20_000
 
 /** The result of importing a topic. */

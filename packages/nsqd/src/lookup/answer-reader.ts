@@ -1,15 +1,15 @@
 import { HeldBytes } from '@tsq/daemon'
 
-/** A larger answer cannot come from an nsqlookupd. */
+/** A larger response cannot come from an nsqlookupd. */
 const MAX_ANSWER_BYTES = 64 * 1024
 const SIZE_BYTES = 4
 
-/** Splits what an nsqlookupd sends into answers. answer => size(int32) text */
+/** Splits the bytes from an nsqlookupd into responses. response => size(int32) text */
 export class AnswerReader {
   readonly #held = new HeldBytes()
 
   /**
-   * Returns the answers that are complete now.
+   * Returns the responses that are now complete.
    *
    * @param bytes borrowed for the call.
    * @throws {Error} if a size is invalid.

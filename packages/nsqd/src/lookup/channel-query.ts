@@ -14,7 +14,7 @@ export function lookupdUrl(info: LookupdInfo, wantsTls: boolean, path: string): 
 /**
  * Asks an nsqlookupd for the channels of a topic. Leaves out ephemeral ones, which are created by their consumers.
  *
- * @throws {Error} if it cannot be reached or its answer is invalid.
+ * @throws {Error} if it cannot be reached or its response is invalid.
  */
 export async function askForChannels(
   client: HttpClient,

@@ -64,7 +64,7 @@ export class Endpoints {
     return this.#addresses
   }
 
-  /** `host:port` each. */
+  /** Each is `host:port`. */
   set addresses(addresses: readonly string[]) {
     this.#addresses = addresses
     const names = this.#names()

@@ -7,7 +7,7 @@ export interface LookupdInfo {
   readonly httpsPort: number
 }
 
-/** Reads the answer to IDENTIFY; undefined if that is invalid. */
+/** Parses the response to IDENTIFY; undefined if it is invalid. */
 export function readLookupdInfo(answer: string): LookupdInfo | undefined {
   let parsed: unknown
   try {

@@ -11,7 +11,7 @@ import type { Endpoint } from './endpoints.ts'
 import { type LookupdInfo, readLookupdInfo } from './lookupd-info.ts'
 
 const CONNECT_TIMEOUT_MS = 1_000
-/** How long an answer may take. That can be long, since nothing else waits for it. */
+/** Generous, since nothing else waits for a response. */
 const ANSWER_TIMEOUT_MS = 5_000
 const PING_INTERVAL_MS = 15_000
 const SHORTEST_RETRY_MS = 100

@@ -10,9 +10,9 @@ import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoin
 import { LookupdPeer } from './lookupd-peer.ts'
 import { askForRegistrations, type Registrant, type Registration } from './registration-query.ts'
 
-/** How many channels a new topic gets at most, whatever an nsqlookupd answers. */
+/** The most channels that a new topic gets, however many an nsqlookupd returns. */
 const MAX_CHANNELS = 1_000
-/** News of a channel that was made elsewhere a moment ago arrive within this time. */
+/** How long gossip takes to report a channel that another node has just created. */
 const NEWS_MS = 50
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
 const REGISTRATION_MS = 2_000
@@ -27,7 +27,7 @@ export interface LookupdsOptions {
   /** Undefined to connect without TLS. */
   readonly tls?: SecureContextOptions | undefined
   readonly resolve?: Resolve
-  /** Knows the channels of other nodes too. */
+  /** A second source of other nodes' channels. */
   readonly gossip?: Pick<GossipMember, 'directory' | 'joined'> | undefined
   /** The body of IDENTIFY. */
   identity(): object
@@ -43,7 +43,7 @@ export class Lookupds implements TopicWatcher {
   readonly #peers = new Map<string, LookupdPeer>()
   readonly #closing = new AbortController()
   readonly #endpoints: Endpoints
-  /** The channels that were deleted here while their new topic waits for those of other nodes. */
+  /** Channels deleted locally while their new topic is still querying other nodes' channels. */
   readonly #deleted = new Map<Topic, Set<string>>()
   #isStarted = false
 
@@ -58,7 +58,6 @@ export class Lookupds implements TopicWatcher {
     this.addresses = options.addresses
   }
 
-  /** Connects. */
   start(): void {
     this.#isStarted = true
     for (const peer of this.#peers.values()) peer.start()
@@ -69,7 +68,7 @@ export class Lookupds implements TopicWatcher {
     return this.#endpoints.addresses
   }
 
-  /** `host:port` each. Connections to all others are closed. */
+  /** Each is `host:port`. Connections to all other addresses are closed. */
   set addresses(addresses: readonly string[]) {
     this.#endpoints.addresses = addresses
   }
@@ -99,7 +98,7 @@ export class Lookupds implements TopicWatcher {
     this.#peers.clear()
   }
 
-  // ---- What happens to topics -----------------------------------------------------------------------------------
+  // ---- Topic and channel events ---------------------------------------------------------------------------------
 
   topicCreated(topic: Topic): void {
     this.#announce(`REGISTER ${topic.name}`)
@@ -222,7 +221,7 @@ export class Lookupds implements TopicWatcher {
     }
   }
 
-  /** An answer may be older than a deletion here. */
+  /** Skips channels that were deleted locally after the query was sent. */
   #createEach(topic: Topic, names: readonly (ChannelName | undefined)[]): void {
     for (const name of names) {
       // A partitioned topic gets its channels from the catalog alone.

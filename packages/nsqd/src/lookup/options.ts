@@ -49,7 +49,7 @@ interface LookupTlsOptions {
   readonly lookupdTlsKey: string
 }
 
-/** Rules across these options; each problem is a sentence. */
+/** Validates combinations of these options. Returns one message per problem. */
 export function lookupRules(options: LookupTlsOptions): string[] {
   const { lookupdTls, lookupdTlsRootCaFile, lookupdTlsCert, lookupdTlsKey } = options
   const problems: string[] = []

@@ -335,7 +335,7 @@ function defaultNodeId(hostname: string): number {
   return crc32(createHash('md5').update(hostname).digest()) % NODE_ID_LIMIT
 }
 
-/** Rules across options; each problem is a sentence. */
+/** Validates combinations of options. Returns one message per problem. */
 export function nsqdRules(options: NsqdOptions): string[] {
   const problems: string[] = []
   if (options.httpAuth && options.authHttpAddresses.length === 0) {

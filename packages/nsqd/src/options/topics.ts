@@ -16,7 +16,7 @@ export const topicsOption = {
   }),
 }
 
-/** What is wrong with the settings, each as a sentence. */
+/** Validates the `[[topics]]` tables. Returns one message per problem. */
 export function topicsProblems(topics: readonly ConfigTable[], limits: SettingLimits): string[] {
   return topics.flatMap((topic) => {
     try {
@@ -31,7 +31,7 @@ export function topicsProblems(topics: readonly ConfigTable[], limits: SettingLi
   })
 }
 
-/** What is wrong with settings of a topic or channel, whatever `--max-req-timeout` is. */
+/** Validates the settings of a topic or channel, except against `--max-req-timeout`. */
 export function problemsOfSettings(
   given: Readonly<Record<string, unknown>>,
   of: 'topic' | 'channel',
@@ -45,12 +45,12 @@ export function problemsOfSettings(
   }
 }
 
-/** What settings without problems may do that their user does not expect. */
+/** Warnings about settings that are valid but may be mistakes. */
 export function warningsOfSettings(given: Readonly<Record<string, unknown>>): string[] {
   return warningsOf(given)
 }
 
-/** Says what is wrong, with the setting that was probably meant. */
+/** Lists the problems, with a suggestion for each misspelled setting. */
 export function settingProblems({ problems, unknown }: SettingsError): string[] {
   const names = SETTINGS.map(({ name }) => name)
   const hints = unknown.map((name) => {

@@ -1,4 +1,4 @@
-// Hot: everything a connection sends is cut into commands here.
+// Hot: splits everything that a connection sends into commands.
 
 import { type Clock, READ_SHARE_MS, type Reader, type Turn } from '@tsq/broker'
 import { HeldBytes } from '@tsq/daemon'
@@ -8,7 +8,7 @@ import { CLOSE, Input, NEED_MORE, PART, UPGRADE, WAIT } from './input.ts'
 
 const MAGIC_BYTES = 4
 const NO_BYTES = Buffer.alloc(0)
-/** How many commands run between two looks at the clock, each of which costs a tenth of a command. */
+/** How many commands run between two clock reads, each of which costs a tenth of a command. */
 const LOOK_EVERY = 16
 /** A read of up to this many bytes is handled at once, however much other connections send. */
 const SHORT_BYTES = 8 * 1024
@@ -18,10 +18,10 @@ const SHORT_BYTES = 8 * 1024
 const SHARE = 1
 /** The current command waits for an auth server or the cluster. */
 const ANSWER = 2
-/** The peer does not read its answers. */
+/** The peer is not reading its responses. */
 const PEER = 4
 
-/** What runs the commands. */
+/** Runs the commands and handles the reader's events. */
 export interface Executor {
   /** The connection began with the protocol's magic. */
   greeted(): void
@@ -40,13 +40,13 @@ export interface Executor {
 }
 
 /**
- * Cuts what a connection sends into commands and runs them in order. Commands are read in place. Bytes are copied only if a command
- * is incomplete, or if they arrive while the reader is held up.
+ * Splits a connection's input into commands and runs them in order. Commands are parsed in the read buffer. Bytes are
+ * copied only if a command is incomplete, or if they arrive while the reader is paused.
  *
  * A connection that sends a lot gets a share of each turn, and is not read from until its commands have run.
  */
 export class CommandReader implements Reader {
-  /** When the last command came. */
+  /** When the last command arrived. */
   heardMs: number
   readonly #executor: Executor
   readonly #turn: Turn
@@ -54,16 +54,16 @@ export class CommandReader implements Reader {
   readonly #input = new Input()
   readonly #held = new HeldBytes()
   #hasMagic = false
-  /** SHARE, ANSWER and PEER as bits; 0 while reading. */
+  /** A bit set of the reasons above; 0 while reading. */
   #heldUpBy = 0
   /** Bytes that arrive before the new layer is in place are thrown away, as NSQ's nsqd does. */
   #isUpgrading = false
   #isStopped = false
   /** When this turn of the event loop began to read. */
   #turnMs = 0
-  /** When this connection's share of the turn began. Undefined for short reads, which need no look at the clock. */
+  /** When this connection's share of the turn began. Undefined for short reads, which skip the clock. */
   #shareFromMs: number | undefined
-  /** How many commands are left until the next look at the clock. */
+  /** Commands left until the next clock read. */
   #untilLook = LOOK_EVERY
 
   constructor(executor: Executor, turn: Turn, clock: Clock) {
@@ -106,13 +106,13 @@ export class CommandReader implements Reader {
     this.#release(SHARE)
   }
 
-  /** What the current command waited for has happened. */
+  /** Resumes the command that was waiting for an auth server or the cluster. */
   answered(): void {
     this.heardMs = this.#clock.now()
     this.#release(ANSWER)
   }
 
-  /** Stops reading while the peer does not read its answers. */
+  /** Stops reading while the peer is not reading its responses. */
   setPeerStuck(isStuck: boolean): void {
     if (isStuck) this.#holdUp(PEER)
     else this.#release(PEER)
@@ -123,7 +123,7 @@ export class CommandReader implements Reader {
     this.heardMs = this.#clock.now()
   }
 
-  /** The current command may take long, so look at the clock before and after it. */
+  /** Reads the clock before and after the current command, which may take long. */
   lookSoon(): void {
     this.#untilLook = 1
     this.#shareFromMs ??= this.#clock.now()

@@ -1,4 +1,4 @@
-// The table of commands, and how one is found.
+// The command table and dispatch.
 
 import { auth } from './commands/auth.ts'
 import { cls } from './commands/cls.ts'

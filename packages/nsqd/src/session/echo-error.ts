@@ -1,6 +1,6 @@
 import { type ErrorCode, ProtocolError } from '@tsq/protocol'
 
-/** An error that repeats what the client sent byte by byte, since that need not be UTF-8. */
+/** An error that echoes the client's input byte for byte, since that need not be UTF-8. */
 export class EchoError extends ProtocolError {
   /** The text as it is sent to the client. */
   readonly bytes: Buffer

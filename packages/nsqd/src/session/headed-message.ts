@@ -8,13 +8,13 @@ import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@
 import { maxDeferMs } from '../options/defer-limit.ts'
 import type { NsqdOptions } from '../options/options.ts'
 
-/** Headers as long as this, `{}`, are none. */
+/** The length of `{}`, which counts as no headers. */
 const EMPTY_BYTES = 2
 
 const defer = new HeaderFinder('##defer')
 const traceId = new HeaderFinder('##trace_id')
 
-/** @throws {HeaderError} if the message in `source` has no body, or headers that it can't have. */
+/** @throws {HeaderError} if the message in `source` has no body or invalid headers. */
 export function checkHeaded(
   source: Buffer,
   start: number,
@@ -46,10 +46,10 @@ function delayOf(source: Buffer, start: number, end: number): number {
 }
 
 /**
- * Publishes a message that has been checked.
+ * Publishes a message that has been validated.
  *
- * @param delayMs counts instead of what the headers say, unless it is 0.
- * @param isContinued as in `Intake.publish`, whose answer is returned.
+ * @param delayMs overrides the `##defer` header, unless it is 0.
+ * @param isContinued as in `Intake.publish`, whose result is returned.
  * @throws {PublishFailure}
  */
 export function publishHeaded(
@@ -62,14 +62,14 @@ export function publishHeaded(
 ): number {
   const json = start + HEADERS_LENGTH_BYTES
   const body = bodyStartOf(source, start)
-  // Without headers the topic stays as older versions know it.
+  // Stored as a plain message, so that the topic keeps the format that older versions can read.
   if (body - json <= EMPTY_BYTES)
     return topic.intake.publish(source, body, end, delayMs, isContinued)
   const dueMs = delayMs || delayOf(source, json, body)
   return topic.intake.publishWithHeaders(source, start, end, dueMs, isContinued)
 }
 
-/** The number by which the publisher asks for a receipt, if it does. */
+/** The `##trace_id` header, with which a publisher requests a receipt. */
 export function traceIdOf(source: Buffer, start: number): bigint | undefined {
   const json = start + HEADERS_LENGTH_BYTES
   const body = bodyStartOf(source, start)

@@ -6,7 +6,7 @@ import type { PublishCommand } from './commands/publishing.ts'
 
 /** The command is incomplete. That is not an error. */
 export const NEED_MORE = -1
-/** The line is too long, or the peer stopped in the middle of it: the connection closes without an answer. */
+/** The line is too long, or the peer stopped in the middle of it: the connection closes without a response. */
 export const CLOSE = -2
 /** The command has to wait for an auth server, and runs again when that has answered. */
 export const WAIT = -3
@@ -142,7 +142,7 @@ export class Input {
     return size
   }
 
-  /** Whether so many bytes from `at` on have been read. If not, remembers how many are needed. */
+  /** Whether `bytes` bytes from `at` have been read. If not, records how many are needed. */
   has(at: number, bytes: number): boolean {
     if (at + bytes <= this.end) return true
     this.needed = Math.max(this.needed, at + bytes - this.start)

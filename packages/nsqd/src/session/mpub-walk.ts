@@ -7,7 +7,7 @@ import { type Input, SIZE_BYTES } from './input.ts'
 /** The smallest message of an MPUB body: its size and one byte. */
 const SMALLEST_BYTES = SIZE_BYTES + 1
 
-/** A batch with more messages than this is published over several turns: a million at once would hold up everybody. */
+/** A larger batch is published over several turns, because a million messages at once would stall other clients. */
 export const MOST_PUBLISHED_AT_ONCE = 10_000
 
 /** Skips `count` messages from `offset` on and returns where the next one begins. Their sizes must have been checked. */
@@ -17,7 +17,7 @@ export function skipMessages(source: Buffer, offset: number, count: number): num
   return at
 }
 
-/** @throws {ProtocolError} `E_BAD_BODY` if a body of `maxBodySize` bytes cannot hold so many messages. */
+/** @throws {ProtocolError} `E_BAD_BODY` if a body of `maxBodySize` bytes cannot hold `count` messages. */
 export function checkMpubCount(command: string, count: number, maxBodySize: number): void {
   if (count <= 0 || count > Math.floor((maxBodySize - SIZE_BYTES) / SMALLEST_BYTES)) {
     throw new ProtocolError('E_BAD_BODY', `${command} invalid message count ${count}`)
@@ -47,7 +47,7 @@ export class MpubWalk {
   /** The largest offset at which the body may end. */
   #maxEnd = 0
 
-  /** @param maxBodySize of all messages together with the count before them. */
+  /** @param maxBodySize the limit for all messages together, including the count before them. */
   begin(command: string, offset: number, count: number, maxBodySize: number): void {
     this.isUnderWay = true
     this.#command = command

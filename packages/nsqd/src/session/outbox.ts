@@ -12,13 +12,13 @@ const OK_FRAMES = Buffer.concat(Array.from({ length: MANY_OKS }, () => OK_FRAME)
 
 const NO_LENDERS: Lender[] = []
 
-/** If a write has more pieces than this, small ones are copied together: each piece costs more than its bytes. */
+/** If a write has more pieces than this, small ones are concatenated: the overhead per piece exceeds the cost of copying. */
 const MANY_PIECES = 64
 const SMALL_BYTES = 512
 
 /**
- * An answer that waits for its turn: bytes, or OKs for publishes that their topic has not acknowledged yet. A receipt is
- * made only then, since a partition's leader chooses the id.
+ * A queued response: a ready frame, or OKs for publishes that their topic has not acknowledged yet. A receipt is built only
+ * after the acknowledgement, since a partition's leader chooses the id.
  */
 interface Reply {
   frame: Buffer | undefined
@@ -39,19 +39,19 @@ export interface OutboxEvents {
 }
 
 /**
- * What will be sent to a connection. Answers keep the order of their commands. Everything from one turn leaves in one gathered write,
- * answers before messages, since many clients expect the next frame to be their answer.
+ * A connection's outgoing data. Responses keep the order of their commands. Everything from one turn is sent in one
+ * gathered write, responses before messages, since many clients expect the next frame to be their response.
  */
 export class Outbox {
   readonly #transport: Transport
   readonly #events: OutboxEvents
-  /** Answers that can be sent. */
+  /** Responses that are ready to send. */
   #answers: Uint8Array[] = []
   /** Messages and heartbeats. */
   #frames: Uint8Array[] = []
   /** Their size in bytes. */
   frameBytes = 0
-  /** Answers held up by a publish before them: a ring of reused objects. */
+  /** Responses queued behind an unacknowledged publish: a ring of reused objects. */
   #replies: Reply[] = []
   #replyHead = 0
   #replyCount = 0
@@ -82,7 +82,7 @@ export class Outbox {
     return this.#answers.length + this.#frames.length + this.#replyCount === 0
   }
 
-  /** Sends an answer after those before it. */
+  /** Queues a response after the earlier ones. */
   reply(frame: Buffer): void {
     if (this.#replyCount === 0) {
       this.#answers.push(frame)
@@ -121,14 +121,14 @@ export class Outbox {
     this.#canMerge = receipt === undefined
   }
 
-  /** Sends message frames or a heartbeat, which need not keep the order of answers. */
+  /** Queues message frames or a heartbeat, which need not be ordered with responses. */
   push(bytes: Uint8Array, lender: Lender | undefined): void {
     this.#frames.push(bytes)
     this.frameBytes += bytes.length
     if (lender !== undefined) this.#lenders.push(lender)
   }
 
-  /** Writes everything that can be sent. Returns the topic whose acknowledgement holds up the rest, if any. */
+  /** Writes everything that is ready. Returns the topic whose acknowledgement blocks the rest, if any. */
   flush(): Publisher | undefined {
     this.#canMerge = false
     const blocking = this.#takeReplies()
@@ -204,7 +204,7 @@ export class Outbox {
     this.#events.onFlushed()
   }
 
-  /** The connection is gone: forgets what was not sent, and gives back what was borrowed. */
+  /** Discards unsent data and releases borrowed buffers, because the connection has closed. */
   close(): void {
     this.#takePieces()
     this.#replyCount = 0

@@ -1,4 +1,4 @@
-// Hot: asked for every PUB, MPUB and DPUB.
+// Hot: runs for every PUB, MPUB and DPUB.
 
 import type { Publisher } from '@tsq/broker'
 import { parseTopicName, ProtocolError, quoteBytes, type TopicName } from '@tsq/protocol'

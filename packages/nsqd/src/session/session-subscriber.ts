@@ -12,21 +12,21 @@ import {
 
 import type { Identity } from './identify/identity.ts'
 
-/** Clients may call themselves anything; this much is shown. */
+/** Client ids are arbitrary, so they are truncated for display. */
 const MAX_NAME_LENGTH = 200
 
-/** The connection as its subscriber uses it. */
+/** What a subscriber needs from its connection. */
 export interface Outlet {
   readonly identity: Identity
   readonly remoteAddress: string
   /** Whether messages may be sent now. */
   readonly takesMessages: boolean
-  /** @param frames borrowed until `lender.release()`; owned where there is none. */
+  /** @param frames borrowed until `lender.release()`; owned if there is no lender. */
   send(frames: Uint8Array, lender: Lender | undefined): void
   close(): void
 }
 
-/** A session as the subscriber of its channel, and the counts that statistics show of it. */
+/** The channel subscriber of a session, with its counters for `/stats`. */
 export class SessionSubscriber implements Subscriber {
   readonly id: number
   locality: Locality = ANYWHERE
@@ -73,7 +73,7 @@ export class SessionSubscriber implements Subscriber {
     this.#channel = channel
   }
 
-  /** Unsubscribes. The messages it had in flight go to others. */
+  /** Unsubscribes. Its messages in flight are redelivered to other consumers. */
   leave(): void {
     const channel = this.#channel
     this.#channel = undefined

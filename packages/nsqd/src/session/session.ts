@@ -45,7 +45,7 @@ const INTERNAL_ERROR = encodeError('E_INVALID internal error, see the nsqd log')
 const MAGIC_TIMEOUT_MS = 10_000
 /** A peer with more unread bytes than this is not read from until it has read some. */
 const MAX_UNREAD_BYTES = 1024 * 1024
-/** About how many bytes of messages are sent in one turn. More follow when these have left. */
+/** Roughly how many bytes of messages are sent per turn. More follow once these have been written. */
 const MAX_TURN_BYTES = 1024 * 1024
 /** How long a peer may take to read a fatal error and close the connection. */
 const LINGER_MS = 1_000
@@ -70,13 +70,13 @@ type Phase =
   | 'subscribing'
   /** IDENTIFY granted TLS or compression. No commands are read until they are in place. */
   | 'upgrading'
-  /** The peer has finished sending, or nsqd is stopping. The connection closes once all answers have been sent. */
+  /** The peer has finished sending, or nsqd is stopping. The connection closes once all responses have been sent. */
   | 'ending'
   /** A fatal error was sent, and the peer has a moment to read it. Anything it still sends is thrown away. */
   | 'failed'
   | 'closed'
 
-/** One connection: what its commands ask for, and what goes out. */
+/** One client connection: its protocol state, its commands and its output. */
 export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   readonly id: number
   readonly options: NsqdOptions
@@ -103,7 +103,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   /** The size of the IDENTIFY body, which is kept as {@link identity}; 0 before IDENTIFY. */
   #identityBytes = 0
   #phase: Phase = 'open'
-  /** What IDENTIFY granted, until its answer has been sent and the upgrade begins. */
+  /** What IDENTIFY granted, until its response has been sent and the upgrade begins. */
   #granted: Upgrades | undefined
   /** Whether this session is in the turn's list. */
   #isDirty = false
@@ -180,7 +180,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     return this.#transport
   }
 
-  // ---- Coming in ------------------------------------------------------------------------------------------------
+  // ---- Input ----------------------------------------------------------------------------------------------------
 
   #read(bytes: Buffer, isWhole: boolean): void {
     const { turn } = this.#host
@@ -203,14 +203,14 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#fail(encodeError(error instanceof EchoError ? error.bytes : error.message))
   }
 
-  /** The peer sends no more but may still be reading, so it gets its answers before the connection closes. */
+  /** The peer sends no more but may still be reading, so it gets its responses before the connection closes. */
   #ended(): void {
     this.#phase = 'ending'
     this.#leave()
     this.#changed()
   }
 
-  // ---- What commands ask for ------------------------------------------------------------------------------------
+  // ---- Operations for command handlers --------------------------------------------------------------------------
 
   /** @param bytes the size of the body. */
   identify(identity: Identity, bytes: number): void {
@@ -221,7 +221,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#heartbeat.start(this.heartbeatIntervalMs)
   }
 
-  /** Answers IDENTIFY, and puts TLS and compression in place once that answer has been sent. */
+  /** Responds to IDENTIFY, and starts TLS and compression once that response has been sent. */
   upgrade(response: Buffer, upgrades: Upgrades): void {
     this.#reader.setUpgrading(true)
     this.#phase = 'upgrading'
@@ -230,7 +230,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   }
 
   /**
-   * Answers what was just published once its topic has acknowledged it.
+   * Responds to the last publish once its topic has acknowledged it.
    *
    * @param receipt sent instead of `OK`.
    */
@@ -275,7 +275,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   }
 
   #find(topic: Topic, place: Place): Start {
-    // At once, since answers come in order. Mostly this takes a few small reads.
+    // Synchronous, since responses must stay in order. This typically takes a few small reads.
     this.#reader.lookSoon()
     const start = doAll(findStart(topic, place))
     if (start !== undefined) return start
@@ -293,7 +293,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.subscriber.readyCount = 0
   }
 
-  // ---- Going out ------------------------------------------------------------------------------------------------
+  // ---- Output ---------------------------------------------------------------------------------------------------
 
   get takesMessages(): boolean {
     const isOpen = this.#phase === 'open'
@@ -327,7 +327,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     if (isPushedBack || this.heldBytes > this.#identityBytes) this.#countMemory()
   }
 
-  /** Every answer has been sent, so whatever had to wait for that can happen now. */
+  /** Continues whatever was waiting for all responses to be sent. */
   #allAnswered(): void {
     switch (this.#phase) {
       case 'subscribing':
@@ -351,7 +351,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     if (this.#transport.unreadBytes > MAX_UNREAD_BYTES) this.#reader.setPeerStuck(true)
   }
 
-  /** Waits until everything before has left. Otherwise the peer would take it for TLS or compressed bytes. */
+  /** Waits until all earlier output is written. Otherwise the peer would read it as TLS or compressed data. */
   #beginUpgrade(): void {
     const granted = this.#granted
     if (granted === undefined || this.#outbox.hasReplies || this.#outbox.isPushedBack()) return
@@ -400,7 +400,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.drop('has the largest buffers and --connection-bytes is exceeded')
   }
 
-  // ---- Time -----------------------------------------------------------------------------------------------------
+  // ---- Heartbeats -----------------------------------------------------------------------------------------------
 
   /** When the client last sent a command; now, if commands may be waiting here. */
   get heardMs(): number {
@@ -408,12 +408,12 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   }
 
   sendHeartbeat(): void {
-    // During an upgrade the client expects nothing but answers.
+    // During an upgrade the client expects only responses.
     if (this.#phase !== 'open' && this.#phase !== 'subscribing') return
     this.send(HEARTBEAT, undefined)
   }
 
-  // ---- The end --------------------------------------------------------------------------------------------------
+  // ---- Closing --------------------------------------------------------------------------------------------------
 
   /** Sends a last frame, if given, and closes the connection after a moment. Closing at once might reset it before the frame is read. */
   #fail(frame: Buffer | undefined): void {
@@ -446,7 +446,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#closed()
   }
 
-  /** Sends the answers still due and then closes, since nsqd stops. */
+  /** Sends the outstanding responses and then closes, because nsqd is stopping. */
   end(): void {
     if (this.#phase !== 'failed') this.#phase = 'ending'
     this.subscriber.readyCount = 0

@@ -53,7 +53,7 @@ export class Sessions implements Iterable<Session> {
     return session
   }
 
-  /** Sends the answers still due and closes every session. The caller must keep the process alive until then. */
+  /** Sends the outstanding responses and closes every session. The caller must keep the process alive until then. */
   async close(): Promise<void> {
     for (const session of this.#open) session.end()
     if (this.#open.size > 0) await this.#emptied()

@@ -1,9 +1,9 @@
-/** A session's connection to its peer. Whoever accepts a connection creates it. */
+/** A session's connection to its peer, created by the code that accepts the connection. */
 export interface Transport {
   /** The peer's IP address; empty if it has none, as on a Unix socket. */
   readonly remoteHost: string
   readonly remotePort: number | undefined
-  /** Whether {@link upgrade} can put TLS in place. */
+  /** Whether {@link upgrade} can start TLS. */
   readonly offersTls: boolean
   /** Undefined without TLS. */
   readonly tls: TlsFigures | undefined
@@ -26,11 +26,14 @@ export interface Transport {
   /** Stops reading until {@link resume}. A little more may still arrive. */
   pause(): void
   resume(): void
-  /** Reads on, but throws everything away. Closing a connection with unread bytes would reset it, and the peer would lose the last answers. */
+  /**
+   * Keeps reading but discards the input. Closing with unread bytes would reset the connection, and the peer would lose the
+   * last responses.
+   */
   discardInput(): void
   /**
-   * Puts in place what IDENTIFY granted: first TLS, then compression. Everything written before must have left, and the peer must know
-   * of the upgrade.
+   * Starts what IDENTIFY granted: first TLS, then compression. All earlier writes must be complete, and the peer must
+   * expect the upgrade.
    */
   upgrade(upgrades: Upgrades, events: UpgradeEvents): void
   /** Closes the writing side once everything written has been sent. Reading continues. */
@@ -66,7 +69,7 @@ export interface UpgradeEvents {
   /** TLS or compression is in place and must be confirmed by an `OK` sent through it. */
   confirm(): void
   succeeded(): void
-  /** The session sends `why` over what is in place so far, and closes. */
+  /** The session sends `why` over the layers established so far, and closes. */
   failed(why: string): void
 }
 

@@ -2,7 +2,7 @@ import { statfs } from 'node:fs'
 
 import { type VolumeSpace, volumeSpace } from '../system/volume-space.ts'
 
-/** How long a reading of the file system is used. */
+/** How long a reading is cached. */
 const GOOD_FOR_MS = 5_000
 
 /**

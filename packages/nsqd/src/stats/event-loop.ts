@@ -8,7 +8,7 @@ let isWatched = false
 /**
  * How late the event loop ran a timer, measured every 20 ms. Starts with the first call, once per process.
  *
- * `monitorEventLoopDelay` won't do: it has percentiles only, and two readers at different times can't share them.
+ * `monitorEventLoopDelay` is unsuitable: it only has percentiles, which two scrapers with different intervals cannot share.
  */
 export function eventLoopDelays(): Histogram {
   if (isWatched) return delays

@@ -1,5 +1,4 @@
-// How far behind channels and topics are, in time. Measured when somebody asks, so publishing and delivering cost
-// nothing more.
+// The lag of channels and topics, in time. It is measured on request, so it adds no cost to publishing or delivery.
 
 import type {
   Channel,
@@ -18,7 +17,7 @@ const LOOKED_AT = 1_000
 export interface Lag {
   /** Age of the oldest waiting message: 0 if none waits, undefined until it is known. */
   readonly oldestMs: number | undefined
-  /** How the depth changes, in messages a second; undefined at the first look. */
+  /** The rate of change of the depth, in messages per second; undefined at the first sample. */
   readonly perSecond: number | undefined
   /** Time until nothing waits, at this rate; Infinity while the depth doesn't shrink. */
   readonly drainMs: number | undefined
@@ -34,7 +33,7 @@ export class Lags {
     this.#clock = clock
   }
 
-  /** @param stats the channel's current ones. */
+  /** @param stats the channel's current stats. */
   ofChannel(channel: Channel, { depth, inFlightCount }: ChannelStats): Lag {
     const view = channel.view()
     const oldest = depth === 0 ? undefined : oldestWaiting(view)
@@ -86,7 +85,10 @@ export class Lags {
   }
 }
 
-/** The depth of an own channel or topic includes the adopted ones. Their oldest message is known to them alone. */
+/**
+ * The depth of a local channel or topic includes its adopted counterparts, but the age of their oldest message must be
+ * merged in.
+ */
 function withOldestOf(lag: Lag, adopted: readonly Lag[]): Lag {
   const known = [lag, ...adopted].flatMap(({ oldestMs }) => oldestMs ?? [])
   return { ...lag, oldestMs: known.length === 0 ? undefined : Math.max(...known) }
@@ -103,7 +105,7 @@ interface Waiting {
 /** What is remembered of a channel or topic between two calls. */
 interface Meter {
   readonly trend: DepthTrend
-  /** The oldest waiting message at the last look, and when it was published. */
+  /** The oldest waiting message at the last sample, and when it was published. */
   sequence: number
   publishedMs: number | undefined
 }
@@ -120,7 +122,7 @@ function oldestWaiting({ window, again, log, releasedSequence }: ChannelView): n
   return requeued === Infinity ? undefined : requeued
 }
 
-/** Reads from disk when messages were published, one at a time: after a start every channel may need it. */
+/** Reads publish times from disk, one at a time, since after a restart every channel may need one. */
 class PublishTimes {
   /** At most one for each channel and topic. */
   readonly #waiting = new Map<Meter, TopicLog>()

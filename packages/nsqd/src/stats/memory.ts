@@ -8,7 +8,7 @@ const pauses: number[] = []
 let collections = 0
 let observer: PerformanceObserver | undefined
 
-/** Starts to record garbage collections, for the `gc_*` figures. Call once per process. */
+/** Starts to record garbage collections, for the `gc_*` metrics. Call once per process. */
 export function observeCollections(): void {
   if (observer !== undefined) return
   observer = new PerformanceObserver((list) => {

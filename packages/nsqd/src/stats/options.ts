@@ -13,7 +13,7 @@ const GROUP = 'Statistics'
 /** The largest payload of a UDP packet. */
 const LARGEST_PACKET_BYTES = 65_507
 
-/** Options for what nsqd reports about itself, and to whom. */
+/** The options for statsd, Prometheus, latency percentiles and the debug routes. */
 export const statisticsOptions = {
   statsdAddress: text({
     flag: 'statsd-address',
@@ -86,7 +86,7 @@ export const statisticsOptions = {
   }),
 }
 
-/** Checks the values beyond their types; each problem is a sentence. */
+/** Validates the values beyond their types. Returns one message per problem. */
 export function statisticsRules(options: {
   readonly e2eLatencyPercentiles: readonly number[]
 }): string[] {

@@ -17,17 +17,14 @@ export async function cpuProfile(ms: number): Promise<Buffer> {
   }
 }
 
-/**
- * What is on the heap; a `.heapsnapshot`. It stops everything else while it is taken, and contains the bodies of
- * messages.
- */
+/** Takes a `.heapsnapshot`. This blocks the event loop, and the result contains message bodies. */
 export async function heapSnapshot(): Promise<Buffer> {
   const parts: Buffer[] = []
   for await (const part of getHeapSnapshot()) parts.push(part as Buffer)
   return Buffer.concat(parts)
 }
 
-/** Frees unused memory at once. It stops everything else meanwhile. */
+/** Runs a full garbage collection, which blocks the event loop. */
 export function collectGarbage(): void {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void

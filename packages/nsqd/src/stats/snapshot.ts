@@ -247,13 +247,13 @@ export interface StatsSnapshot {
   readonly memory?: ReturnType<typeof memoryStats>
   readonly producers: readonly ClientSnapshot[] | null
   readonly node?: NodeSnapshot
-  /** Only with `--replicate-to`, as a topic's `replicated`. */
+  /** Only with `--replicate-to`, like a topic's `replicated`. */
   readonly replication?: ReplicationSnapshot
   /** Only with `--gossip-address`. */
   readonly gossip?: GossipView
 }
 
-/** What the process uses, and what is left. Only our nsqd has this. */
+/** Memory and disk use. An extension to NSQ. */
 interface NodeSnapshot {
   readonly memory_bytes: number
   /** The size of all logs. */
@@ -263,17 +263,17 @@ interface NodeSnapshot {
   readonly disk_size_bytes: number | null
 }
 
-/** How far behind in time. Only our nsqd has this. */
+/** The lag in time. An extension to NSQ. */
 interface LagSnapshot {
   /** Age of the oldest waiting message; null until it is known. */
   readonly oldest_ms: number | null
-  /** How the depth changes; null at the first look. */
+  /** The rate of change of the depth; null at the first sample. */
   readonly depth_per_second: number | null
   /** Null while it doesn't shrink. */
   readonly drains_in_ms: number | null
 }
 
-/** The same before its lists are read. What a filter leaves out is undefined. */
+/** A snapshot whose lists are produced lazily. Topics that the filter excludes are undefined. */
 export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers'> {
   readonly topics: Iterable<TopicSnapshot | undefined> | null
   readonly producers: Iterable<ClientSnapshot> | null

@@ -1,4 +1,4 @@
-/** Shorter stalls can't be told from the system being busy with something else. */
+/** Shorter stalls are indistinguishable from operating system scheduling. */
 const SHORTEST_MS = 1
 const LOOK_EVERY_MS = 10
 const MAX_KEPT = 200
@@ -10,7 +10,7 @@ interface Stall {
   readonly ms: number
 }
 
-/** Keeps the latest stalls of the event loop, once it is told how long a stall must be. */
+/** Records the latest event loop stalls, once a threshold is set. */
 export class StallWatch {
   /** All stalls that were long enough, including those no longer kept. */
   count = 0

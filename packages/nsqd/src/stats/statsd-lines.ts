@@ -7,7 +7,7 @@ import type { LatencySnapshot } from './latency.ts'
 import type { memoryStats } from './memory.ts'
 import type { ChannelSnapshot, StatsInSteps, TopicSnapshot } from './snapshot.ts'
 
-/** Counters by name, as they stood at a push. */
+/** Counter values by name, at the time of a push. */
 export type CounterValues = ReadonlyMap<string, number>
 
 /** The lines of one push, without line ends. */

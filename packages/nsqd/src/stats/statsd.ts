@@ -34,7 +34,7 @@ export class Statsd {
   #making: Promise<void> | undefined
   #push: Push | undefined
 
-  /** @param stats collects the figures of one push. */
+  /** @param stats collects the metrics of one push. */
   constructor(
     options: StatsdOptions,
     stats: () => StatsInSteps,
@@ -112,7 +112,7 @@ class Push {
       }
       const socket = createSocket(family === 6 ? 'udp6' : 'udp4')
       this.#socket = socket
-      // The system reports that nobody listens only after the next packet.
+      // The system reports a closed port only after the next packet.
       socket.on('error', (problem) => this.#fail(problem))
       socket.connect(port, ip, () => this.#next())
       socket.unref()

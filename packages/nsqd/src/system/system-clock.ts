@@ -10,9 +10,9 @@ const NS_PER_MS = 1_000_000
 /** How far timestamps may be from the wall clock before they follow a correction of it. */
 const MAX_DRIFT_MS = 5
 
-/** If a timer is later than this, the process was not running. */
+/** A timer that is later than this means that the process was stalled. */
 const STANDSTILL_MS = 50
-/** How long it then reads what has arrived before any other timer fires. */
+/** After a stall, timers wait this long so that queued input is read first. */
 const LISTEN_MS = 50
 const MAX_TIMER_MS = 2 ** 31 - 1
 

@@ -4,11 +4,11 @@ import { loadClientTls } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
 
-/** The oldest version over which nsqd sends secrets itself, even if its clients may use older ones. */
+/** The minimum version for outgoing connections, which carry secrets, even if clients may use older ones. */
 const OLDEST_ASKED = 'TLSv1.2'
 
 /**
- * The TLS settings for asking auth servers and nsqlookupds over HTTPS.
+ * The TLS settings for HTTPS requests to auth servers and nsqlookupds.
  *
  * @throws {StartupError} when the roots can't be read.
  */

@@ -24,7 +24,7 @@ export function loadCertificates(options: NsqdOptions): Certificates {
   }
 }
 
-/** Keeps them up to date, until the result is closed. */
+/** Reloads the certificates when their files change, until the result is closed. */
 export function watchCertificates(
   options: NsqdOptions,
   tls: Certificates,

@@ -3,7 +3,7 @@ import { appendFileSync } from 'node:fs'
 import { StartupError, type Logger } from '@tsq/daemon'
 
 /**
- * Writes down the secrets of TLS connections, one line of a key log at a time. With them all that is said there can be read.
+ * Returns a function that appends TLS session secrets to a key log. They allow decrypting all traffic of those connections.
  *
  * @param path the file, or empty for none.
  * @throws {StartupError} when the file can't be written

@@ -27,7 +27,7 @@ export function checkAnswer(
   }
 }
 
-/** Sends an error unless the outcome is `done`. The connection stays open. The id is repeated byte by byte. */
+/** Sends an error unless the outcome is `done`. The connection stays open. The id is echoed byte for byte. */
 export function reportAnswer(
   session: Session,
   input: Input,

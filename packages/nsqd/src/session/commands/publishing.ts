@@ -16,7 +16,7 @@ export function headerError(error: unknown, command: PublishCommand): unknown {
   return new ProtocolError('E_BAD_MESSAGE', `${command} ${error.message}`, { cause: error })
 }
 
-/** The error for a publish that the topic did not take, or could not keep. */
+/** The error for a publish that the topic refused or failed to store. */
 export function failedPublish(
   command: PublishCommand,
   reason: string,

@@ -6,8 +6,8 @@ import { OK_FRAME } from '../outbox.ts'
 import type { Session } from '../session.ts'
 
 /**
- * SUB topic channel [from=place] LF: subscribes the connection to a channel. If there is none yet, it is created, and
- * begins at that place.
+ * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does not exist is created at
+ * that position.
  */
 export function sub(session: Session, input: Input): number {
   if (session.state !== 'init') throw new ProtocolError('E_INVALID', 'cannot SUB in current state')

@@ -23,7 +23,7 @@ export function mostIntroductionBytes({ maxBodySize }: NsqdOptions): number {
   return Math.min(maxBodySize, MAX_INTRODUCTION_BYTES)
 }
 
-/** What a client said about itself in IDENTIFY, with nsqd's defaults for the rest. */
+/** The values from a client's IDENTIFY, with nsqd's defaults for the rest. */
 export interface Identity {
   readonly clientId: string
   readonly hostname: string
@@ -59,7 +59,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
 }
 
 /**
- * Reads an IDENTIFY body. `response` is undefined, and the answer `OK`, if the client did not ask for feature negotiation.
+ * Parses an IDENTIFY body. `response` is undefined, and the client gets `OK`, if it did not ask for feature negotiation.
  *
  * @param known the identity so far. Numbers that are 0 or absent in the body are taken from it.
  * @throws {ProtocolError} `E_BAD_BODY`, `E_IDENTIFY_FAILED`
@@ -89,7 +89,7 @@ export function negotiate(
     outputBufferTimeoutMs: fields.integer('output_buffer_size') === OFF ? 0 : bufferTimeout,
     topologyRegion: fields.text('topology_region'),
     topologyZone: fields.text('topology_zone'),
-    // Without an answer the client could not know.
+    // Without a negotiation response, the client could not know which format it gets.
     takesHeaders: isNegotiating && fields.boolean('extend_support'),
   }
   const wanted = {
@@ -109,7 +109,7 @@ export function negotiate(
   return { identity, response, upgrades }
 }
 
-/** Keys in NSQ's order. The last one is youzan's, and only there for who asked. */
+/** Keys in NSQ's order. `extend_support` comes from Youzan's fork, and is sent only to clients that requested it. */
 function answer(identity: Identity, upgrades: GrantedUpgrades, options: NsqdOptions): object {
   return {
     max_rdy_count: options.maxRdyCount,

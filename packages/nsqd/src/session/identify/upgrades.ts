@@ -16,9 +16,9 @@ export interface WantedUpgrades {
   readonly deflateLevel: number
 }
 
-/** What it gets. */
+/** What nsqd grants. */
 export interface GrantedUpgrades extends Upgrades {
-  /** Part of the answer even without deflate. */
+  /** Part of the response even without deflate. */
   readonly deflateLevel: number
 }
 

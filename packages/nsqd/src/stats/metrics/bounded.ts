@@ -3,10 +3,10 @@ import type { Steps } from '@tsq/broker'
 /** The label of everything without a series of its own. No topic or channel can have this name. */
 const OTHER = '(other)'
 
-/** The figures of one topic or channel, or of several summed up. */
+/** The metric values of one topic or channel, or an aggregate of several. */
 export interface Reading<T> {
   readonly labels: readonly string[]
-  /** Undefined for several summed up. */
+  /** Undefined for an aggregate. */
   readonly item: T | undefined
   readonly gauges: readonly number[]
   readonly counters: readonly number[]
@@ -17,14 +17,14 @@ interface Reader<T> {
   labels(item: T): readonly string[]
   gauges(item: T): readonly number[]
   counters(item: T): readonly number[]
-  /** Whether the sum of several is the greatest value, as with ages, instead of their total. */
+  /** Whether the gauge aggregates by maximum, as ages do, instead of by sum. */
   isGreatest(gauge: number): boolean
 }
 
 /**
- * Limits the number of series. The first topics or channels up to the limit have figures of their own for good; the
- * others are summed up. The counters of the sum never fall: they take in what each of the others has counted since
- * the last reading, and keep it when one is deleted.
+ * Limits the number of series. The first topics or channels up to the limit keep their own series permanently; the others
+ * are aggregated. The aggregate's counters never decrease: they accumulate each item's increase since the last reading, and
+ * keep it when the item is deleted.
  */
 export class BoundedReadings<T extends object> {
   readonly #limit: number

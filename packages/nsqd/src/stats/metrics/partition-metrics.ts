@@ -4,7 +4,7 @@ import type { Metrics, MetricSample } from '@tsq/daemon'
 import { countedBacklog, type PartitionSnapshot, partitionSnapshots } from '../../cluster/view.ts'
 import type { Nsqd } from '../../nsqd.ts'
 
-/** Only nsqds with `--replicate-to` have them. A topic has at most 12 series in each. */
+/** Registered only with `--replicate-to`. A topic has at most 12 series in each metric. */
 export function partitionMetrics(
   metrics: Metrics,
   { broker, replication, lags }: Pick<Nsqd, 'broker' | 'replication' | 'lags'>,

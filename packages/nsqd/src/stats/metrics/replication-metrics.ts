@@ -2,7 +2,7 @@ import type { Metrics } from '@tsq/daemon'
 
 import type { ReplicationView } from '../../replication/stats.ts'
 
-/** Metrics of the copies that replicated topics have elsewhere. Only nsqds with `--replicate-to` have them. */
+/** Metrics of replica streams and adoption. Registered only with `--replicate-to`. */
 export function replicationMetrics(metrics: Metrics, view: ReplicationView): void {
   homeMetrics(metrics, view)
   metrics.gauge({

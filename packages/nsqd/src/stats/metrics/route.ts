@@ -11,7 +11,7 @@ import { processMetrics } from './process-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { TopicMetrics } from './topic-metrics.ts'
 
-/** GET /metrics, in Prometheus' text format. It only reads figures that are kept anyway. */
+/** GET /metrics, in Prometheus' text format. It only reads values that are tracked anyway. */
 export function metricsRoute(nsqd: Nsqd): Route {
   const metrics = new Metrics()
   const { metricsMaxSeries, e2eLatencyPercentiles } = nsqd.options
@@ -40,7 +40,7 @@ export function metricsRoute(nsqd: Nsqd): Route {
     method: 'GET',
     path: '/metrics',
     quiet: true,
-    // Requests that come while an answer is being made get the same one.
+    // Requests that arrive during a scrape share its response.
     handle: () =>
       (underWay ??= nsqd.slicer.run(scrape()).finally(() => {
         underWay = undefined

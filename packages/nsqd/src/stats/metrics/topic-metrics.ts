@@ -17,10 +17,10 @@ type Figure<T, S> = readonly [
 ]
 
 const MS_PER_SECOND = 1_000
-/** Metrics whose sum over several topics or channels is the greatest value. */
+/** Metrics that aggregate by maximum over several topics or channels. */
 const GREATEST = /_oldest_message_age_seconds$|_drain_seconds$/
 
-/** Over the node's own log and the partitions that it leads. */
+/** Sums over the node's own log and the partitions that it leads. */
 function sumOf({ own, parts }: Topic, read: (part: TopicPart) => number): number {
   const counted = parts.filter((part) => part === own || part.leadership !== undefined)
   return counted.reduce((sum, part) => sum + read(part), 0)
@@ -157,7 +157,7 @@ const channelCounters: readonly Figure<Channel, ChannelStats>[] = [
 ]
 
 interface TopicMetricsOptions {
-  /** How many topics have figures of their own; the same number of channels. */
+  /** How many topics, and how many channels, have their own series. */
   readonly limit: number
   /** Whether channels keep end-to-end latencies. */
   readonly hasLatencies: boolean

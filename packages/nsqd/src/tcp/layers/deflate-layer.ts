@@ -16,9 +16,9 @@ const STEP_BYTES = 32 * 1024
 const MAX_WAITING_BYTES = 256 * 1024
 
 /**
- * Raw deflate, without zlib's header. Other threads do the work, so bytes wait here. Outgoing, that is what one turn sent: the session
- * sends no more until it has left. Incoming, it has a limit. Decompressed bytes are handed on step by step, so a few compressed
- * bytes cannot take much memory.
+ * Raw deflate, without zlib's header. It runs on the thread pool, so data is buffered here. Output is bounded by one turn's
+ * data, since the session sends no more until that is written. Input is bounded by MAX_WAITING_BYTES. Decompressed data is
+ * passed on in steps, so a small input cannot expand to much memory.
  */
 export class DeflateLayer implements Layer {
   readonly name = 'deflate'

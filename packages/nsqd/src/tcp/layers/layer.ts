@@ -15,7 +15,7 @@ export interface Layer {
   receive(bytes: Buffer): void
   /** The peer sends no more. */
   receiveEnd(): void
-  /** Holds back received bytes, or stops doing so. The latter may hand on bytes before it returns. */
+  /** Pauses or resumes the delivery of received bytes. Resuming may deliver bytes before it returns. */
   hold(isHeld: boolean): void
   /** Ends the connection once everything has been sent. */
   end(): void
@@ -28,7 +28,7 @@ export interface Below {
   /** @param pieces borrowed until `written`. */
   write(pieces: readonly Uint8Array[], written: () => void): void
   end(): void
-  /** Called with true when the layer has as much as it may hold, so that the socket is not read. */
+  /** Called with true when the layer's input buffer is full, so that the socket is not read. */
   setFull(isFull: boolean): void
 }
 
