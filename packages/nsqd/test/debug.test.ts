@@ -10,7 +10,7 @@ function stallFor(ms: number): void {
 }
 
 describe('/debug', () => {
-  it('answers with a CPU profile and a heap snapshot, one at a time', async (t) => {
+  it('serves a CPU profile and a heap snapshot, one at a time', async (t) => {
     const nsqd = await runNsqd(t, { debugEndpoints: true })
     const profiling = get(nsqd, '/debug/pprof/profile?seconds=1')
     await assert.rejects(get(nsqd, '/debug/pprof/profile?seconds=1'), /answered 409/)
@@ -32,10 +32,10 @@ describe('/debug', () => {
     assert.match(await get(nsqd, '/debug/pprof/goroutine'), /^\d+ TCP\w+$/m)
   })
 
-  it('keeps stalls of the event loop that are long enough', async (t) => {
+  it('records event loop stalls above the threshold', async (t) => {
     const nsqd = await runNsqd(t, { debugEndpoints: true })
     await call(nsqd.httpAddress, 'PUT', '/debug/setblockrate?rate=50000000')
-    // The watch must have looked at the clock before.
+    // The watch needs an earlier clock reading to compare with.
     await get(nsqd, '/debug/pprof/profile?seconds=1')
     stallFor(120)
     const answer = await get(nsqd, '/debug/pprof/block')
@@ -53,7 +53,7 @@ describe('/debug', () => {
     assert.equal((await call(nsqd.httpAddress, 'POST', '/debug/freememory')).status, 200)
   })
 
-  it('is not there unless asked for', async (t) => {
+  it('is off by default', async (t) => {
     const nsqd = await runNsqd(t)
     await assert.rejects(get(nsqd, '/debug/pprof/heap'), /answered 404/)
     await assert.rejects(get(nsqd, '/debug/pprof/profile'), /answered 404/)

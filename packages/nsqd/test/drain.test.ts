@@ -44,7 +44,7 @@ describe('a drain', () => {
     await post(nsqd, '/drain')
   })
 
-  it('waits for dead letters, which can still be returned, and says so', async (t) => {
+  it('waits for dead letters, which can still be returned, and logs that', async (t) => {
     const log: string[] = []
     const nsqd = await runNsqd(t, {}, (line) => log.push(line))
     await post(nsqd, '/topic/create?topic=t')

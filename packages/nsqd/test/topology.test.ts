@@ -34,7 +34,7 @@ async function channelOf(nsqd: Nsqd): Promise<ChannelSnapshot> {
 }
 
 describe('topology-aware consumption', () => {
-  it('gives to the own zone first, then to the own region, then to anybody', async (t) => {
+  it('prefers the same zone, then the same region, then any consumer', async (t) => {
     const nsqd = await runNsqd(t, ON)
     const far = await consumer(nsqd, 'us', 'us-1', 2)
     const region = await consumer(nsqd, 'eu', 'eu-2', 2)
@@ -60,7 +60,7 @@ describe('topology-aware consumption', () => {
     assert.equal(stats.global_msg_count, 2)
   })
 
-  it('holds nothing back, and a backlog goes to whoever is ready', async (t) => {
+  it('holds nothing back, and delivers a backlog to any ready consumer', async (t) => {
     const nsqd = await runNsqd(t, ON)
     await post(nsqd, '/topic/create?topic=t')
     await post(nsqd, '/channel/create?topic=t&channel=c')
@@ -74,7 +74,7 @@ describe('topology-aware consumption', () => {
     assert.equal(stats.zone_local_msg_count, 6)
   })
 
-  it('is off unless asked for: everything counts as global', async (t) => {
+  it('is off by default, and everything counts as global', async (t) => {
     const nsqd = await runNsqd(t, { topologyRegion: 'eu', topologyZone: 'eu-1' })
     const zone = await consumer(nsqd, 'eu', 'eu-1', 10)
     await post(nsqd, '/pub?topic=t', 'x')
@@ -85,7 +85,7 @@ describe('topology-aware consumption', () => {
     assert.match(await get(nsqd, '/info'), /"topology_zone":"eu-1","topology_region":"eu"/)
   })
 
-  it('takes two empty names for equal, but prefers only where the node has a name', () => {
+  it('treats two empty names as equal, but prefers consumers only if the node has a name', () => {
     const node = { ...ON, topologyRegion: '', topologyZone: '', experiments: ON.experiments! }
     const nowhere = { topologyRegion: '', topologyZone: '' }
     assert.deepEqual(localityOf(nowhere, node), { kind: 'zone', rank: 0 })

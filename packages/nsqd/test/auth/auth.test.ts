@@ -24,7 +24,7 @@ async function withAuth(
   await run(server, nsqd)
 }
 
-/** Sends `parts` on a new connection, the last of which is fatal, and returns the answers. */
+/** Sends `parts` on a new connection and returns the responses. The last part must cause a fatal error. */
 async function answersTo(nsqd: Nsqd, ...parts: (string | Uint8Array)[]): Promise<string[]> {
   using client = await Client.open(nsqd.tcpAddress)
   client.send(...parts)
@@ -48,7 +48,7 @@ async function queryOf(
 }
 
 void suite('AUTH', () => {
-  void test('asks with GET', (t) =>
+  void test('queries the auth server with GET', (t) =>
     withAuth(t, async (server, nsqd) => {
       assert.deepEqual(await queryOf(server, nsqd, 'sec ret/&'), {
         method: 'GET',
@@ -61,7 +61,7 @@ void suite('AUTH', () => {
       assert.match(url, /&secret=%FF%00~&/)
     }))
 
-  void test('asks with POST where that is configured', (t) =>
+  void test('queries the auth server with POST if configured', (t) =>
     withAuth(
       t,
       async (server, nsqd) => {
@@ -76,7 +76,7 @@ void suite('AUTH', () => {
       { authHttpRequestMethod: 'post' },
     ))
 
-  void test('takes a URL as it is, its query too', async (t) => {
+  void test('uses a configured URL unchanged, including its query', async (t) => {
     await using server = await FakeAuthServer.start()
     const authHttpAddresses = [`http://${server.address}/v1/check?site=a`]
     const nsqd = await runNsqd(t, { authHttpAddresses })
@@ -84,7 +84,7 @@ void suite('AUTH', () => {
     assert.equal(url, '/v1/check?site=a&common_name=&remote_ip=127.0.0.1&secret=x&tls=false')
   })
 
-  void test('shows in the IDENTIFY answer and in the statistics', (t) =>
+  void test('is reported in the IDENTIFY response and in /stats', (t) =>
     withAuth(t, async (_, nsqd) => {
       using client = await Client.open(nsqd.tcpAddress)
       client.send(encodeIdentify({ feature_negotiation: true }))
@@ -99,12 +99,12 @@ void suite('AUTH', () => {
       assert.ok(stats.includes(fields), stats)
     }))
 
-  void test('is refused where no server is configured', async (t) => {
+  void test('is refused without an auth server', async (t) => {
     const nsqd = await runNsqd(t, {})
     assert.deepEqual(await answersTo(nsqd, encodeAuth('x')), ['E_AUTH_DISABLED AUTH disabled'])
   })
 
-  void test('is refused twice', (t) =>
+  void test('is refused the second time', (t) =>
     withAuth(t, async (_, nsqd) => {
       assert.deepEqual(await answersTo(nsqd, encodeAuth('x'), encodeAuth('x')), [
         ANSWER,
@@ -140,7 +140,7 @@ void suite('AUTH', () => {
       ))
   }
 
-  void test('is refused with half a body', (t) =>
+  void test('is refused with a truncated body', (t) =>
     withAuth(t, async (_, nsqd) => {
       const half: [Uint8Array[], string][] = [
         [[], 'E_BAD_BODY AUTH failed to read body size'],
@@ -198,7 +198,7 @@ void suite('AUTH', () => {
     ],
   ]
   for (const [what, onQuery] of failing) {
-    void test(`fails with a server that ${what}; the next is asked`, (t) =>
+    void test(`fails with a server that ${what}, and tries the next`, (t) =>
       withAuth(
         t,
         async (server, nsqd) => {
@@ -217,7 +217,7 @@ void suite('AUTH', () => {
       ))
   }
 
-  void test('fails where nobody listens', async (t) => {
+  void test('fails if the auth server is unreachable', async (t) => {
     const nsqd = await runNsqd(t, { authHttpAddresses: ['127.0.0.1:1', 'http://127.0.0.1:1/x'] })
     assert.deepEqual(await answersTo(nsqd, encodeAuth('x')), ['E_AUTH_FAILED AUTH failed'])
   })
@@ -261,7 +261,7 @@ void suite('with an auth server', () => {
         assert.equal(nsqd.broker.size, 0)
       }))
 
-    void test(`${name} is taken where it is allowed`, (t) =>
+    void test(`${name} is accepted with permission`, (t) =>
       withAuth(t, async (_, nsqd) => {
         using client = await Client.open(nsqd.tcpAddress)
         client.send(encodeAuth('x'), bytes)
@@ -269,7 +269,7 @@ void suite('with an auth server', () => {
       }))
   }
 
-  void test('a command that comes when the answer is too old waits for another', (t) =>
+  void test('a command waits for a new query once the grant has expired', (t) =>
     withAuth(t, async (server, nsqd) => {
       server.onQuery = (response) => response.end(allowAll({ ttl: 1 }))
       const clients: Client[] = []
@@ -289,13 +289,13 @@ void suite('with an auth server', () => {
       }
     }))
 
-  void test('HTTP is not asked for anything', (t) =>
+  void test('HTTP requests need no secret', (t) =>
     withAuth(t, async (server, nsqd) => {
       await post(nsqd, '/pub?topic=t', 'x')
       assert.equal(server.queries.length, 0)
     }))
 
-  void test('what is sent meanwhile waits, byte by byte and in order; others go on', (t) =>
+  void test('later commands are buffered in order, and other clients are not delayed', (t) =>
     withAuth(t, async (server, nsqd) => {
       let answer: (() => void) | undefined
       server.onQuery = (response) => (answer = () => response.end(allowAll()))
@@ -325,7 +325,7 @@ void suite('with an auth server', () => {
       assert.deepEqual(textsOf(client).slice(53), [...texts, ...texts])
     }))
 
-  void test('a client that goes meanwhile takes its question with it', (t) =>
+  void test('a client that disconnects cancels its query', (t) =>
     withAuth(t, async (server, nsqd) => {
       let isGone = false
       server.onQuery = (response) => response.on('close', () => (isGone = true))
@@ -337,7 +337,7 @@ void suite('with an auth server', () => {
       await until('the end of the query', () => isGone)
     }))
 
-  void test('a client that sends all and half-closes is answered all', (t) =>
+  void test('a client that pipelines its commands and half-closes gets every response', (t) =>
     withAuth(t, async (server, nsqd) => {
       server.onQuery = (response) => setTimeout(() => response.end(allowAll()), 50)
       using client = await Client.open(nsqd.tcpAddress)
@@ -347,7 +347,7 @@ void suite('with an auth server', () => {
       assert.deepEqual(textsOf(client), [ANSWER, 'OK', 'OK'])
     }))
 
-  void test('a client is not silent while it is kept waiting', (t) =>
+  void test('a client does not miss heartbeats while it waits', (t) =>
     withAuth(t, async (server, nsqd) => {
       server.onQuery = (response) => setTimeout(() => response.end(allowAll()), 2_600)
       using client = await Client.open(nsqd.tcpAddress)

@@ -8,7 +8,7 @@ function answer(fields: object): string {
 }
 
 void suite('the answer of an auth server', () => {
-  void test('allows what one of its entries allows in full', () => {
+  void test('allows an action only if a single entry matches it completely', () => {
     const grant = new Grant(
       answer({
         identity: 'bob',
@@ -37,7 +37,7 @@ void suite('the answer of an auth server', () => {
     assert.equal(grant.allows('publish', 'empty', ''), true)
   })
 
-  void test('may spell its names in any case', () => {
+  void test('accepts field names in any case', () => {
     const grant = new Grant(
       '{"TTL":60,"Identity":"bob","AUTHORIZATIONS":[{"Topic":"t","Channels":[".*"],"Permissions":["publish"]}]}',
     )
@@ -45,7 +45,7 @@ void suite('the answer of an auth server', () => {
     assert.equal(grant.allows('publish', 't', ''), true)
   })
 
-  void test('may leave out everything but the ttl', () => {
+  void test('requires only the ttl', () => {
     for (const text of ['{"ttl":1}', '{"ttl":1,"authorizations":null,"identity":null}']) {
       const grant = new Grant(text)
       assert.equal(grant.permissionCount, 0)
@@ -80,7 +80,7 @@ void suite('the answer of an auth server', () => {
     ['a bad channel', answer({ authorizations: [{ ...good, channels: ['.*', '(?=x)'] }] })],
   ]
   for (const [what, text] of bad) {
-    void test(`counts for nothing with ${what}`, () => {
+    void test(`is rejected with ${what}`, () => {
       assert.throws(() => new Grant(text))
     })
   }

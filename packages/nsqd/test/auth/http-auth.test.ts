@@ -28,7 +28,7 @@ async function startAuthServer(t: TestContext): Promise<FakeAuthServer> {
   return server
 }
 
-/** An nsqd that asks for secrets; only `good` is one. */
+/** An nsqd with `--http-auth`, for which only the secret `good` is valid. */
 async function guarded(t: TestContext, authorizations?: readonly object[]) {
   const server = await startAuthServer(t)
   server.onQuery = (response, { url }) => {
@@ -40,7 +40,7 @@ async function guarded(t: TestContext, authorizations?: readonly object[]) {
 }
 
 void suite('HTTP with --http-auth', () => {
-  void test('asks everybody for a secret, but not for /ping', async (t) => {
+  void test('requires a secret for everything except /ping', async (t) => {
     const { nsqd, server } = await guarded(t)
     const lines = ['GET /stats', 'GET /metrics', 'GET /config/log_level', 'POST /drain']
     for (const line of [...lines, 'POST /pub?topic=t', 'POST /topic/delete?topic=t']) {
@@ -54,7 +54,7 @@ void suite('HTTP with --http-auth', () => {
     assert.equal((await call(nsqd, 'GET /ping')).text, 'OK')
   })
 
-  void test('takes the secret as a bearer token or as the password of anybody', async (t) => {
+  void test('accepts the secret as a bearer token or as the password of any user', async (t) => {
     const { nsqd } = await guarded(t)
     for (const headers of [bearer('good'), basic('me:good'), basic(':good')]) {
       assert.equal((await call(nsqd, 'POST /pub?topic=t', headers)).text, 'OK')
@@ -69,7 +69,7 @@ void suite('HTTP with --http-auth', () => {
     }
   })
 
-  void test('allows what the same secret is allowed over TCP', async (t) => {
+  void test('grants the same permissions as over TCP', async (t) => {
     const { nsqd } = await guarded(t, [
       { topic: 'in', channels: ['.*'], permissions: ['publish'] },
       { topic: 'out', channels: ['mine'], permissions: ['subscribe'] },
@@ -99,7 +99,7 @@ void suite('HTTP with --http-auth', () => {
     }
   })
 
-  void test('asks once for many requests, and soon tires of guesses', async (t) => {
+  void test('queries once for many requests, and rate-limits wrong secrets', async (t) => {
     const { nsqd, server } = await guarded(t)
     const asked = (count: number, secret: (i: number) => string) =>
       Promise.all(
@@ -114,18 +114,18 @@ void suite('HTTP with --http-auth', () => {
     assert.equal((await call(nsqd, 'GET /info', bearer('good'))).status, 200)
   })
 
-  void test('is not to be had without an auth server', async (t) => {
+  void test('requires an auth server', async (t) => {
     await assert.rejects(runNsqd(t, { httpAuth: true }), /--http-auth needs --auth-http-address/)
   })
 
-  void test('is off unless asked for', async (t) => {
+  void test('is off by default', async (t) => {
     const { address } = await startAuthServer(t)
     const nsqd = await runNsqd(t, { authHttpAddresses: [address] })
     assert.equal((await call(nsqd, 'POST /pub?topic=t')).text, 'OK')
   })
 })
 
-void test('an answer counts for its ttl, and a good secret is renewed whatever others try', async (t) => {
+void test('a grant is cached for its ttl, and a valid secret is renewed despite the rate limit', async (t) => {
   const server = await startAuthServer(t)
   const client = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 20_000 })
   t.after(() => client.close())

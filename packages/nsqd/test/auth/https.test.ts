@@ -12,7 +12,7 @@ import { runNsqd } from '../support/nsqd.ts'
 
 const certificates = makeCertificates()
 
-/** Sends AUTH to an nsqd with these options and returns the answer. `tls` is for the auth server. */
+/** Sends AUTH to an nsqd with these options and returns the response. `tls` configures the auth server. */
 async function answerTo(
   t: TestContext,
   options: Partial<NsqdOptions>,
@@ -37,19 +37,19 @@ void suite('an auth server over HTTPS', () => {
   const ALLOWED = /^\{"identity":"bob"/
   const REFUSED = 'E_AUTH_FAILED AUTH failed'
 
-  void test('is believed where --tls-root-ca-file signed it', async (t) => {
+  void test('is trusted if --tls-root-ca-file signed its certificate', async (t) => {
     assert.match(await answerTo(t, trusting), ALLOWED)
   })
 
-  void test('is not believed by default', async (t) => {
+  void test('is not trusted by default', async (t) => {
     assert.equal(await answerTo(t, {}), REFUSED)
   })
 
-  void test('is not believed where --tls-root-ca-file has another authority', async (t) => {
+  void test('is not trusted if --tls-root-ca-file has another authority', async (t) => {
     assert.equal(await answerTo(t, { tlsRootCaFile: certificates.strangerCert }), REFUSED)
   })
 
-  void test('must speak TLS as new as --tls-min-version', async (t) => {
+  void test('must support --tls-min-version', async (t) => {
     const old: TlsOptions = { maxVersion: 'TLSv1.2' }
     assert.match(await answerTo(t, { ...trusting, tlsMinVersion: 'tls1.2' }, old), ALLOWED)
     assert.equal(await answerTo(t, { ...trusting, tlsMinVersion: 'tls1.3' }, old), REFUSED)

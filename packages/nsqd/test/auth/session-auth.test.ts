@@ -8,7 +8,7 @@ import { AuthServers } from '../../src/auth/auth-servers.ts'
 import { SessionAuth } from '../../src/auth/session-auth.ts'
 import { allowAll } from '../support/fake-auth-server.ts'
 
-/** Answers at once, and keeps what it was asked. */
+/** Responds immediately, and records the requests. */
 class FakeHttpClient implements Pick<HttpClient, 'ask' | 'close'> {
   readonly asked: URL[] = []
   answer: HttpAnswer | undefined = { status: 200, text: allowAll({ ttl: 10 }) }
@@ -26,7 +26,7 @@ interface Given {
   readonly auth: SessionAuth
   readonly client: FakeHttpClient
   readonly clock: ManualClock
-  /** Does what a session does: tries again when it may. */
+  /** Retries a waiting command, as a session does. */
   readonly tried: <T>(command: () => T) => Promise<T>
 }
 
@@ -57,7 +57,7 @@ function given(addresses = ['a:1'], random = (): number => 0): Given {
 const secret = Buffer.from('s')
 
 void suite('the authorization of a connection', () => {
-  void test('lasts as long as the auth server said, and is then asked for again', async () => {
+  void test('lasts for its ttl, and is then renewed', async () => {
     const { auth, client, clock, tried } = given()
     await tried(() => auth.authenticate(secret))
     clock.advance(9_999)
@@ -73,7 +73,7 @@ void suite('the authorization of a connection', () => {
     assert.equal(auth.mayPublish('PUB', 't'), true)
   })
 
-  void test('ends when it cannot be had again', async () => {
+  void test('ends if the renewal fails', async () => {
     const { auth, client, clock, tried } = given(['a:1', 'b:1'])
     await tried(() => auth.authenticate(secret))
     clock.advance(10_000)
@@ -85,7 +85,7 @@ void suite('the authorization of a connection', () => {
     assert.equal(client.asked.length, 3, 'each server was asked once')
   })
 
-  void test('is what the newest answer says', async () => {
+  void test('follows the latest response', async () => {
     const { auth, client, clock, tried } = given()
     await tried(() => auth.authenticate(secret))
     assert.equal(auth.mayPublish('PUB', 't'), true)
@@ -98,7 +98,7 @@ void suite('the authorization of a connection', () => {
     assert.equal(auth.grant?.identity, 'nobody')
   })
 
-  void test('for one topic says nothing about another', async () => {
+  void test('for one topic does not cover another', async () => {
     const { auth, client, tried } = given()
     const authorizations = [{ topic: 't', channels: [''], permissions: ['publish'] }]
     client.answer = { status: 200, text: allowAll({ authorizations }) }
@@ -108,7 +108,7 @@ void suite('the authorization of a connection', () => {
     assert.equal(auth.mayPublish('PUB', 't'), true)
   })
 
-  void test('is not asked for with a secret that is too long', async () => {
+  void test('is not requested for a secret that is too long', async () => {
     const { auth, client, tried } = given()
     await assert.rejects(
       tried(() => auth.authenticate(Buffer.alloc(16 * 1024 + 1))),
@@ -117,7 +117,7 @@ void suite('the authorization of a connection', () => {
     assert.equal(client.asked.length, 0)
   })
 
-  void test('begins with any of several servers', async () => {
+  void test('is requested from a random server first', async () => {
     for (const [random, hosts] of [
       [0, ['a', 'b', 'c']],
       [0.4, ['b', 'c', 'a']],

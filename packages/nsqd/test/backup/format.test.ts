@@ -18,7 +18,7 @@ function encoded(
   return collect(encodeBackup({ createdAt, files }, sourceOf(...contents)))
 }
 
-void test('files come back as they went in, however the backup is split', async () => {
+void test('files round-trip, however the backup is split into chunks', async () => {
   const files = fc.array(fc.uint8Array().map((bytes) => Buffer.from(bytes)))
   await fc.assert(
     fc.asyncProperty(files, fc.nat(), async (contents, cut) => {

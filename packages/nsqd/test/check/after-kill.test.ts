@@ -18,7 +18,7 @@ function problemsOf({ files }: MemoryBroker): string[] {
   return check.findings.filter(({ severity }) => severity === 'problem').map(({ text }) => text)
 }
 
-test('a kill at any moment leaves no problem to report, and finished segments still go', () => {
+test('a kill at any moment leaves no problem to report, and finished segments are still deleted', () => {
   for (let seed = SEED; seed < SEED + 6; seed++) {
     const random = new Random(seed)
     const broker = new MemoryBroker({ maxBytesPerFile: SEGMENT_BYTES })

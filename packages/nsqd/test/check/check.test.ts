@@ -22,7 +22,7 @@ import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
 
 const MESSAGES = 40
 
-/** A data path with a topic of several segments and a channel that owes most of it. */
+/** A data path with a topic of several segments and a channel that has not finished most of them. */
 async function writeDataPath(t: TestContext): Promise<string> {
   const dataPath = await temporaryFolder(t)
   const nsqd = await runNsqd(t, { dataPath, maxBytesPerFile: 4_096 })
@@ -73,7 +73,7 @@ function flipByte(file: string, at: number): void {
   fs.writeFileSync(file, content)
 }
 
-/** The problems that a check tells, which must change nothing. */
+/** Returns the problems that a check reports, and asserts that it changes nothing. */
 async function problemsOf(dataPath: string): Promise<string[]> {
   const before = fingerprint(dataPath)
   const { findings } = await checkDataPath(dataPath)
@@ -117,7 +117,7 @@ describe('a check of a data path', () => {
     )
   })
 
-  it('tells of files that a newer version wrote, which also stop a start', async (t) => {
+  it('reports files from a newer version, which also prevent startup', async (t) => {
     const dataPath = await writeDataPath(t)
     const file = path.join(folderOf(dataPath), 'topic.json')
     const { crc: _, ...state } = JSON.parse(fs.readFileSync(file, 'utf8')) as { crc: number }
@@ -135,7 +135,7 @@ describe('a check of a data path', () => {
     })
   })
 
-  it('finds nothing where an nsqd stopped in order, and counts', async (t) => {
+  it('finds no problems after a graceful shutdown, and counts messages', async (t) => {
     const dataPath = await writeDataPath(t)
     assert.deepEqual(await problemsOf(dataPath), [])
     const seen: number[] = []
@@ -166,7 +166,7 @@ describe('a check of a data path', () => {
     assert.deepEqual((await describeDataPath(dataPath)).topics[0], report.topics[0])
   })
 
-  it('tells a damaged batch, and that a start steps over it', async (t) => {
+  it('reports a damaged batch, and that startup skips it', async (t) => {
     const dataPath = await writeDataPath(t)
     const [first, second] = segmentsOf(dataPath)
     flipByte(second!, 100)
@@ -184,7 +184,7 @@ describe('a check of a data path', () => {
     )
   })
 
-  it('tells a torn tail, and that a start cuts it off', async (t) => {
+  it('reports a torn tail, and that startup truncates it', async (t) => {
     const dataPath = await writeDataPath(t)
     const last = segmentsOf(dataPath).at(-1)!
     fs.truncateSync(last, fs.statSync(last).size - 1)
@@ -192,7 +192,7 @@ describe('a check of a data path', () => {
     assert.match(problems[0]!, /contain no valid batch: on startup, nsqd truncates them/)
   })
 
-  it('takes a torn tail as it may be after a kill', async (t) => {
+  it('accepts a torn tail after a kill', async (t) => {
     const dataPath = await writeDataPath(t)
     const last = segmentsOf(dataPath).at(-1)!
     fs.truncateSync(last, fs.statSync(last).size - 1)
@@ -203,7 +203,7 @@ describe('a check of a data path', () => {
     assert.equal(torn?.severity, 'note')
   })
 
-  it('tells a folder that is no data path', async (t) => {
+  it('rejects a directory that is not a data path', async (t) => {
     const folder = await temporaryFolder(t)
     const message = /is not an nsqd data path: it has no topics directory$/
     await assert.rejects(checkDataPath(folder), { message })
@@ -212,7 +212,7 @@ describe('a check of a data path', () => {
     assert.deepEqual((await checkDataPath(folder)).topics, [])
   })
 
-  it('knows messages with headers, and tells broken ones', async (t) => {
+  it('accepts messages with headers, and reports broken headers', async (t) => {
     const dataPath = await temporaryFolder(t)
     const nsqd = await runNsqd(t, { dataPath })
     await post(nsqd, '/pub?topic=Orders&key=c7', 'body')
@@ -235,7 +235,7 @@ describe('a check of a data path', () => {
     assert.match((await problemsOf(dataPath)).join(), /\.log message 1 has broken headers$/)
   })
 
-  it('tells damaged states and checkpoints', async (t) => {
+  it('reports damaged states and checkpoints', async (t) => {
     const dataPath = await writeDataPath(t)
     fs.writeFileSync(path.join(folderOf(dataPath), 'topic.json'), '{')
     flipByte(path.join(folderOf(dataPath), 'billing.channel'), 20)
@@ -250,7 +250,7 @@ describe('a check of a data path', () => {
     )
   })
 
-  it('tells a checkpoint that is gone', async (t) => {
+  it('reports a missing checkpoint', async (t) => {
     const dataPath = await writeDataPath(t)
     fs.rmSync(path.join(folderOf(dataPath), 'billing.channel'))
     assert.deepEqual(await problemsOf(dataPath), [
@@ -258,7 +258,7 @@ describe('a check of a data path', () => {
     ])
   })
 
-  it('tells messages that are owed and in no segment', async (t) => {
+  it('reports pending messages that are in no segment', async (t) => {
     const dataPath = await writeDataPath(t)
     fs.rmSync(segmentsOf(dataPath)[0]!)
     const problems = await problemsOf(dataPath)
@@ -269,7 +269,7 @@ describe('a check of a data path', () => {
     )
   })
 
-  it('notes what a start tidies up', async (t) => {
+  it('notes leftovers that startup removes', async (t) => {
     const dataPath = await writeDataPath(t)
     fs.mkdirSync(path.join(dataPath, 'topics', '+new-x'))
     fs.writeFileSync(path.join(dataPath, 'topics', '.running'), '1\n')

@@ -6,7 +6,7 @@ import { openLoopback } from '../../src/embedded/loopback.ts'
 
 const PIECE = Buffer.alloc(64 * 1024, 7)
 
-test('what is written may change at once, and arrives as it was', async () => {
+test('the writer may reuse its buffer immediately', async () => {
   const [near, far] = openLoopback()
   const bytes = Buffer.from('as it was')
   near.write(bytes)
@@ -15,7 +15,7 @@ test('what is written may change at once, and arrives as it was', async () => {
   assert.equal(got.toString(), 'as it was')
 })
 
-test('a side that does not read holds up the other', async () => {
+test('a side that does not read blocks the writer', async () => {
   const [near, far] = openLoopback()
   let written = 0
   for (let i = 0; i < 100; i++) near.write(PIECE, () => (written += 1))
@@ -49,7 +49,7 @@ test("the client's side closes when the server's ends, as a client's socket does
   await closed
 })
 
-test('when one side is destroyed the other can still read what came, and closes', async () => {
+test('when one side is destroyed, the other reads the remaining data and closes', async () => {
   const [near, far] = openLoopback()
   const closed = once(far, 'close')
   near.write('last words')

@@ -5,7 +5,7 @@ import { MovableClock } from '../../src/embedded/movable-clock.ts'
 
 const HOUR_MS = 3_600_000
 
-test('what comes due on the way happens in its order, each at its time', async () => {
+test('timers fire in order, each at its due time', async () => {
   const clock = new MovableClock()
   const startMs = clock.now()
   const happened: [string, number][] = []
@@ -28,7 +28,7 @@ test('what comes due on the way happens in its order, each at its time', async (
   ])
 })
 
-test('the time of day goes along', async () => {
+test('the wall clock advances too', async () => {
   const clock = new MovableClock()
   await clock.advance(HOUR_MS)
   const earliestMs = Date.now() + HOUR_MS
@@ -40,7 +40,7 @@ test('the time of day goes along', async () => {
   }
 })
 
-test('it takes no time that would break it', async () => {
+test('advance() rejects invalid durations', async () => {
   const clock = new MovableClock()
   for (const ms of [-1, NaN, Infinity, '5' as unknown as number]) {
     await assert.rejects(clock.advance(ms), RangeError)

@@ -4,6 +4,6 @@ import { fuzz } from './fuzz.ts'
 
 const SEEDS = 10
 
-test('whatever clients, disks and homes hold ends no process and fills no memory', async () => {
+test('no input from clients, disks or replica streams crashes the process or exhausts memory', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) await fuzz(seed)
 })

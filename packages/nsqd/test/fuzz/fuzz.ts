@@ -1,4 +1,4 @@
-// Feeds everything that reads what others wrote, in this process and without sockets. By command:
+// Fuzzes every parser of external input, in this process and without sockets. For a long run:
 // node packages/nsqd/dist/test/fuzz/fuzz.js
 
 import assert from 'node:assert/strict'
@@ -12,7 +12,7 @@ const MAX_GROWTH_BYTES = 512 * 1024 * 1024
 
 const before = process.memoryUsage.rss()
 
-/** Returns how many frames there were. */
+/** Returns the number of frames tested. */
 export async function fuzz(seed: number): Promise<number> {
   const random = new Random(seed)
   try {

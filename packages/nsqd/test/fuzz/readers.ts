@@ -1,5 +1,5 @@
-// What takes apart bytes from a disk, a home or a compressed connection. Whatever these hold, it says that they are damaged, or
-// returns what can be read; it never throws anything else, and never returns more than it was given.
+// Fuzzes the decoders for disk files, replica streams and compressed connections. For any input, each must report damage or
+// return the readable part. It must not throw anything else, or return more than it was given.
 
 import assert from 'node:assert/strict'
 import { deflateRawSync } from 'node:zlib'
@@ -96,7 +96,7 @@ const publishBinary: Read = (bytes) => {
   assert.ok(count <= bytes.length)
 }
 
-/** Something sound, and what reads it. */
+/** Pairs of a generator of valid input and its decoder. */
 const KINDS: readonly (readonly [make: (random: Random) => Buffer, read: Read])[] = [
   [segment, scan],
   [checkpoint, (bytes) => void decodeCheckpoint(bytes)],
@@ -113,7 +113,7 @@ const KINDS: readonly (readonly [make: (random: Random) => Buffer, read: Read])[
 const TIMES = 50
 const TIMES_INFLATED = 5
 
-/** Returns how many pieces were read. */
+/** Returns the number of inputs tested. */
 export function fuzzReaders(random: Random): number {
   for (const [make, read] of KINDS) {
     const sound = make(random)
@@ -129,7 +129,7 @@ export function fuzzReaders(random: Random): number {
   return KINDS.length * TIMES
 }
 
-/** The same for deflate, which other threads do. Each stream must come to an end. */
+/** The same for deflate, which runs on the thread pool. Each stream must terminate. */
 export async function fuzzInflating(random: Random): Promise<number> {
   const sound = deflateRawSync(Buffer.alloc(random.between(1, 100_000), random.bytes(7)))
   for (let i = 0; i < TIMES_INFLATED; i++) await inflate(damage(random, sound))

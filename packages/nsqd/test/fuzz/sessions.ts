@@ -10,7 +10,7 @@ import { Sessions } from '../../src/session/sessions.ts'
 import { QuietTransport } from './quiet-transport.ts'
 
 const MIB = 1024 * 1024
-/** What they publish is never consumed, so now and then everything begins anew. */
+/** Published messages are never consumed, so each broker serves only this many connections. */
 const CONNECTIONS = 200
 const AT_ONCE = 4
 /** Longer than a peer may take to close. */
@@ -23,7 +23,10 @@ const options = withDefaults(nsqdOptions, {
   memQueueSize: 100,
 })
 
-/** Many connections to one broker, each of which sends commands good and bad in any pieces. Returns how many commands. */
+/**
+ * Opens many connections to one broker. Each sends valid and invalid commands in random pieces. Returns the number of
+ * commands.
+ */
 export function fuzzSessions(random: Random): number {
   const broker = new MemoryBroker({ ...options, dataPath: '/data' })
   const memory = new ConnectionMemory(options.connectionBytes)

@@ -43,7 +43,7 @@ async function startAlone(t: TestContext, other: string): Promise<Nsqd> {
   return nsqd
 }
 
-/** Whether a topic has so many channels, with a message in each. */
+/** Whether a topic has the given number of channels, with a message in each. */
 function hasInEach(nsqd: Nsqd, topic: string, count: number): boolean {
   const channels = [...(nsqd.broker.find(topic)?.channels.values() ?? [])]
   return channels.length === count && channels.every((channel) => channel.stats().depth === 1)
@@ -64,7 +64,7 @@ function portsOf(...nodes: readonly Nsqd[]): number[] {
 }
 
 void suite('an nsqd that gossips', () => {
-  void test('answers as an nsqlookupd would, for all nodes', async (t) => {
+  void test('serves the nsqlookupd API for all nodes', async (t) => {
     const a = await join(t)
     const b = await join(t, [a], { topologyZone: 'z1', topologyRegion: 'r1' })
     await post(b, '/topic/create?topic=orders')
@@ -111,7 +111,7 @@ void suite('an nsqd that gossips', () => {
     const b = await join(t, [a])
     using consumer = await Client.open(a.tcpAddress)
     assert.equal(await consumer.ask('SUB orders billing'), 'OK')
-    // Right away: the consumer may publish elsewhere as soon as it has its answer.
+    // Immediately: the consumer may publish to another node as soon as it has its response.
     await post(b, '/pub?topic=orders', 'first')
     await until('the channel has it', () => {
       const channel = b.broker.find('orders')?.channels.get('billing' as never)
@@ -119,7 +119,7 @@ void suite('an nsqd that gossips', () => {
     })
   })
 
-  void test('gives it one that is made elsewhere at the same moment', async (t) => {
+  void test('gives a new topic a channel that another node creates at the same moment', async (t) => {
     const a = await join(t)
     const b = await join(t, [a])
     await post(a, '/topic/create?topic=orders')
@@ -130,7 +130,7 @@ void suite('an nsqd that gossips', () => {
     await until('both channels have it', () => hasInEach(b, 'orders', 2))
   })
 
-  void test('gives it those of nodes that are gone, and holds messages back until it has joined', async (t) => {
+  void test('gives a new topic the channels of departed nodes, and holds messages until the node has joined', async (t) => {
     const a = await join(t)
     const b = await join(t, [a])
     await post(b, '/topic/create?topic=orders')
@@ -147,7 +147,7 @@ void suite('an nsqd that gossips', () => {
     })
   })
 
-  void test('does so too when all nodes are started at the same moment', async (t) => {
+  void test('gives a new topic its channels when all nodes start at the same moment', async (t) => {
     const address = `127.0.0.1:${await findFreePort()}`
     const dataPath = await temporaryFolder(t)
     const before = await runNsqd(t, { dataPath })
@@ -171,7 +171,7 @@ void suite('an nsqd that gossips', () => {
     await post(a, '/topic/create?topic=orders')
     await until('both have it', () => a.broker.find('orders')?.channels.size === 1)
     assert.deepEqual((await lookUp(a, 'orders'))[1], portsOf(a, b))
-    // Asks a as a directory, then each node.
+    // Sends the deletion to node a as an nsqlookupd, then to each node.
     await post(a, '/channel/delete?topic=orders&channel=billing')
     for (const nsqd of [a, b]) await post(nsqd, '/channel/delete?topic=orders&channel=billing')
     await until('the channel is gone', async () => (await lookUp(a, 'orders'))[0].length === 0)
@@ -193,7 +193,7 @@ void suite('an nsqd that gossips', () => {
     }
   })
 
-  void test('can be asked without a secret, but changed only with one', async (t) => {
+  void test('allows lookups without a secret, but not changes', async (t) => {
     await using auth = await FakeAuthServer.start()
     const a = await join(t, [], { httpAuth: true, authHttpAddresses: [auth.address] })
     for (const target of ['/topics', '/nodes', '/channels?topic=x']) {
@@ -212,7 +212,7 @@ void suite('an nsqd that gossips', () => {
     })
   })
 
-  void test('with a key hears only those that have it too', async (t) => {
+  void test('with a key, accepts only nodes that have the same key', async (t) => {
     const file = path.join(await temporaryFolder(t), 'gossip.key')
     writeFileSync(file, Buffer.alloc(32, 1).toString('base64'))
     const a = await join(t, [], { gossipKeyFile: file })
@@ -222,7 +222,7 @@ void suite('an nsqd that gossips', () => {
     assert.equal(stranger.gossip!.directory.nodes.size, 1)
   })
 
-  void test('warns in one sentence of a public address without a key', async (t) => {
+  void test('warns about a public address without a key', async (t) => {
     const lines: string[] = []
     const options = { gossipAddress: '0.0.0.0:0', broadcastAddress: '203.0.113.5' }
     await runNsqd(t, options, (line) => void lines.push(line))
@@ -235,7 +235,7 @@ void suite('an nsqd that gossips', () => {
     )
   })
 
-  void test('says what is wrong with its address or keys', async (t) => {
+  void test('reports an invalid address or key', async (t) => {
     const a = await join(t)
     await assert.rejects(
       runNsqd(t, { gossipAddress: a.gossip!.address }),
@@ -248,7 +248,7 @@ void suite('an nsqd that gossips', () => {
   })
 })
 
-void test('an nsqd that doesn’t gossip has none of these answers', async (t) => {
+void test('an nsqd without gossip has no lookup routes', async (t) => {
   const nsqd = await runNsqd(t)
   assert.equal((await call(nsqd.httpAddress, 'GET', '/lookup?topic=x')).status, 404)
   assert.equal((await call(nsqd.httpAddress, 'POST', '/topic/delete?topic=x')).status, 404)

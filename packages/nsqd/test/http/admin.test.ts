@@ -61,7 +61,7 @@ void test('channel endpoints refuse in order: query, topic, channel, not found',
   }
 })
 
-void test('every action succeeds with an empty answer, and may be repeated where it leaves something', async (t) => {
+void test('every action returns an empty response, and is repeatable unless it deletes its target', async (t) => {
   const nsqd = await runNsqd(t)
   const actions = ['create', 'create', 'pause', 'pause', 'unpause', 'unpause', 'empty', 'delete']
   await call(nsqd.httpAddress, 'POST', '/topic/create?topic=other')
@@ -101,7 +101,7 @@ void test('deleting a topic or a channel closes its consumers without a frame', 
   }
 })
 
-void test('a paused channel delivers nothing and goes on when unpaused; emptied, it has nothing in flight', async (t) => {
+void test('a paused channel delivers nothing until unpaused, and emptying clears its messages in flight', async (t) => {
   const { tcpAddress, httpAddress } = await runNsqd(t)
   const client = await Client.open(tcpAddress)
   client.command('SUB t c')
@@ -144,7 +144,7 @@ void test('a paused topic holds back what is published from then on', async (t) 
   client.close()
 })
 
-void test('unknown paths, wrong methods, OPTIONS and stray spellings are answered as by nsqd', async (t) => {
+void test('unknown paths, wrong methods, OPTIONS and path variants get the same responses as from NSQ', async (t) => {
   const { httpAddress } = await runNsqd(t)
   const seen: string[] = []
   for (const [method, target] of [
@@ -180,7 +180,7 @@ void test('/ping is plain text without the header of NSQ', async (t) => {
   assert.deepEqual([status, body, contentType, nsqContentType], [200, 'OK', TEXT, undefined])
 })
 
-void test('/info tells addresses and limits, durations in nanoseconds', async (t) => {
+void test('/info reports addresses and limits, with durations in nanoseconds', async (t) => {
   const nsqd = await runNsqd(t)
   const { body, contentType } = await call(nsqd.httpAddress, 'GET', '/info')
   assert.equal(contentType, JSON_TYPE)

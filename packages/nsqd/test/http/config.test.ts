@@ -33,7 +33,7 @@ void suite('/config', () => {
       msg_timeout: '1500000',
       max_req_timeout: '17280000000000000',
       id: String(nsqd.options.nodeId),
-      // A program that embeds nsqd has brought a logger of its own.
+      // A program that embeds nsqd supplies its own logger.
       log_level: '5',
       nsqlookupd_tcp_addresses: '[]',
       auth_http_addresses: '["a:1"]',
@@ -54,7 +54,7 @@ void suite('/config', () => {
     }
   })
 
-  void test('knows every option, and no other', async (t) => {
+  void test('serves every option, and rejects unknown keys', async (t) => {
     const nsqd = await runNsqd(t)
     const flagsOnly = ['verbose', 'worker_id']
     for (const { key } of Object.values(nsqdOptions)) {
@@ -94,7 +94,7 @@ void suite('/config', () => {
     await until('the end of the connection', () => lookupd.sockets.size === 0)
   })
 
-  void test('changes nothing else', async (t) => {
+  void test('refuses to change other options', async (t) => {
     const nsqd = await runNsqd(t, { maxMsgSize: 100 })
     const refused: [option: string, body: string, status: number, text: string][] = [
       ['max_rdy_count', '1', 400, INVALID_OPTION],

@@ -20,7 +20,7 @@ async function refusal(nsqd: Nsqd, method: string, target: string): Promise<stri
   return `${status} ${(JSON.parse(body) as { message: string }).message}`
 }
 
-/** `billing` requeues each of these once, after which they are dead letters; `mail` has them too. */
+/** `billing` requeues each of these once, which dead-letters them. `mail` has them too. */
 async function letDie(nsqd: Nsqd, bodies: readonly string[]): Promise<void> {
   await post(nsqd, '/topic/create?topic=orders')
   for (const name of ['billing', 'mail']) {
@@ -51,7 +51,7 @@ interface Listed {
   readonly left: number
 }
 
-void test('dead letters are listed, returned to their channel and thrown away', async (t) => {
+void test('dead letters are listed, returned to their channel and dropped', async (t) => {
   const nsqd = await runNsqd(t)
   await letDie(nsqd, ['{"id":1}', '{"id":2}', '{"id":3}', '{"id":4}'])
   const list = `/dead/list?${BILLING}`
@@ -80,7 +80,7 @@ void test('dead letters are listed, returned to their channel and thrown away', 
   assert.deepEqual(depths, ['billing 3', 'mail 4'])
 })
 
-void test('what is wrong about a request for dead letters is said', async (t) => {
+void test('invalid dead-letter requests get specific errors', async (t) => {
   const nsqd = await runNsqd(t)
   assert.equal(await refusal(nsqd, 'POST', `/dead/return?${BILLING}`), '404 TOPIC_NOT_FOUND')
   await post(nsqd, '/topic/create?topic=orders')
@@ -102,7 +102,7 @@ void test('what is wrong about a request for dead letters is said', async (t) =>
   }
 })
 
-void test('a message is cancelled by the id that its publish was answered with', async (t) => {
+void test('a message is cancelled by the id that its publish returned', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/topic/create?topic=orders')
   await post(nsqd, `/channel/create?${BILLING}`)
@@ -119,7 +119,7 @@ void test('a message is cancelled by the id that its publish was answered with',
   )
 })
 
-void test('a requeue that does not count brings no message nearer to the dead letters', async (t) => {
+void test('an uncounted requeue does not use up an attempt', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/topic/create?topic=orders')
   nsqd.broker.find('orders')!.changeSettings({ max_attempts: 1 })

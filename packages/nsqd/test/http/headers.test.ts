@@ -31,7 +31,7 @@ async function stored(nsqd: Nsqd, topic: string): Promise<[headers: unknown, bod
 }
 
 void suite('headers over HTTP', { concurrency: true }, () => {
-  void test('/pub takes them from the request and its parameters', async (t) => {
+  void test('/pub takes headers from the request and its parameters', async (t) => {
     const nsqd = await runNsqd(t)
     const target = '/pub?topic=t&key=c%C3%A97&id=order-17&ttl=1m30s'
     const headers = { 'X-NSQExt-TraceParent': '00-1-2-01', traceparent: 'not asked for' }
@@ -49,7 +49,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     ])
   })
 
-  void test('the trace context of a request is kept where trace_headers says so', async (t) => {
+  void test('the trace context of a request is kept if trace_headers is on', async (t) => {
     const nsqd = await runNsqd(t)
     const headers = { traceparent: '00-1-2-01', tracestate: 'a=b', baggage: 'c=d', other: 'x' }
     assert.equal(await publish(nsqd, '/pub?topic=t', 'before', headers), '200 OK')
@@ -80,7 +80,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     assert.deepEqual(await stored(nsqd, 't'), [[{ '##id': 'a' }, 'first']])
   })
 
-  void test('what cannot be published with them is refused as without', async (t) => {
+  void test('a publish with headers is refused for the same reasons as one without', async (t) => {
     const nsqd = await runNsqd(t)
     nsqd.broker.isDraining = true
     const message = withHeaders(Buffer.from('{"a":1}'), Buffer.from('m'))
@@ -89,7 +89,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     assert.equal(answer, 'E_PUB_FAILED PUB_EXT failed draining')
   })
 
-  void test('/mpub gives them to every message', async (t) => {
+  void test('/mpub gives the headers to every message', async (t) => {
     const nsqd = await runNsqd(t, { maxBodySize: 300 })
     const headers = { 'x-nsqext-source': 'web' }
     const expected = { source: 'web', '##ttl': '1000' }
@@ -108,7 +108,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     )
   })
 
-  void test('/pub answers with the id of the message, which consumers see', async (t) => {
+  void test('/pub returns the message id that consumers see', async (t) => {
     const nsqd = await runNsqd(t)
     const ids = [
       await publish(nsqd, '/pub?topic=t&answer=id', 'plain'),
@@ -123,7 +123,7 @@ void suite('headers over HTTP', { concurrency: true }, () => {
     )
   })
 
-  void test('what is wrong with them is told', async (t) => {
+  void test('invalid headers get specific errors', async (t) => {
     const nsqd = await runNsqd(t, { maxMsgSize: 300, maxReqTimeoutMs: 1_000 })
     const cases: [target: string, headers: Headers, answer: string][] = [
       ['/pub?topic=t&ttl=soon', {}, '400 INVALID_HEADER header ##ttl must be a string of 10 to'],

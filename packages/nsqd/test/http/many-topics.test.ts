@@ -6,7 +6,7 @@ import { runNsqd } from '../support/nsqd.ts'
 
 const TOPICS = 40
 
-void test('statistics of many topics are told in stretches, however many ask', async (t) => {
+void test('statistics of many topics are built in time slices, however many clients request them', async (t) => {
   const nsqd = await runNsqd(t, {})
   const perTurn: number[] = []
   let inThisTurn = 0

@@ -15,7 +15,7 @@ async function peek(nsqd: Parameters<typeof getJson>[0], query: string): Promise
 }
 
 void suite('GET /peek', () => {
-  void test('shows messages of a channel, and who holds them', async (t) => {
+  void test('shows the messages of a channel, and which client has them in flight', async (t) => {
     const nsqd = await runNsqd(t)
     await post(nsqd, '/topic/create?topic=t')
     await post(nsqd, '/channel/create?topic=t&channel=c')
@@ -34,7 +34,7 @@ void suite('GET /peek', () => {
     assert.match(held?.client ?? '', /127\.0\.0\.1:\d+/)
   })
 
-  void test('says what is wrong with a question', async (t) => {
+  void test('invalid requests get specific errors', async (t) => {
     const nsqd = await runNsqd(t)
     await post(nsqd, '/topic/create?topic=t')
     await post(nsqd, '/channel/create?topic=t&channel=c')

@@ -90,7 +90,7 @@ void test('/pub checks size, emptiness, query, topic and delay in this order', a
     ['/pub?topic=t&defer', 'x', 400, 'INVALID_DEFER'],
   ]
   for (const one of cases) await refused(nsqd, one)
-  // nsqd 1.3.0 would have made it before it looked at the delay.
+  // nsqd 1.3.0 would create the topic before it checks the delay.
   assert.equal(nsqd.broker.size, 0)
 })
 
@@ -109,7 +109,7 @@ void test('/pub with defer delivers later', async (t) => {
   assert.ok(performance.now() - startMs > 150)
 })
 
-void test('/mpub of text publishes a message a line, without the empty ones', async (t) => {
+void test('text /mpub publishes one message per line, and skips empty lines', async (t) => {
   const nsqd = await start(t)
   for (const flag of ['', '&binary=false', '&binary=0', '&defer=60000']) {
     const body = '\none\r\n\ntwo'
@@ -120,7 +120,7 @@ void test('/mpub of text publishes a message a line, without the empty ones', as
   }
 })
 
-void test('/mpub of nothing publishes nothing and makes the topic', async (t) => {
+void test('an empty /mpub publishes nothing but creates the topic', async (t) => {
   const nsqd = await start(t)
   for (const [topic, body] of [
     ['empty', ''],
@@ -132,7 +132,7 @@ void test('/mpub of nothing publishes nothing and makes the topic', async (t) =>
   }
 })
 
-void test('/mpub is binary for true, 1 and whatever is not known', async (t) => {
+void test('/mpub is binary for true, 1 and any unknown value', async (t) => {
   const nsqd = await start(t)
   for (const flag of ['=true', '=1', '', '=', '=yes', '=False']) {
     const body = Buffer.concat([batch(['a\n', 'b']), Buffer.from('trailing')])
@@ -169,11 +169,11 @@ void test('/mpub checks size, query, topic and then its messages', async (t) => 
     ...bad.map(([body, message]): Case => ['/mpub?topic=t&binary=true', body, 413, message]),
   ]
   for (const one of cases) await refused(nsqd, one)
-  // All or nothing; and nsqd 1.3.0 would have made the topic before it looked at the body.
+  // All or nothing. nsqd 1.3.0 would create the topic before it checks the body.
   assert.equal(nsqd.broker.size, 0)
 })
 
-void test('/pub with a channel is for that one alone', async (t) => {
+void test('/pub with a channel delivers to that channel only', async (t) => {
   const nsqd = await start(t)
   const target = '/pub?topic=t&channel=c'
   const cases: Case[] = [

@@ -8,7 +8,7 @@ import { publishRoutes } from '../../src/http/publish-routes.ts'
 import { replicated } from '../../src/http/replicated.ts'
 import type { Nsqd } from '../../src/nsqd.ts'
 
-/** Without a quorum. Only the topic `copied` has a copy. */
+/** Replication without a quorum. Only the topic `copied` is replicated. */
 const replication = {
   isReplicated: (topic: string) => topic === 'copied',
   adoptedWith: () => [],
@@ -33,7 +33,7 @@ function keepsTraces(): boolean {
   return false
 }
 
-/** @param failure of the disk. */
+/** @param failure the disk's error. */
 function refusing(failure?: Error): Route {
   const broker = {
     refusal: undefined,
@@ -45,13 +45,13 @@ function refusing(failure?: Error): Route {
   return publishRoutes({ options: {}, broker, replication } as unknown as Nsqd)[0]!
 }
 
-test('a refused publish is told to lack a copy only where there should be one', async () => {
+test('a refused publish gets NOT_REPLICATED only for a replicated topic', async () => {
   assert.equal(await answer(refusing(), 'copied'), 'NOT_REPLICATED')
   assert.equal(await answer(refusing(), 'other'), 'EXITING')
   assert.equal(await answer(refusing(new Error('ENOSPC')), 'copied'), 'EXITING')
 })
 
-test('what is done to a topic waits for its copy only if it has one', async () => {
+test('a change waits for replication only if its topic is replicated', async () => {
   const empty: Route = { method: 'POST', path: '/topic/empty', handle: () => 'done' }
   const [route] = replicated([empty], replication)
   assert.equal(await answer(route!, 'copied'), 'NOT_REPLICATED')

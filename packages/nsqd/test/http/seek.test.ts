@@ -37,7 +37,7 @@ async function depth(nsqd: Nsqd, channel = 'c'): Promise<number> {
   return stats.topics[0].channels[0].depth
 }
 
-void test('a channel goes back to a place, and says where that is', async (t) => {
+void test('a channel seeks back to a position, and the response describes it', async (t) => {
   const nsqd = await runNsqd(t)
   await withHistory(nsqd)
   const looked = await answer(nsqd, `/channel/seek?${CHANNEL}&to=1h&dry_run=true`)
@@ -52,7 +52,7 @@ void test('a channel goes back to a place, and says where that is', async (t) =>
   assert.equal(await depth(nsqd), 0)
 })
 
-void test('a new channel begins in the past; one that is there stays where it is', async (t) => {
+void test('a new channel starts at an earlier position, and an existing one does not move', async (t) => {
   const nsqd = await runNsqd(t)
   await withHistory(nsqd)
   const create = '/channel/create?topic=t&channel=new&from=beginning'
@@ -64,7 +64,7 @@ void test('a new channel begins in the past; one that is there stays where it is
   assert.equal(await depth(nsqd, 'new'), 0)
 })
 
-void test('a subscriber makes a channel that begins in the past', async (t) => {
+void test('SUB creates a channel at an earlier position', async (t) => {
   const nsqd = await runNsqd(t)
   await withHistory(nsqd)
   using client = await Client.open(nsqd.tcpAddress)
@@ -75,7 +75,7 @@ void test('a subscriber makes a channel that begins in the past', async (t) => {
   assert.deepEqual(bodies, ['m1', 'm2', 'm3'])
 })
 
-void test('a place from which the channel would be full is refused, with both numbers', async (t) => {
+void test('a position at which the channel would be full is refused, with both numbers', async (t) => {
   const nsqd = await runNsqd(t)
   await withHistory(nsqd)
   nsqd.broker.topic('t' as TopicName).changeSettings({ max_depth: 2 })
@@ -95,7 +95,7 @@ void test('a place from which the channel would be full is refused, with both nu
   assert.equal(nsqd.broker.find('t')?.channels.size, 1)
 })
 
-void test('what is no place is refused', async (t) => {
+void test('an invalid position is refused', async (t) => {
   const nsqd = await runNsqd(t)
   await withHistory(nsqd)
   for (const [target, status, message] of [

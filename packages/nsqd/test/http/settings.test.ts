@@ -9,7 +9,7 @@ import { runNsqd } from '../support/nsqd.ts'
 
 const PATH = '/topic/settings?topic=t'
 
-/** An answer with what counts for the three settings that are looked at here. */
+/** A response with the effective values of the three settings under test. */
 function some(answer: unknown): object {
   const { settings, ...rest } = answer as { settings: Record<string, unknown> }
   const { max_depth: depth, when_full: full, rate } = settings
@@ -21,7 +21,7 @@ async function put(nsqd: Nsqd, target: string, settings: object): Promise<[numbe
   return [status, JSON.parse(body)]
 }
 
-void test('settings are set, shown with where they come from, and taken back', async (t) => {
+void test('settings are set, shown with their source, and removed', async (t) => {
   const topics = [{ match: '*', rate: 7 }]
   const nsqd = await runNsqd(t, { topics })
   const expected = {
@@ -48,7 +48,7 @@ void test('settings are set, shown with where they come from, and taken back', a
   assert.match(await get(nsqd, '/info'), /"features":\["settings"/)
 })
 
-void test('what cannot be used is refused with every reason, and nothing changes', async (t) => {
+void test('invalid settings are refused with every reason, and nothing changes', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/topic/create?topic=t')
   const why =

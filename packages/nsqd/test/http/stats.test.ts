@@ -159,7 +159,7 @@ void test('/stats as JSON has every key in its order', async (t) => {
   for (const one of clients) one.close()
 })
 
-void test('a connection that is refused is no consumer and no producer any more', async (t) => {
+void test('a refused connection is no longer listed as a consumer or producer', async (t) => {
   const { nsqd, clients } = await busy(t)
   for (const client of clients) client.command('NONSENSE')
   await Promise.all(clients.map((client) => client.ended()))
@@ -168,7 +168,7 @@ void test('a connection that is refused is no consumer and no producer any more'
   assert.deepEqual(seen.topics?.[0]?.channels[0]?.clients, [])
 })
 
-void test('topics and channels are sorted and chosen by name', async (t) => {
+void test('topics and channels are sorted, and filtered by name', async (t) => {
   const nsqd = await runNsqd(t)
   for (const topic of ['b', 'a', 'c', 'B']) {
     await call(nsqd.httpAddress, 'POST', `/topic/create?topic=${topic}`)
@@ -187,7 +187,7 @@ void test('topics and channels are sorted and chosen by name', async (t) => {
   assert.deepEqual(await names('&topic=&channel='), [['B'], ['a'], ['b', 'y', 'z'], ['c']])
 })
 
-void test('what is missing is null or empty as in nsqd', async (t) => {
+void test('missing values are null or empty, as in NSQ', async (t) => {
   const { nsqd, clients } = await busy(t)
   const shape = async (query: string): Promise<unknown> => {
     const { topics, producers } = await stats(nsqd, query)
@@ -208,7 +208,7 @@ void test('what is missing is null or empty as in nsqd', async (t) => {
   assert.deepEqual((await stats(fresh)).topics?.[0]?.channels, [])
 })
 
-void test('producers of other topics are listed without counts when a topic is chosen', async (t) => {
+void test('with a topic filter, producers of other topics are listed without counts', async (t) => {
   const { nsqd, clients } = await busy(t)
   await call(nsqd.httpAddress, 'POST', '/topic/create?topic=other')
   const { producers } = await stats(nsqd, '&topic=other')
@@ -237,7 +237,7 @@ void test('include_mem and include_clients take true, 1, false and 0, and nothin
   for (const client of clients) client.close()
 })
 
-void test('anything but format=json is text for people', async (t) => {
+void test('any format other than json returns text', async (t) => {
   const { nsqd, clients } = await busy(t)
   await call(nsqd.httpAddress, 'POST', '/topic/pause?topic=orders')
   await call(nsqd.httpAddress, 'POST', '/channel/create?topic=orders&channel=arch')

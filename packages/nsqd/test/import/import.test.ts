@@ -59,7 +59,7 @@ function bodies(messages: readonly OldMessage[]): string[] {
 }
 
 describe('an import from nsqd 1.x', () => {
-  it('gives each channel what it owes, in the order of publishing, and the topic what it held', async (t) => {
+  it('gives each channel its backlog in publish order, and the topic its own backlog', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [
       {
@@ -69,7 +69,7 @@ describe('an import from nsqd 1.x', () => {
       { name: 'held', paused: true, channels: [{ name: 'c' }] },
       { name: 'lonely', channels: null },
     ])
-    // billing has finished up to 30, audit up to 10 and some beyond: three messages are owed to nobody.
+    // billing has finished up to 30, audit up to 10 and some beyond: three messages are pending in no channel.
     const skipped = range(10, 60).filter((_, i) => i % 7 !== 3)
     writeQueue(dataPath, 'Orders:billing', { '000000.dat': oldRecords(range(30, 60)) })
     writeQueue(dataPath, 'Orders:audit', {
@@ -121,7 +121,7 @@ describe('an import from nsqd 1.x', () => {
     assert.deepEqual(bodies(await drain(nsqd, 'lonely', 'first')), bodies(range(200, 203)))
   })
 
-  it('is done by a start, once, and attempts go on where they were', async (t) => {
+  it('runs once at startup, and preserves attempt counts', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'a' }, { name: 'b' }] }])
     const redelivered = [oldMessage(3, 2), oldMessage(1, 1)]
@@ -144,7 +144,7 @@ describe('an import from nsqd 1.x', () => {
     )
   })
 
-  it('has messages that settings count for: their ids, their keys and their age', async (t) => {
+  it('applies settings to the ids, keys and age of imported messages', async (t) => {
     const dataPath = await temporaryFolder(t)
     const now = BigInt(Date.now()) * 1_000_000n
     const messages = [
@@ -172,7 +172,7 @@ describe('an import from nsqd 1.x', () => {
     client.close()
   })
 
-  it('begins where nsqd had read to, takes in files set aside, and files without meta', async (t) => {
+  it('starts at the read position, and includes .bad files and files without metadata', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'c' }, { name: 'd' }] }])
     const readTo = oldRecords(range(10, 12)).length
@@ -199,12 +199,12 @@ describe('an import from nsqd 1.x', () => {
     assert.deepEqual(bodies(await drain(nsqd, 'orphan', 'x')), bodies(range(30, 31)))
   })
 
-  it('steps over damage and says where it is', async (t) => {
+  it('skips damage and reports where it is', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'c' }] }])
     const good = oldRecords(range(0, 10))
     const one = oldRecord(oldMessage(0)).length
-    // A length too large for the file, a length that is wrong but fits, a zeroed stretch, a torn end.
+    // A length too large for the file, a length that is wrong but fits, a zeroed range, a torn end.
     const content = Buffer.concat([good, oldRecord(oldMessage(10)).subarray(0, 20)])
     content.writeInt32BE(0x7fffffff, 2 * one)
     content.writeInt32BE(content.readInt32BE(5 * one) + 9, 5 * one)
@@ -225,7 +225,7 @@ describe('an import from nsqd 1.x', () => {
     assert.deepEqual(bodies(await drain(nsqd, 't', 'c')), bodies(left))
   })
 
-  it('takes up an interrupted one where it was, and leaves topics of our own alone', async (t) => {
+  it('resumes after an interruption, and leaves existing topics alone', async (t) => {
     const dataPath = await temporaryFolder(t)
     const entries: OldTopicEntry[] = ['a', 'b', 'c'].map((name) => ({
       name,
@@ -263,7 +263,7 @@ describe('an import from nsqd 1.x', () => {
     assert.ok(!fs.existsSync(path.join(dataPath, 'topics')))
   })
 
-  it('leaves out ephemeral queues and files with odd names, and says so', async (t) => {
+  it('skips and reports ephemeral queues and files with invalid names', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [
       { name: 'x#ephemeral', channels: [] },

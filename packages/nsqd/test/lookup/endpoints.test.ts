@@ -12,13 +12,13 @@ import { FakeNsqlookupd } from '../support/fake-nsqlookupd.ts'
 interface Given {
   readonly endpoints: Endpoints
   readonly clock: ManualClock
-  /** What a name resolves to; an error where it is missing. */
+  /** The records of each name. A missing name fails to resolve. */
   readonly records: Record<string, string[]>
   /** The addresses that were last reported. */
   readonly found: () => string[]
 }
 
-/** Lets the lookups under way come to an end. */
+/** Waits for the lookups in progress. */
 async function settle(): Promise<void> {
   await new Promise((resolve) => {
     setImmediate(resolve)
@@ -44,7 +44,7 @@ function given(): Given {
 }
 
 void suite('names of nsqlookupd', () => {
-  void test('stand for all their records, of one family: a machine with both is not two', async () => {
+  void test('resolve to all records of one address family, so that a dual-stack host counts once', async () => {
     const { endpoints, records, found } = given()
     records['lookup.example'] = ['10.0.0.2', '10.0.0.1', 'fd00::1']
     records['six.example'] = ['fd00::2']
@@ -90,7 +90,7 @@ void suite('names of nsqlookupd', () => {
     assert.equal(clock.pending, 0)
   })
 
-  void test('keep what was known while they cannot be looked up, and are tried again sooner', async () => {
+  void test('keep their known records while lookups fail, and are retried sooner', async () => {
     const { endpoints, clock, records, found } = given()
     records['lookup.example'] = ['10.0.0.1']
     endpoints.addresses = ['lookup.example:4160']
@@ -123,7 +123,7 @@ void suite('names of nsqlookupd', () => {
     endpoints.close()
   })
 
-  void test('that are configured no more are forgotten at once', async () => {
+  void test('are dropped immediately when removed from the configuration', async () => {
     const { endpoints, records, found } = given()
     records['one.example'] = ['10.0.0.1']
     endpoints.addresses = ['one.example:4160']

@@ -15,7 +15,7 @@ interface Given {
   readonly lookupd: FakeNsqlookupd
   readonly peer: LookupdPeer
   readonly clock: ManualClock
-  /** What there is to register. */
+  /** The topics and channels to register. */
   readonly state: string[]
 }
 
@@ -56,7 +56,7 @@ void suite('the connection to an nsqlookupd', () => {
       assert.deepEqual(lookupd.received, ['REGISTER new', 'PING', 'PING'])
     }))
 
-  void test('comes back after a loss and sends the state as it is then', () =>
+  void test('reconnects after a lost connection and sends the current state', () =>
     withPeer(async ({ lookupd, peer, clock, state }) => {
       state.push('REGISTER orders')
       peer.start()
@@ -84,7 +84,7 @@ void suite('the connection to an nsqlookupd', () => {
     ['answers twice', () => Buffer.concat([framed('{}'), framed('OK')])],
   ]
   for (const [what, answer] of bad) {
-    void test(`gives up one that ${what}, and tries again later`, () =>
+    void test(`disconnects from a peer that ${what}, and retries later`, () =>
       withPeer(async ({ lookupd, peer, clock }) => {
         lookupd.answer = answer
         peer.start()
@@ -97,7 +97,7 @@ void suite('the connection to an nsqlookupd', () => {
       }))
   }
 
-  void test('gives up one that does not answer', () =>
+  void test('disconnects from a peer that does not respond', () =>
     withPeer(async ({ lookupd, peer, clock }) => {
       lookupd.answer = () => undefined
       peer.start()
@@ -109,7 +109,7 @@ void suite('the connection to an nsqlookupd', () => {
       await until('the end of the connection', () => lookupd.sockets.size === 0)
     }))
 
-  void test('gives up one that stops answering while it is registered with', () =>
+  void test('disconnects from a peer that stops responding during registration', () =>
     withPeer(async ({ lookupd, peer, clock, state }) => {
       for (let i = 0; i < 500; i++) state.push(`REGISTER topic${i}`)
       lookupd.answer = (command) =>
@@ -121,7 +121,7 @@ void suite('the connection to an nsqlookupd', () => {
       assert.equal(lookupd.received.length, 130, 'no more than 128 commands were under way')
     }))
 
-  void test('lets go of one that falls too far behind', () =>
+  void test('disconnects from a peer that falls too far behind', () =>
     withPeer(async ({ lookupd, peer }) => {
       lookupd.answer = (command) =>
         command.startsWith('IDENTIFY') ? framed(lookupd.info) : undefined
@@ -135,7 +135,7 @@ void suite('the connection to an nsqlookupd', () => {
       assert.equal(count, 10_129)
     }))
 
-  void test('reads answers that come byte by byte, and many at once', () =>
+  void test('reads responses that arrive byte by byte, or many at once', () =>
     withPeer(async ({ lookupd, peer, state }) => {
       for (let i = 0; i < 300; i++) state.push(`REGISTER topic${i}`)
       lookupd.answer = (command) => {
@@ -149,7 +149,7 @@ void suite('the connection to an nsqlookupd', () => {
       assert.deepEqual(lookupd.received.slice(2), state)
     }))
 
-  void test('is not resurrected once closed', () =>
+  void test('does not reconnect once closed', () =>
     withPeer(async ({ lookupd, peer, clock }) => {
       peer.start()
       await until('the connection stands', () => peer.isLive)
@@ -161,7 +161,7 @@ void suite('the connection to an nsqlookupd', () => {
       assert.equal(lookupd.received.length, 2)
     }))
 
-  void test('waits longer after each failure, up to a limit, and never not at all', () => {
+  void test('backs off after each failure, up to a limit, and always waits', () => {
     const longest = [0, 1, 2, 3, 4, 5, 6, 100].map((failures) => retryDelayMs(failures, () => 1))
     assert.deepEqual(longest, [500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000, 15_000])
     assert.equal(

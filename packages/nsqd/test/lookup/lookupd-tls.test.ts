@@ -79,7 +79,7 @@ void suite('nsqd and an nsqlookupd with TLS', () => {
     assert.match(log, /unable to get local issuer/)
   })
 
-  void test('shows its own certificate', async () => {
+  void test('presents its client certificate', async () => {
     const ca = readFileSync(files.ca)
     const demanding = server({ ca, requestCert: true, rejectUnauthorized: true })
     await using lookupd = await FakeNsqlookupd.start({ tls: demanding })
@@ -88,7 +88,7 @@ void suite('nsqd and an nsqlookupd with TLS', () => {
     assert.equal((await tryOnce({ lookupd, tls: client() })).isLive, false)
   })
 
-  void test('says so when the nsqlookupd speaks no TLS', async () => {
+  void test('reports an nsqlookupd that does not support TLS', async () => {
     await using lookupd = await FakeNsqlookupd.start()
     // This is what our nsqlookupd does with a wrong magic.
     lookupd.answer = () => framed('E_BAD_PROTOCOL')

@@ -55,7 +55,7 @@ function depths(nsqd: Nsqd, topicName: string): Record<string, number> {
 }
 
 void suite('nsqd and its nsqlookupds', () => {
-  void test('says who it is', (t) =>
+  void test('identifies itself', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       assert.equal(
         lookupd.received[1],
@@ -65,7 +65,7 @@ void suite('nsqd and its nsqlookupds', () => {
       )
     }))
 
-  void test('tells of broadcast ports where they are set', async (t) => {
+  void test('advertises the broadcast ports if they are set', async (t) => {
     await using lookupd = await FakeNsqlookupd.start()
     const options = {
       nsqlookupdTcpAddresses: [lookupd.address],
@@ -77,7 +77,7 @@ void suite('nsqd and its nsqlookupds', () => {
     assert.match(lookupd.received[1]!, /"http_port":55,"tcp_port":44,/)
   })
 
-  void test('tells all of them what comes and goes', (t) =>
+  void test('announces created and deleted topics and channels to every nsqlookupd', (t) =>
     withLookupds(t, 2, async (nsqd, one, two) => {
       await post(nsqd, '/topic/create?topic=orders')
       await post(nsqd, '/channel/create?topic=orders&channel=a')
@@ -97,7 +97,7 @@ void suite('nsqd and its nsqlookupds', () => {
       }
     }))
 
-  void test('tells of ephemeral ones that go with their consumer', (t) =>
+  void test('unregisters ephemeral names when their consumer leaves', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       const client = await Client.open(nsqd.tcpAddress)
       client.send('SUB t#ephemeral c#ephemeral\n')
@@ -112,7 +112,7 @@ void suite('nsqd and its nsqlookupds', () => {
       ])
     }))
 
-  void test('registers what is there with one that comes back', (t) =>
+  void test('registers everything again with an nsqlookupd that comes back', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       await post(nsqd, '/topic/create?topic=empty')
       await post(nsqd, '/topic/create?topic=orders')
@@ -124,7 +124,7 @@ void suite('nsqd and its nsqlookupds', () => {
       assert.deepEqual(registrations(lookupd), ['REGISTER empty', 'REGISTER orders a'])
     }))
 
-  void test('is not kept from telling one by another that is stuck', (t) =>
+  void test('keeps announcing to one nsqlookupd while another is stuck', (t) =>
     withLookupds(t, 2, async (nsqd, stuck, good) => {
       stuck.answer = () => undefined
       for (let i = 0; i < 20; i++) await post(nsqd, `/topic/create?topic=t${i}`)
@@ -132,7 +132,7 @@ void suite('nsqd and its nsqlookupds', () => {
       assert.ok(registrations(stuck).length >= 1)
     }))
 
-  void test('does not tell one that is no longer configured', (t) =>
+  void test('stops announcing to an nsqlookupd that is no longer configured', (t) =>
     withLookupds(t, 2, async (nsqd, one, two) => {
       nsqd.lookupds.addresses = [two.address]
       await until('the end of the connection', () => one.sockets.size === 0)
@@ -146,7 +146,7 @@ void suite('nsqd and its nsqlookupds', () => {
 })
 
 void suite('channels that a new topic has elsewhere', () => {
-  void test('get its first message, however it is made', (t) =>
+  void test('receive the first message, however the topic is created', (t) =>
     withLookupds(t, 2, async (nsqd, one, two) => {
       one.channels = { orders: ['a', 'b', 'c#ephemeral', 'no name', ''] }
       two.channels = { orders: ['b', 'd'] }
@@ -160,7 +160,7 @@ void suite('channels that a new topic has elsewhere', () => {
       assert.equal(one.asked[0]?.headers.accept, 'application/vnd.nsq; version=1.0')
     }))
 
-  void test('are not asked for again when the topic is known', (t) =>
+  void test('are not queried again for an existing topic', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       await publish(nsqd, 'orders', 'first')
       await publish(nsqd, 'orders', 'second')
@@ -168,7 +168,7 @@ void suite('channels that a new topic has elsewhere', () => {
       assert.equal(lookupd.asked.length, 1)
     }))
 
-  void test('ask with the name escaped', (t) =>
+  void test('are queried with the topic name escaped', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       await publish(nsqd, 'orders#ephemeral', 'first')
       await until('a request for the channels', () => lookupd.asked.length > 0)
@@ -231,7 +231,7 @@ void suite('channels that a new topic has elsewhere', () => {
     ],
   ]
   for (const [what, onHttp] of bad) {
-    void test(`are made from what others know when one answers ${what}`, (t) =>
+    void test(`are created from the other responses when one nsqlookupd returns ${what}`, (t) =>
       withLookupds(t, 2, async (nsqd, broken, good) => {
         broken.onHttp = onHttp
         good.channels = { orders: ['a'] }
@@ -244,7 +244,7 @@ void suite('channels that a new topic has elsewhere', () => {
       }))
   }
 
-  void test('are not asked for where an nsqlookupd has no broadcast address', async (t) => {
+  void test('are not queried from an nsqlookupd without a broadcast address', async (t) => {
     await using lookupd = await FakeNsqlookupd.start()
     lookupd.broadcastAddress = ''
     const nsqd = await runNsqd(t, { nsqlookupdTcpAddresses: [lookupd.address] })
@@ -254,7 +254,7 @@ void suite('channels that a new topic has elsewhere', () => {
     assert.equal(lookupd.asked.length, 0)
   })
 
-  void test('are known to a topic made before the first connection stands', async (t) => {
+  void test('are found for a topic created before the first connection is established', async (t) => {
     await using lookupd = await FakeNsqlookupd.start()
     lookupd.channels = { orders: ['a', 'b'] }
     let identify: (() => void) | undefined
@@ -289,7 +289,7 @@ void suite('channels that a new topic has elsewhere', () => {
     assert.equal((await consumer.next()).text, 'first')
   })
 
-  void test('do not come back when they are deleted before the answer is there', (t) =>
+  void test('are not recreated if they are deleted before the response arrives', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       let answer: (() => void) | undefined
       lookupd.onHttp = (_, response) => {
@@ -308,7 +308,7 @@ void suite('channels that a new topic has elsewhere', () => {
       ])
     }))
 
-  void test('do not outlive the topic they were asked for', (t) =>
+  void test('are not created if the topic is deleted during the query', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       let answer: (() => void) | undefined
       lookupd.onHttp = (_, response) => {

@@ -19,12 +19,12 @@ function resolve(argv: readonly string[], file = '') {
 }
 
 describe('the options of nsqd', () => {
-  it('are all in the example file; TSQ_UPDATE=1 writes it anew', () => {
+  it('are all in the example file, which TSQ_UPDATE=1 regenerates', () => {
     if (process.env['TSQ_UPDATE'] === '1') writeFileSync(EXAMPLE, exampleConfig())
     assert.equal(readFileSync(EXAMPLE, 'utf8'), exampleConfig())
   })
 
-  it('have an example file whose lines are all right and show the defaults', () => {
+  it('have an example file whose lines are valid and show the defaults', () => {
     const lines = readFileSync(EXAMPLE, 'utf8').split('\n')
     const settings = lines.filter((line) => /^# \w+ = /.test(line)).map((line) => line.slice(2))
     assert.ok(settings.length > 30)
@@ -37,7 +37,7 @@ describe('the options of nsqd', () => {
     }
   })
 
-  it('take the flags of nsqd that have no effect here, and say so', () => {
+  it('accept NSQ flags that have no effect here, with a warning', () => {
     const given = resolve([
       '--verbose',
       '--worker-id',
@@ -48,7 +48,7 @@ describe('the options of nsqd', () => {
     assert.equal(given.warnings.length, 4)
   })
 
-  it('take settings of topics from the file alone, and check them', () => {
+  it('accept topic settings only from the file, and validate them', () => {
     const file =
       '[[topics]]\nmatch = "orders.*"\nmax_depth = 5\n[[topics]]\nmatch = "a"\nrate = 0.5'
     const given = resolve(['--config=example'], file)
@@ -66,7 +66,7 @@ describe('the options of nsqd', () => {
     assert.equal(resolve(['--config=example'], 'topics = "a"').kind, 'error')
   })
 
-  it('refuse a --new-topic-channel that names no lasting channel', () => {
+  it('refuse a --new-topic-channel that is not a durable channel name', () => {
     for (const name of ['a b', '', 'a#ephemeral']) {
       const given = resolve(['--new-topic-channel=archive', `--new-topic-channel=${name}`])
       if (given.kind !== 'error') assert.fail(given.kind)

@@ -6,14 +6,14 @@ import { ManualClock, Turn } from '@tsq/broker'
 import { type Executor, CommandReader } from '../../src/session/command-reader.ts'
 import { type Input, NEED_MORE, WAIT } from '../../src/session/input.ts'
 
-/** Takes commands, and as long over each as a test says. */
+/** An executor whose commands each take `costMs` on the manual clock. */
 class SlowSession implements Executor {
   readonly executed: string[] = []
   readonly #clock: ManualClock
   isReading = true
   isEnded = false
   costMs = 0
-  /** Of the next command; undefined for one that is done. */
+  /** The outcome of the next command; undefined if it completes. */
   outcome: number | undefined
 
   constructor(clock: ManualClock) {
@@ -27,7 +27,7 @@ class SlowSession implements Executor {
   refuseLine(): void {
     assert.fail('refused a line')
   }
-  /** Of what a command threw. */
+  /** Called with the error that a command threw. */
   onRefused = (error: unknown): void => {
     throw error
   }
@@ -86,7 +86,7 @@ test('what one connection sends at once is executed over several turns, in order
   )
 })
 
-test('two that send a great deal go on by turns', () => {
+test('two connections that send a lot take turns', () => {
   const clock = new ManualClock()
   const turn = new Turn(clock)
   const sessions = [new SlowSession(clock), new SlowSession(clock)]
@@ -104,7 +104,7 @@ test('two that send a great deal go on by turns', () => {
   }
 })
 
-test('in a turn with much to read a long burst waits and a short one does not', () => {
+test('in a busy turn, a long burst waits and a short one does not', () => {
   const { clock, turn, session, reader } = reading()
   clock.advance(100)
   reader.read(lines(100))
@@ -115,7 +115,7 @@ test('in a turn with much to read a long burst waits and a short one does not', 
   assert.ok(session.executed.length > 100)
 })
 
-test('what comes while a command waits is kept until it has its answer', () => {
+test('input that arrives while a command waits is buffered until it resumes', () => {
   const { session, reader } = reading()
   session.outcome = WAIT
   reader.read(Buffer.from('a\nb\n'))
@@ -128,7 +128,7 @@ test('what comes while a command waits is kept until it has its answer', () => {
   assert.ok(session.isReading && session.isEnded)
 })
 
-test('a peer that takes no answers is not executed, whatever its share', () => {
+test('commands of a peer that reads no responses are not executed, whatever its share', () => {
   const { turn, session, reader } = reading()
   session.costMs = 0.1
   reader.read(lines(100))
@@ -141,7 +141,7 @@ test('a peer that takes no answers is not executed, whatever its share', () => {
   assert.equal(session.executed.length, 100)
 })
 
-test('the beginning of a command is held until its rest has come', () => {
+test('a partial command is buffered until the rest arrives', () => {
   const { session, reader } = reading()
   session.outcome = NEED_MORE
   reader.read(Buffer.from('begun\n1234'))
@@ -152,7 +152,7 @@ test('the beginning of a command is held until its rest has come', () => {
   assert.equal(reader.heldBytes, 0)
 })
 
-test('nothing is held of a connection that is refused in the middle of what was held', () => {
+test('a connection that is refused in the middle of buffered input keeps no buffer', () => {
   const { session, reader } = reading()
   session.outcome = WAIT
   reader.read(lines(100))

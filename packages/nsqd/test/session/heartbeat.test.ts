@@ -49,7 +49,7 @@ test('a silent peer is dropped after two intervals, not later', () => {
   assert.equal(peer.dropped, 'missed two heartbeats')
 })
 
-test('a peer that takes nothing for an interval is dropped', () => {
+test('a peer that reads nothing for an interval is dropped', () => {
   const { clock, peer } = beating()
   peer.stuckSinceMs = 1
   clock.advance(1_000)
@@ -59,7 +59,7 @@ test('a peer that takes nothing for an interval is dropped', () => {
   assert.equal(peer.dropped, 'stopped reading')
 })
 
-test('while the process stood still nobody was silent or stuck', () => {
+test('time in which the process was stalled does not count against a peer', () => {
   const { clock, peer } = beating()
   peer.stuckSinceMs = 900
   clock.halt(60_000)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { OK_FRAME, Outbox } from '../../src/session/outbox.ts'
 import type { Transport } from '../../src/session/transport.ts'
 
-test('messages that follow an answer still being written are given back once, when they are written', () => {
+test('messages queued behind an unfinished write are released once, after they are written', () => {
   const written: (() => void)[] = []
   const transport = {
     pendingBytes: 0,

@@ -7,7 +7,7 @@ import { fuzzSessions } from './session.fuzz.ts'
 
 const DURATION_MS = 2_500
 
-void test('broken commands in broken pieces end connections, never the process', async (t) => {
+void test('invalid commands in random pieces close connections, but never crash the process', async (t) => {
   const seed = SEED
   t.diagnostic(`TSQ_SEED=${seed}`)
   const { connections } = await fuzzSessions(seed, DURATION_MS)

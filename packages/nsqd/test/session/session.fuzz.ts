@@ -1,7 +1,7 @@
 // Feeds an nsqd broken commands:  node packages/nsqd/dist/test/session/session.fuzz.js [seconds] [seed]
 //
-// Every connection sends a stream of commands, good and bad, with bytes changed, cut out and doubled, in random pieces, and
-// then ends its side. Whatever it sent, nsqd must end the connection too, answer others meanwhile, and not grow.
+// Every connection sends valid and invalid commands in random pieces, with bytes changed, removed and duplicated, and then
+// half-closes. nsqd must close the connection too, keep serving other clients, and not grow in memory.
 
 import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'

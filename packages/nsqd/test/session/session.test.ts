@@ -64,7 +64,7 @@ void suite('a session in time', { concurrency: true }, () => {
     lively.close()
   })
 
-  void test('half a body goes on for as long as commands are not due', async (t) => {
+  void test('a body may arrive slowly, within the heartbeat deadline', async (t) => {
     const { tcpAddress } = await runNsqd(t)
     const client = await subscriber(tcpAddress, 'slow-body', 1)
     client.send('PUB slow-body\n\0\0\0\x03')
@@ -102,7 +102,7 @@ async function answered(client: Client): Promise<void> {
   assert.equal(client.frames.shift()?.text, 'OK')
 }
 
-void test('a fatal error can be read although more comes behind the bad command', async (t) => {
+void test('the client can read a fatal error even if it sent more after the invalid command', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   for (const bad of ['NONSENSE\n', 'PUB a/b\n', 'PUB t\n\x7f\xff\xff\xff', 'MPUB t\n\0\0\0\0']) {
     const client = await Client.open(tcpAddress)
@@ -119,7 +119,7 @@ void test('a fatal error can be read although more comes behind the bad command'
   }
 })
 
-void test('bodies that are announced and do not come take no memory', async (t) => {
+void test('bodies that are declared but never sent take no memory', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const open = (): Promise<Client[]> =>
     Promise.all(Array.from({ length: 200 }, () => Client.open(tcpAddress)))
@@ -157,7 +157,7 @@ void test('an MPUB whose messages exceed --max-body-size is refused, whatever it
   await client.ended()
 })
 
-void test('a batch of a great many messages is published over several turns and answered once', async (t) => {
+void test('a very large batch is published over several turns and acknowledged once', async (t) => {
   const nsqd = await runNsqd(t)
   const count = 300_000
   const [busy, other] = [await Client.open(nsqd.tcpAddress), await Client.open(nsqd.tcpAddress)]
@@ -173,7 +173,7 @@ void test('a batch of a great many messages is published over several turns and 
   for (const client of [busy, other]) client.close()
 })
 
-void test('connections hold no more together than --connection-bytes: the one that holds most goes', async (t) => {
+void test('above --connection-bytes, the connection with the largest buffers is closed', async (t) => {
   const limitBytes = 20 * MIB
   const { tcpAddress } = await runNsqd(t, { connectionBytes: limitBytes })
   const modest = await Client.open(tcpAddress)
@@ -192,7 +192,7 @@ void test('connections hold no more together than --connection-bytes: the one th
   for (const client of [modest, ...greedy]) client.close()
 })
 
-void test('a client that publishes to itself gets the answer before the message', async (t) => {
+void test('a client that publishes to itself gets the response before the message', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const client = await subscriber(tcpAddress, 'self', 100)
   for (let i = 0; i < 50; i++) {
@@ -203,7 +203,7 @@ void test('a client that publishes to itself gets the answer before the message'
   client.close()
 })
 
-void test('a line without an end closes the connection however much more comes', async (t) => {
+void test('an overlong line closes the connection, however much more is sent', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const client = await Client.open(tcpAddress)
   for (let i = 0; i < 64 && !client.isEnded; i++) {
@@ -214,7 +214,7 @@ void test('a line without an end closes the connection however much more comes',
   assert.deepEqual(client.frames, [])
 })
 
-void test('a consumer that does not read delays no other on its channel or beside it', async (t) => {
+void test('a consumer that does not read delays no consumer on its own or another channel', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const stuck = await subscriber(tcpAddress, 'busy', 50)
   stuck.socket.pause()
@@ -224,7 +224,7 @@ void test('a consumer that does not read delays no other on its channel or besid
   await publish(tcpAddress, 'busy', ...Array.from({ length: count }, () => body))
   const beside = await Client.open(tcpAddress)
   await answered(beside)
-  // The stuck one holds at most its ready count; all others come to its neighbour.
+  // The stuck consumer holds at most its ready count. The other one gets the remaining messages.
   const got: Frame[] = []
   while (got.length < count - 50) {
     const frame = await good.next()
@@ -235,7 +235,7 @@ void test('a consumer that does not read delays no other on its channel or besid
   for (const client of [stuck, good, beside]) client.close()
 })
 
-void test('a client that reads no answers is not read from without end', async (t) => {
+void test('nsqd stops reading from a client that reads no responses', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const flood = await subscriber(tcpAddress, 'flood', 0)
   flood.socket.pause()
@@ -252,7 +252,7 @@ void test('a client that reads no answers is not read from without end', async (
   for (const client of [flood, other]) client.close()
 })
 
-void test('what a torn connection had in flight comes at once to another consumer', async (t) => {
+void test('messages in flight on a lost connection are immediately redelivered to another consumer', async (t) => {
   const { tcpAddress } = await runNsqd(t)
   const first = await subscriber(tcpAddress, 'torn', 10)
   await publish(tcpAddress, 'torn', 'a', 'b', 'c')
@@ -267,7 +267,7 @@ void test('what a torn connection had in flight comes at once to another consume
   second.close()
 })
 
-void test('a topic is made by a valid publish only, not by a refused one as in nsqd 1.3.0', async (t) => {
+void test('only a valid publish creates a topic, unlike in nsqd 1.3.0', async (t) => {
   const nsqd = await runNsqd(t)
   for (const bad of ['MPUB made\n\0\0\0\0', 'MPUB made\n\0\0\0\x08\0\0\0\x01\0\0\0\0']) {
     const client = await Client.open(nsqd.tcpAddress)

@@ -7,21 +7,21 @@ import { KILLED } from './world/machine.ts'
 import { LONGEST_DELAY_MS } from './world/settings.ts'
 import type { World } from './world/world.ts'
 
-/** Long enough for another node to take over what a dead one had. */
+/** Long enough for another node to adopt a dead node's backlog. */
 const ADOPTED_MS = 60_000
 const READY_COUNT = 2_500
-/** How long consumers work on what they have. */
+/** How long each round of consuming lasts. */
 const ROUND_MS = 5_000
 
-/** Everything works again, and consumers take all that is left. Nothing that was promised may be missing then. */
+/** Repairs all faults and consumes everything that is left. No acknowledged message may be missing afterwards. */
 export async function end(world: World): Promise<void> {
   world.truth.isEnding = true
   await mend(world)
   const served = new Set<string>()
   const consumers = await consumeAll(world, served)
-  // Once more for what comes due at the very end.
+  // One extra round for messages that become due at the very end.
   for (let ms = 0; ms <= LONGEST_DELAY_MS + ROUND_MS; ms += ROUND_MS) {
-    // Messages may have died meanwhile.
+    // New dead-letter topics may have appeared.
     consumers.push(...(await consumeAll(world, served)))
     await finishAll(world, consumers)
     await world.pass(ROUND_MS)
@@ -41,7 +41,7 @@ async function mend(world: World): Promise<void> {
   for (const machine of world.machines) {
     machine.process?.disk.heal()
     machine.process?.disk.dieAfter(Infinity, 0)
-    // One that is down starts for good.
+    // A node that is down must survive its next start.
     machine.fate = KILLED
     if (machine.way !== undefined) machine.way.isCut = false
   }
@@ -53,7 +53,7 @@ async function mend(world: World): Promise<void> {
   await world.pass(world.replicaStreams === undefined ? 31_000 : ADOPTED_MS)
 }
 
-/** Makes a consumer for each channel of the topics that are not served yet, on every node. */
+/** Creates a consumer for each channel of the topics that have none yet, on every node. */
 async function consumeAll(world: World, served: Set<string>): Promise<Client[]> {
   const consumers: Client[] = []
   for (const { nodeId, process } of world.machines) {
@@ -73,7 +73,7 @@ async function consumeAll(world: World, served: Set<string>): Promise<Client[]> 
           channel: channel.name,
           readyCount: READY_COUNT,
           msgTimeoutMs: 20_000,
-          // A letter says there what has died.
+          // A dead letter's headers identify the original message.
           takesHeaders: hasLetters(topic.name),
         })
         consumers.push(consumer)
@@ -85,7 +85,7 @@ async function consumeAll(world: World, served: Set<string>): Promise<Client[]> 
   return consumers
 }
 
-/** Finishes what consumers have, and what comes when that is finished. */
+/** Finishes all messages in flight, and those delivered as a result. */
 async function finishAll(world: World, consumers: readonly Client[]): Promise<void> {
   while (world.truth.broken === undefined) {
     if (consumers.every(({ held }) => held.size === 0)) return

@@ -1,5 +1,5 @@
-// Lets 100,000 small worlds happen, in parts: node packages/nsqd/dist/test/simulation/main.js [--minutes=55]
-// Or those of some seeds:                     node packages/nsqd/dist/test/simulation/main.js <first seed> [count]
+// Runs 100,000 scenarios, in parts: node packages/nsqd/dist/test/simulation/main.js [--minutes=55]
+// Or chosen seeds:                  node packages/nsqd/dist/test/simulation/main.js <first seed> [count]
 
 import { runInParts } from '@tsq/testing'
 

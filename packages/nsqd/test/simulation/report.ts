@@ -2,10 +2,10 @@ import { shorten } from './shorten.ts'
 import { simulate } from './simulate.ts'
 import type { Story } from './story.ts'
 
-/** How a seed is repeated, from the root of the repository. */
+/** The command that reproduces a seed, from the root of the repository. */
 const COMMAND = 'node packages/nsqd/dist/test/simulation/main.js'
 
-/** Lets a story happen. Returns the shortest one in which a rule does not hold, in plain words; undefined if all hold. */
+/** Runs a scenario. If it violates an invariant, returns a description of the shortest scenario that does too. */
 export async function problemOf(story: Story): Promise<string | undefined> {
   if ((await simulate(story)).broken === undefined) return undefined
   const { broken, told } = await shorten(story)

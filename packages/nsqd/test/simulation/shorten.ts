@@ -1,10 +1,10 @@
 import { type Outcome, simulate } from './simulate.ts'
 import type { Step, Story } from './story.ts'
 
-/** A short story is worth so many tries, which take seconds. */
+/** The budget for shrinking, which amounts to a few seconds. */
 const MOST_TRIES = 500
 
-/** Leaves out of a failing story every step that it does not need to break the same rule. */
+/** Removes every step from a failing scenario that is not needed to violate the same invariant. */
 export async function shorten(story: Story): Promise<Outcome> {
   let outcome = await simulate(story)
   const rule = outcome.broken?.rule
@@ -18,7 +18,7 @@ export async function shorten(story: Story): Promise<Outcome> {
     outcome = again
     return true
   }
-  // What did nothing is not needed, unless it stirred the world as a step between others.
+  // First drop the steps without effect. That can fail, since they also let callbacks run between other steps.
   if (!(await attempt(steps))) steps = story.steps
   let length: number
   do {
@@ -29,7 +29,7 @@ export async function shorten(story: Story): Promise<Outcome> {
         await attempt([...steps.slice(0, from), ...steps.slice(at + size)])
       }
     }
-    // Without one step others may be needless too.
+    // Removing one step may make others unnecessary.
   } while (steps.length < length)
   return outcome
 }

@@ -6,17 +6,17 @@ import { OPERATIONS, type Step, type Story } from './story.ts'
 import type { Broken } from './truth/truth.ts'
 import { World } from './world/world.ts'
 
-/** What came of a story. */
+/** The result of a scenario. */
 export interface Outcome {
-  /** The first rule that did not hold; undefined if all did. */
+  /** The first violated invariant, if any. */
   readonly broken: Broken | undefined
-  /** The steps that did something, in plain words. */
+  /** The steps that had an effect, with their descriptions. */
   readonly told: readonly { readonly step: Step; readonly atMs: number; readonly text: string }[]
-  /** For comparing two runs of one story. */
+  /** For comparing two runs of one scenario. */
   readonly deliveries: number
 }
 
-/** Lets a story happen, and checks after each step that all is as it must be. */
+/** Runs a scenario, and checks the invariants after each step. */
 export async function simulate({ settings, steps }: Omit<Story, 'seed'>): Promise<Outcome> {
   const world = await World.make(settings)
   const { truth } = world
@@ -28,7 +28,7 @@ export async function simulate({ settings, steps }: Omit<Story, 'seed'>): Promis
     const atMs = world.nowMs
     const text = await run(step, world, random)
     if (text !== undefined) told.push({ step, atMs, text })
-    // Now and then the next step comes before all is done.
+    // Sometimes the next step starts before nsqd is idle.
     if (random.chance(0.2)) {
       world.stir(random.below(4))
     } else {
@@ -40,7 +40,7 @@ export async function simulate({ settings, steps }: Omit<Story, 'seed'>): Promis
   return { broken: truth.broken, told, deliveries: truth.deliveries }
 }
 
-/** What an operator asks for must not throw. */
+/** Reports an exception from an operation as a violation. */
 async function run(
   { operation, number }: Step,
   world: World,

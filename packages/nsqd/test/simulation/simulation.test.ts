@@ -10,14 +10,14 @@ import { type Story, storyOf } from './story.ts'
 /** simulation.full.test.ts continues with the next seeds. */
 const SEEDS = 200
 
-test('whatever clients, operators, disks, networks and clocks do, what nsqd promises holds', async () => {
+test('the invariants hold under random client, operator, disk, network and clock events', async () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     const problem = await problemOf(storyOf(seed))
     assert.equal(problem, undefined, problem)
   }
 })
 
-test('a seed tells the same story each time', async () => {
+test('a seed produces the same scenario and result each time', async () => {
   let deliveries = 0
   for (let seed = 1; seed <= 10; seed++) {
     const [first, second] = [await simulate(storyOf(seed)), await simulate(storyOf(seed))]
@@ -27,7 +27,7 @@ test('a seed tells the same story each time', async () => {
   assert.ok(deliveries > 100)
 })
 
-test('an nsqd that breaks its word is found, and told in a short story', async () => {
+test('a broken durability guarantee is detected and shrunk to a short scenario', async () => {
   let problem: string | undefined
   for (let seed = 1; problem === undefined && seed <= SEEDS; seed++) {
     const story = storyOf(seed)

@@ -18,14 +18,14 @@ export const OPERATIONS: Operations = {
   ...MAINTENANCE,
 }
 
-/** In a crowded world each step is about hundreds of clients. */
+/** Fewer steps for scenarios with thousands of clients, where each step involves hundreds. */
 const CROWDED_STEPS = 15
 
 export interface Step {
   readonly number: number
   /** One of {@link OPERATIONS}. */
   readonly operation: string
-  /** Its random numbers are its own, so they stay when other steps are left out. */
+  /** Each step has its own seed, so that removing other steps does not change it. */
   readonly seed: number
 }
 
@@ -36,10 +36,10 @@ export interface Story {
 }
 
 export function storyOf(seed: number): Story {
-  // Neighbouring seeds must not begin alike.
+  // Scrambled, so that consecutive seeds give unrelated scenarios.
   const random = new Random(Math.imul(seed, 0x9e3779b1))
   const settings = settingsOf(random)
-  // Each story leaves some operations out and does others more often, since many together hide what few would show.
+  // Each scenario omits some operations and favours others, since mixing all of them hides bugs that a few would expose.
   const operations = Object.entries(OPERATIONS)
     .filter(([, operation]) => operation.isFor?.(settings) !== false)
     .map(([name, { weight, isNeeded }]) => {

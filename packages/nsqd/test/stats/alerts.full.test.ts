@@ -26,7 +26,7 @@ function promtool(...args: string[]): string {
   return execFileSync('promtool', args, { cwd: FOLDER, encoding: 'utf8' })
 }
 
-/** Of a topic with one partition, which has no leader. */
+/** The metrics of a topic with one partition, which has no leader. */
 function partitionMetricsText(): string {
   const coordinator = {
     catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }] } }) },
@@ -41,12 +41,12 @@ function partitionMetricsText(): string {
 }
 
 describe('the alert rules', () => {
-  it('fire when they should, and not for a node that is well', { skip: promtoolMissing() }, () => {
+  it('fire when they should, and not for a healthy node', { skip: promtoolMissing() }, () => {
     assert.match(promtool('check', 'rules', RULES), /SUCCESS: \d+ rules found/)
     assert.match(promtool('test', 'rules', 'tsq-nsqd.rules.test.yml'), /SUCCESS/)
   })
 
-  it('ask only for metrics that /metrics has', async (t) => {
+  it('use only metrics that /metrics has', async (t) => {
     const topics = [{ match: '*', max_attempts: 5 }]
     const nsqd = await runNsqd(t, { topics, gossipAddress: '127.0.0.1:0' })
     await post(nsqd, '/topic/create?topic=orders')

@@ -50,7 +50,7 @@ function labelsUsed(expr: string): string[] {
 }
 
 describe('the Grafana dashboard', () => {
-  it('asks only for metrics and labels that /metrics has', async (t) => {
+  it('uses only metrics and labels that /metrics has', async (t) => {
     const nsqd = await runNsqd(t, {
       e2eLatencyPercentiles: [0.99],
       topics: [{ match: '*', max_attempts: 5 }],
@@ -92,7 +92,7 @@ describe('the Grafana dashboard', () => {
         .matchAll(/\b([a-z_]+)\s*\(/g)
       for (const [, word] of words) assert.ok(FUNCTIONS.includes(word!), `${where}: ${word}()`)
     }
-    // What is counted is shown somewhere.
+    // Every counted metric appears in some panel.
     const unseen = [...labels.keys()].filter(
       (name) => !asked.has(name) && !/_(bucket|sum|count)$/.test(name),
     )

@@ -13,7 +13,7 @@ function lagOf(lags: Lags, broker: MemoryBroker, channel = 'c'): Lag {
   return lags.ofChannel(of, of.stats())
 }
 
-/** Counts what is read from files, and how many reads are under way at a time. */
+/** Counts file reads, and how many run concurrently. */
 function watchReads(broker: MemoryBroker): { count: number; bytes: number; most: number } {
   const seen = { count: 0, bytes: 0, most: 0 }
   let now = 0
@@ -49,7 +49,7 @@ describe('the lag of a channel', () => {
     assert.equal(lagOf(lags, broker).oldestMs, 65_000, 'what was requeued does again')
   })
 
-  it('leaves out what is deferred', () => {
+  it('ignores deferred messages', () => {
     const broker = new MemoryBroker()
     const lags = new Lags(broker.clock)
     broker.consume('c', { readyCount: 0 })
@@ -61,7 +61,7 @@ describe('the lag of a channel', () => {
     assert.equal(lagOf(lags, broker).oldestMs, 1_000)
   })
 
-  it('says when nothing will wait any more, or that this is not in sight', () => {
+  it('estimates the drain time, or reports that the backlog is not shrinking', () => {
     const broker = new MemoryBroker()
     const lags = new Lags(broker.clock)
     const consumer = broker.consume('c', { readyCount: 0 })
@@ -83,10 +83,10 @@ describe('the lag of a channel', () => {
 })
 
 describe('a backlog that is on disk only', () => {
-  it('has its age read once, in the background, however often somebody asks', async () => {
+  it('has its age read once, in the background, however often it is requested', async () => {
     const before = new MemoryBroker(SMALL)
     for (const name of ['a', 'b', 'c']) before.channel('t', name)
-    // One batch each, so that the one asked for lies behind others in its block.
+    // One batch each, so that the requested message is not the first in its block.
     for (const minute of [0, 1, 2]) {
       before.pub(`${minute}`)
       before.advance(60_000)
@@ -126,7 +126,7 @@ describe('a backlog that is on disk only', () => {
 })
 
 describe('the lag of a topic', () => {
-  it('is that of what no channel has been given', () => {
+  it('is the age of the oldest message that no channel has received', () => {
     const broker = new MemoryBroker()
     const lags = new Lags(broker.clock)
     const lag = (): Lag => lags.ofTopic(broker.t, broker.t.stats().depth)

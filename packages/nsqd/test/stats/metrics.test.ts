@@ -25,13 +25,13 @@ function valueOf(
     ?.value
 }
 
-/** The topics that have figures, in order. */
+/** The topics that have their own series, in order. */
 function topicsIn(metrics: ReadonlyMap<string, ParsedMetric>): (string | undefined)[] {
   return metrics.get('nsqd_topic_messages_total')!.samples.map(({ labels }) => labels.get('topic'))
 }
 
 describe('/metrics', () => {
-  it('tells of a setting only where it is on', async (t) => {
+  it('includes the metrics of a setting only if it is on', async (t) => {
     const nsqd = await runNsqd(t, {
       topics: [
         {
@@ -89,7 +89,7 @@ describe('/metrics', () => {
     ])
   })
 
-  it('tells what happened to topics, channels and clients', async (t) => {
+  it('reports the activity of topics, channels and clients', async (t) => {
     const nsqd = await runNsqd(t, { e2eLatencyPercentiles: [0.99] })
     const producer = await Client.open(nsqd.tcpAddress)
     for (const body of ['one', 'two', 'three']) await producer.publish('orders', body)
@@ -124,12 +124,12 @@ describe('/metrics', () => {
     assert.ok(valueOf(metrics, 'nsqd_event_loop_busy_seconds_total')! > 0)
   })
 
-  it('leaves latencies out where nobody asked for them', async (t) => {
+  it('omits latencies unless percentiles are configured', async (t) => {
     const nsqd = await runNsqd(t)
     assert.ok(!(await scrape(nsqd)).has('nsqd_channel_e2e_latency_seconds'))
   })
 
-  it('is bounded: what is past --metrics-max-series is summed, and its counters only rise', async (t) => {
+  it('aggregates series beyond --metrics-max-series, with counters that never decrease', async (t) => {
     const nsqd = await runNsqd(t, { metricsMaxSeries: 2 })
     for (const name of ['a', 'b', 'c', 'd']) {
       await post(nsqd, `/pub?topic=${name}`, 'x')
@@ -151,7 +151,7 @@ describe('/metrics', () => {
     assert.equal(valueOf(second, 'nsqd_topic_depth', other), 0)
   })
 
-  it('has the oldest age of those that are summed, and leaves out what is not known', async (t) => {
+  it('reports the maximum age for aggregated series, and omits unknown values', async (t) => {
     const nsqd = await runNsqd(t, { metricsMaxSeries: 1 })
     for (const name of ['a', 'b', 'c']) {
       await post(nsqd, `/pub?topic=${name}`, 'x')
@@ -166,7 +166,7 @@ describe('/metrics', () => {
     assert.ok(valueOf(first, 'nsqd_disk_free_bytes')! > 0)
   })
 
-  it('tells how late the event loop was', async (t) => {
+  it('reports the event loop delay', async (t) => {
     const nsqd = await runNsqd(t)
     await scrape(nsqd)
     const end = performance.now() + 150

@@ -88,7 +88,7 @@ describe('statsd lines', () => {
     ])
   })
 
-  it('tell counters as differences, in full after a topic was made anew', () => {
+  it('send counters as differences, and in full after a topic is recreated', () => {
     const first = new StatsdLines('', new Map())
     doAll(first.add(snapshot(10), { excludeEphemeral: false }))
     const second = new StatsdLines('', first.counters)
@@ -110,7 +110,7 @@ describe('statsd lines', () => {
     assert.deepEqual(doAll(packLines([], 10)), [])
   })
 
-  it('open with the prefix, the address in it with underscores', () => {
+  it('start with the prefix, whose address uses underscores', () => {
     assert.equal(expandPrefix('nsq.%s', 'my.host.example:4151'), 'nsq.my_host_example_4151.')
     assert.equal(expandPrefix('a.%s.%s.', 'h:1'), 'a.h_1.h_1.')
     assert.equal(expandPrefix('', 'h:1'), '')
@@ -128,7 +128,7 @@ async function listener(t: TestContext): Promise<{ socket: Socket; packets: Buff
 }
 
 describe('the push to statsd', () => {
-  it('arrives in small packets, with memory figures', async (t) => {
+  it('arrives in small packets, with memory metrics', async (t) => {
     const { socket, packets } = await listener(t)
     const { port } = socket.address()
     const nsqd = await runNsqd(t, {
@@ -149,7 +149,7 @@ describe('the push to statsd', () => {
     assert.ok(packets.every((packet) => packet.length <= 508 && packet.at(-1) === 10))
   })
 
-  it('is spread over the interval, and goes at once when nsqd stops', async (t) => {
+  it('is spread over the interval, and is flushed when nsqd stops', async (t) => {
     const { socket, packets } = await listener(t)
     const { port } = socket.address()
     const nsqd = await runNsqd(t, {
@@ -165,7 +165,7 @@ describe('the push to statsd', () => {
     await until('the rest', () => packets.length === 13)
   })
 
-  it('that nobody takes is a warning, not a failure', async (t) => {
+  it('logs a warning if the port is closed', async (t) => {
     const nsqd = await runNsqd(t, {
       statsdAddress: 'no-such-host.invalid:1',
       statsdIntervalMs: 100,

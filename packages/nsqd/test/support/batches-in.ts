@@ -9,7 +9,7 @@ export interface HomeBatch {
   readonly count: number
 }
 
-/** The batches of messages in a record; of one that is cut into parts, the first. @throws if the record is damaged. */
+/** The message batches in a record; of a fragmented batch, only the first fragment. @throws if the record is damaged. */
 export function batchesIn(record: Buffer): HomeBatch[] {
   const read = readRecord(record)
   if (read === undefined) throw new Error('the record is damaged')

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TlsOptions } from 'node:tls'
 
-/** A request as it came. */
+/** A request as it was received. */
 export interface AuthQuery {
   readonly method: string
   readonly url: string
@@ -14,7 +14,7 @@ export interface AuthQuery {
   readonly body: string
 }
 
-/** An auth server whose answers a test sets. */
+/** An auth server whose responses a test sets. */
 export class FakeAuthServer implements AsyncDisposable {
   readonly queries: AuthQuery[] = []
   /** Answers a query; with {@link allowAll} unless set. */
@@ -58,7 +58,7 @@ export class FakeAuthServer implements AsyncDisposable {
   }
 }
 
-/** An answer that allows everything, with other fields where given. */
+/** A response that allows everything, with optional overrides. */
 export function allowAll(fields: object = {}): string {
   const everything = { topic: '.*', channels: ['.*'], permissions: ['subscribe', 'publish'] }
   return JSON.stringify({

@@ -17,7 +17,7 @@ interface FakeOptions {
 
 /** An nsqlookupd for tests. It records every command, and answers correctly unless a test sets other answers. */
 export class FakeNsqlookupd implements AsyncDisposable {
-  /** What it was sent by TCP, over all connections: `connect`, then lines; IDENTIFY with its body. */
+  /** Everything received over TCP, on all connections: `connect`, then lines; IDENTIFY with its body. */
   readonly received: string[] = []
   /** Paths and queries asked for by HTTP. */
   readonly asked: IncomingMessage[] = []
@@ -63,7 +63,7 @@ export class FakeNsqlookupd implements AsyncDisposable {
     return (this.#http.address() as AddressInfo).port
   }
 
-  /** The right answer to IDENTIFY. */
+  /** The correct response to IDENTIFY. */
   get info(): string {
     const { broadcastAddress, httpPort } = this
     return JSON.stringify({

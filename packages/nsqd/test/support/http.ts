@@ -2,7 +2,7 @@ import { request } from 'node:http'
 
 import type { Nsqd } from '../../src/index.ts'
 
-/** An answer, with the headers that NSQ's tools look at. */
+/** A response, with the headers that NSQ's tools read. */
 export interface Answer {
   readonly status: number
   readonly body: string
@@ -47,7 +47,7 @@ export function call(
   })
 }
 
-/** @throws where nsqd answers with an error. */
+/** @throws if nsqd responds with an error. */
 export async function get(nsqd: Nsqd, target: string): Promise<string> {
   return bodyOf(target, await call(nsqd.httpAddress, 'GET', target))
 }
@@ -56,7 +56,7 @@ export async function getJson(nsqd: Nsqd, target: string): Promise<unknown> {
   return JSON.parse(await get(nsqd, target))
 }
 
-/** @throws where nsqd answers with an error. */
+/** @throws if nsqd responds with an error. */
 export async function post(nsqd: Nsqd, target: string, body = ''): Promise<void> {
   bodyOf(target, await call(nsqd.httpAddress, 'POST', target, body))
 }

@@ -1,4 +1,4 @@
-// For tests outside of this package that look at homes, or take them. Never published.
+// Helpers for tests outside this package, such as those that inspect or claim replica streams. Never published.
 
 export { batchesIn } from './batches-in.ts'
 export type { HomeBatch } from './batches-in.ts'

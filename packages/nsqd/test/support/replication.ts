@@ -4,7 +4,7 @@ import { Metrics } from '@tsq/daemon'
 import type { AdoptedStream, ReplicationView } from '../../src/replication/stats.ts'
 import { replicationMetrics } from '../../src/stats/metrics/replication-metrics.ts'
 
-/** A node that copies `orders` alone, and serves what b1 left. */
+/** A node that replicates only `orders`, and has adopted the backlog of node b1. */
 export function fakeReplication(given: Partial<ReplicationView> = {}): ReplicationView {
   const ackTimes = new Histogram()
   ackTimes.record(3)

@@ -6,9 +6,9 @@ import { lastOwnerOf } from '../../src/replication/owners/owners.ts'
 import { SystemClock } from '../../src/system/system-clock.ts'
 
 /**
- * Becomes the owner of a home whose owner may be alive, and then falls silent.
+ * Claims a replica stream whose owner may be alive, and then sends no heartbeats.
  *
- * @param last its last record. Returns false if there is another one meanwhile.
+ * @param last the number of its last record. Returns false if another record has been appended since.
  */
 export async function seizeHome(
   replicaStreams: ReplicaStreams,

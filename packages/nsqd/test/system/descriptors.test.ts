@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { shareDescriptors } from '../../src/system/descriptors.ts'
 
-test('segments, connections and a reserve fit into the descriptors there are', () => {
+test('segments, connections and a reserve fit within the descriptor limit', () => {
   for (const limit of [256, 1_024, 4_096, 20_000, 1_048_576]) {
     for (const maxOpenFiles of [16, 512, 100_000]) {
       const { segmentFiles, http, tcp } = shareDescriptors(limit, maxOpenFiles)
@@ -13,7 +13,7 @@ test('segments, connections and a reserve fit into the descriptors there are', (
   }
 })
 
-test('what strangers can open at the port for gossip is kept free too', () => {
+test('descriptors are reserved for incoming gossip connections', () => {
   for (const limit of [1_024, 4_096, 1_048_576]) {
     const { segmentFiles, http, tcp } = shareDescriptors(limit, 512, true)
     assert.ok(segmentFiles + 2 * http + tcp + 64 + 256 <= limit, String(limit))
@@ -21,7 +21,7 @@ test('what strangers can open at the port for gossip is kept free too', () => {
   }
 })
 
-test('where there is no limit, connections have none', () => {
+test('connections are unlimited if descriptors are', () => {
   assert.deepEqual(shareDescriptors(Infinity, 512), {
     segmentFiles: 512,
     http: 8_192,

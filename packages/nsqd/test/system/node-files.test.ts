@@ -6,7 +6,7 @@ import { TempFolder } from '@tsq/testing'
 
 import { NodeFiles } from '../../src/system/node-files.ts'
 
-test('a large content replaces the old one at its last step, and not before', () => {
+test('a large file is replaced only at the last step', () => {
   using folder = new TempFolder('files')
   const file = folder.at('a.channel')
   const files = new NodeFiles()
@@ -22,7 +22,7 @@ test('a large content replaces the old one at its last step, and not before', ()
   assert.deepEqual(readdirSync(folder.path), ['a.channel'])
 })
 
-test('a replacement that is given up leaves the old content and nothing else', () => {
+test('an abandoned replacement leaves the old content and no temporary file', () => {
   using folder = new TempFolder('files')
   const file = folder.at('a.channel')
   const files = new NodeFiles()

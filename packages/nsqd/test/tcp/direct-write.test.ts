@@ -52,7 +52,7 @@ test('bytes keep their order when the socket fills up, and every write is report
   assert.equal(reported, pieces.length)
 })
 
-test('a destroyed socket does not write to whoever has its descriptor now', async (t) => {
+test('a destroyed socket does not write to its reused descriptor', async (t) => {
   const closed = await socketPair(t)
   closed.socket.destroy()
   const { socket, peer, descriptor } = await socketPair(t)

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
 
-test('without TLS there are no secrets to write down, and nsqd says so', async (t) => {
+test('--tls-keylog without TLS logs a warning', async (t) => {
   const tlsKeyLog = path.join(await temporaryFolder(t), 'secrets.log')
   const lines: string[] = []
   await runNsqd(t, { tlsKeyLog }, (line) => lines.push(line))

@@ -10,7 +10,7 @@ import { startReading } from '../../src/tcp/read-buffer.ts'
 import { runNsqd } from '../support/nsqd.ts'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 
-/** Both ends of a connection that was accepted in the way of nsqd. */
+/** Both ends of a connection that was accepted as nsqd accepts them. */
 async function accept(t: TestContext): Promise<{ accepted: Socket; client: Socket }> {
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true })
   server.listen(0, '127.0.0.1')
@@ -50,7 +50,7 @@ void suite('a connection that was accepted paused is read', { timeout: 10_000 },
     assert.notEqual(stream, accepted)
   })
 
-  void test('in the ordinary way where Node lacks what that needs', async (t) => {
+  void test('in the ordinary way if Node lacks the internals for the shared buffer', async (t) => {
     const { accepted, client } = await accept(t)
     const { _handle: handle } = accepted as unknown as { _handle: { useUserBuffer: unknown } }
     assert.equal(typeof handle.useUserBuffer, 'function')

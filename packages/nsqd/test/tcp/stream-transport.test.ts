@@ -59,7 +59,7 @@ test('a session over a duplex pair answers a PUB, and ends with its peer', async
   assert.equal(sessions.size, 0)
 })
 
-test('a peer that comes by IPv4 to a port for both is known by its IPv4 address', (t) => {
+test('an IPv4 peer on a dual-stack port is reported with its IPv4 address', (t) => {
   const { sessions } = openSessions(t)
   const [, far] = duplexPair()
   const accepted = Object.assign(far, { remoteAddress: '::ffff:10.1.2.3', remotePort: 5 })

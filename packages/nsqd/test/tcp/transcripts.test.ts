@@ -59,7 +59,7 @@ for (const file of readdirSync(folder).filter((name) => name.endsWith('.txt'))) 
   const transcript = parseTranscript(readFileSync(path.join(folder, file), 'utf8'))
   void suite(`transcript ${file}`, { concurrency: true }, () => {
     for (const [name, split] of splitters) {
-      void test(`answers as written down when sent ${name}`, async (t) => {
+      void test(`matches the transcript when sent ${name}`, async (t) => {
         const address = mode.includes(':')
           ? mode
           : (await runNsqd(t, transcript.options)).tcpAddress

@@ -1,4 +1,4 @@
-// TLS: who must use it, who gets in, and what a failed handshake is told.
+// TLS: when it is required, which clients are accepted, and how a failed handshake is reported.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -41,7 +41,7 @@ void suite('TLS', () => {
     { version: 'TLSv1.3', min: 'tls1.3', shown: 'TLS1.3' },
   ] as const
   for (const { version, min, shown } of versions) {
-    void test(`${version} is spoken where ${min} is the oldest`, async (t) => {
+    void test(`${version} is accepted if ${min} is the minimum`, async (t) => {
       const nsqd = await runNsqd(t, { ...withTls, tlsMinVersion: min })
       const tls: ConnectionOptions = {
         minVersion: version,
@@ -57,7 +57,7 @@ void suite('TLS', () => {
     })
   }
 
-  void test('that is too old fails, and is said so in plain', async (t) => {
+  void test('that is too old fails, with a plaintext error', async (t) => {
     const nsqd = await runNsqd(t, { ...withTls, tlsMinVersion: 'tls1.3' })
     const client = await UpgradingClient.open(nsqd.tcpAddress)
     await client.identify({ tls_v1: true })
@@ -65,7 +65,7 @@ void suite('TLS', () => {
     client.close()
   })
 
-  void test('garbage instead of a handshake is answered in plain', async (t) => {
+  void test('garbage instead of a handshake gets a plaintext error', async (t) => {
     const lines: string[] = []
     const nsqd = await runNsqd(t, withTls, (line) => lines.push(line))
     const client = await UpgradingClient.open(nsqd.tcpAddress)
@@ -113,7 +113,7 @@ void suite('TLS', () => {
     while ([...nsqd.statsSource().sessions].length > 0) await new Promise(setImmediate)
   })
 
-  void test('nsqd stops while handshakes are under way', async (t) => {
+  void test('nsqd stops while handshakes are in progress', async (t) => {
     const nsqd = await runNsqd(t, withTls)
     const client = await UpgradingClient.open(nsqd.tcpAddress)
     await client.identify({ tls_v1: true })
@@ -121,7 +121,7 @@ void suite('TLS', () => {
     await client.ended()
   })
 
-  void test('garbage behind a handshake closes the connection', async (t) => {
+  void test('garbage after a handshake closes the connection', async (t) => {
     const nsqd = await runNsqd(t, withTls)
     const { client } = await UpgradingClient.identified(nsqd.tcpAddress, { tls_v1: true })
     client.socket.on('error', () => undefined)
@@ -145,7 +145,7 @@ void suite('TLS required', () => {
     })
   }
 
-  void test('repeats what was sent byte by byte', async (t) => {
+  void test('echoes the refused command byte for byte', async (t) => {
     const nsqd = await runNsqd(t, { ...withTls, tlsRequired: 'tcp-https' })
     const client = await UpgradingClient.open(nsqd.tcpAddress)
     client.send('\xff\xe9\n')
@@ -245,7 +245,7 @@ void suite('HTTPS', () => {
     assert.equal(JSON.parse(info.body)['tcp_port'], nsqd.tcpPort)
   })
 
-  void test('tells who speaks plain HTTP to it', async (t) => {
+  void test('reports an error to a client that sends plain HTTP', async (t) => {
     const nsqd = await runNsqd(t, withTls)
     const socket = connectTcp(nsqd.httpsPort, '127.0.0.1')
     socket.end('GET /ping HTTP/1.1\r\nHost: x\r\n\r\n')
@@ -255,7 +255,7 @@ void suite('HTTPS', () => {
     assert.match(Buffer.concat(parts).toString(), /^HTTP\/1.0 400 Bad Request/)
   })
 
-  void test('is not there without a certificate', async (t) => {
+  void test('is off without a certificate', async (t) => {
     const nsqd = await runNsqd(t)
     assert.equal(nsqd.httpsAddress, '')
   })

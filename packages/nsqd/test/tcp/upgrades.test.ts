@@ -149,7 +149,7 @@ void suite('a connection with', () => {
       assert.equal(nsqd.statsSource().topics[0]?.stats().messageCount, 2)
     })
 
-    void test(`${name} takes a close with CLS and end in one go`, async (t) => {
+    void test(`${name} handles CLS and the end of the stream in one read`, async (t) => {
       const nsqd = await runNsqd(t, withTls)
       const { client } = await subscribed(nsqd, fields)
       t.after(() => client.close())
@@ -250,7 +250,7 @@ void suite('IDENTIFY', () => {
     await client.expectOk()
   })
 
-  void test('throws away what comes before the upgrade is in place', async (t) => {
+  void test('discards input that arrives before the upgrade completes', async (t) => {
     const nsqd = await runNsqd(t)
     const client = await UpgradingClient.open(nsqd.tcpAddress)
     t.after(() => client.close())
@@ -362,7 +362,7 @@ void suite('hostile bytes', () => {
 
   for (const fields of [{}, { deflate: true }, { snappy: true }]) {
     const name = JSON.stringify(fields)
-    void test(`a peer with ${name} that takes nothing is sent no more`, async (t) => {
+    void test(`a peer with ${name} that reads nothing is sent no more`, async (t) => {
       const nsqd = await runNsqd(t)
       const { client: stuck } = await subscribed(nsqd, fields)
       t.after(() => stuck.close())

@@ -6,21 +6,21 @@ import { hasExpired, isTooFast, mayHaveExpired } from '../truth/limits.ts'
 import { isItsTurn, isKeyInFlight } from '../truth/order.ts'
 import type { Truth } from '../truth/truth.ts'
 
-/** A message that nsqd is sending, and what was known of it before. */
+/** A message that nsqd is sending, and the model's state for it before this delivery. */
 export interface Delivery {
   readonly message: Message
   readonly conversation: Conversation
-  /** Undefined if the channel was never owed the message. */
+  /** Undefined if the channel was never expected to deliver the message. */
   readonly owed: Owed | undefined
   readonly attempts: number
   readonly id: string
-  /** Whether no other message ever had this id, but for what a power cut may have lost. */
+  /** Whether no other message ever had this id, except one that a power cut may have lost. */
   readonly isOwnId: boolean
   readonly place: TopicPlace
   readonly nowMs: number
 }
 
-/** What must hold of every delivery. */
+/** The invariants for every delivery. */
 export const OF_DELIVERIES: Readonly<
   Record<string, (delivery: Delivery, truth: Truth) => boolean>
 > = {
@@ -45,7 +45,7 @@ export const OF_DELIVERIES: Readonly<
     owed === undefined ||
     message.isContested ||
     (attempts > owed.sureAttempts && attempts <= owed.attempts + 1) ||
-    // After a restart, what had its last attempt comes with that number once more.
+    // After a restart, a message on its last attempt is delivered with that attempt number again.
     owed.isExhausted ||
     attempts === truth.rulesOf(message.topic).maxAttempts,
 
@@ -71,6 +71,6 @@ export const OF_DELIVERIES: Readonly<
   'a paused topic keeps what is new': ({ place, message, owed }, truth) =>
     !place.isPaused ||
     !place.unreleased.has(message) ||
-    // It lets go of what has expired. The clocks may have been set back since.
+    // A paused topic releases expired messages. The clocks may have been set back since.
     (owed !== undefined && mayHaveExpired(owed, truth)),
 }

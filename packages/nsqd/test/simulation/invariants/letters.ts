@@ -1,7 +1,7 @@
 import type { Owed } from '../truth/owed.ts'
 import type { Truth } from '../truth/truth.ts'
 
-/** What must hold of every dead letter. */
+/** The invariants for every dead letter. */
 export const OF_LETTERS: Readonly<Record<string, (owed: Owed, truth: Truth) => boolean>> = {
   'only what failed too often is a dead letter': ({ deaths, message }) =>
     deaths > 0 || message.isContested,

@@ -7,7 +7,7 @@ import type { World } from '../world/world.ts'
 
 const KEPT = 'kept' as ChannelName
 
-/** What must hold whenever nsqd has done all that it can do without time passing. Each returns what is wrong. */
+/** The invariants for an idle nsqd, which has nothing to do until time passes. Each returns a violation, if any. */
 export const OF_CALM_WORLDS: Readonly<Record<string, (world: World) => string | undefined>> = {
   'published = waiting + in flight + deferred + settled': (world) =>
     ofChannels(world, (channel, place, truth) => {
@@ -56,7 +56,7 @@ export const OF_CALM_WORLDS: Readonly<Record<string, (world: World) => string | 
     ofChannels(world, (channel) => {
       const { depth, inFlightCount, deferredCount } = channel.stats()
       const isServed = channel.subscribers.some((subscriber) => subscriber.room() > 0)
-      // Some may wait for their time, or for a disk that takes dead letters.
+      // Messages may be waiting for the rate limit, or for the disk to accept dead letters.
       if (channel.settings.rate > 0 || channel.settings.maxAttempts > 0) return undefined
       // Others may wait for one with the same key.
       const isOrdered = channel.settings.orderBy !== 'off'

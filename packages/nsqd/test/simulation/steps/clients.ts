@@ -9,7 +9,6 @@ const isAny = (): boolean => true
 
 const KEYS = ['a', 'b', 'c', undefined] as const
 
-/** What clients do. */
 export const OF_CLIENTS: Operations = {
   publish: {
     weight: 30,

@@ -5,7 +5,7 @@ import { DATA_PATH } from '../world/process.ts'
 import { onNode } from './faults.ts'
 import { isReplicated, type Operations } from './operation.ts'
 
-/** What may go wrong between nodes and the NATS servers that keep their replicaStreams. */
+/** Faults between nodes and the NATS servers that store their replica streams. */
 export const OF_CLUSTERS: Operations = {
   'NATS loses answers': {
     weight: 3,

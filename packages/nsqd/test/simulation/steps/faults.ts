@@ -8,7 +8,7 @@ import { isAlone, type Operation, type Operations } from './operation.ts'
 
 const HOUR_MS = 3_600_000
 
-/** Does something to a machine whose process runs. */
+/** Applies `act` to a random machine, if its process is running. */
 export function onNode(
   act: (
     machine: Machine & { readonly process: Process },
@@ -24,7 +24,7 @@ export function onNode(
   }
 }
 
-/** What may go wrong, and time. */
+/** Process, disk, network and clock faults, and the passing of time. */
 export const FAULTS: Operations = {
   'time passes': {
     weight: 25,
@@ -65,7 +65,7 @@ export const FAULTS: Operations = {
     run: onNode(async (machine, world, random) => {
       const { process } = machine
       await world.stop(process)
-      // It may have died on the way.
+      // It may have died during the shutdown.
       if (!process.isDead) world.kill(machine, { ...KILLED, downMs: random.pick([0, 5_000]) })
       await world.pass(machine.fate.downMs)
       return 'stops in order and starts again'
@@ -165,7 +165,7 @@ function soon(random: Random): [calls: number, share: number] {
   return [random.below(random.pick([2, 10, 50])), random.next()]
 }
 
-/** Whatever makes a process die: somebody kills it, or the power fails. */
+/** Picks a kill or a power cut. */
 function fateOf(random: Random): { fate: Fate; how: string } {
   const isPowerCut = random.chance(0.4)
   const fate: Fate = {

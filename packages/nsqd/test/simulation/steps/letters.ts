@@ -21,15 +21,15 @@ import type { Operations } from './operation.ts'
 
 const ALL = { limit: 100_000, maxBytes: 10_000 }
 
-/** A letter as an operator sees it. */
+/** A dead letter as an operator sees it. */
 interface Letter extends Death {
-  /** Of the message. */
+  /** The name of the original message. */
   readonly name: string
   readonly key: string | undefined
   readonly why: string
 }
 
-/** Some letters, and how nsqd is asked for them. */
+/** A selection of dead letters, and the filter that requests it from nsqd. */
 interface Chosen {
   readonly choice: LetterChoice
   readonly letters: readonly Letter[]
@@ -39,7 +39,7 @@ interface Chosen {
 const areThere = ({ nodes, rules }: Settings): boolean =>
   nodes === 1 && Object.values(rules).some(({ maxAttempts }) => maxAttempts < Infinity)
 
-/** All clients come and refuse what they get until it is dead. Returns how many deliveries. */
+/** Connects all clients, which requeue every message until it is dead-lettered. Returns the number of deliveries. */
 async function failAll(world: World): Promise<number> {
   for (const client of world.clients) world.connect(client)
   await world.settle()
@@ -54,7 +54,7 @@ async function failAll(world: World): Promise<number> {
   return count
 }
 
-/** How messages die, and what becomes of their letters. */
+/** Operations that produce and return dead letters. */
 export const OF_LETTERS: Operations = {
   'a process is killed when messages have failed': {
     weight: 5,
@@ -109,7 +109,7 @@ async function lettersOf(pile: Pile): Promise<Letter[]> {
   })
 }
 
-/** Picks letters by id, by what is in them, by what failed, or all. */
+/** Selects dead letters by id, by body, by failure reason, or all of them. */
 function choose(all: readonly Letter[], random: Random): Chosen | undefined {
   if (all.length === 0) return undefined
   const { id, of, name, key, why } = random.pick(all)

@@ -4,19 +4,19 @@ import type { Client } from '../world/client.ts'
 import type { Settings } from '../world/settings.ts'
 import type { World } from '../world/world.ts'
 
-/** What a step can do. */
+/** A kind of step. */
 export interface Operation {
-  /** How often it is done, compared with others. */
+  /** Its relative frequency. */
   readonly weight: number
-  /** Whether there is no story without it. */
+  /** Whether every scenario may draw it. */
   readonly isNeeded?: boolean
-  /** Whether it makes sense in such a world; it does in all if absent. */
+  /** Whether it applies with these settings. If absent, it always does. */
   isFor?(settings: Settings): boolean
   /**
-   * Does it, with random numbers that belong to this step alone.
+   * Runs the step, with a random generator of its own.
    *
-   * @param number of the step, for the names of messages.
-   * @returns what was done, in plain words; undefined if there was nothing to do.
+   * @param number the step's number, for naming messages.
+   * @returns a description of the step; undefined if there was nothing to do.
    */
   run(
     world: World,
@@ -30,14 +30,14 @@ export type Operations = Readonly<Record<string, Operation>>
 export const isAlone = ({ nodes }: Settings): boolean => nodes === 1
 export const isReplicated = ({ nodes }: Settings): boolean => nodes > 1
 
-/** One client, or many in a crowded world. */
+/** Picks one client, or many in a scenario with thousands. */
 export function someOf(clients: readonly Client[], world: World, random: Random): Client[] {
   const count = Math.min(random.between(1, world.settings.crowd), clients.length)
   const first = random.below(clients.length)
   return Array.from({ length: count }, (_, i) => clients[(first + i) % clients.length]!)
 }
 
-/** Does something with some of the clients that fit. */
+/** Applies `act` to some of the matching clients. */
 export function withSome(
   isFit: (client: Client) => boolean,
   act: (client: Client, world: World, random: Random, number: number) => string | undefined,

@@ -18,7 +18,7 @@ import { ORDERED, TOPICS, UNORDERED } from '../world/settings.ts'
 import type { World } from '../world/world.ts'
 import { isAlone, type Operation, type Operations } from './operation.ts'
 
-/** Does something with a topic, or with one of its channels, as a request over HTTP would. */
+/** Applies `act` to a random topic, as an HTTP request would. */
 function onTopic(
   act: (topic: Topic, nodeId: number, world: World, random: Random) => string | undefined,
 ): Operation['run'] {
@@ -43,7 +43,6 @@ function onChannel(
 
 const NAMES = ['a', 'b', 'late'] as const
 
-/** What operators do. */
 export const OF_OPERATORS: Operations = {
   'make a channel': {
     weight: 2,
@@ -155,14 +154,14 @@ export const OF_OPERATORS: Operations = {
     weight: 5,
     isFor: ({ nodes, rules }) => nodes === 1 && Object.values(rules).some((one) => one.isOrdered),
     run: async (world, random) => {
-      // What they have in flight must be settled before an order begins.
+      // Messages in flight must be settled before ordering is turned on.
       for (const client of world.clients) world.connect(client)
       await world.settle()
       const { truth, clients, machines } = world
       const { process, nodeId, hasLyingDisk } = machines[0]!
       const ordered = TOPICS.filter((name) => truth.rulesOf(name).isOrdered)
       const topic = process?.broker.find(random.pick(ordered))
-      // A power cut could take all settings.
+      // A power cut could lose all settings.
       if (topic === undefined || hasLyingDisk) return 'all clients come'
       const isOrdered = truth.place(nodeId, topic.name).orderedMs === Infinity
       truth.ordered(nodeId, topic.name, isOrdered)

@@ -8,26 +8,26 @@ import type { Truth } from './truth.ts'
 
 const RULE = 'cancelling takes a message from the channels where it waits'
 
-/** What the answer must say of a channel. */
+/** The expected result for one channel. */
 interface Expected {
   readonly name: string
   readonly owed: Owed | undefined
   readonly outcome: 'cancelled' | 'late' | 'either'
 }
 
-/** An operator takes a message back. Until the answer comes, a kill may undo it. */
+/** A cancellation in progress. Until the response arrives, a kill may undo it. */
 export class Cancelling {
   readonly #truth: Truth
   readonly #message: Message
   readonly #expected: readonly Expected[]
 
-  /** Begins when nsqd is asked. */
+  /** Call when the request is sent to nsqd. */
   constructor(truth: Truth, place: TopicPlace, message: Message) {
     this.#truth = truth
     this.#message = message
     const isHeldBack = place.unreleased.delete(message)
     if (isHeldBack) {
-      // Nobody who comes later gets it, unless this is forgotten.
+      // Channels created later do not get it, unless a crash undoes the cancellation.
       message.mayBeLost = true
       place.between.add(message)
     }
@@ -48,7 +48,7 @@ export class Cancelling {
         const what = `${this.#message.name} was ${said} in ${this.#message.topic}/${name}`
         this.#truth.break(RULE, `${what} instead of ${outcome}`)
       }
-      // It stays so after a kill.
+      // The cancellation now survives a kill.
       if (outcome === 'cancelled') owed!.isCancelled = true
     }
   }

@@ -2,7 +2,7 @@ import type { Message } from './message.ts'
 import type { Owed } from './owed.ts'
 import type { ChannelTruth } from './places.ts'
 
-/** A command as the client meant it. */
+/** A command, encoded and in structured form. */
 export type Command =
   | { readonly name: 'IDENTIFY'; readonly bytes: Buffer; readonly takesHeaders: boolean }
   | { readonly name: 'NOP' | 'CLS'; readonly bytes: Buffer }
@@ -22,14 +22,14 @@ export type Command =
       readonly delayMs: number
     }
 
-/** Messages that were published at once. */
+/** The messages of one publish command. */
 export interface Publish {
   readonly messages: readonly Message[]
   /** Whether nsqd must refuse them, since a channel is full; undefined if it may. */
   readonly isRefused: boolean | undefined
 }
 
-/** An answer to a message, and what nsqd must make of it. */
+/** A FIN, REQ or TOUCH, and how nsqd must respond to it. */
 export interface Reply {
   readonly name: 'FIN' | 'REQ' | 'TOUCH'
   readonly id: string
@@ -37,7 +37,7 @@ export interface Reply {
   readonly owed: Owed | undefined
 }
 
-/** What was said on one connection, at nsqd's end of it. */
+/** The expected protocol state of one connection, at nsqd's end. */
 export class Conversation {
   readonly client: number
   readonly nodeId: number
@@ -45,12 +45,12 @@ export class Conversation {
   msgTimeoutMs = 0
   readyCount = 0
   takesHeaders = false
-  /** The client is gone for its channel. */
+  /** The client has left its channel. */
   isOver = false
-  /** Commands that will be answered, oldest first. Those that publish have their messages. */
+  /** Commands awaiting a response, oldest first. Publishes have their messages. */
   readonly unanswered: (Publish | undefined)[] = []
   replies: Reply[] = []
-  /** What it has in flight. */
+  /** Its messages in flight. */
   readonly held = new Set<Owed>()
 
   constructor(client: number, nodeId: number) {
@@ -58,7 +58,7 @@ export class Conversation {
     this.nodeId = nodeId
   }
 
-  /** Whether it may get one more message. What has timed out, or what another node has taken over, is not in flight. */
+  /** Whether it may get another message. Messages that timed out, or that another node adopted, do not count. */
   hasRoom(nowMs: number): boolean {
     if (this.held.size < this.readyCount) return true
     let inFlight = 0
@@ -68,7 +68,7 @@ export class Conversation {
     return inFlight < this.readyCount
   }
 
-  /** Takes out the reply that an error is about. One that was taken may still be there, if there was no calm since. */
+  /** Removes the reply that an error refers to. Accepted replies stay in the list until nsqd is next idle. */
   refused(name: string, id: string): Reply | undefined {
     const isMeant = (reply: Reply): boolean => reply.name === name && reply.id === id
     const replies = this.replies.filter(isMeant)
@@ -78,9 +78,9 @@ export class Conversation {
   }
 
   /**
-   * What it held goes to others.
+   * Releases its messages in flight.
    *
-   * @param isRefused whether nsqd ended it because of a command. Those after it did not run.
+   * @param isRefused whether nsqd closed it because of a command. Later commands did not run.
    */
   end(isRefused = false): void {
     if (this.isOver) return

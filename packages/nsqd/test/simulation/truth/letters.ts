@@ -7,36 +7,36 @@ import type { Truth } from './truth.ts'
 
 const RULES = Object.entries(OF_LETTERS)
 
-/** Begins the number of the channel in `##dead_id`, which changes when it begins anew. */
+/** Precedes the channel's epoch in `##dead_id`. The epoch changes when the channel is reset. */
 const EPOCH = '/'
 
-/** What a letter says of the message that died. */
+/** What a dead letter records about its original message. */
 export interface Death {
-  /** Of the letter. */
+  /** The dead letter's id. */
   readonly id: string
-  /** Of the message. */
+  /** The original message's id. */
   readonly of: string
   readonly epoch: number
 }
 
-/** @param headers of the letter. */
+/** @param headers the dead letter's headers. */
 export function deathIn(id: string, headers: unknown): Death {
   const deadId = (headers as Record<string, string>)['##dead_id']!
   const [of, epoch] = deadId.split(EPOCH) as [string, string]
   return { id, of, epoch: Number(epoch) }
 }
 
-/** Dead letters as those know them who look after them. */
+/** Tracks and checks the dead letters that consumers and operators see. */
 export class Letters {
   readonly #truth: Truth
-  /** Ids of letters whose messages went back to their channel, as nsqd has said. */
+  /** Ids of dead letters whose return nsqd has confirmed. */
   readonly #returned = new Set<string>()
 
   constructor(truth: Truth) {
     this.#truth = truth
   }
 
-  /** A consumer has got the letter of a message from a topic for dead letters. */
+  /** A consumer of the dead-letter topic `dead` has received the dead letter of `message`. */
   arrived(message: Message, dead: string, id: string): void {
     const truth = this.#truth
     if (this.#returned.has(id) && truth.isClean) {
@@ -58,13 +58,13 @@ export class Letters {
     owed.letters.add(id)
     for (const [rule, holds] of RULES) if (!holds(owed, truth)) truth.break(rule, what)
     if (owed.letters.size <= owed.earlierDeaths) {
-      // Most likely of what happened before the channel began anew. But a letter that was still to be written then is
-      // given up, so this may be the death that counts.
+      // Probably from before the channel was reset. But a reset discards dead letters that are not written yet, so this may
+      // be the current one.
       owed.isUnsure = true
       return
     }
     if (owed.settledMs === undefined) owed.settle(truth.nowMs)
-    // After a power cut the channel may not know that it died, and a node that takes over neither.
+    // After a power cut or an adoption, the channel may not know that the message was dead-lettered.
     if (!truth.isClean) owed.mayComeAgain = true
   }
 

@@ -1,4 +1,4 @@
-// What settings allow, as far as clients can know.
+// The expected effects of `ttl`, `max_depth` and `rate`, as far as clients can observe them.
 
 import type { Owed } from './owed.ts'
 import type { TopicPlace } from './places.ts'
@@ -22,7 +22,7 @@ export function isThere(owed: Owed, truth: Truth): boolean {
   return owed.must && !owed.mayBeDead(truth.nowMs) && !mayHaveExpired(owed, truth)
 }
 
-/** Whether a topic takes no publishes, since as much waits in a channel as `max_depth` allows; undefined if that is not certain. */
+/** Whether a topic must refuse publishes because a channel has reached `max_depth`; undefined if that is uncertain. */
 export function isFull(place: TopicPlace, truth: Truth): boolean | undefined {
   const { maxDepth } = truth.rulesOf(place.topic)
   if (maxDepth === Infinity) return false
@@ -41,7 +41,7 @@ export function isFull(place: TopicPlace, truth: Truth): boolean | undefined {
   return isCertain ? false : undefined
 }
 
-/** Whether it waits, and did so before this instant. */
+/** Whether the message is waiting, and already was before this instant. */
 function hasWaited(owed: Owed, truth: Truth): boolean {
   const isOld = owed.changedMs < truth.nowMs && owed.message.ackedMs < truth.nowMs
   return isOld && owed.holder === undefined && isThere(owed, truth)
@@ -51,7 +51,7 @@ function hasWaited(owed: Owed, truth: Truth): boolean {
 export function isTooFast(handedOut: number[], nowMs: number, rate: number): boolean {
   if (rate === Infinity) return false
   handedOut.push(nowMs)
-  // A second's worth, and what may have gathered before.
+  // One second's worth, plus the burst allowance.
   const most = Math.ceil(rate * 1.1) + 1
   if (handedOut.length <= most) return false
   return nowMs - handedOut.shift()! < 1_000

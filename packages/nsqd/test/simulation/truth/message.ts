@@ -2,12 +2,12 @@ import type { Owed } from './owed.ts'
 
 /** A message as its publisher knows it. */
 export interface Message {
-  /** `12.3`: the third that step 12 published. It is in the body. */
+  /** `12.3` is the third message that step 12 published. The body contains the name. */
   readonly name: string
   readonly topic: string
   /** JSON. */
   readonly body: Buffer
-  /** Messages that have the same go out one after another where that is set. It is in a header or in the body. */
+  /** The ordering key, in a header or in the body. */
   readonly key: string | undefined
   /** JSON; undefined if it has none. */
   readonly headers: string | undefined
@@ -15,20 +15,20 @@ export interface Message {
   readonly delayMs: number
   /** The only channel that gets it; undefined for all. */
   readonly onlyFor: string | undefined
-  /** It was a dead letter, of this. */
+  /** The original delivery state, if this is a returned dead letter. */
   readonly died: Owed | undefined
-  /** The node that took it. */
+  /** The node that accepted it. */
   nodeId: number
   publishedMs: number
   /** When it may be delivered; 0 if it is not deferred. */
   dueMs: number
-  /** Its place among all that was published; NaN if nobody knows. */
+  /** Its position in publish order; NaN if unknown. */
   place: number
   outcome: 'open' | 'acknowledged' | 'failed'
   ackedMs: number
-  /** What was promised of it does not cover what has happened since. */
+  /** A failure occurred that its durability guarantee does not cover. */
   mayBeLost: boolean
-  /** Two nodes may deliver it: one that was cut off, and the one that took over its home. */
+  /** Two nodes may deliver it: one that was cut off, and the one that adopted its replica stream. */
   isContested: boolean
   id: string | undefined
 }
@@ -36,7 +36,6 @@ export interface Message {
 const FILLER = 'abcdefghijklmnopqrstuvwxyz0123456789'.repeat(200)
 const NAME_AT = '{"name":"'.length
 
-/** What may be said of a message. */
 export interface MessageOptions {
   readonly delayMs?: number
   readonly hasHeaders?: boolean
@@ -80,7 +79,7 @@ export function nameIn(body: Buffer): string {
   return body.toString('latin1', NAME_AT, Math.max(body.indexOf('"', NAME_AT), NAME_AT))
 }
 
-/** The message of a dead letter, as its channel gets it again. */
+/** The message that a channel gets when a dead letter is returned. */
 export function sentBack(
   dead: Message,
   id: string,

@@ -1,4 +1,4 @@
-// What `order_by` promises of messages with the same key, as far as clients can know.
+// The guarantees of `order_by` for messages with the same key, as far as clients can observe them.
 
 import type { Delivery } from '../invariants/deliveries.ts'
 import { isThere } from './limits.ts'
@@ -11,7 +11,7 @@ export class Keys {
   readonly #messages = new Map<string, Message[]>()
   #count = 0
 
-  /** Takes on a message that comes behind all others. */
+  /** Appends a message to the publish order. */
   add(message: Message): void {
     this.#count += 1
     message.place = this.#count
@@ -21,13 +21,13 @@ export class Keys {
     like.push(message)
   }
 
-  /** Those with the key of a message, itself among them. */
+  /** All messages with this message's key, including itself. */
   like({ topic, key }: Message): Message[] {
     return this.#messages.get(`${topic} ${key}`) ?? []
   }
 }
 
-/** Whether another message with the key of this one is in flight to somebody. */
+/** Whether another message with the same key is in flight. */
 export function isKeyInFlight(delivery: Delivery, truth: Truth): boolean {
   return others(delivery, truth).some(
     ({ holder, deadlineMs }) => holder !== undefined && deadlineMs > delivery.nowMs,
@@ -41,12 +41,12 @@ export function isItsTurn(delivery: Delivery, truth: Truth): boolean {
     if (!isThere(other, truth)) return false
     const isInPlace = other.message.delayMs === 0 && other.message.onlyFor === undefined
     if (isInPlace) return other.message.place < message.place
-    // It has no place before it is handed out, and others may come before it until then.
+    // A deferred or returned message gets its position only when it is first delivered. Until then others may overtake it.
     return owed?.attempts === 0 && other.placedMs >= place.orderedMs
   })
 }
 
-/** What the channel owes of the same key. Each log has an order of its own. */
+/** The channel's other messages with the same key. Each log is ordered separately. */
 function others({ message, conversation, place }: Delivery, truth: Truth): Owed[] {
   if (place.orderedMs === Infinity || message.key === undefined || message.isContested) return []
   const all: Owed[] = []

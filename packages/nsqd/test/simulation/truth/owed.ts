@@ -1,48 +1,48 @@
 import type { Conversation } from './conversation.ts'
 import type { Message } from './message.ts'
 
-/** What a death leaves of what happened to messages. */
+/** Which changes to messages survive a crash. */
 export interface Interruption {
   readonly isPowerCut: boolean
   readonly sureMs: number
   readonly toldMs: number
 }
 
-/** One message in one channel: whether it must come, and whether it may. */
+/** The expected state of one message in one channel: whether it must be delivered, and whether it may. */
 export class Owed {
   readonly message: Message
-  /** The channel was made while the message was on its way, so it has it or not. */
+  /** The channel may or may not have it, for example because it was created during the publish. */
   isUnsure = false
   /** When it was finished, or dropped by an operator. */
   settledMs: number | undefined
-  /** That it was settled may have been forgotten since. */
+  /** A crash may have undone its settlement. */
   mayComeAgain = false
-  /** Who has it in flight. After a timeout it stays here until the next delivery. */
+  /** The connection that has it in flight. After a timeout this stays set until the next delivery. */
   holder: Conversation | undefined
-  /** The node that delivered it last, or took it. */
+  /** The node that last delivered it, or else accepted it. */
   servedBy: number
   deliveredMs = 0
   deadlineMs = 0
   /** When it may be delivered. */
   dueMs: number
-  /** How often it was delivered, and how many of these deliveries are remembered for sure. */
+  /** How often it was delivered, and how many of these deliveries nsqd must remember. */
   attempts = 0
   sureAttempts = 0
-  /** When it was delivered, and as which attempt, as far as that is remembered for sure. */
+  /** The time and attempt number of each delivery that nsqd must remember. */
   #deliveries: [atMs: number, attempts: number][] = []
-  /** When it was first delivered in its order, as far as that is remembered for sure; -Infinity if it was not. */
+  /** The time of its first ordered delivery that nsqd must remember; -Infinity if there is none. */
   placedMs = -Infinity
   /** When it was last delivered or requeued. */
   changedMs = 0
-  /** Whether an operator dropped it. That is written down at once. */
+  /** Whether an operator dropped it, which is saved immediately. */
   isDropped = false
-  /** Whether an operator took it back and was told that it does not come again. */
+  /** Whether nsqd confirmed its cancellation. */
   isCancelled = false
   /** It was delivered as often as `max_attempts` allows, so it may be a dead letter. */
   isExhausted = false
-  /** How many dead letters there may be, and the ids of those that there are. */
+  /** The most dead letters that it may have produced. `letters` has the ids of those seen. */
   deaths = 0
-  /** How many of them there were before an operator had the channel begin anew. */
+  /** How many of them date from before the channel was last reset. */
   earlierDeaths = 0
   readonly letters = new Set<string>()
 
@@ -63,7 +63,7 @@ export class Owed {
     return this.settledMs === undefined || this.mayComeAgain || this.message.isContested
   }
 
-  /** Whether it may have gone to the dead letters. */
+  /** Whether it may have been dead-lettered. */
   mayBeDead(nowMs: number): boolean {
     return this.isExhausted && (this.holder === undefined || this.deadlineMs <= nowMs)
   }
@@ -74,10 +74,10 @@ export class Owed {
       this.isExhausted = true
       this.deaths += 1
     }
-    // A node that has lost its home without knowing delivers what was finished at the node that has it.
+    // A node that is unaware of being adopted redelivers messages that were finished on the adopter.
     if (!this.message.isContested) this.settledMs = undefined
     this.mayComeAgain = false
-    // A power cut has undone that.
+    // If it was cancelled, a power cut has undone that.
     this.isCancelled = false
     this.attempts = attempts
     this.sureAttempts = attempts
@@ -86,11 +86,11 @@ export class Owed {
     this.#deliveries.push([nowMs, attempts])
   }
 
-  /** The last delivery that `max_attempts` allows has not failed. @param isClean as in the truth. */
+  /** Its last allowed attempt succeeded. @param isClean see `Model.isClean`. */
   survive(isClean: boolean): void {
     if (!this.isExhausted) return
     this.isExhausted = false
-    // After a power cut it may have died before, and its letter is there.
+    // After a power cut, it may already have produced a dead letter.
     if (isClean) this.deaths -= 1
   }
 
@@ -98,18 +98,18 @@ export class Owed {
     return this.holder !== undefined && this.deadlineMs > nowMs
   }
 
-  /** Its letter was returned: it comes as another message now. @param isClean as in the truth. */
+  /** Its dead letter was returned, and continues as a new message. @param isClean see `Model.isClean`. */
   cameBack(nowMs: number, isClean: boolean): void {
-    // After a power cut it may be in the channel beside that, and somebody may have it.
+    // After a power cut, the original may still be in the channel and in flight.
     if (!isClean && this.isInFlight(nowMs)) return
     this.settle(nowMs)
     this.mayComeAgain = !isClean
   }
 
-  /** An operator had the channel begin anew, and that may have been forgotten. */
+  /** A crash may have undone a seek of its channel. */
   forgetSeek(): void {
     this.isUnsure = true
-    // Those from before count again.
+    // The attempts from before the seek count again.
     this.attempts = Infinity
   }
 
@@ -126,9 +126,9 @@ export class Owed {
   }
 
   /**
-   * The process that served it is gone.
+   * The process that served it has died.
    *
-   * @param died `sureMs`: what happened up to then is remembered; the rest may be. `toldMs`: the same for what operators did.
+   * @param died changes up to `sureMs` survive, and later ones may. `operatorSureMs` is the same for operators' changes.
    */
   interrupted({ sureMs, toldMs, isPowerCut }: Interruption): void {
     this.release()

@@ -1,18 +1,18 @@
 import type { Message } from './message.ts'
 import { Owed } from './owed.ts'
 
-/** A channel as its clients know it, on whatever nodes it is. */
+/** The expected state of a channel, across all nodes. */
 export class ChannelTruth {
   readonly topic: string
   readonly name: string
   readonly owed = new Map<Message, Owed>()
-  /** When it was last made or deleted somewhere; 0 if that was in the beginning. */
+  /** When it was last created or deleted on any node; 0 if that was during setup. */
   changedMs = 0
-  /** When an operator last had it begin anew. */
+  /** When an operator last moved it with a seek. */
   soughtMs = -Infinity
-  /** When it last handed out messages. As many as count for `rate`. */
+  /** The times of its latest deliveries, as many as the `rate` check needs. */
   readonly handedOut: number[] = []
-  /** That it was deleted, or where it began, may have been forgotten. So it may have got messages from before or since. */
+  /** A crash may have undone its deletion or lost its start position, so it may have unexpected messages. */
   isDoubtful = false
 
   constructor(topic: string, name: string) {
@@ -26,7 +26,7 @@ export class ChannelTruth {
     return owed
   }
 
-  /** Owes it again, as if it had never been delivered. */
+  /** Expects the message again, as if it had never been delivered. */
   oweAgain(message: Message): Owed {
     const before = this.owed.get(message)
     before?.release()
@@ -39,20 +39,20 @@ export class ChannelTruth {
   }
 }
 
-/** A topic on one node. */
+/** The expected state of a topic on one node. */
 export class TopicPlace {
   readonly nodeId: number
   readonly topic: string
   isPaused = false
-  /** Since when messages of a key go out one after another; Infinity if they do not. */
+  /** Since when it is ordered by key; Infinity if it is not. */
   orderedMs = Infinity
   /** Its channels, and whether they are paused. */
   readonly channels = new Map<string, { isPaused: boolean }>()
-  /** What no channel has got, since the topic is paused or has none. The next channel gets it too. */
+  /** Messages that no channel has received, because the topic is paused or has none. The next new channel gets them too. */
   readonly unreleased = new Set<Message>()
-  /** What was on its way when the topic was paused, for example. Its channels have got it or not. */
+  /** Messages that its channels may or may not have received, such as those being published when it was paused. */
   readonly between = new Set<Message>()
-  /** When it was last changed by an operator, or by a consumer who made a channel. */
+  /** When an operator last changed it, or a consumer created a channel. */
   changedMs = -Infinity
 
   constructor(nodeId: number, topic: string) {
@@ -60,7 +60,7 @@ export class TopicPlace {
     this.topic = topic
   }
 
-  /** How many messages are held back that a channel will not get. */
+  /** Counts the held-back messages that are addressed to other channels. */
   countForOthers(channel: string): number {
     const all = [...this.unreleased, ...this.between]
     return all.filter(({ onlyFor = channel }) => onlyFor !== channel).length
@@ -70,7 +70,7 @@ export class TopicPlace {
     return this.isPaused || this.channels.size === 0
   }
 
-  /** Its channels get what was held back, if nothing holds it back any more. */
+  /** Passes the held-back messages to the channels, unless the topic is still paused or has none. */
   release(): void {
     if (this.isHeldBack) return
     this.unreleased.clear()

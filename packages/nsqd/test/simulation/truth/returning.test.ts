@@ -36,7 +36,7 @@ function refuse(truth: Truth, conversation: Conversation, id: string): void {
   truth.settled(conversation)
 }
 
-/** Publishes the message, and has it fail as often as it may. */
+/** Publishes the message, and fails it until it is dead-lettered. */
 function letDie(truth: Truth): Conversation {
   const conversation = subscribe(truth)
   truth.published({ ...message, outcome: 'acknowledged' }, NODE)
@@ -45,7 +45,7 @@ function letDie(truth: Truth): Conversation {
   return conversation
 }
 
-/** @param epoch of the channel. That of the letter is 0. */
+/** @param epoch the channel's epoch. The dead letter's is 0. */
 function returnLetter(truth: Truth, epoch: number): void {
   const letter = { id: LETTER, of: DEAD, epoch: 0, name: message.name }
   const channel = truth.channel('orders', 'a')
@@ -63,7 +63,7 @@ function cutPower(truth: Truth, keeps: boolean): void {
   })
 }
 
-test('after a power cut a dead message may be in flight beside the one that its letter became', () => {
+test('after a power cut, a message and its returned dead letter may both be in flight', () => {
   const truth = makeTruth()
   const before = letDie(truth)
   returnLetter(truth, 0)
@@ -78,7 +78,7 @@ test('after a power cut a dead message may be in flight beside the one that its 
   assert.equal(truth.broken, undefined)
 })
 
-test('a message need not come beside its letter when a power cut had the channel begin anew', () => {
+test('after a power cut has reset the channel, a returned dead letter may replace its original', () => {
   const truth = makeTruth()
   letDie(truth).end()
   cutPower(truth, true)

@@ -6,19 +6,22 @@ import type { Owed } from './owed.ts'
 import type { ChannelTruth } from './places.ts'
 import type { Truth } from './truth.ts'
 
-/** Letters that somebody returns. A kill before the answer may leave them where they are, though their messages are back. */
+/**
+ * A return of dead letters in progress. A kill before the response may keep the dead letters although their messages are
+ * back.
+ */
 export class Returning {
   readonly #truth: Truth
   readonly #deaths: readonly Death[]
   readonly #messages: readonly Message[]
-  /** What died before the channel began anew. */
+  /** Messages that were dead-lettered before the channel was reset. */
   readonly #earlier: Owed[] = []
 
   /**
-   * Begins when nsqd has published the messages.
+   * Call once nsqd has republished the messages.
    *
-   * @param epoch of the channel.
-   * @param ids that the messages have got.
+   * @param epoch the channel's epoch.
+   * @param ids the new ids of the messages.
    */
   constructor(
     truth: Truth,
@@ -32,7 +35,7 @@ export class Returning {
     this.#messages = deaths.map((death, i) => {
       const dead = truth.messageOf(death.of) ?? truth.messages.get(death.name)!
       const owed = channel.owed.get(dead)
-      // After a power cut a channel may have begun anew by itself, since its checkpoint was damaged. The message died but once.
+      // A power cut can damage the checkpoint and so reset the channel. The message was still dead-lettered only once.
       const diedOnce = !truth.isClean && owed?.earlierDeaths === 0
       const isCurrent = death.epoch === epoch || diedOnce
       if (!isCurrent && owed !== undefined) this.#earlier.push(owed)
@@ -43,7 +46,7 @@ export class Returning {
   }
 
   answered({ count }: Taken): void {
-    // Nobody knows which ones.
+    // A partial result does not say which ones were returned.
     if (count < this.#messages.length) return
     this.#truth.letters.returned(this.#deaths.map(({ id }) => id))
     const { nowMs, isClean } = this.#truth
@@ -52,7 +55,7 @@ export class Returning {
       message.ackedMs = nowMs
       const { died } = message
       if (died === undefined) continue
-      // One that is in flight again may die once more.
+      // A message that is in flight again may be dead-lettered again.
       if (!died.isInFlight(nowMs)) died.isExhausted = false
       died.cameBack(nowMs, isClean)
     }

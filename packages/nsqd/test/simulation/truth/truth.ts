@@ -11,13 +11,13 @@ import { Keys } from './order.ts'
 import type { Owed } from './owed.ts'
 import { ChannelTruth, TopicPlace } from './places.ts'
 
-/** A rule that did not hold. */
+/** A violated invariant. */
 export interface Broken {
   readonly rule: string
   readonly how: string
 }
 
-/** What a death leaves of what nsqd knew. */
+/** What survives a crash. */
 export interface Remembered {
   /** Whether a message that was acknowledged is still there. */
   readonly keeps: (message: Message) => boolean
@@ -25,9 +25,9 @@ export interface Remembered {
   readonly isPowerCut: boolean
   /** Whether another node may deliver its messages as well. */
   readonly isContested: boolean
-  /** What happened to messages up to then. */
+  /** Changes to messages up to this time survive. */
   readonly sureMs: number
-  /** What operators did up to then. */
+  /** Operators' changes up to this time survive. */
   readonly toldMs: number
   /** Whether dead letters that were acknowledged are still there. */
   readonly keepsLetters: boolean
@@ -38,26 +38,25 @@ const IS_FULL = / is full: /
 const ANSWER_FAILED = /^E_(FIN|REQ|TOUCH)_FAILED \w+ (\w{16}) failed /
 
 /**
- * What clients know: which messages were acknowledged, delivered and finished. It is told of everything in the order in which
- * nsqd reads and writes it, and notices the first rule that does not hold.
+ * The reference model: which messages were acknowledged, delivered and finished. It observes every command and response in
+ * the order in which nsqd reads and writes them, and records the first violated invariant.
  */
 export class Truth {
   broken: Broken | undefined
-  /** How far the wall clock was set forward in all. Deferred messages may come so much earlier. */
+  /** How far the wall clock was set forward in total. Deferred messages may arrive that much earlier. */
   hurriedMs = 0
-  /** How far it was set back in all. */
+  /** How far it was set back in total. */
   delayedMs = 0
   /**
-   * Whether nothing has happened yet that lets nsqd store a repeated publish or a dead letter twice: no disk that fails, no power
-   * cut, no other node that takes over.
+   * True until a disk failure, power cut or adoption allows nsqd to store a repeated publish or a dead letter twice.
    */
   isClean: boolean
-  /** Whether a disk was full, so that history may have been given up. */
+  /** Whether a disk was full, so that retained history may have been deleted. */
   hasLostHistory = false
   deliveries = 0
-  /** No rate is set any more. */
+  /** The final drain has begun, which removes all rate limits. */
   isEnding = false
-  /** Whether nodes begin new logs when others have taken over what they had. */
+  /** Whether nodes start new logs after their backlog is adopted. */
   readonly isReplicated: boolean
   /** The longest time that TOUCH can keep a message in flight. */
   readonly maxMsgTimeoutMs: number
@@ -83,7 +82,7 @@ export class Truth {
     return this.#now()
   }
 
-  /** Those of a topic that is not for dead letters. */
+  /** Not valid for dead-letter topics. */
   rulesOf(topic: string): Rules {
     return this.#rules[topic]!
   }
@@ -92,7 +91,7 @@ export class Truth {
     this.broken ??= { rule, how }
   }
 
-  /** While nodes do not hear of each other, two of them may deliver the same messages. */
+  /** During a network partition, two nodes may deliver the same messages. */
   set isDivided(isDivided: boolean) {
     this.#isDivided = isDivided
     if (isDivided) for (const message of this.messages.values()) message.isContested = true
@@ -118,14 +117,14 @@ export class Truth {
     let place = this.#places.get(key)
     if (place === undefined) {
       place = new TopicPlace(nodeId, topic)
-      // Those for dead letters have no rules.
+      // Dead-letter topics have no rules.
       if (this.#rules[topic]?.isOrdered === true) place.orderedMs = this.#now()
       this.#places.set(key, place)
     }
     return place
   }
 
-  /** Undefined if nobody has seen a message with this id. */
+  /** Undefined if no message with this id has been observed. */
   messageOf(id: string): Message | undefined {
     return this.#byId.get(id)
   }
@@ -174,7 +173,7 @@ export class Truth {
     return { messages, isRefused }
   }
 
-  /** It is stored now, if it was not before. */
+  /** A repeated publish stores the message now, unless the first attempt did. */
   #publishedAgain(message: Message): void {
     if (message.outcome === 'acknowledged') return
     message.place = NaN
@@ -224,7 +223,7 @@ export class Truth {
 
   // ---- What nsqd writes -----------------------------------------------------------------------------------------
 
-  /** An `OK`, or another answer that is no error. */
+  /** nsqd sent `OK`, or another response that is not an error. */
   answered(conversation: Conversation): void {
     if (conversation.unanswered.length === 0) {
       this.break('each command is answered once', `client ${conversation.client} got one more OK`)
@@ -242,7 +241,7 @@ export class Truth {
     }
   }
 
-  /** An error, after which the connection stays open or not. */
+  /** nsqd sent an error, which may or may not close the connection. */
   refused(conversation: Conversation, text: string): void {
     const [, name, id] = ANSWER_FAILED.exec(text) ?? []
     if (id === undefined) {
@@ -270,7 +269,7 @@ export class Truth {
     const headers = content.toString('latin1', HEADERS_AT, extension) || undefined
     const named = this.messages.get(name)
     const owner = this.#byId.get(id)
-    // One that was a dead letter has the same body as before.
+    // A returned dead letter has the same body as its original.
     const message = owner?.body === named?.body ? owner : named
     if (message === undefined || channel === undefined || !message.body.equals(body)) {
       this.break('nothing is invented', `client ${client} got ${body.toString('latin1', 0, 40)}`)
@@ -320,18 +319,18 @@ export class Truth {
     conversation.held.add(owed)
   }
 
-  /** All errors that were due have been written. */
+  /** nsqd is idle, so every reply that has not caused an error was accepted. */
   settled(conversation: Conversation): void {
     for (const { name, id, expected, owed } of conversation.replies.splice(0)) {
       if (expected === 'refused') {
         this.break('only who holds a message can answer it', `${name} ${id} was taken`)
       }
-      // It was in time after all. Should it have come again since, it is not settled.
+      // The FIN was in time after all. It does not count if the message has been redelivered since.
       if (name === 'FIN' && owed?.settledMs !== undefined) owed.mayComeAgain = false
     }
   }
 
-  /** Whether somebody who has published to this node since then has no answer yet. */
+  /** Whether a publish to this node since `sinceMs` still awaits its response. */
   isAnswerDue(nodeId: number, sinceMs: number): boolean {
     for (const message of this.messages.values()) {
       const isRecent = message.nodeId === nodeId && message.publishedMs >= sinceMs
@@ -349,7 +348,7 @@ export class Truth {
     for (const message of this.#messagesOf(place, name)) {
       const isHeldBack = place.unreleased.has(message)
       if (!isHeldBack && message.outcome !== 'open' && !place.between.has(message)) continue
-      // What a channel of this name had before does not count.
+      // The state of an earlier channel with this name does not carry over.
       channel.oweAgain(message).isUnsure = !isHeldBack
     }
     place.channels.set(name, { isPaused: false })
@@ -368,7 +367,7 @@ export class Truth {
     channel.changedMs = this.#now()
   }
 
-  /** @param channel leaves out those that only others get. */
+  /** @param channel excludes messages that are addressed to other channels. */
   #messagesOf({ nodeId, topic }: TopicPlace, channel?: string): Message[] {
     return [...this.messages.values()].filter(
       (message) =>
@@ -378,7 +377,7 @@ export class Truth {
     )
   }
 
-  /** An operator has a channel begin anew, with the oldest message or behind all that it has got. */
+  /** An operator seeks a channel to the beginning or the end. */
   sought(nodeId: number, topic: string, name: string, isBack: boolean): void {
     const place = this.place(nodeId, topic)
     const channel = this.channel(topic, name)
@@ -393,12 +392,12 @@ export class Truth {
     }
   }
 
-  /** All messages that the channel has got are dropped. */
+  /** An operator empties a channel. */
   emptied(nodeId: number, topic: string, name: string): void {
     const place = this.place(nodeId, topic)
     for (const owed of this.channel(topic, name).owed.values()) {
       if (owed.message.nodeId !== nodeId || place.unreleased.has(owed.message)) continue
-      // One that is on its way comes after this.
+      // A publish in progress may be stored after the channel is emptied.
       const isUnsure = owed.message.outcome === 'open' || place.between.has(owed.message)
       if (isUnsure) {
         owed.isUnsure = true
@@ -408,7 +407,7 @@ export class Truth {
     }
   }
 
-  /** Whether messages of a key go out one after another from now on. */
+  /** An operator turns ordering by key on or off. */
   ordered(nodeId: number, topic: string, isOrdered: boolean): void {
     const place = this.place(nodeId, topic)
     place.orderedMs = isOrdered ? this.#now() : Infinity
@@ -425,9 +424,9 @@ export class Truth {
     place.release()
   }
 
-  // ---- Deaths ---------------------------------------------------------------------------------------------------
+  // ---- Crashes --------------------------------------------------------------------------------------------------
 
-  /** The process of this node is gone. */
+  /** The node's process has died. */
   died(nodeId: number, remembered: Remembered): void {
     const { keeps, isPowerCut, isContested, sureMs, toldMs, keepsLetters } = remembered
     const died = { isPowerCut, sureMs, toldMs: isPowerCut ? -Infinity : toldMs }
@@ -439,7 +438,7 @@ export class Truth {
     }
     for (const channel of this.#channels.values()) {
       const isSeekSure = channel.soughtMs <= toldMs
-      // The next process hands out at once what has gathered for `rate`.
+      // The next process starts with a full burst allowance for `rate`.
       channel.handedOut.length = 0
       for (const owed of channel.owed.values()) {
         if (owed.servedBy === nodeId) owed.interrupted(died)
@@ -451,7 +450,7 @@ export class Truth {
     }
   }
 
-  /** The node serves again. Where it may have forgotten what it was told, what it knows now counts. */
+  /** The node has restarted. Where the crash may have undone a change, the model takes over the node's actual state. */
   restarted(nodeId: number, broker: Broker, sureMs: number): void {
     for (const place of this.#places.values()) {
       if (place.nodeId !== nodeId) continue
@@ -485,7 +484,7 @@ export class Truth {
       if (channels.has(name)) continue
       for (const owed of this.channel(place.topic, name).owed.values()) owed.isUnsure = true
     }
-    // It may have forgotten that it was unpaused, and what it had released by that.
+    // The crash may have undone an unpause, and with it the release of messages.
     if (isPaused && !(place.isPaused && isSure)) {
       for (const message of this.#messagesOf(place)) place.between.add(message)
     }

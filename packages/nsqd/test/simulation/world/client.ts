@@ -30,7 +30,7 @@ export interface Subscription {
   readonly takesHeaders: boolean
 }
 
-/** A producer, or a consumer if it has a subscription. It does nothing by itself but answer heartbeats. */
+/** A producer, or a consumer if it has a subscription. On its own it only responds to heartbeats. */
 export class Client implements Receiver {
   readonly number: number
   readonly subscription: Subscription | undefined
@@ -43,14 +43,14 @@ export class Client implements Receiver {
     this.subscription = subscription
   }
 
-  /** As a story calls it. */
+  /** Its name in step descriptions. */
   get name(): string {
     const { number, subscription } = this
     if (subscription === undefined) return `producer ${number}`
     return `consumer ${number} of ${subscription.topic}/${subscription.channel}`
   }
 
-  /** Greets nsqd on a new connection. */
+  /** Sends the handshake on a new connection. */
   begin(connection: Connection): void {
     this.connection = connection
     this.held.clear()
@@ -77,7 +77,7 @@ export class Client implements Receiver {
     this.connection?.send({ name: 'RDY', bytes: encodeRdy(count), count })
   }
 
-  /** Answers a message, whether it has it or not. */
+  /** Sends FIN, REQ or TOUCH, even for a message that it does not have. */
   reply(name: Reply['name'], id: string, delayMs = 0): void {
     const encode = { FIN: encodeFin, REQ: encodeReq, TOUCH: encodeTouch }[name]
     this.connection?.send({ name, bytes: encode(id, delayMs), id, delayMs })

@@ -17,7 +17,7 @@ export interface Receiver {
 
 interface Unread {
   readonly pieces: readonly Uint8Array[]
-  /** What they held when they were written. */
+  /** Their contents at the time of the write. */
   readonly copy: Buffer
   readonly written: () => void
 }
@@ -25,8 +25,8 @@ interface Unread {
 type News = { readonly id: string; readonly attempts: number } | 'heartbeat' | 'end'
 
 /**
- * A connection through a network that delays, from a session to a client. What either side sends waits until {@link carry}.
- * The truth hears of everything at nsqd's end, where it is in order.
+ * A simulated connection between a session and a client. Data in both directions is queued until {@link carry}. The model
+ * observes it at nsqd's end, where the order is defined.
  */
 export class Connection implements Transport {
   readonly remoteHost = '10.0.0.1'
@@ -46,7 +46,7 @@ export class Connection implements Transport {
   #commands: Command[] = []
   #news: News[] = []
   #unread: Unread[] = []
-  /** Where the end of what the client sends is. */
+  /** The progress of the client's half-close. */
   #end: 'open' | 'on its way' | 'there' = 'open'
   #isPaused = false
   #isIgnored = false
@@ -70,13 +70,13 @@ export class Connection implements Transport {
     if (this.#end === 'open') this.#commands.push(...commands)
   }
 
-  /** The client is gone without a word, and nsqd is told by its system. What was on its way is lost. */
+  /** The client disappears and nsqd sees a reset. Data in transit is lost. */
   cut(): void {
     this.#commands = []
     this.#close()
   }
 
-  /** The client sends no more, and reads on. */
+  /** The client half-closes, and keeps reading. */
   shut(): void {
     if (this.#end === 'open') this.#end = 'on its way'
   }
@@ -94,7 +94,7 @@ export class Connection implements Transport {
 
   // ---- The network ----------------------------------------------------------------------------------------------
 
-  /** Hands over what is on its way. Returns whether there was anything. */
+  /** Delivers the data in transit. Returns whether there was any. */
   carry(): boolean {
     if (this.isHeld || !this.#process.isRunning) return false
     return this.#carryCommands() || this.#carryNews()

@@ -1,24 +1,24 @@
 import type { Steps } from '@tsq/broker'
 import { FaultyFiles } from '@tsq/broker/testing'
 
-/** Thrown at whatever a process still tries once it has died. Nobody sees what it does with that. */
+/** Thrown by disk changes once the process has died. Whatever the process does afterwards is ignored. */
 export class ProcessDied extends Error {
   override readonly name = 'ProcessDied'
 }
 
-/** What a process has of the disk. The process can die in any call that changes something, in the middle of a write too. */
+/** A process's view of the disk. The process can die in any call that changes something, including in the middle of a write. */
 export class Disk extends FaultyFiles {
-  /** Syncs are confirmed and not done. */
+  /** Syncs report success but do nothing. */
   isLying = false
   /** Called once, in the call that the process does not survive. */
   onDeath: () => void = () => undefined
   #isOver = false
   /** How many calls the process survives. */
   #callsLeft = Infinity
-  /** How much of the last call is done, from 0 to 1. */
+  /** The fraction of the fatal call that takes effect, from 0 to 1. */
   #share = 0
 
-  /** The process dies in the call after the next `calls`, which is done to a `share`. */
+  /** The process survives `calls` more calls, and dies in the next after completing `share` of it. */
   dieAfter(calls: number, share: number): void {
     this.#callsLeft = calls
     this.#share = share
@@ -42,7 +42,7 @@ export class Disk extends FaultyFiles {
     throw new ProcessDied()
   }
 
-  /** For calls that are done or not, but never in part. */
+  /** For atomic calls, which take effect completely or not at all. */
   #change<T>(act: () => T): T {
     if (!this.#isLast()) return act()
     if (this.#share >= 0.5) act()
@@ -113,7 +113,7 @@ export class Disk extends FaultyFiles {
   }
 
   override removeFolderLater(folder: string): void {
-    // Nobody waits for it, so nobody would catch that the process has died.
+    // Not awaited by the caller, so a ProcessDied would go uncaught.
     if (!this.#isOver) super.removeFolder(folder)
   }
 }

@@ -3,15 +3,15 @@ import { Random } from '@tsq/testing'
 import type { RecordStream } from '../../../src/replication/stream/chain.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 
-/** The homes of a NATS cluster that loses requests and answers, and in which records arrive late. */
+/** The replica streams of a NATS cluster that loses requests and responses, and delays records. */
 export class LossyHomes extends MemoryStreams {
-  /** How many of the requests to write get no answer. */
+  /** The fraction of appends that get no response. */
   lossRate = 0
   random = new Random(0)
-  /** Records that are still on their way. */
+  /** Records that are still in transit. */
   #late: (() => Promise<unknown>)[] = []
 
-  /** What was delayed arrives, long after its sender has given up on it. Returns how many records. */
+  /** Delivers the delayed records, long after their senders timed out. Returns how many. */
   async arrive(): Promise<number> {
     const late = this.#late.splice(0)
     for (const append of late) await append().catch(() => undefined)

@@ -5,19 +5,19 @@ import type { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import type { Way } from '../../replication/way.ts'
 import type { Process } from './process.ts'
 
-/** How long after a change its checkpoint is written at the latest. */
+/** The longest time between a change and its checkpoint. */
 const CHECKPOINT_MS = 3_000
 
-/** How long after a disk or a NATS works again everything is written down that it had refused. */
+/** How long a node needs to write its backlog after a disk or NATS recovers. */
 export const WELL_MS = 11_000
 
 /** What happens when the process of a machine dies. */
 export interface Fate {
-  /** Makes of the files what the next process finds. */
+  /** Transforms the files into what survives a power cut. */
   readonly cut: ((files: MemoryFiles) => MemoryFiles) | undefined
   /** How long it takes until the next process starts. */
   readonly downMs: number
-  /** Dies in its next start as well, after so many changes to the disk. */
+  /** The next process dies during startup too, after this many disk changes. */
   readonly dieAfter?: readonly [calls: number, share: number]
 }
 
@@ -30,7 +30,7 @@ export interface Flags extends Partial<
   readonly nats?: MemoryStreams | 'off'
 }
 
-/** A computer with its disk. One process after the other runs on it. */
+/** A machine and its disk, which outlive its processes. */
 export class Machine {
   readonly nodeId: number
   files = new MemoryFiles(new ManualClock())
@@ -42,23 +42,23 @@ export class Machine {
   backup: MemoryFiles | undefined
   /** When the next process starts; undefined while one runs. */
   startsMs: number | undefined
-  /** When its process last stood still, or had a disk or a NATS that failed. */
+  /** When its process was last stalled, or its disk or NATS last failed. */
   troubledMs = -Infinity
-  /** Whether syncs were confirmed and not done. */
+  /** Whether syncs reported success without taking effect. */
   hasLyingDisk = false
-  /** What happened to topics and channels up to then is known to the next process. */
+  /** Changes to topics and channels up to this time are known to the next process. */
   rememberedMs = Infinity
 
   constructor(nodeId: number) {
     this.nodeId = nodeId
   }
 
-  /** What happened to messages up to then is in a checkpoint. */
+  /** Changes to messages up to the returned time are in a checkpoint. */
   checkpointedMs(nowMs: number): number {
     return this.isWell(nowMs) ? nowMs - CHECKPOINT_MS : -Infinity
   }
 
-  /** Whether it had the time to write down everything that failed before. */
+  /** Whether it has had time to recover from its last fault. */
   isWell(nowMs: number): boolean {
     return nowMs - this.troubledMs > WELL_MS
   }

@@ -12,7 +12,7 @@ import { Disk } from './disk.ts'
 export const DATA_PATH = '/data'
 
 const MIB = 1024 * 1024
-/** A node may be lost right after it has stopped. The end of a story waits for whoever takes over its home. */
+/** A node may be lost right after a graceful shutdown. The end of a scenario waits for its adoption. */
 const ADOPT_STOPPED_AFTER_MS = 30_000
 const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
 
@@ -26,16 +26,16 @@ export interface Start {
   readonly mostHeld: number
   /** Undefined if topics are not replicated. */
   readonly way: Way | undefined
-  /** The process dies after so many changes to the disk. */
+  /** The process dies after this many disk changes. */
   readonly dieAfter?: readonly [calls: number, share: number]
-  /** Told of what must never be logged. */
+  /** Called for log lines that indicate a bug. */
   onDefect(text: string): void
 }
 
 /** An nsqd without ports, from its start to its death. */
 export class Process {
   isDead = false
-  /** It does not run, though time passes. */
+  /** The process is stalled while time passes. */
   isStill = false
   readonly nodeId: number
   readonly clock: ManualClock
@@ -51,7 +51,7 @@ export class Process {
     const { nodeId, files, way } = start
     this.nodeId = nodeId
     this.#way = way
-    // No process is at work at time 0, which stands for "never".
+    // Time 0 means "never", so no process may run at it.
     this.clock = new ManualClock(start.wallMs - 1)
     this.clock.standStill(1)
     this.disk = new Disk(files)
@@ -61,7 +61,7 @@ export class Process {
     const logger = defectLogger((text) => {
       if (!this.isDead) start.onDefect(text)
     })
-    // Not checked: small limits make much happen in a small world.
+    // Not validated: limits below the minimum make more happen in a short scenario.
     const options = { ...DEFAULTS, ...start.options, nodeId, dataPath: DATA_PATH }
     const node = {
       nodeId,
@@ -99,12 +99,12 @@ export class Process {
     this.replication?.start(this.broker).catch(() => undefined)
   }
 
-  /** Whether it runs, neither dead nor still. */
+  /** Neither dead nor stalled. */
   get isRunning(): boolean {
     return !this.isDead && !this.isStill
   }
 
-  /** How long until it has something to do, in whole ms: parts of one would never add up to the right time. */
+  /** The time until its next timer, rounded up to whole ms, since fractions would never add up exactly. */
   get dueInMs(): number {
     return Math.ceil(this.clock.nextMs - this.clock.now())
   }
@@ -119,14 +119,14 @@ export class Process {
     this.#sessions.open(connection)
   }
 
-  /** Nobody sees anything that it does from now on. */
+  /** Cuts it off from the disk and the network. */
   die(): void {
     this.isDead = true
     this.disk.end()
     if (this.#way !== undefined) this.#way.isCut = true
   }
 
-  /** Stops in order, as nsqd does. */
+  /** Shuts down gracefully, as nsqd does. */
   async stop(): Promise<void> {
     this.replication?.beginStop()
     this.broker.turn.run()
@@ -138,7 +138,7 @@ export class Process {
 
 const ignore = (): void => undefined
 
-/** Passes on what only a mistake in nsqd can log. */
+/** Passes on only the log lines that indicate a bug in nsqd. */
 function defectLogger(onDefect: (text: string) => void): Logger {
   const error = (text: string): void => {
     if (/internal error|invariant violated|^client .*\n +at /.test(text)) onDefect(text)

@@ -6,7 +6,7 @@ import type { Subscription } from './client.ts'
 export const TOPICS = ['orders', 'Mails'] as const
 export const CHANNELS = ['a', 'b'] as const
 
-/** What is set for a topic from the beginning to the end. */
+/** A topic's settings for the whole scenario. */
 export interface Rules {
   /** Whether a publish is stored once, however often it is repeated. */
   readonly dedupes: boolean
@@ -17,7 +17,7 @@ export interface Rules {
   readonly maxDepth: number
   readonly ttlMs: number
   readonly rate: number
-  /** Whether messages of a key go out one after another. Operators may change it. */
+  /** Whether messages are ordered by key. Operators may change this. */
   readonly isOrdered: boolean
 }
 
@@ -31,24 +31,24 @@ export const NO_RULES: Rules = {
   isOrdered: false,
 }
 
-/** What a topic is told to keep messages of a key in order, and to do so no more. */
+/** The settings that turn ordering by key on and off. */
 export const ORDERED = { order_by: 'json:/key' }
 export const UNORDERED = { order_by: 'off' }
 
-/** What a world is like from its beginning to its end. */
+/** The configuration of a scenario. */
 export interface Settings {
   /** With more than one, topics are replicated. */
   readonly nodes: number
   readonly producers: number
   readonly consumers: readonly Subscription[]
-  /** How many clients one step is about at most. */
+  /** The most clients that one step involves. */
   readonly crowd: number
   /** By topic. */
   readonly rules: Readonly<Record<string, Rules>>
   readonly options: Partial<NsqdOptions> & Pick<NsqdOptions, 'ackAfter'>
   /** How many messages a channel holds back at most because of their keys. */
   readonly mostHeld: number
-  /** What clients rely on. It is what `--ack-after` promises, unless a test gives them an nsqd that breaks its word. */
+  /** The durability that the model expects. It equals `--ack-after`, unless a test checks that a violation is detected. */
   readonly promised: NsqdOptions['ackAfter']
 }
 
@@ -58,7 +58,7 @@ export const MOST_ATTEMPTS = 3
 /** The longest time that a message is deferred. */
 export const LONGEST_DELAY_MS = 20_000
 
-/** One world in so many is replicated, and one in so many has thousands of clients. */
+/** The fractions of scenarios that are replicated, and that have thousands of clients. */
 const REPLICATED = 0.08
 const CROWDED = 0.005
 
@@ -93,7 +93,7 @@ export function settingsOf(random: Random): Settings {
   }
 }
 
-/** One or two at a time, and often none. With several nodes the limits would be those of each. */
+/** Picks up to two settings. Replicated scenarios get no `max_depth` or `rate`, which apply per node. */
 function rulesOf(random: Random, isReplicated: boolean, isCrowded: boolean): Rules {
   const some: Partial<Rules>[] = [
     { dedupes: true },
@@ -101,7 +101,7 @@ function rulesOf(random: Random, isReplicated: boolean, isCrowded: boolean): Rul
     { maxAttempts: random.between(1, MOST_ATTEMPTS) },
     { ttlMs: random.pick([1_000, 30_000]) },
   ]
-  // Looking at all of a key takes too long where there are thousands.
+  // The ordering check is too slow with thousands of clients.
   if (!isCrowded) some.push({ isOrdered: true }, { isOrdered: true })
   if (!isReplicated) some.push({ maxDepth: random.pick([1, 20]) }, { rate: random.pick([5, 100]) })
   const count = random.pick([0, 0, 1, 1, 2])
@@ -109,7 +109,7 @@ function rulesOf(random: Random, isReplicated: boolean, isCrowded: boolean): Rul
   return Object.assign({}, NO_RULES, ...chosen) as Rules
 }
 
-/** The same as nsqd is told it. */
+/** The rules as nsqd topic settings. */
 export function writtenRules(rules: Rules): Record<string, unknown> {
   const { dedupes, retains, maxAttempts, maxDepth, ttlMs, rate, isOrdered } = rules
   return {

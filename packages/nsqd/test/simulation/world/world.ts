@@ -21,12 +21,12 @@ const START_MS = new ManualClock().wallMs()
 const MEMORY_MS = 2_100
 /** An nsqd stops within this time, whatever its clients, disk and NATS do. */
 const STOPPED_MS = 100_000
-/** How often topics are made until they are there, once a second. */
+/** How often topic creation is attempted, once a second. */
 const MOST_TRIES = 60
-/** More events than this without a pause are a loop. */
+/** More rounds than this without becoming idle indicate a livelock. */
 const MOST_ROUNDS = 100_000
 
-/** Everything there is: machines with their processes, clients, the network between them, and time. */
+/** The simulated system: machines with their processes, clients, the network between them, and time. */
 export class World {
   readonly settings: Settings
   readonly truth: Truth
@@ -36,10 +36,10 @@ export class World {
   readonly replicaStreams: LossyHomes | undefined
   random = new Random(0)
   nowMs = 0
-  /** How far the wall clocks are from the time that has passed. */
+  /** The offset of the wall clocks from elapsed time. */
   wallOffsetMs = 0
   readonly #connections = new Set<Connection>()
-  /** Whether somebody waits for promises. */
+  /** Whether promises may be pending, so that settling must yield to the event loop. */
   #isAwaited: boolean
 
   private constructor(settings: Settings) {
@@ -55,7 +55,7 @@ export class World {
     this.clients = [...producers, ...consumers]
   }
 
-  /** A world in which everything runs, and in which topics and channels have been there for a while. */
+  /** Starts all nodes, and creates the topics and channels durably. */
   static async make(settings: Settings): Promise<World> {
     const world = new World(settings)
     for (const machine of world.machines) {
@@ -66,7 +66,7 @@ export class World {
     return world
   }
 
-  /** Makes the topics with their channels, as nsqd does with what nsqlookupd knows, and waits until the disk has them. */
+  /** Creates the topics with their channels, as nsqd does from nsqlookupd, and waits until they are on disk. */
   async furnish(machines: readonly Machine[]): Promise<void> {
     for (const machine of machines) {
       for (let tries = 0; !this.#furnish(machine) && tries < MOST_TRIES; tries++) {
@@ -95,13 +95,13 @@ export class World {
     }
   }
 
-  /** A step begins. What happens by chance in it depends on it alone. */
+  /** Starts a step. All randomness during it comes from `random`. */
   begin(random: Random): void {
     this.random = random
     if (this.replicaStreams !== undefined) this.replicaStreams.random = random
   }
 
-  /** Nodes that may be replaced are told in their configuration what is set. */
+  /** Replicated nodes get their settings from the configuration, since they may be replaced. */
   get #patterns(): readonly TopicRule[] {
     if (this.replicaStreams === undefined) return []
     return TOPICS.map((match) => ({ match, ...writtenRules(this.settings.rules[match]!) }))
@@ -109,7 +109,7 @@ export class World {
 
   // ---- Time -----------------------------------------------------------------------------------------------------
 
-  /** Does all that can be done without letting time pass. */
+  /** Runs everything that is ready, without advancing time. */
   async settle(): Promise<void> {
     for (let round = 0; round < MOST_ROUNDS; round++) {
       let isBusy = false
@@ -139,7 +139,7 @@ export class World {
     }
   }
 
-  /** Does only some of what could be done now. */
+  /** Runs only some of what is ready. */
   stir(callbacks: number): void {
     for (const connection of this.#connections) connection.carry()
     for (const { process } of this.machines) {
@@ -148,7 +148,7 @@ export class World {
     this.#buryDead()
   }
 
-  /** Lets time pass, and all happen that comes due on the way. */
+  /** Advances time, and runs everything that becomes due. */
   async pass(ms: number): Promise<void> {
     const untilMs = this.nowMs + ms
     await this.settle()
@@ -169,7 +169,7 @@ export class World {
     }
   }
 
-  /** Lets a process stop in order, unless it dies before. */
+  /** Shuts a process down gracefully, unless it dies first. */
   async stop(process: Process): Promise<void> {
     const wasAwaited = this.#isAwaited
     this.#isAwaited = true
@@ -189,8 +189,8 @@ export class World {
   }
 
   /**
-   * Something happens while this machine does not hear of the others, or they of it. Others may take it for dead then, and
-   * deliver what it delivers too.
+   * Runs `happen` while this machine is partitioned from the others. They may declare it dead, and deliver the same
+   * messages as it does.
    */
   async divided(machine: Machine, happen: () => Promise<void>): Promise<void> {
     const { truth } = this
@@ -211,9 +211,9 @@ export class World {
   // ---- Clients --------------------------------------------------------------------------------------------------
 
   /**
-   * Connects a client, unless it is. Returns whether it is then.
+   * Connects a client if necessary. Returns whether it is connected.
    *
-   * @param nodeId where to; any node that runs if absent.
+   * @param nodeId the node to connect to; by default any running one.
    */
   connect(client: Client, nodeId?: number): boolean {
     if (client.connection !== undefined) return true
@@ -240,7 +240,7 @@ export class World {
     return this.#connections
   }
 
-  /** Somebody has asked the process of a machine over HTTP. If it dies, no answer comes. */
+  /** Models an HTTP request to a machine's process. If the process dies, no response arrives. */
   ask<T>({ process }: Machine, answer: Promise<T>, take: (answer: T) => void): void {
     const hear = (value: T): void => {
       if (!process!.isDead) take(value)
@@ -277,13 +277,13 @@ export class World {
       else this.truth.break('nsqd starts on whatever was left', (error as Error).stack!)
       return
     }
-    // Replicated topics open later, and nobody changes them in a replicated world.
+    // Replicated topics open later, and no operation changes them in a replicated scenario.
     if (this.replicaStreams !== undefined) return
     this.truth.restarted(nodeId, machine.process.broker, machine.rememberedMs)
     machine.rememberedMs = Infinity
   }
 
-  /** The process of a machine dies now. */
+  /** Kills the machine's process. */
   kill(machine: Machine, fate: Fate): void {
     machine.fate = fate
     machine.process?.die()
@@ -310,13 +310,13 @@ export class World {
       keeps: (message) => this.#isKept(machine, message),
       sureMs: fate.cut === undefined ? machine.checkpointedMs(this.nowMs) : -Infinity,
     })
-    // The process before may have died in its start, before anybody saw what it knew.
+    // The previous process may have died during startup, before the model saw its state.
     machine.rememberedMs = Math.min(machine.rememberedMs, rememberedMs)
     if (fate.cut !== undefined) machine.files = fate.cut(machine.files)
     machine.startsMs = this.nowMs + fate.downMs
   }
 
-  /** What `--ack-after` promises of a message that was acknowledged. */
+  /** Whether `--ack-after` guarantees that an acknowledged message survives this crash. */
   #isKept(machine: Machine, { ackedMs }: Message): boolean {
     if (this.replicaStreams !== undefined) return true
     if (machine.fate.cut !== undefined) return this.#isSynced(machine)
@@ -325,8 +325,8 @@ export class World {
   }
 
   /**
-   * Whether the next process knows that another node delivers what is here, should one have taken over. It doesn't where a power cut
-   * damages checkpoints, nor where the home had not been given everything yet: then it delivers all again.
+   * Whether the next process would notice that another node has adopted its backlog. It does not if a power cut damages
+   * checkpoints, or if the replica stream was incomplete; it then delivers everything again.
    */
   #isSureOfHome(machine: Machine): boolean {
     const { nodeId, fate } = machine
@@ -334,7 +334,7 @@ export class World {
     return fate.cut === undefined && machine.isWell(this.nowMs) && hasAll
   }
 
-  /** Whether all that was acknowledged has reached the device. */
+  /** Whether everything acknowledged has been synced to the device. */
   #isSynced({ hasLyingDisk }: Machine): boolean {
     return this.settings.promised === 'fsync' && !hasLyingDisk
   }

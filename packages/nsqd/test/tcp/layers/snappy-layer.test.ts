@@ -14,7 +14,7 @@ function compressed(plain: Buffer): Buffer {
   return Buffer.concat(sent)
 }
 
-test('a few bytes that stand for a great many are restored as the session takes them', () => {
+test('highly compressed input is decompressed only as fast as the session reads it', () => {
   const plain = Buffer.from('NOP\n'.repeat(1_000_000))
   const stream = compressed(plain)
   assert.ok(stream.length < plain.length / 10)
