@@ -1,8 +1,8 @@
 import { type Broker, hasLetters, type Topic } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
-const LOOK_EVERY_MS = 100
-const TELL_EVERY_MS = 10_000
+const POLL_INTERVAL_MS = 100
+const LOG_INTERVAL_MS = 10_000
 
 /**
  * Takes an nsqd out of service: publishes are refused, deliveries continue, and `drained` resolves once no message is
@@ -14,7 +14,7 @@ export class Drain {
   readonly #logger: Logger
   #resolve: () => void = () => undefined
   #timer: NodeJS.Timeout | undefined
-  #toldMs = 0
+  #loggedAtMs = 0
 
   constructor(broker: Broker, logger: Logger) {
     this.#broker = broker
@@ -28,9 +28,9 @@ export class Drain {
   begin(): void {
     if (this.#broker.isDraining) return
     this.#broker.isDraining = true
-    this.#toldMs = performance.now()
-    this.#logger.info(`DRAIN: refusing publishes, ${this.#whatIsLeft()}`)
-    this.#timer = setInterval(() => this.#look(), LOOK_EVERY_MS)
+    this.#loggedAtMs = performance.now()
+    this.#logger.info(`DRAIN: refusing publishes, ${this.#describeBacklog()}`)
+    this.#timer = setInterval(() => this.#poll(), POLL_INTERVAL_MS)
   }
 
   /** Messages not finished yet, counted once per channel. */
@@ -43,14 +43,14 @@ export class Drain {
     return sum(this.#broker.list().filter(({ name }) => hasLetters(name)))
   }
 
-  #whatIsLeft(): string {
+  #describeBacklog(): string {
     const { left, deadLeft } = this
     if (deadLeft === 0) return `${left} messages left`
-    const letters = `${deadLeft} dead letters left: run tsq dead return or tsq dead drop`
-    return left === deadLeft ? letters : `${left - deadLeft} messages and ${letters}`
+    const deadLetters = `${deadLeft} dead letters left: run tsq dead return or tsq dead drop`
+    return left === deadLeft ? deadLetters : `${left - deadLeft} messages and ${deadLetters}`
   }
 
-  #look(): void {
+  #poll(): void {
     const { left } = this
     if (left === 0) {
       this.close()
@@ -58,9 +58,9 @@ export class Drain {
       this.#resolve()
       return
     }
-    if (performance.now() - this.#toldMs < TELL_EVERY_MS) return
-    this.#toldMs = performance.now()
-    this.#logger.info(`DRAIN: ${this.#whatIsLeft()}`)
+    if (performance.now() - this.#loggedAtMs < LOG_INTERVAL_MS) return
+    this.#loggedAtMs = performance.now()
+    this.#logger.info(`DRAIN: ${this.#describeBacklog()}`)
   }
 
   close(): void {

@@ -1,5 +1,5 @@
-export { importDataPath, importState } from './import/import-data-path.ts'
-export type { ImportOptions, ImportReport } from './import/import-data-path.ts'
+export { importDataPath, importState } from './offline/import/import-data-path.ts'
+export type { ImportOptions, ImportReport } from './offline/import/import-data-path.ts'
 export { Nsqd } from './nsqd.ts'
 export { main } from './main.ts'
 export { nsqdOptions, nsqdRules } from './options/options.ts'
@@ -16,14 +16,14 @@ export {
   WHERE,
 } from '@tsq/broker'
 export { NSQ_VERSION, VERSION_TEXT } from './version.ts'
-export { backUp } from './backup/backup.ts'
-export type { BackupReport } from './backup/report.ts'
-export { checkEmpty, restoreBackup, verifyBackup } from './backup/restore.ts'
-export { checkDataPath, describeDataPath } from './check/data-path.ts'
+export { backUp } from './offline/backup/backup.ts'
+export type { BackupReport } from './offline/backup/report.ts'
+export { checkEmpty, restoreBackup, verifyBackup } from './offline/backup/restore.ts'
+export { checkDataPath, describeDataPath } from './offline/check/data-path.ts'
 export type {
   ChannelReport,
   DataPathReport,
   Finding,
   Progress,
   TopicReport,
-} from './check/report.ts'
+} from './offline/check/report.ts'

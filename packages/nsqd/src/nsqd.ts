@@ -32,11 +32,12 @@ import { warnOfMissingPartitions } from './cluster/missing-partitions.ts'
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { gossipIdentity } from './gossip/identity.ts'
-import { asDirectory, openRoutes } from './gossip/routes.ts'
-import { ToldTopics } from './gossip/told-topics.ts'
-import { importAtStart } from './import/at-start.ts'
+import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
+import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
+import { importAtStart } from './offline/import/at-start.ts'
 import { replicated } from './http/replicated.ts'
 import { guarded } from './http/guarded.ts'
+import type { HttpHost } from './http/host.ts'
 import { nsqdRoutes } from './http/routes.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { Lookupds } from './lookup/lookupds.ts'
@@ -58,7 +59,7 @@ import { prefersNear } from './topology.ts'
 import { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 
 /** Connections may always hold this many bodies of the largest size, even if `--connection-bytes` is less. */
-const BODIES_AT_LEAST = 4
+const MIN_BUFFERED_BODIES = 4
 
 /**
  * A running nsqd.
@@ -67,7 +68,7 @@ const BODIES_AT_LEAST = 4
  * await using nsqd = await Nsqd.start({ dataPath: 'data', tcpAddress: '127.0.0.1:0' })
  * ```
  */
-export class Nsqd implements AsyncDisposable {
+export class Nsqd implements HttpHost, AsyncDisposable {
   readonly options: NsqdOptions
   readonly logger: Logger
   readonly broker: Broker
@@ -117,10 +118,10 @@ export class Nsqd implements AsyncDisposable {
     let nsqd: Nsqd
     try {
       await importAtStart(lock, options, logger)
-      const settled = { ...options, dataPath }
+      const resolved = { ...options, dataPath }
       const identity = (): NodeAddresses => nsqd.addresses
-      const replication = await replicationFor(settled, tls.nats, identity, logger)
-      nsqd = new Nsqd(settled, logger, lock, tls, { replication, gossip })
+      const replication = await replicationFor(resolved, tls.nats, identity, logger)
+      nsqd = new Nsqd(resolved, logger, lock, tls, { replication, gossip })
     } catch (error) {
       await lock.release()
       throw new StartupError(`failed to open data-path: ${(error as Error).message}`, {
@@ -174,7 +175,7 @@ export class Nsqd implements AsyncDisposable {
     )
     this.#drain = new Drain(this.broker, logger)
     this.#memory = new ConnectionMemory(
-      Math.max(options.connectionBytes, BODIES_AT_LEAST * options.maxBodySize),
+      Math.max(options.connectionBytes, MIN_BUFFERED_BODIES * options.maxBodySize),
     )
     this.lags = new Lags(this.broker.clock)
     this.disk = new DiskSpace(options.dataPath)
@@ -182,10 +183,10 @@ export class Nsqd implements AsyncDisposable {
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
     }
-    this.#lookupClient = new HttpClient({ ...timeouts, tls: tls.lookup ?? tls.asking })
-    this.#authClient = new HttpClient({ ...timeouts, tls: tls.asking })
+    this.#lookupClient = new HttpClient({ ...timeouts, tls: tls.lookup ?? tls.httpClient })
+    this.#authClient = new HttpClient({ ...timeouts, tls: tls.httpClient })
     this.lookupds = this.#makeLookupds(tls.lookup)
-    this.broker.watcher = gossip ? new ToldTopics(gossip, this.lookupds) : this.lookupds
+    this.broker.watcher = gossip ? new GossipTopicWatcher(gossip, this.lookupds) : this.lookupds
     this.#auth = this.#makeAuth()
     this.#sessions = this.#makeSessions()
     this.#certificates = watchCertificates(options, tls, logger)
@@ -317,12 +318,12 @@ export class Nsqd implements AsyncDisposable {
   #routes(): Route[] {
     const { replication, gossip } = this
     let routes = nsqdRoutes(this)
-    if (gossip !== undefined) routes = asDirectory(routes, gossip)
+    if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
     if (replication !== undefined) routes = replicated(routes, replication)
     if (this.options.httpAuth && this.#auth !== undefined) {
       routes = guarded(routes, new HttpAuth(this.#auth))
     }
-    return gossip === undefined ? routes : [...routes, ...openRoutes(gossip)]
+    return gossip === undefined ? routes : [...routes, ...lookupRoutes(gossip)]
   }
 
   #pushStatistics(): Statsd {

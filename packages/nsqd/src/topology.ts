@@ -26,7 +26,7 @@ export const topologyOptions = {
   }),
 }
 
-interface Place {
+interface Topology {
   readonly topologyRegion: string
   readonly topologyZone: string
 }
@@ -41,8 +41,8 @@ export function prefersNear(options: { readonly experiments: readonly string[] }
  * region only if it has a name for it.
  */
 export function localityOf(
-  client: Place,
-  node: Place & { readonly experiments: readonly string[] },
+  client: Topology,
+  node: Topology & { readonly experiments: readonly string[] },
 ): Locality {
   if (!prefersNear(node)) return ANYWHERE
   const isZoneLocal = client.topologyZone === node.topologyZone

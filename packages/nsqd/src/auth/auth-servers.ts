@@ -47,7 +47,7 @@ export class AuthServers {
     for (let i = 0; i < addresses.length && !signal.aborted; i++) {
       const address = addresses[(first + i) % addresses.length]!
       try {
-        return await this.#askOne(address, secret, client, signal)
+        return await this.#queryOne(address, secret, client, signal)
       } catch (error) {
         if (!signal.aborted) {
           logger.error(`auth server ${maskSecrets(address)} failed`, { err: error })
@@ -57,7 +57,7 @@ export class AuthServers {
     return undefined
   }
 
-  async #askOne(
+  async #queryOne(
     address: string,
     secret: Buffer,
     { remoteIp, isTls, commonName }: AuthClient,

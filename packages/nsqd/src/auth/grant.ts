@@ -16,8 +16,8 @@ export class Grant {
   readonly #authorizations: readonly Authorization[]
 
   /** @throws {Error} if any part of the response is invalid. */
-  constructor(answer: string) {
-    const fields = objectOf(JSON.parse(answer), 'the response')
+  constructor(response: string) {
+    const fields = objectOf(JSON.parse(response), 'the response')
     const { ttl } = fields
     if (typeof ttl !== 'number' || !Number.isSafeInteger(ttl) || ttl <= 0) {
       throw new Error(`ttl is ${JSON.stringify(ttl)}, not a number of seconds`)

@@ -6,12 +6,12 @@ import { HttpError, type HttpRequest, NSQD_CHALLENGE } from '@tsq/daemon'
 import { commonNameOf } from '../tls/names.ts'
 import type { AuthClient, AuthServers } from './auth-servers.ts'
 import type { Grant, Permission } from './grant.ts'
-import { Tries } from './tries.ts'
+import { AuthRateLimiter } from './rate-limiter.ts'
 
 /** The most recently used grants are kept. */
 const MAX_GRANTS = 1_000
 
-interface KnownGrant {
+interface CachedGrant {
   readonly grant: Grant
   readonly expiresAt: number
 }
@@ -19,15 +19,15 @@ interface KnownGrant {
 /** Checks the secrets of HTTP requests, and caches each grant for its TTL. */
 export class HttpAuth {
   readonly #servers: AuthServers
-  readonly #tries: Tries
+  readonly #rateLimiter: AuthRateLimiter
   /** Grants by secret and client, least recently used first. An expired one stays until it is used again. */
-  readonly #grants = new Map<string, KnownGrant>()
+  readonly #grants = new Map<string, CachedGrant>()
   /** Queries in progress, so that concurrent requests with the same secret share one. */
-  readonly #asking = new Map<string, Promise<Grant>>()
+  readonly #pending = new Map<string, Promise<Grant>>()
 
   constructor(servers: AuthServers) {
     this.#servers = servers
-    this.#tries = new Tries(servers.clock)
+    this.#rateLimiter = new AuthRateLimiter(servers.clock)
   }
 
   /**
@@ -41,40 +41,40 @@ export class HttpAuth {
     if (secret === undefined) throw unauthorized('AUTH_FIRST')
     const client = clientOf(request)
     const key = keyOf(secret, client)
-    const known = this.#grants.get(key)
-    if (known !== undefined && this.#servers.clock.now() < known.expiresAt) {
-      this.#keep(key, known)
-      checkPermission(known.grant, request, needed)
+    const cached = this.#grants.get(key)
+    if (cached !== undefined && this.#servers.clock.now() < cached.expiresAt) {
+      this.#cache(key, cached)
+      checkPermission(cached.grant, request, needed)
       return undefined
     }
-    return this.#ask(key, secret, client).then((grant) => checkPermission(grant, request, needed))
+    return this.#query(key, secret, client).then((grant) => checkPermission(grant, request, needed))
   }
 
-  #ask(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
-    let asking = this.#asking.get(key)
-    if (asking === undefined) {
-      asking = this.#askServers(key, secret, client).finally(() => this.#asking.delete(key))
-      this.#asking.set(key, asking)
+  #query(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
+    let pending = this.#pending.get(key)
+    if (pending === undefined) {
+      pending = this.#queryServers(key, secret, client).finally(() => this.#pending.delete(key))
+      this.#pending.set(key, pending)
     }
-    return asking
+    return pending
   }
 
-  async #askServers(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
+  async #queryServers(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
     // A secret that was valid before is exempt from the rate limit of its address.
-    const wasGood = this.#grants.delete(key)
-    const isTry = this.#tries.begin(client.remoteIp)
-    if (!isTry && !wasGood) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
+    const wasValid = this.#grants.delete(key)
+    const isCounted = this.#rateLimiter.begin(client.remoteIp)
+    if (!isCounted && !wasValid) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
     const grant = await this.#servers.ask(secret, client, new AbortController().signal)
     if (grant === undefined) throw unauthorized('AUTH_FAILED')
     if (grant.permissionCount === 0) throw new HttpError(403, 'UNAUTHORIZED')
-    if (isTry) this.#tries.succeeded(client.remoteIp)
-    this.#keep(key, { grant, expiresAt: this.#servers.clock.now() + grant.ttlMs })
+    if (isCounted) this.#rateLimiter.succeeded(client.remoteIp)
+    this.#cache(key, { grant, expiresAt: this.#servers.clock.now() + grant.ttlMs })
     return grant
   }
 
-  #keep(key: string, known: KnownGrant): void {
+  #cache(key: string, cached: CachedGrant): void {
     this.#grants.delete(key)
-    this.#grants.set(key, known)
+    this.#grants.set(key, cached)
     if (this.#grants.size <= MAX_GRANTS) return
     const [oldest] = this.#grants.keys()
     if (oldest !== undefined) this.#grants.delete(oldest)

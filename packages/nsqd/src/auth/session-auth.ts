@@ -5,7 +5,7 @@ import type { AuthClient, AuthServers } from './auth-servers.ts'
 import type { Grant, Permission } from './grant.ts'
 
 /** The response to AUTH, with its keys in NSQ's order. */
-export interface AuthAnswer {
+export interface AuthResponse {
   readonly identity: string
   readonly identity_url: string
   readonly permission_count: number
@@ -18,22 +18,22 @@ type AuthorizedPeer = Pick<Transport, 'remoteHost' | 'tls'>
 export class SessionAuth {
   readonly #servers: AuthServers
   readonly #peer: AuthorizedPeer
-  readonly #onAnswered: () => void
+  readonly #onResponse: () => void
   readonly #abandoned = new AbortController()
   #secret: Buffer = Buffer.alloc(0)
   #grant: Grant | undefined
   #expiresAt = 0
   /** The query's result, until the waiting command runs again and consumes it. */
   #outcome: { grant: Grant | undefined } | undefined
-  #isAsking = false
+  #isQuerying = false
   /** The topic last published to. The client may go on publishing to it until the grant expires. */
   #publishTopic: string | undefined
 
-  /** @param onAnswered called when a command that had to wait should run again. */
-  constructor(servers: AuthServers, peer: AuthorizedPeer, onAnswered: () => void) {
+  /** @param onResponse called when a command that had to wait should run again. */
+  constructor(servers: AuthServers, peer: AuthorizedPeer, onResponse: () => void) {
     this.#servers = servers
     this.#peer = peer
-    this.#onAnswered = onAnswered
+    this.#onResponse = onResponse
   }
 
   get secretBytes(): number {
@@ -51,10 +51,10 @@ export class SessionAuth {
    * @param secret borrowed.
    * @throws {ProtocolError}
    */
-  authenticate(secret: Buffer): AuthAnswer | undefined {
+  authenticate(secret: Buffer): AuthResponse | undefined {
     if (this.#grant !== undefined) throw new ProtocolError('E_INVALID', 'AUTH already set')
-    if (!this.#isAsking && this.#outcome === undefined) this.#secret = Buffer.from(secret)
-    const outcome = this.#ask()
+    if (!this.#isQuerying && this.#outcome === undefined) this.#secret = Buffer.from(secret)
+    const outcome = this.#query()
     if (outcome === undefined) return undefined
     const grant = this.#take(outcome)
     if (grant.permissionCount === 0) {
@@ -89,7 +89,7 @@ export class SessionAuth {
     }
     let grant = this.#grant
     if (this.#servers.clock.now() >= this.#expiresAt) {
-      const outcome = this.#ask()
+      const outcome = this.#query()
       if (outcome === undefined) return false
       grant = this.#take(outcome)
     }
@@ -99,14 +99,14 @@ export class SessionAuth {
   }
 
   /** Consumes the result of the query. If there is none yet, starts the query and returns undefined. */
-  #ask(): { grant: Grant | undefined } | undefined {
+  #query(): { grant: Grant | undefined } | undefined {
     const outcome = this.#outcome
     if (outcome !== undefined) {
       this.#outcome = undefined
       return outcome
     }
-    if (!this.#isAsking) {
-      this.#isAsking = true
+    if (!this.#isQuerying) {
+      this.#isQuerying = true
       void this.#run()
     }
     return undefined
@@ -115,9 +115,9 @@ export class SessionAuth {
   async #run(): Promise<void> {
     const { signal } = this.#abandoned
     const grant = await this.#servers.ask(this.#secret, clientOf(this.#peer), signal)
-    this.#isAsking = false
+    this.#isQuerying = false
     this.#outcome = { grant }
-    if (!signal.aborted) this.#onAnswered()
+    if (!signal.aborted) this.#onResponse()
   }
 
   #take({ grant }: { grant: Grant | undefined }): Grant {

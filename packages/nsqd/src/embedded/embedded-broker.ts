@@ -16,7 +16,7 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
-import { importAtStart } from '../import/at-start.ts'
+import { importAtStart } from '../offline/import/at-start.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../options/options.ts'
 import { Sessions } from '../session/sessions.ts'
@@ -29,7 +29,7 @@ import { saveOptions } from './saved-options.ts'
 /** The data path of an in-memory broker, in its simulated file system. */
 const MEMORY_PATH = '/memory'
 /** The interval of a timer that only keeps the process alive. */
-const FOR_LONG_MS = 2 ** 31 - 1
+const KEEP_ALIVE_MS = 2 ** 31 - 1
 
 /**
  * An in-process nsqd without ports. Producers and consumers accept it instead of an address. Its data path has the same
@@ -50,9 +50,9 @@ export class EmbeddedBroker implements AsyncDisposable {
   constructor(
     options: NsqdOptions,
     logger: Logger,
-    world: { files: LogFiles; clock: SystemClock; lock: DataPathLock | undefined },
+    context: { files: LogFiles; clock: SystemClock; lock: DataPathLock | undefined },
   ) {
-    const { files, clock, lock } = world
+    const { files, clock, lock } = context
     this.address = lock === undefined ? 'broker in memory' : `broker at ${lock.path}`
     this.#lock = lock
     this.#broker = new Broker(
@@ -74,11 +74,11 @@ export class EmbeddedBroker implements AsyncDisposable {
   /** Opens a connection, as a client's socket would. The process stays alive until the broker's end has closed. */
   connect(): Duplex {
     if (this.#closing !== undefined) throw new Error(`the ${this.address} is closed`)
-    const [near, far] = openLoopback()
-    const alive = setInterval(() => undefined, FOR_LONG_MS)
-    far.once('close', () => clearInterval(alive))
-    this.#sessions.open(new StreamTransport(far, undefined))
-    return near
+    const [clientEnd, serverEnd] = openLoopback()
+    const alive = setInterval(() => undefined, KEEP_ALIVE_MS)
+    serverEnd.once('close', () => clearInterval(alive))
+    this.#sessions.open(new StreamTransport(serverEnd, undefined))
+    return clientEnd
   }
 
   /** Runs a request of nsqd's HTTP API for Admin. */
@@ -160,8 +160,8 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   try {
     await importAtStart(lock, options, logger)
     saveOptions(lock.path, given, logger)
-    const world = { files: new NodeFiles(), clock: new SystemClock(), lock }
-    return new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, world)
+    const context = { files: new NodeFiles(), clock: new SystemClock(), lock }
+    return new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, context)
   } catch (error) {
     await lock.release()
     throw error

@@ -4,32 +4,32 @@ import { Duplex } from 'node:stream'
 class Loopback extends Duplex {
   peer: Loopback | undefined
   /** The callback of a write that is blocked until the peer reads more. */
-  #onWanted: (() => void) | undefined
+  #blockedWrite: (() => void) | undefined
 
   override _write(bytes: Buffer, _encoding: string, done: () => void): void {
     // Copied, because the writer may reuse its buffer after `done` and the reader may keep what it receives.
-    this.#hand(Buffer.from(bytes), done)
+    this.#deliver(Buffer.from(bytes), done)
   }
 
   override _writev(pieces: { chunk: Buffer }[], done: () => void): void {
-    this.#hand(Buffer.concat(pieces.map(({ chunk }) => chunk)), done)
+    this.#deliver(Buffer.concat(pieces.map(({ chunk }) => chunk)), done)
   }
 
-  #hand(bytes: Buffer, done: () => void): void {
-    if (this.peer?.push(bytes) === false) this.#onWanted = done
+  #deliver(bytes: Buffer, done: () => void): void {
+    if (this.peer?.push(bytes) === false) this.#blockedWrite = done
     else done()
   }
 
   override _read(): void {
     const { peer } = this
-    const onWanted = peer?.takeWaiting()
-    onWanted?.()
+    const blockedWrite = peer?.takeBlockedWrite()
+    blockedWrite?.()
   }
 
-  takeWaiting(): (() => void) | undefined {
-    const onWanted = this.#onWanted
-    this.#onWanted = undefined
-    return onWanted
+  takeBlockedWrite(): (() => void) | undefined {
+    const blockedWrite = this.#blockedWrite
+    this.#blockedWrite = undefined
+    return blockedWrite
   }
 
   override _final(done: () => void): void {
@@ -48,7 +48,7 @@ class Loopback extends Duplex {
   lost(): void {
     if (this.peer === undefined) return
     this.peer = undefined
-    this.takeWaiting()?.()
+    this.takeBlockedWrite()?.()
     if (!this.readableEnded) this.push(null)
     this.end()
   }

@@ -9,16 +9,16 @@ interface Timer {
 }
 
 /** A timer's effects count as complete once the broker has been idle for this many event loop turns. Handlers need a few. */
-const QUIET_TURNS = 20
+const IDLE_TURNS = 20
 /** Bounds the wait for idleness, since a program may publish forever. Enough for 10,000 sequential messages. */
-const MOST_TURNS = 10_000
+const MAX_TURNS = 10_000
 const NS_PER_MS = 1_000_000n
 const TWO_32 = 2n ** 32n
 
 /** The system clock, plus an offset that tests can advance. */
 export class MovableClock extends SystemClock {
   #aheadMs = 0
-  #isQuiet = true
+  #isIdle = true
   readonly #timers = new Set<Timer>()
 
   override now(): number {
@@ -55,7 +55,7 @@ export class MovableClock extends SystemClock {
   }
 
   override soon(run: () => void): void {
-    this.#isQuiet = false
+    this.#isIdle = false
     super.soon(run)
   }
 
@@ -67,10 +67,10 @@ export class MovableClock extends SystemClock {
       )
     }
     const untilMs = this.now() + ms
-    let mostTurns = MOST_TURNS
+    let maxTurns = MAX_TURNS
     for (;;) {
-      const isQuiet = await this.#calmDown(mostTurns)
-      if (!isQuiet) mostTurns = QUIET_TURNS
+      const isIdle = await this.#waitUntilIdle(maxTurns)
+      if (!isIdle) maxTurns = IDLE_TURNS
       const next = this.#nextUntil(untilMs)
       if (next === undefined) break
       this.#aheadMs += Math.max(next.atMs - this.now(), 0)
@@ -89,13 +89,13 @@ export class MovableClock extends SystemClock {
   }
 
   /** Waits up to `maxTurns` for the broker to become idle. Returns whether it did. */
-  async #calmDown(mostTurns: number): Promise<boolean> {
-    let quietTurns = 0
-    for (let turn = 0; turn < mostTurns && quietTurns < QUIET_TURNS; turn++) {
-      this.#isQuiet = true
+  async #waitUntilIdle(maxTurns: number): Promise<boolean> {
+    let idleTurns = 0
+    for (let turn = 0; turn < maxTurns && idleTurns < IDLE_TURNS; turn++) {
+      this.#isIdle = true
       await new Promise((resolve) => super.soon(() => resolve(undefined)))
-      quietTurns = this.#isQuiet ? quietTurns + 1 : 0
+      idleTurns = this.#isIdle ? idleTurns + 1 : 0
     }
-    return quietTurns === QUIET_TURNS
+    return idleTurns === IDLE_TURNS
   }
 }

@@ -12,7 +12,7 @@ const DELETING = ['/topic/delete', '/channel/delete']
  * Adapts the routes for a node that also serves the nsqlookupd API. nsqadmin then sends both the nsqlookupd and the nsqd
  * deletion to the same address, so the second one finds nothing to delete and must still succeed.
  */
-export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
+export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Route[] {
   return routes.map((route) => {
     if (!DELETING.includes(route.path)) return route
     return {
@@ -32,7 +32,7 @@ export function asDirectory(routes: readonly Route[], gossip: Gossip): Route[] {
 }
 
 /** The nsqlookupd routes. They are exempt from `--http-auth`, since few clients send a secret with lookups. */
-export function openRoutes({ directory, tombstones }: Gossip): Route[] {
+export function lookupRoutes({ directory, tombstones }: Gossip): Route[] {
   const tombstone: Route = {
     method: 'POST',
     path: '/topic/tombstone',

@@ -13,9 +13,9 @@ import {
   tlsRequiredBy,
 } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
 import { maxDeferMs } from '../options/defer-limit.ts'
 import { nsqdOptions } from '../options/options.ts'
+import type { HttpHost } from './host.ts'
 
 /** Options whose values NSQ's nsqd reports as numbers. */
 const NUMBERS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
@@ -25,7 +25,7 @@ const NUMBERS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
 }
 
 /** The current value of an option. Some can be changed while nsqd runs. */
-function currentValue(nsqd: Nsqd, name: string): unknown {
+function currentValue(nsqd: HttpHost, name: string): unknown {
   switch (name) {
     case 'logLevel':
       return nsqd.logger.level
@@ -62,15 +62,15 @@ const rows = new Map<string, { readonly name: string; readonly option: Option<un
 export const CONFIG_KEYS: readonly string[] = [...rows.keys()]
 
 /** `/config/:opt`, with the keys of the configuration file. Changes last until nsqd stops. */
-export function configRoutes(nsqd: Nsqd): Route[] {
-  const answer = (key: string): string | HttpReply => {
+export function configRoutes(nsqd: HttpHost): Route[] {
+  const reply = (key: string): string | HttpReply => {
     const row = rows.get(key)
     if (row === undefined) throw new HttpError(400, 'INVALID_OPTION')
     return configValueReply(row.option, currentValue(nsqd, row.name), NUMBERS[key])
   }
   const path = '/config/:opt'
   return [
-    { method: 'GET', path, handle: ({ params }) => answer(params['opt'] ?? '') },
+    { method: 'GET', path, handle: ({ params }) => reply(params['opt'] ?? '') },
     {
       method: 'PUT',
       path,
@@ -78,13 +78,13 @@ export function configRoutes(nsqd: Nsqd): Route[] {
       bodyTooBig: { status: 413, message: 'INVALID_VALUE' },
       handle: (request) => {
         change(nsqd, request)
-        return answer(request.params['opt'] ?? '')
+        return reply(request.params['opt'] ?? '')
       },
     },
   ]
 }
 
-function change(nsqd: Nsqd, { params, body }: HttpRequest): void {
+function change(nsqd: HttpHost, { params, body }: HttpRequest): void {
   if (body.length === 0) throw new HttpError(413, 'INVALID_VALUE')
   switch (params['opt'] ?? '') {
     case 'log_level':

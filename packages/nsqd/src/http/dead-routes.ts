@@ -36,21 +36,21 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'GET',
       path: '/dead/list',
       handle: async (request) => {
-        const { pile } = pileOf(request)
+        const { queue } = queueOf(request)
         const limits = listingParams(request)
-        const choice = choiceIn(request)
-        return messagesReply((await pile?.list(choice, limits)) ?? { messages: [], left: 0 })
+        const selector = selectorIn(request)
+        return messagesReply((await queue?.list(selector, limits)) ?? { messages: [], left: 0 })
       },
     },
     {
       method: 'POST',
       path: '/dead/return',
       handle: async (request) => {
-        const { topic } = pileOf(request)
+        const { topic } = queueOf(request)
         const { name } = channelOf(topic, topicChannelParams(request).channelName)
         try {
-          const { count, left } = await settle(request, (pile, choice, limit) =>
-            pile.return(topic, name, choice, limit),
+          const { count, left } = await settle(request, (queue, selector, limit) =>
+            queue.return(topic, name, selector, limit),
           )
           return { returned: count, left }
         } catch (error) {
@@ -62,8 +62,8 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/dead/drop',
       handle: async (request) => {
-        const { count, left } = await settle(request, (pile, choice, limit) =>
-          pile.drop(choice, limit),
+        const { count, left } = await settle(request, (queue, selector, limit) =>
+          queue.drop(selector, limit),
         )
         return { dropped: count, left }
       },
@@ -75,7 +75,9 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
         const topic = topicOf(nsqd, topicParam(request))
         const id = request.query.get('id')
         if (id === undefined) throw new HttpError(400, 'MISSING_ARG_ID')
-        const outcome = await inTime(cancelMessage(topic, id, flagParam(request, 'dry_run')))
+        const outcome = await withSaveTimeout(
+          cancelMessage(topic, id, flagParam(request, 'dry_run')),
+        )
         if (outcome === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
         return outcome
       },
@@ -84,49 +86,49 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
 
   async function settle(
     request: HttpRequest,
-    take: (pile: Pile, choice: LetterChoice, limit: number) => Promise<Taken>,
+    take: (queue: Pile, selector: LetterChoice, limit: number) => Promise<Taken>,
   ): Promise<Taken> {
-    const { pile } = pileOf(request)
-    const choice = choiceIn(request)
+    const { queue } = queueOf(request)
+    const selector = selectorIn(request)
     const limit = numberParam(request, 'limit', SETTLE_LIMIT)
     const isDryRun = flagParam(request, 'dry_run')
-    if (pile === undefined) return { count: 0, left: 0 }
-    if (!isDryRun) return inTime(take(pile, choice, limit))
-    const { left: matching } = await pile.list(choice, { limit: 0, maxBytes: 0 })
+    if (queue === undefined) return { count: 0, left: 0 }
+    if (!isDryRun) return withSaveTimeout(take(queue, selector, limit))
+    const { left: matching } = await queue.list(selector, { limit: 0, maxBytes: 0 })
     const count = Math.min(matching, limit)
     return { count, left: matching - count }
   }
 
   /** `queue` is undefined until the channel has had a dead letter. */
-  function pileOf(request: HttpRequest): { topic: Topic; pile: Pile | undefined } {
+  function queueOf(request: HttpRequest): { topic: Topic; queue: Pile | undefined } {
     const { topicName, channelName } = topicChannelParams(request)
     const topic = topicOf(nsqd, topicName)
     const dead = nsqd.broker.find(deadTopicName(topicName, channelName) ?? '')
     // Dead letters can outlive their channel, so respond with 404 only if both are missing.
     if (dead === undefined) channelOf(topic, channelName)
-    return { topic, pile: dead && new Pile(dead, (steps) => nsqd.slicer.run(steps)) }
+    return { topic, queue: dead && new Pile(dead, (steps) => nsqd.slicer.run(steps)) }
   }
 
   /** Responds with 503 after MAX_WAIT_MS. The change still takes effect, and becomes durable once the disk accepts writes. */
-  async function inTime<T>(work: Promise<T>): Promise<T> {
+  async function withSaveTimeout<T>(work: Promise<T>): Promise<T> {
     let cancel: (() => void) | undefined
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       const refuse = (): void => reject(new HttpError(503, 'NOT_SAVED'))
       cancel = nsqd.broker.clock.after(MAX_WAIT_MS, refuse)
     })
     try {
-      return await Promise.race([work, late])
+      return await Promise.race([work, timeout])
     } finally {
       cancel?.()
     }
   }
 }
 
-function choiceIn({ query }: HttpRequest): LetterChoice {
+function selectorIn({ query }: HttpRequest): LetterChoice {
   const id = query.get('id')
   const where = query.get('where')
   const why = query.get('why')
-  const choice = {
+  const selector = {
     ids:
       id === undefined
         ? undefined
@@ -139,11 +141,11 @@ function choiceIn({ query }: HttpRequest): LetterChoice {
     where: where === undefined ? undefined : parseWhere(where),
     why: why === undefined ? undefined : parseFailure(why),
   }
-  if (choice.ids?.size === 0) throw invalidArg('id', 'one or more message ids')
-  if (where !== undefined && choice.where === undefined) {
+  if (selector.ids?.size === 0) throw invalidArg('id', 'one or more message ids')
+  if (where !== undefined && selector.where === undefined) {
     throw invalidArg('where', expectedWhere(where))
   }
-  if (why !== undefined && choice.why === undefined)
+  if (why !== undefined && selector.why === undefined)
     throw invalidArg('why', '"requeued", "timed out" or "connection lost"')
-  return choice
+  return selector
 }

@@ -3,14 +3,14 @@
 import { HttpError, HttpReply, maskSecrets, parseGoInteger, type Route } from '@tsq/daemon'
 import { quoteBytes } from '@tsq/protocol'
 
-import { collectGarbage, cpuProfile, heapSnapshot, waitingFor } from '../stats/profiles.ts'
+import { collectGarbage, cpuProfile, heapSnapshot, activeResources } from '../stats/profiles.ts'
 import { StallWatch } from '../stats/stalls.ts'
 import { PROFILE_SECONDS } from './spec/endpoints.ts'
 
-const { default: DEFAULT_SECONDS, maximum: MOST_SECONDS } = PROFILE_SECONDS
+const { default: DEFAULT_SECONDS, maximum: MAX_SECONDS } = PROFILE_SECONDS
 const MS_PER_SECOND = 1_000
 const NS_PER_MS = 1e6
-const LARGEST_INT64 = 2n ** 63n - 1n
+const MAX_INT64 = 2n ** 63n - 1n
 
 const PAGES = [
   [
@@ -31,7 +31,7 @@ export function debugRoutes(): Route[] {
       () => new HttpReply({ contentType: 'text/html; charset=utf-8', body: INDEX }),
     ),
     page('/debug/pprof/cmdline', () => process.argv.map(maskSecrets).join('\0')),
-    page('/debug/pprof/goroutine', waitingFor),
+    page('/debug/pprof/goroutine', activeResources),
     page('/debug/pprof/block', () => describe(stalls)),
     ...profileRoutes(),
     {
@@ -61,7 +61,7 @@ function page(path: string, handle: Route['handle']): Route {
 function profileRoutes(): Route[] {
   let isBusy = false
   /** Makes one profile at a time, since each takes a lot of work. */
-  const alone = async (make: () => Promise<Buffer>, name: string): Promise<HttpReply> => {
+  const exclusively = async (make: () => Promise<Buffer>, name: string): Promise<HttpReply> => {
     if (isBusy) throw new HttpError(409, 'PROFILE_RUNNING')
     isBusy = true
     try {
@@ -76,12 +76,12 @@ function profileRoutes(): Route[] {
     page('/debug/pprof/profile', ({ query }) => {
       const given = query.get('seconds')
       const seconds = given === undefined ? DEFAULT_SECONDS : parseGoInteger(given)
-      if (typeof seconds !== 'number' || seconds < 1 || seconds > MOST_SECONDS) {
-        throw new HttpError(400, `seconds must be 1 to ${MOST_SECONDS}`)
+      if (typeof seconds !== 'number' || seconds < 1 || seconds > MAX_SECONDS) {
+        throw new HttpError(400, `seconds must be 1 to ${MAX_SECONDS}`)
       }
-      return alone(() => cpuProfile(seconds * MS_PER_SECOND), 'nsqd.cpuprofile')
+      return exclusively(() => cpuProfile(seconds * MS_PER_SECOND), 'nsqd.cpuprofile')
     }),
-    page('/debug/pprof/heap', () => alone(heapSnapshot, 'nsqd.heapsnapshot')),
+    page('/debug/pprof/heap', () => exclusively(heapSnapshot, 'nsqd.heapsnapshot')),
   ]
 }
 
@@ -93,7 +93,7 @@ function profileRoutes(): Route[] {
 function readRate(text: string): number {
   const isNumber = /^[+-]?[0-9]+$/.test(text)
   const rate = isNumber ? BigInt(text.replace('+', '')) : 0n
-  const isInRange = rate <= LARGEST_INT64 && rate >= -LARGEST_INT64 - 1n
+  const isInRange = rate <= MAX_INT64 && rate >= -MAX_INT64 - 1n
   if (isNumber && isInRange) return Number(rate)
   const why = isNumber ? 'value out of range' : 'invalid syntax'
   const quoted = quoteBytes(Buffer.from(text))

@@ -12,7 +12,7 @@ import {
 } from '@tsq/protocol'
 
 import type { NsqdOptions } from '../options/options.ts'
-import { checkHeaded, publishHeaded } from '../session/headed-message.ts'
+import { checkExtMessage, publishExtMessage } from '../session/ext-message.ts'
 import type { Batch } from './mpub-body.ts'
 
 const SIZE_BYTES = 4
@@ -60,11 +60,11 @@ function inMs(text: string): string {
  *
  * @throws {HttpError} 400 `INVALID_HEADER`, 413 `MSG_TOO_BIG`.
  */
-export function headedMessage(headers: Buffer, body: Buffer, options: NsqdOptions): Buffer {
+export function extMessage(headers: Buffer, body: Buffer, options: NsqdOptions): Buffer {
   const message = withHeaders(headers, body)
   if (message.length > options.maxMsgSize) throw new HttpError(413, 'MSG_TOO_BIG')
   try {
-    checkHeaded(message, 0, message.length, options)
+    checkExtMessage(message, 0, message.length, options)
   } catch (error) {
     if (error instanceof HeaderError) throw new HttpError(400, `INVALID_HEADER ${error.message}`)
     throw error
@@ -73,13 +73,13 @@ export function headedMessage(headers: Buffer, body: Buffer, options: NsqdOption
 }
 
 /** Messages that all get the same headers. */
-export class HeadedBatch {
+export class ExtBatch {
   readonly #source: Buffer
   /** The headers, and room for the longest body. */
   readonly #message: Buffer
   readonly #headBytes: number
 
-  /** @throws {HttpError} as {@link headedMessage}, and 413 `BODY_TOO_BIG`: the headers count for each message. */
+  /** @throws {HttpError} as {@link extMessage}, and 413 `BODY_TOO_BIG`: the headers count for each message. */
   constructor({ source, start, count }: Batch, headers: Buffer, options: NsqdOptions) {
     this.#source = source
     this.#headBytes = HEADERS_LENGTH_BYTES + headers.length
@@ -92,7 +92,7 @@ export class HeadedBatch {
       longest = Math.max(longest, bytes)
       at += SIZE_BYTES + bytes
     }
-    this.#message = headedMessage(headers, Buffer.alloc(longest), options)
+    this.#message = extMessage(headers, Buffer.alloc(longest), options)
     // A topic with deduplication would store only the first.
     if (count > 1 && new HeaderFinder('##id').find(headers, 0, headers.length)) {
       throw new HttpError(400, 'INVALID_HEADER header ##id is for a single message')
@@ -108,7 +108,7 @@ export class HeadedBatch {
       at = body + readUint32(this.#source, at)
       this.#source.copy(message, this.#headBytes, body, at)
       const messageEnd = this.#headBytes + at - body
-      from = Math.min(from, publishHeaded(topic, message, 0, messageEnd, 0, isContinued))
+      from = Math.min(from, publishExtMessage(topic, message, 0, messageEnd, 0, isContinued))
     }
     return from
   }

@@ -1,10 +1,10 @@
 import type { Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
 import { debugRoutes } from './debug-routes.ts'
+import type { HttpHost } from './host.ts'
 
 /** Routes for operators: draining and profiling. */
-export function operatingRoutes(nsqd: Nsqd): Route[] {
+export function operatingRoutes(nsqd: HttpHost): Route[] {
   const drain: Route = {
     method: 'POST',
     path: '/drain',

@@ -10,14 +10,14 @@ import {
   type TopicName,
 } from '@tsq/protocol'
 
-import type { Nsqd } from '../nsqd.ts'
+import type { HttpHost } from './host.ts'
 import { BODY_BYTES, LIST_LIMIT, type Range } from './spec/endpoints.ts'
 
 /** What the admin routes need. The embedded broker has it too. */
-export type AdminHost = Pick<Nsqd, 'broker' | 'slicer'> & Partial<Pick<Nsqd, 'replication'>>
+export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> & Partial<Pick<HttpHost, 'replication'>>
 
 /** @throws {HttpError} 404 */
-export function topicOf({ broker }: Pick<Nsqd, 'broker'>, name: string): Topic {
+export function topicOf({ broker }: Pick<HttpHost, 'broker'>, name: string): Topic {
   const topic = broker.find(name)
   if (topic === undefined) throw new HttpError(404, 'TOPIC_NOT_FOUND')
   return topic

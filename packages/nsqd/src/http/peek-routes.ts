@@ -11,26 +11,26 @@ import {
 } from '@tsq/broker'
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
+import type { HttpHost } from './host.ts'
 import { listingParams, topicChannelParams, topicParam } from './params.ts'
 
 /** How many requests may run at once. Each may read from disk. */
-const MAX_AT_A_TIME = 4
+const MAX_CONCURRENT = 4
 
 /** `GET /peek`: shows messages without consuming them. */
-export function peekRoutes(nsqd: Nsqd): Route[] {
-  let underWay = 0
+export function peekRoutes(nsqd: HttpHost): Route[] {
+  let inProgress = 0
   return [
     {
       method: 'GET',
       path: '/peek',
       handle: async (request) => {
-        if (underWay >= MAX_AT_A_TIME) throw new HttpError(503, 'TOO_MANY_PEEKS')
-        underWay += 1
+        if (inProgress >= MAX_CONCURRENT) throw new HttpError(503, 'TOO_MANY_PEEKS')
+        inProgress += 1
         try {
-          return messagesReply(await look(nsqd, request))
+          return messagesReply(await peekMessages(nsqd, request))
         } finally {
-          underWay -= 1
+          inProgress -= 1
         }
       },
     },
@@ -51,7 +51,7 @@ export function messagesReply({
   return new HttpReply({ contentType: JSON_TYPE, body })
 }
 
-async function look(nsqd: Nsqd, request: HttpRequest): Promise<Peeked> {
+async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeked> {
   const { topic, channel } = targetOf(nsqd, request)
   const state = stateParam(request)
   const limits = listingParams(request)
@@ -87,7 +87,7 @@ function* peekAll<T>(
 
 /** The channel to peek at, or only the topic if it has no channels yet. */
 function targetOf(
-  nsqd: Nsqd,
+  nsqd: HttpHost,
   request: HttpRequest,
 ): { readonly topic: Topic; readonly channel: Channel | undefined } {
   if (!request.query.has('channel') || request.query.get('channel') === '') {
@@ -111,7 +111,7 @@ function stateParam({ query }: HttpRequest): PeekState {
   return state
 }
 
-function holderName(nsqd: Nsqd, owner: number): string | undefined {
+function holderName(nsqd: HttpHost, owner: number): string | undefined {
   if (owner === 0) return undefined
   for (const session of nsqd.statsSource().sessions) {
     if (session.id === owner) return session.subscriber.name

@@ -9,12 +9,12 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { parseDuration, type TopicName } from '@tsq/protocol'
 
-import type { Nsqd } from '../nsqd.ts'
 import { maxDeferMs } from '../options/defer-limit.ts'
 import type { NsqdOptions } from '../options/options.ts'
-import { publishHeaded } from '../session/headed-message.ts'
-import { MOST_PUBLISHED_AT_ONCE, skipMessages } from '../session/mpub-walk.ts'
-import { HeadedBatch, headedMessage, headersFor } from './headers.ts'
+import { publishExtMessage } from '../session/ext-message.ts'
+import { MAX_PUBLISHED_AT_ONCE, skipMessages } from '../session/mpub-walk.ts'
+import { ExtBatch, extMessage, headersFor } from './headers.ts'
+import type { HttpHost } from './host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, topicChannelParams, topicOf, topicParam } from './params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
@@ -24,7 +24,7 @@ const DECIMAL = /^[+-]?\d+$/
 /** A batch of up to this many bytes is published at once, a larger one in time slices. */
 const SHORT_BYTES = 64 * 1024
 
-export function publishRoutes(nsqd: Nsqd): Route[] {
+export function publishRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
   const warnings = new PublishWarnings(nsqd.logger)
   return [
@@ -41,17 +41,17 @@ export function publishRoutes(nsqd: Nsqd): Route[] {
         warnings.checkTtl(request, name)
         const delayMs = readDelay(request.query.get('defer'), options)
         const headers = headersFor(request, ['key', 'id', 'ttl'], nsqd.broker.keepsTraces(name))
-        const headed = headers && headedMessage(headers, body, options)
+        const extended = headers && extMessage(headers, body, options)
         if (request.query.has('channel')) {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
-          return publishForOne(nsqd, request, headed)
+          return publishToChannel(nsqd, request, extended)
         }
         const topic = topicFor(nsqd, name)
         const next = topic.endSequence
         const from = orRefuse(nsqd, name, () =>
-          headed === undefined
+          extended === undefined
             ? topic.intake.publish(body, 0, body.length, delayMs)
-            : publishHeaded(topic, headed, 0, headed.length, delayMs),
+            : publishExtMessage(topic, extended, 0, extended.length, delayMs),
         )
         // A duplicate has no id of its own.
         const hasId = topic.endSequence > next && isIdWanted(request)
@@ -85,18 +85,18 @@ function isIdWanted({ query }: HttpRequest): boolean {
 }
 
 /** Publishes a message to a single channel of the topic. */
-function publishForOne(
-  nsqd: Nsqd,
+function publishToChannel(
+  nsqd: HttpHost,
   request: HttpRequest,
-  headed: Buffer | undefined,
+  extended: Buffer | undefined,
 ): Promise<string> {
   const { topicName, channelName } = topicChannelParams(request)
   const known = topicOf(nsqd, topicName)
   channelOf(known, channelName)
   const topic = orRefuse(nsqd, topicName, () => known.openPublisher())
-  const message = headed ?? request.body
+  const message = extended ?? request.body
   const sequence = orRefuse(nsqd, topicName, () =>
-    topic.intake.publishFor(channelName, message, headed !== undefined),
+    topic.intake.publishFor(channelName, message, extended !== undefined),
   )
   return acknowledged(nsqd, topic, sequence, isIdWanted(request) ? sequence : undefined)
 }
@@ -112,11 +112,11 @@ function readDelay(text: string | undefined, options: NsqdOptions): number {
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
-function topicFor(nsqd: Nsqd, name: TopicName): Publisher {
+function topicFor(nsqd: HttpHost, name: TopicName): Publisher {
   return orRefuse(nsqd, name, () => nsqd.broker.topic(name).openPublisher())
 }
 
-function orRefuse<T>(nsqd: Nsqd, topic: TopicName, publish: () => T): T {
+function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
   try {
     return publish()
   } catch (error) {
@@ -126,22 +126,22 @@ function orRefuse<T>(nsqd: Nsqd, topic: TopicName, publish: () => T): T {
 
 /** Uses NSQ's `EXITING` for any local failure, since clients compare the text. Only features that NSQ lacks have other codes. */
 function refusal(
-  { broker, replication }: Nsqd,
+  { broker, replication }: HttpHost,
   topic: TopicName,
   failure: PublishFailure,
 ): HttpError {
   if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL')
-  const isWell = broker.refusal === undefined && broker.failure() === undefined
+  const isHealthy = broker.refusal === undefined && broker.failure() === undefined
   const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
-  if (isWell && isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
-  const isCopyMissing = isWell && replication?.isReplicated(topic) === true
-  if (!isCopyMissing) return new HttpError(503, 'EXITING')
+  if (isHealthy && isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)
+  const isNotReplicated = isHealthy && replication?.isReplicated(topic) === true
+  if (!isNotReplicated) return new HttpError(503, 'EXITING')
   return new HttpError(503, 'NOT_REPLICATED', {}, replication.error || undefined)
 }
 
 /** Publishes the messages in the body, and returns the response. */
 function* publishBody(
-  nsqd: Nsqd,
+  nsqd: HttpHost,
   name: TopicName,
   body: Buffer,
   isText: boolean,
@@ -149,10 +149,10 @@ function* publishBody(
 ): Steps<string | Promise<string>> {
   const { options } = nsqd
   const batch = isText ? yield* splitLines(body, options.maxMsgSize) : checkBinary(body, options)
-  const headed = headers && new HeadedBatch(batch, headers, options)
+  const extended = headers && new ExtBatch(batch, headers, options)
   const topic = topicFor(nsqd, name)
   if (batch.count === 0) return 'OK'
-  const from = yield* publishBatch(nsqd, topic, batch, headed)
+  const from = yield* publishBatch(nsqd, topic, batch, extended)
   return acknowledged(nsqd, topic, from)
 }
 
@@ -161,26 +161,26 @@ function* publishBody(
  * must be acknowledged.
  */
 function* publishBatch(
-  nsqd: Nsqd,
+  nsqd: HttpHost,
   topic: Publisher,
   { source, start, count }: Batch,
-  headed: HeadedBatch | undefined,
+  extended: ExtBatch | undefined,
 ): Steps<number> {
   let lowest = Infinity
   let at = start
   for (let left = count; left > 0;) {
-    const some = Math.min(left, MOST_PUBLISHED_AT_ONCE)
+    const stepCount = Math.min(left, MAX_PUBLISHED_AT_ONCE)
     const first = at
-    at = skipMessages(source, first, some)
-    const bodyBytes = at - first - some * SIZE_BYTES
+    at = skipMessages(source, first, stepCount)
+    const bodyBytes = at - first - stepCount * SIZE_BYTES
     const isContinued = left < count
     const from = orRefuse(nsqd, topic.name, () =>
-      headed === undefined
-        ? topic.intake.publishMany(source, first, some, bodyBytes, isContinued)
-        : headed.publish(topic, first, at, isContinued),
+      extended === undefined
+        ? topic.intake.publishMany(source, first, stepCount, bodyBytes, isContinued)
+        : extended.publish(topic, first, at, isContinued),
     )
     lowest = Math.min(lowest, from)
-    left -= some
+    left -= stepCount
     if (left > 0) yield
   }
   return lowest
@@ -191,7 +191,12 @@ function* publishBatch(
  *
  * @param named the sequence number of the message whose id replaces `OK`.
  */
-function acknowledged(nsqd: Nsqd, topic: Publisher, from: number, named?: number): Promise<string> {
+function acknowledged(
+  nsqd: HttpHost,
+  topic: Publisher,
+  from: number,
+  named?: number,
+): Promise<string> {
   const to = topic.endSequence
   return new Promise((resolve, reject) => {
     const waiter: AckWaiter = {

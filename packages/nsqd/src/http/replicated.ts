@@ -3,7 +3,7 @@ import { HttpError, type Route } from '@tsq/daemon'
 import type { Replication } from '../replication/replication.ts'
 
 /** Path prefixes of the routes that change topics, channels or single messages. */
-const CHANGING = ['/topic/', '/channel/', '/dead/', '/message/']
+const MUTATING_PATHS = ['/topic/', '/channel/', '/dead/', '/message/']
 
 /**
  * With `--replicate-to`, delays the response to a change of a replicated topic until the change is in the replica stream.
@@ -14,7 +14,7 @@ export function replicated(
   replication: Pick<Replication, 'isReplicated' | 'adoptedWith' | 'written'>,
 ): Route[] {
   return routes.map((route) => {
-    if (route.method === 'GET' || !CHANGING.some((path) => route.path.startsWith(path)))
+    if (route.method === 'GET' || !MUTATING_PATHS.some((path) => route.path.startsWith(path)))
       return route
     return {
       ...route,
@@ -22,11 +22,11 @@ export function replicated(
         const topic = request.query.get('topic') ?? ''
         // Looked up first, because the handler may delete the topic.
         const adopted = replication.adoptedWith(topic)
-        const answer = await route.handle(request)
-        if (!replication.isReplicated(topic)) return answer
+        const response = await route.handle(request)
+        if (!replication.isReplicated(topic)) return response
         // The change is in effect locally either way, and is replicated once the stream is writable.
         if (!(await replication.written(adopted))) throw new HttpError(503, 'NOT_REPLICATED')
-        return answer
+        return response
       },
     }
   })

@@ -1,18 +1,18 @@
 import { IgnoredInput, type Route } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
 import { metricsRoute } from '../stats/metrics/route.ts'
 import { adminRoutes } from './admin-routes.ts'
 import { configRoutes } from './config-routes.ts'
+import type { HttpHost } from './host.ts'
 import { operatingRoutes } from './operating-routes.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
-import { sparingPartitions } from './tombstones.ts'
+import { withTombstones } from './tombstones.ts'
 
 /** All HTTP routes of nsqd. */
-export function nsqdRoutes(nsqd: Nsqd): Route[] {
+export function nsqdRoutes(nsqd: HttpHost): Route[] {
   const ignored = new IgnoredInput(nsqd.logger)
   return [
     ...statusRoutes(nsqd),
@@ -20,7 +20,7 @@ export function nsqdRoutes(nsqd: Nsqd): Route[] {
     ...operatingRoutes(nsqd),
     ...publishRoutes(nsqd),
     ...peekRoutes(nsqd),
-    ...adminRoutes(nsqd).map((route) => sparingPartitions(route, nsqd)),
+    ...adminRoutes(nsqd).map((route) => withTombstones(route, nsqd)),
     ...configRoutes(nsqd),
   ].map((route) => strict(ignored.watch(route, inputOf(route))))
 }

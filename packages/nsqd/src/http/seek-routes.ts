@@ -38,7 +38,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         const topic = topicOf(nsqd, topicName)
         // Behaves like nsqd 1.3.0, which has no `from`.
         if (!request.query.has('from') || topic.channels.has(channelName)) {
-          if (request.query.has('from')) placeParam(request, 'from')
+          if (request.query.has('from')) positionParam(request, 'from')
           if (flagParam(request, 'dry_run')) return undefined
           const change = { kind: 'create', channel: channelName } as const
           return changeTopic(nsqd, request, change, () => void topic.channel(channelName))
@@ -66,15 +66,18 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
   ): Promise<(StartView & { replayed?: string[] }) | undefined> {
     const isDryRun = flagParam(request, 'dry_run')
     const keepsUnread = flagParam(request, 'keep_unread')
-    const place = placeParam(request, param)
+    const position = positionParam(request, param)
     const except = request.query.get('except')
     if (except !== undefined && !ID_RANGES.test(except))
       throw invalidArg('except', 'ranges of message ids')
-    if (keepsUnread && place.kind === 'channel')
+    if (keepsUnread && position.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
-    const found = await nsqd.slicer.run(findStart(topic, place))
+    const found = await nsqd.slicer.run(findStart(topic, position))
     if (found === undefined)
-      throw new HttpError(404, place.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND')
+      throw new HttpError(
+        404,
+        position.kind === 'channel' ? 'CHANNEL_NOT_FOUND' : 'MESSAGE_NOT_FOUND',
+      )
     // The topic may have been deleted during the search.
     if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
     // The channel may have been created during the search. It then keeps its position.
@@ -85,7 +88,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     checkRoom(topic, name, start)
     const view = { ...viewStart(topic, start, name), ...(replayed.length > 0 ? { replayed } : {}) }
     if (isDryRun) return view
-    const seek = topic.router && seekOf(topic, name, place, keepsUnread)
+    const seek = topic.router && seekOf(topic, name, position, keepsUnread)
     if (topic.router !== undefined && seek === undefined)
       throw new HttpError(404, 'MESSAGE_NOT_FOUND')
     const locally = (): void => {
@@ -98,10 +101,10 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     return view
   }
 
-  function placeParam({ query }: HttpRequest, name: string): Place {
-    const place = parsePlace(query.get(name) ?? '', nsqd.broker.clock.wallMs())
-    if (place === undefined) throw invalidArg(name, PLACES)
-    return place
+  function positionParam({ query }: HttpRequest, name: string): Place {
+    const position = parsePlace(query.get(name) ?? '', nsqd.broker.clock.wallMs())
+    if (position === undefined) throw invalidArg(name, PLACES)
+    return position
   }
 }
 

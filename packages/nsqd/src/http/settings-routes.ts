@@ -33,7 +33,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       path,
       handle: (request) => {
         const topic = topicOf(nsqd, topicParam(request))
-        const view = answer(topic, channelParam(request, topic))
+        const view = settingsView(topic, channelParam(request, topic))
         const missing = missingPartitions(broker, topic)
         return missing === undefined ? view : { ...view, warnings: [...view.warnings, missing] }
       },
@@ -60,7 +60,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           warnings.push(...backlogWarning(topic, nsqd.replication!.coordinator!.peers.self.address))
         const isLocal = request.query.has('cluster') && !flagParam(request, 'cluster')
         if (isLocal && topic.isCopied && topic.router === undefined) warnings.push(NOT_IN_CATALOG)
-        return { ...answer(topic, channel), warnings }
+        return { ...settingsView(topic, channel), warnings }
       },
     },
   ]
@@ -109,8 +109,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
 function backlogWarning({ parts }: Topic, address: string): string[] {
   let count = 0
   for (const part of parts.filter(({ leadership }) => leadership === undefined)) {
-    const owed = Array.from(part.channels.values(), ({ owedCount }) => owedCount)
-    count += part.stats().depth + Math.max(0, ...owed)
+    const pending = Array.from(part.channels.values(), ({ owedCount }) => owedCount)
+    count += part.stats().depth + Math.max(0, ...pending)
   }
   const text = `${count} earlier messages remain on ${address}; they are delivered, but not in order with new ones`
   return count === 0 ? [] : [text]
@@ -131,7 +131,10 @@ function change(
   }
 }
 
-function answer({ settings }: Topic, channel: ChannelName | undefined): { warnings: string[] } {
+function settingsView(
+  { settings }: Topic,
+  channel: ChannelName | undefined,
+): { warnings: string[] } {
   const { damageReport } = settings
   const state =
     damageReport === undefined ? { warnings: [] } : { damaged: true, warnings: [damageReport] }

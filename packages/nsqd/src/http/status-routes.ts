@@ -2,11 +2,11 @@ import os from 'node:os'
 
 import { HttpError, HttpReply, JSON_TYPE, probeRoutes, type Route, TEXT_TYPE } from '@tsq/daemon'
 
-import type { Nsqd } from '../nsqd.ts'
 import { jsonInSteps } from '../stats/long-text.ts'
 import { statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'
 import { NSQ_VERSION } from '../version.ts'
+import type { HttpHost } from './host.ts'
 import { booleanParam } from './params.ts'
 
 const NS_PER_MS = 1_000_000
@@ -21,7 +21,7 @@ export const FEATURES = [
   'catalog',
 ]
 
-export function statusRoutes(nsqd: Nsqd): Route[] {
+export function statusRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
   return [
     {
@@ -62,7 +62,7 @@ export function statusRoutes(nsqd: Nsqd): Route[] {
 }
 
 /** Why publishers should use another node. The details are in `/stats`, which may need a secret. */
-function whyNotReady({ broker, replication, isStopping }: Nsqd): string | undefined {
+function whyNotReady({ broker, replication, isStopping }: HttpHost): string | undefined {
   if (isStopping) return 'stopping'
   if (broker.isDraining) return 'draining'
   if (broker.failure() !== undefined) return 'disk not writable'
@@ -74,7 +74,7 @@ function whyNotReady({ broker, replication, isStopping }: Nsqd): string | undefi
 }
 
 export function statsRoute(
-  nsqd: Pick<Nsqd, 'slicer' | 'startedAt' | 'statsSource' | 'versionText'>,
+  nsqd: Pick<HttpHost, 'slicer' | 'startedAt' | 'statsSource' | 'versionText'>,
 ): Route {
   return {
     method: 'GET',

@@ -5,12 +5,12 @@ import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Departure } from '../cluster/departure.ts'
-import type { Nsqd } from '../nsqd.ts'
 import { isFromNsqadmin } from './cluster-changes.ts'
+import type { HttpHost } from './host.ts'
 import { flagParam } from './params.ts'
 
 /** Makes `/topic/delete` hand the node's partitions over when it follows a tombstone. */
-export function sparingPartitions(route: Route, nsqd: Nsqd): Route {
+export function withTombstones(route: Route, nsqd: HttpHost): Route {
   if (route.path !== '/topic/delete') return route
 
   async function isTombstone(

@@ -16,7 +16,7 @@ export function lookupdUrl(info: LookupdInfo, wantsTls: boolean, path: string): 
  *
  * @throws {Error} if it cannot be reached or its response is invalid.
  */
-export async function askForChannels(
+export async function queryChannels(
   client: HttpClient,
   info: LookupdInfo,
   wantsTls: boolean,
@@ -27,9 +27,9 @@ export async function askForChannels(
   url.searchParams.set('topic', topic)
   const { status, text } = await client.ask(url, { method: 'GET', signal })
   if (status !== 200) throw new Error(`${url.href} returned ${status} ${text.slice(0, 200)}`)
-  const answer: unknown = JSON.parse(text)
-  const isObject = typeof answer === 'object' && answer !== null
-  const names: unknown = isObject && 'channels' in answer ? answer.channels : undefined
+  const response: unknown = JSON.parse(text)
+  const isObject = typeof response === 'object' && response !== null
+  const names: unknown = isObject && 'channels' in response ? response.channels : undefined
   if (!Array.isArray(names)) throw new Error(`${url.href} returned no list of channels`)
   return names
     .map((name: unknown) => (typeof name === 'string' ? parseChannelName(name) : undefined))

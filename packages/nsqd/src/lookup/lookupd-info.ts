@@ -8,10 +8,10 @@ export interface LookupdInfo {
 }
 
 /** Parses the response to IDENTIFY; undefined if it is invalid. */
-export function readLookupdInfo(answer: string): LookupdInfo | undefined {
+export function readLookupdInfo(response: string): LookupdInfo | undefined {
   let parsed: unknown
   try {
-    parsed = JSON.parse(answer)
+    parsed = JSON.parse(response)
   } catch {
     return undefined
   }

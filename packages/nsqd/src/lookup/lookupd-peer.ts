@@ -6,17 +6,17 @@ import { type Logger, parseListenAddress } from '@tsq/daemon'
 import { encodeIdentify, MAGIC_V1 } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 
-import { AnswerReader } from './answer-reader.ts'
+import { ResponseReader } from './response-reader.ts'
 import type { Endpoint } from './endpoints.ts'
 import { type LookupdInfo, readLookupdInfo } from './lookupd-info.ts'
 
 const CONNECT_TIMEOUT_MS = 1_000
 /** Generous, since nothing else waits for a response. */
-const ANSWER_TIMEOUT_MS = 5_000
+const RESPONSE_TIMEOUT_MS = 5_000
 const PING_INTERVAL_MS = 15_000
-const SHORTEST_RETRY_MS = 100
+const MIN_RETRY_MS = 100
 const FIRST_RETRY_MS = 500
-const LONGEST_RETRY_MS = 15_000
+const MAX_RETRY_MS = 15_000
 /** How many commands may be unanswered at a time. */
 const MAX_UNANSWERED = 128
 /** A peer this many commands behind is reconnected, and so gets the whole state instead. */
@@ -55,7 +55,7 @@ export class LookupdPeer {
   readonly #random: () => number
   #markTried: () => void = () => undefined
   #socket: Socket | undefined
-  #reader = new AnswerReader()
+  #reader = new ResponseReader()
   #isLive = false
   #isClosed = false
   #failures = 0
@@ -90,7 +90,7 @@ export class LookupdPeer {
     const socket = this.#dial()
     if (socket === undefined) return
     this.#socket = socket
-    this.#reader = new AnswerReader()
+    this.#reader = new ResponseReader()
     this.#timeOutAfter(CONNECT_TIMEOUT_MS, 'connection timed out')
     // Ignores events of a connection that was already given up.
     const ifCurrent = (handle: () => void): void => {
@@ -99,7 +99,7 @@ export class LookupdPeer {
     const ready = this.#host.tls === undefined ? 'connect' : 'secureConnect'
     if (ready === 'secureConnect') {
       socket.on('connect', () =>
-        ifCurrent(() => this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'TLS handshake timed out')),
+        ifCurrent(() => this.#timeOutAfter(RESPONSE_TIMEOUT_MS, 'TLS handshake timed out')),
       )
     }
     socket.on(ready, () => ifCurrent(() => this.#identify()))
@@ -148,30 +148,31 @@ export class LookupdPeer {
       Buffer.concat([Buffer.from(MAGIC_V1), encodeIdentify(this.#host.identity())]),
     )
     this.#unanswered = 1
-    this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
+    this.#timeOutAfter(RESPONSE_TIMEOUT_MS, 'response timed out')
   }
 
   #read(bytes: Buffer): void {
-    let answers: string[]
+    let responses: string[]
     try {
-      answers = this.#reader.push(bytes)
+      responses = this.#reader.push(bytes)
     } catch (error) {
       this.#fail((error as Error).message)
       return
     }
-    for (const answer of answers) {
+    for (const response of responses) {
       if (this.#unanswered === 0) this.#fail('unsolicited response')
-      else if (answer.startsWith('E_')) this.#fail(`unexpected response ${answer.slice(0, 200)}`)
-      else if (this.#isLive) this.#answered()
-      else this.#identified(answer)
+      else if (response.startsWith('E_'))
+        this.#fail(`unexpected response ${response.slice(0, 200)}`)
+      else if (this.#isLive) this.#onResponse()
+      else this.#identified(response)
       if (this.#socket === undefined) return
     }
   }
 
-  #identified(answer: string): void {
-    const info = readLookupdInfo(answer)
+  #identified(response: string): void {
+    const info = readLookupdInfo(response)
     if (info === undefined) {
-      this.#fail(`invalid IDENTIFY response ${JSON.stringify(answer.slice(0, 200))}`)
+      this.#fail(`invalid IDENTIFY response ${JSON.stringify(response.slice(0, 200))}`)
       return
     }
     this.info = info
@@ -190,20 +191,20 @@ export class LookupdPeer {
     this.#send()
   }
 
-  #answered(): void {
+  #onResponse(): void {
     this.#unanswered -= 1
     this.#cancelTimeout()
     this.#send()
     // Failures are forgotten only once the peer has answered everything.
     if (this.#unanswered === 0) this.#failures = 0
-    else this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
+    else this.#timeOutAfter(RESPONSE_TIMEOUT_MS, 'response timed out')
   }
 
   #send(): void {
     const room = MAX_UNANSWERED - this.#unanswered
     const next = this.#queue.slice(this.#queueHead, this.#queueHead + room)
     if (next.length === 0) return
-    if (this.#unanswered === 0) this.#timeOutAfter(ANSWER_TIMEOUT_MS, 'response timed out')
+    if (this.#unanswered === 0) this.#timeOutAfter(RESPONSE_TIMEOUT_MS, 'response timed out')
     this.#unanswered += next.length
     this.#queueHead += next.length
     if (this.#queueHead === this.#queue.length) {
@@ -259,6 +260,6 @@ function reasonOf(error: NodeJS.ErrnoException): string {
 
 /** A random delay, up to a limit that doubles with every failure, and never 0. */
 export function retryDelayMs(failures: number, random: () => number): number {
-  const span = Math.min(LONGEST_RETRY_MS, FIRST_RETRY_MS * 2 ** Math.min(failures, 16))
-  return SHORTEST_RETRY_MS + random() * (span - SHORTEST_RETRY_MS)
+  const span = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** Math.min(failures, 16))
+  return MIN_RETRY_MS + random() * (span - MIN_RETRY_MS)
 }

@@ -5,15 +5,15 @@ import type { GossipMember } from '@tsq/clusterinfo/gossip'
 import type { HttpClient, Logger } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import { askForChannels } from './channel-query.ts'
+import { queryChannels } from './channel-query.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
-import { askForRegistrations, type Registrant, type Registration } from './registration-query.ts'
+import { queryRegistrations, type Registrant, type Registration } from './registration-query.ts'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */
 const MAX_CHANNELS = 1_000
 /** How long gossip takes to report a channel that another node has just created. */
-const NEWS_MS = 50
+const GOSSIP_DELAY_MS = 50
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
 const REGISTRATION_MS = 2_000
 
@@ -102,8 +102,8 @@ export class Lookupds implements TopicWatcher {
 
   topicCreated(topic: Topic): void {
     this.#announce(`REGISTER ${topic.name}`)
-    const knowsNobody = this.addresses.length === 0 && this.#options.gossip === undefined
-    if (knowsNobody || this.#closing.signal.aborted) return
+    const hasNoDiscovery = this.addresses.length === 0 && this.#options.gossip === undefined
+    if (hasNoDiscovery || this.#closing.signal.aborted) return
     this.#createChannels(topic).catch((error: unknown) => {
       topic.note(
         'error',
@@ -147,7 +147,7 @@ export class Lookupds implements TopicWatcher {
     const found = Array.from(this.#peers.values(), async ({ address, info }) => {
       if (info === undefined || info.broadcastAddress === '') return []
       try {
-        return await askForRegistrations(client, info, tls !== undefined, self, topic.name, signal)
+        return await queryRegistrations(client, info, tls !== undefined, self, topic.name, signal)
       } catch (error) {
         topic.note(
           'warn',
@@ -168,8 +168,8 @@ export class Lookupds implements TopicWatcher {
   async #createChannels(topic: Topic): Promise<void> {
     topic.hold()
     this.#deleted.set(topic, new Set())
-    const late = AbortSignal.timeout(Math.ceil(this.#options.requestTimeoutMs))
-    const signal = AbortSignal.any([late, this.#closing.signal])
+    const timeout = AbortSignal.timeout(Math.ceil(this.#options.requestTimeoutMs))
+    const signal = AbortSignal.any([timeout, this.#closing.signal])
     try {
       await Promise.all([
         this.#createChannelsOfMembers(topic, signal),
@@ -185,8 +185,8 @@ export class Lookupds implements TopicWatcher {
     const { gossip, clock } = this.#options
     if (gossip === undefined) return
     await Promise.race([gossip.joined, aborted(signal)])
-    const news = new Promise<void>((resolve) => void clock.after(NEWS_MS, resolve))
-    await Promise.race([news, aborted(signal)])
+    const gossipDelay = new Promise<void>((resolve) => void clock.after(GOSSIP_DELAY_MS, resolve))
+    await Promise.race([gossipDelay, aborted(signal)])
     const names = gossip.directory.lastingChannels(topic.name)
     this.#createEach(topic, names.map(parseChannelName))
   }
@@ -213,7 +213,7 @@ export class Lookupds implements TopicWatcher {
     try {
       const { client, tls } = this.#options
       const wantsTls = tls !== undefined
-      const names = await askForChannels(client, peer.info, wantsTls, topic.name, signal)
+      const names = await queryChannels(client, peer.info, wantsTls, topic.name, signal)
       this.#createEach(topic, names)
     } catch (error) {
       const reason = (error as Error).message

@@ -22,7 +22,7 @@ interface ListedNode extends Registrant {
  *
  * @throws {Error} if it cannot be reached or its response is invalid.
  */
-export async function askForRegistrations(
+export async function queryRegistrations(
   client: HttpClient,
   info: LookupdInfo,
   wantsTls: boolean,

@@ -23,7 +23,7 @@ import {
 import { isEphemeralName, isValidName, NODE_ID_LIMIT } from '@tsq/protocol'
 
 import { maxDeferOption } from './defer-limit.ts'
-import { oldOptions } from './old-options.ts'
+import { ignoredOptions } from './ignored-options.ts'
 import { statisticsOptions, statisticsRules } from '../stats/options.ts'
 import { authUrl } from '../auth/auth-url.ts'
 import { lookupOptions, lookupRules } from '../lookup/options.ts'
@@ -325,7 +325,7 @@ export const nsqdOptions = defineOptions({
 
   ...topicsOption,
 
-  ...oldOptions,
+  ...ignoredOptions,
 })
 
 export type NsqdOptions = OptionsOf<typeof nsqdOptions>

@@ -9,22 +9,22 @@ import { CLOSE, Input, NEED_MORE, PART, UPGRADE, WAIT } from './input.ts'
 const MAGIC_BYTES = 4
 const NO_BYTES = Buffer.alloc(0)
 /** How many commands run between two clock reads, each of which costs a tenth of a command. */
-const LOOK_EVERY = 16
+const CLOCK_CHECK_INTERVAL = 16
 /** A read of up to this many bytes is handled at once, however much other connections send. */
 const SHORT_BYTES = 8 * 1024
 
 // Reasons not to read for now; several may apply at once.
 /** The connection has used up its share of this turn. */
-const SHARE = 1
+const SHARE_USED = 1
 /** The current command waits for an auth server or the cluster. */
-const ANSWER = 2
+const COMMAND_WAITING = 2
 /** The peer is not reading its responses. */
-const PEER = 4
+const PEER_STUCK = 4
 
 /** Runs the commands and handles the reader's events. */
 export interface Executor {
   /** The connection began with the protocol's magic. */
-  greeted(): void
+  onMagic(): void
   /** The connection began with something else. */
   refuseProtocol(): void
   /** Runs the command whose line has been split. See CommandHandler for what it returns. */
@@ -47,7 +47,7 @@ export interface Executor {
  */
 export class CommandReader implements Reader {
   /** When the last command arrived. */
-  heardMs: number
+  lastCommandMs: number
   readonly #executor: Executor
   readonly #turn: Turn
   readonly #clock: Clock
@@ -55,7 +55,7 @@ export class CommandReader implements Reader {
   readonly #held = new HeldBytes()
   #hasMagic = false
   /** A bit set of the reasons above; 0 while reading. */
-  #heldUpBy = 0
+  #pauseReasons = 0
   /** Bytes that arrive before the new layer is in place are thrown away, as NSQ's nsqd does. */
   #isUpgrading = false
   #isStopped = false
@@ -64,13 +64,13 @@ export class CommandReader implements Reader {
   /** When this connection's share of the turn began. Undefined for short reads, which skip the clock. */
   #shareFromMs: number | undefined
   /** Commands left until the next clock read. */
-  #untilLook = LOOK_EVERY
+  #untilClockCheck = CLOCK_CHECK_INTERVAL
 
   constructor(executor: Executor, turn: Turn, clock: Clock) {
     this.#executor = executor
     this.#turn = turn
     this.#clock = clock
-    this.heardMs = clock.now()
+    this.lastCommandMs = clock.now()
   }
 
   get heldBytes(): number {
@@ -78,54 +78,54 @@ export class CommandReader implements Reader {
   }
 
   /** Whether commands may be waiting here. */
-  get isHeldUp(): boolean {
-    return this.#heldUpBy !== 0
+  get isPaused(): boolean {
+    return this.#pauseReasons !== 0
   }
 
   /** @param bytes borrowed for the call. */
   read(bytes: Buffer): void {
     if (this.#isStopped || this.#isUpgrading) return
-    if (this.#heldUpBy !== 0) {
+    if (this.#pauseReasons !== 0) {
       // These bytes were already on their way when reading was paused.
       this.#held.append(bytes, 0, bytes.length)
     } else if (bytes.length > SHORT_BYTES && this.#turn.isCrowded) {
       this.#held.append(bytes, 0, bytes.length)
       this.#awaitShare()
     } else {
-      this.#go(bytes)
+      this.#run(bytes)
     }
   }
 
   /** The peer sends no more. */
   end(): void {
     this.#input.isEnded = true
-    if (this.#heldUpBy === 0) this.#go(NO_BYTES)
+    if (this.#pauseReasons === 0) this.#run(NO_BYTES)
   }
 
   readOn(): void {
-    this.#release(SHARE)
+    this.#release(SHARE_USED)
   }
 
   /** Resumes the command that was waiting for an auth server or the cluster. */
   answered(): void {
-    this.heardMs = this.#clock.now()
-    this.#release(ANSWER)
+    this.lastCommandMs = this.#clock.now()
+    this.#release(COMMAND_WAITING)
   }
 
   /** Stops reading while the peer is not reading its responses. */
   setPeerStuck(isStuck: boolean): void {
-    if (isStuck) this.#holdUp(PEER)
-    else this.#release(PEER)
+    if (isStuck) this.#pause(PEER_STUCK)
+    else this.#release(PEER_STUCK)
   }
 
   setUpgrading(isUpgrading: boolean): void {
     this.#isUpgrading = isUpgrading
-    this.heardMs = this.#clock.now()
+    this.lastCommandMs = this.#clock.now()
   }
 
   /** Reads the clock before and after the current command, which may take long. */
-  lookSoon(): void {
-    this.#untilLook = 1
+  checkClockSoon(): void {
+    this.#untilClockCheck = 1
     this.#shareFromMs ??= this.#clock.now()
   }
 
@@ -135,31 +135,31 @@ export class CommandReader implements Reader {
     this.#held.clear()
   }
 
-  #holdUp(reason: number): void {
-    if (this.#heldUpBy === 0) this.#executor.pauseReading()
-    this.#heldUpBy |= reason
+  #pause(reason: number): void {
+    if (this.#pauseReasons === 0) this.#executor.pauseReading()
+    this.#pauseReasons |= reason
   }
 
   #release(reason: number): void {
-    if ((this.#heldUpBy & reason) === 0) return
-    this.#heldUpBy &= ~reason
-    if (this.#heldUpBy !== 0 || this.#isStopped) return
-    this.#go(NO_BYTES)
-    if (this.#heldUpBy === 0 && !this.#isStopped) this.#executor.resumeReading()
+    if ((this.#pauseReasons & reason) === 0) return
+    this.#pauseReasons &= ~reason
+    if (this.#pauseReasons !== 0 || this.#isStopped) return
+    this.#run(NO_BYTES)
+    if (this.#pauseReasons === 0 && !this.#isStopped) this.#executor.resumeReading()
   }
 
   #awaitShare(): void {
-    this.#holdUp(SHARE)
+    this.#pause(SHARE_USED)
     this.#turn.addReader(this)
   }
 
   /** Runs the commands in the held bytes and then those in `bytes`, as far as possible. */
-  #go(bytes: Buffer): void {
+  #run(bytes: Buffer): void {
     this.#turnMs = this.#turn.beginRead()
     const isLong = bytes.length + this.#held.length > SHORT_BYTES
     this.#shareFromMs = isLong ? this.#clock.now() : undefined
     this.#executeAll(bytes)
-    if (this.#input.isEnded && this.#heldUpBy === 0 && !this.#isStopped) this.#executor.ended()
+    if (this.#input.isEnded && this.#pauseReasons === 0 && !this.#isStopped) this.#executor.ended()
   }
 
   #executeAll(bytes: Buffer): void {
@@ -173,7 +173,7 @@ export class CommandReader implements Reader {
       if (this.#isStopped) return
       held.dropTo(used)
       if (this.#isUpgrading) return
-      if (this.#heldUpBy !== 0) {
+      if (this.#pauseReasons !== 0) {
         held.append(rest, 0, rest.length)
         return
       }
@@ -199,7 +199,7 @@ export class CommandReader implements Reader {
     } catch (error) {
       this.#executor.refuse(error)
     }
-    if (at > start) this.heardMs = this.#turnMs
+    if (at > start) this.lastCommandMs = this.#turnMs
     input.bytes = NO_BYTES
     return at
   }
@@ -213,9 +213,9 @@ export class CommandReader implements Reader {
       if (next >= 0) next = executor.execute(input)
       if (next < 0) return this.#pauseAt(at, next, end)
       at = next
-      this.#untilLook -= 1
-      if (this.#untilLook > 0) continue
-      this.#untilLook = LOOK_EVERY
+      this.#untilClockCheck -= 1
+      if (this.#untilClockCheck > 0) continue
+      this.#untilClockCheck = CLOCK_CHECK_INTERVAL
       const nowMs = this.#clock.now()
       this.#shareFromMs ??= nowMs
       if (nowMs - this.#shareFromMs < READ_SHARE_MS) continue
@@ -231,7 +231,7 @@ export class CommandReader implements Reader {
       case NEED_MORE:
         return at
       case WAIT:
-        this.#holdUp(ANSWER)
+        this.#pause(COMMAND_WAITING)
         return at
       case PART:
         this.#awaitShare()
@@ -253,7 +253,7 @@ export class CommandReader implements Reader {
       return false
     }
     this.#hasMagic = true
-    this.#executor.greeted()
+    this.#executor.onMagic()
     return true
   }
 }

@@ -1,5 +1,6 @@
 // The command table and dispatch.
 
+import type { CommandContext } from './command-context.ts'
 import { auth } from './commands/auth.ts'
 import { cls } from './commands/cls.ts'
 import { dpub } from './commands/dpub.ts'
@@ -15,16 +16,15 @@ import { sub } from './commands/sub.ts'
 import { touch } from './commands/touch.ts'
 import { EchoError } from './echo-error.ts'
 import type { Input } from './input.ts'
-import type { Session } from './session.ts'
 
 /**
  * Runs the command in `input`, whose line has been split. Returns where the next command begins; or NEED_MORE if the body is
- * incomplete, or WAIT if {@link Session.auth} has to ask a server. In both cases it is called again from the beginning, so it must not
+ * incomplete, or WAIT if {@link CommandContext.auth} has to ask a server. In both cases it is called again from the beginning, so it must not
  * have changed anything.
  *
  * @throws {ProtocolError} The session sends it and closes the connection.
  */
-export type CommandHandler = (session: Session, input: Input) => number
+export type CommandHandler = (session: CommandContext, input: Input) => number
 
 const handlers: Readonly<Record<string, CommandHandler>> = {
   FIN: fin,
@@ -46,7 +46,7 @@ const handlers: Readonly<Record<string, CommandHandler>> = {
 const byName = new Map(Object.entries(handlers))
 
 /** Runs IDENTIFY, with which a client asks for TLS, and refuses every other command. */
-export function executeWithoutTls(session: Session, input: Input): number {
+export function executeWithoutTls(session: CommandContext, input: Input): number {
   if (input.text(0) === 'IDENTIFY') return identify(session, input)
   throw new EchoError('E_INVALID', 'cannot ', input.token(0), ' in current state (TLS required)')
 }
@@ -60,7 +60,7 @@ const B = 66
 const SP = 32
 
 /** Runs one command. See {@link CommandHandler}. */
-export function execute(session: Session, input: Input): number {
+export function execute(session: CommandContext, input: Input): number {
   const { bytes } = input
   const at = input.start
   const third = bytes[at + 2]

@@ -3,7 +3,7 @@ import type { Clock } from '@tsq/broker'
 /** The connection as a heartbeat sees it. Times are those of the broker's clock. */
 export interface HeartbeatPeer {
   /** When the peer last sent a command. */
-  readonly heardMs: number
+  readonly lastCommandMs: number
   /** Since when the peer has not read any of the bytes waiting for it; undefined while none wait. */
   readonly stuckSinceMs: number | undefined
   sendHeartbeat(): void
@@ -19,7 +19,7 @@ export class Heartbeat {
   readonly #peer: HeartbeatPeer
   #intervalMs = 0
   #nextBeatMs = 0
-  #judgesFromMs = 0
+  #stallEndedMs = 0
   #cancel: (() => void) | undefined
 
   constructor(clock: Clock, peer: HeartbeatPeer) {
@@ -48,11 +48,11 @@ export class Heartbeat {
   #wake(dueMs: number): void {
     const now = this.#clock.now()
     const interval = this.#intervalMs
-    if (now - dueMs > interval / 2) this.#judgesFromMs = now
-    const { heardMs, stuckSinceMs } = this.#peer
+    if (now - dueMs > interval / 2) this.#stallEndedMs = now
+    const { lastCommandMs, stuckSinceMs } = this.#peer
     const isStuck =
-      stuckSinceMs !== undefined && now - Math.max(stuckSinceMs, this.#judgesFromMs) >= interval
-    const deadlineMs = Math.max(heardMs, this.#judgesFromMs) + 2 * interval
+      stuckSinceMs !== undefined && now - Math.max(stuckSinceMs, this.#stallEndedMs) >= interval
+    const deadlineMs = Math.max(lastCommandMs, this.#stallEndedMs) + 2 * interval
     if (isStuck || now >= deadlineMs) {
       this.#peer.drop(isStuck ? 'stopped reading' : 'missed two heartbeats')
       return

@@ -5,10 +5,10 @@ import { ProtocolError, readUint32 } from '@tsq/protocol'
 import { type Input, SIZE_BYTES } from './input.ts'
 
 /** The smallest message of an MPUB body: its size and one byte. */
-const SMALLEST_BYTES = SIZE_BYTES + 1
+const MIN_MESSAGE_BYTES = SIZE_BYTES + 1
 
 /** A larger batch is published over several turns, because a million messages at once would stall other clients. */
-export const MOST_PUBLISHED_AT_ONCE = 10_000
+export const MAX_PUBLISHED_AT_ONCE = 10_000
 
 /** Skips `count` messages from `offset` on and returns where the next one begins. Their sizes must have been checked. */
 export function skipMessages(source: Buffer, offset: number, count: number): number {
@@ -19,7 +19,7 @@ export function skipMessages(source: Buffer, offset: number, count: number): num
 
 /** @throws {ProtocolError} `E_BAD_BODY` if a body of `maxBodySize` bytes cannot hold `count` messages. */
 export function checkMpubCount(command: string, count: number, maxBodySize: number): void {
-  if (count <= 0 || count > Math.floor((maxBodySize - SIZE_BYTES) / SMALLEST_BYTES)) {
+  if (count <= 0 || count > Math.floor((maxBodySize - SIZE_BYTES) / MIN_MESSAGE_BYTES)) {
     throw new ProtocolError('E_BAD_BODY', `${command} invalid message count ${count}`)
   }
 }
@@ -30,7 +30,7 @@ export function checkMpubCount(command: string, count: number, maxBodySize: numb
  * body => (size(int32) bytes)*
  */
 export class MpubWalk {
-  isUnderWay = false
+  isInProgress = false
   /** Offset of the next message from the beginning of the command. */
   offset = 0
   /** How many messages have been published, and the offset of the next one to publish. */
@@ -49,7 +49,7 @@ export class MpubWalk {
 
   /** @param maxBodySize the limit for all messages together, including the count before them. */
   begin(command: string, offset: number, count: number, maxBodySize: number): void {
-    this.isUnderWay = true
+    this.isInProgress = true
     this.#command = command
     this.checkedOffset = offset
     this.offset = offset
@@ -62,7 +62,7 @@ export class MpubWalk {
   }
 
   finish(): void {
-    this.isUnderWay = false
+    this.isInProgress = false
   }
 
   /**
@@ -102,16 +102,13 @@ export class MpubWalk {
   }
 
   #fail(text: string): never {
-    this.isUnderWay = false
+    this.isInProgress = false
     throw new ProtocolError('E_BAD_MESSAGE', `${this.#command} ${text}`)
   }
 
   #refuseBody(excess: number): never {
-    this.isUnderWay = false
-    const most = this.#maxBodySize
-    throw new ProtocolError(
-      'E_BAD_BODY',
-      `${this.#command} body too big ${most + excess} > ${most}`,
-    )
+    this.isInProgress = false
+    const max = this.#maxBodySize
+    throw new ProtocolError('E_BAD_BODY', `${this.#command} body too big ${max + excess} > ${max}`)
   }
 }

@@ -46,7 +46,7 @@ export class Outbox {
   readonly #transport: Transport
   readonly #events: OutboxEvents
   /** Responses that are ready to send. */
-  #answers: Uint8Array[] = []
+  #responses: Uint8Array[] = []
   /** Messages and heartbeats. */
   #frames: Uint8Array[] = []
   /** Their size in bytes. */
@@ -79,13 +79,13 @@ export class Outbox {
   }
 
   isEmpty(): boolean {
-    return this.#answers.length + this.#frames.length + this.#replyCount === 0
+    return this.#responses.length + this.#frames.length + this.#replyCount === 0
   }
 
   /** Queues a response after the earlier ones. */
   reply(frame: Buffer): void {
     if (this.#replyCount === 0) {
-      this.#answers.push(frame)
+      this.#responses.push(frame)
       return
     }
     const reply = this.#pushReply()
@@ -132,7 +132,7 @@ export class Outbox {
   flush(): Publisher | undefined {
     this.#canMerge = false
     const blocking = this.#takeReplies()
-    if (this.#answers.length + this.#frames.length > 0) this.#write()
+    if (this.#responses.length + this.#frames.length > 0) this.#write()
     return blocking
   }
 
@@ -140,7 +140,7 @@ export class Outbox {
     while (this.#replyCount > 0) {
       const reply = this.#replies[this.#replyHead]!
       if (reply.topic === undefined) {
-        this.#answers.push(reply.frame!)
+        this.#responses.push(reply.frame!)
       } else {
         const outcome = reply.topic.intake.outcomeOf(reply.from, reply.position)
         if (outcome === 'pending') return reply.topic
@@ -152,7 +152,7 @@ export class Outbox {
           return undefined
         }
         if (reply.receipt === undefined) this.#pushOks(reply.count)
-        else this.#answers.push(reply.receipt())
+        else this.#responses.push(reply.receipt())
       }
       reply.topic = undefined
       reply.frame = undefined
@@ -167,7 +167,7 @@ export class Outbox {
     let left = count
     while (left > 0) {
       const some = Math.min(left, MANY_OKS)
-      this.#answers.push(some === 1 ? OK_FRAME : OK_FRAMES.subarray(0, some * OK_FRAME.length))
+      this.#responses.push(some === 1 ? OK_FRAME : OK_FRAMES.subarray(0, some * OK_FRAME.length))
       left -= some
     }
   }
@@ -183,13 +183,13 @@ export class Outbox {
   }
 
   #takePieces(): Uint8Array[] {
-    const answers = this.#answers
+    const responses = this.#responses
     const frames = this.#frames
-    if (answers.length > 0) this.#answers = []
+    if (responses.length > 0) this.#responses = []
     if (frames.length > 0) this.#frames = []
     this.frameBytes = 0
-    if (frames.length === 0) return answers
-    return answers.length === 0 ? frames : answers.concat(frames)
+    if (frames.length === 0) return responses
+    return responses.length === 0 ? frames : responses.concat(frames)
   }
 
   #onWritten(): void {

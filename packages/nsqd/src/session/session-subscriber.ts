@@ -16,7 +16,7 @@ import type { Identity } from './identify/identity.ts'
 const MAX_NAME_LENGTH = 200
 
 /** What a subscriber needs from its connection. */
-export interface Outlet {
+export interface SubscriberConnection {
   readonly identity: Identity
   readonly remoteAddress: string
   /** Whether messages may be sent now. */
@@ -37,29 +37,29 @@ export class SessionSubscriber implements Subscriber {
   messageCount = 0
   finishCount = 0
   requeueCount = 0
-  readonly #outlet: Outlet
+  readonly #connection: SubscriberConnection
   #channel: Channel | undefined
 
-  constructor(id: number, outlet: Outlet) {
+  constructor(id: number, connection: SubscriberConnection) {
     this.id = id
-    this.#outlet = outlet
+    this.#connection = connection
   }
 
   get name(): string {
-    const { identity, remoteAddress } = this.#outlet
+    const { identity, remoteAddress } = this.#connection
     return `${identity.clientId.slice(0, MAX_NAME_LENGTH)} (${remoteAddress})`
   }
 
   get msgTimeoutMs(): number {
-    return this.#outlet.identity.msgTimeoutMs
+    return this.#connection.identity.msgTimeoutMs
   }
 
   get sampleRate(): number {
-    return this.#outlet.identity.sampleRate
+    return this.#connection.identity.sampleRate
   }
 
   get takesHeaders(): boolean {
-    return this.#outlet.identity.takesHeaders
+    return this.#connection.identity.takesHeaders
   }
 
   /** Undefined before SUB and after {@link leave}. */
@@ -91,13 +91,13 @@ export class SessionSubscriber implements Subscriber {
   }
 
   room(): number {
-    if (!this.#outlet.takesMessages) return 0
+    if (!this.#connection.takesMessages) return 0
     return this.readyCount - this.inFlight - this.inFlightElsewhere
   }
 
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
     this.messageCount += count
-    this.#outlet.send(frames, lender)
+    this.#connection.send(frames, lender)
   }
 
   finish(source: Buffer, offset: number): AnswerOutcome {
@@ -117,6 +117,6 @@ export class SessionSubscriber implements Subscriber {
   }
 
   close(): void {
-    this.#outlet.close()
+    this.#connection.close()
   }
 }

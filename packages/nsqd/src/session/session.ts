@@ -3,6 +3,7 @@
 import {
   type AckWaiter,
   checkRoomFrom,
+  type Clock,
   doAll,
   findStart,
   type Flusher,
@@ -10,8 +11,9 @@ import {
   type Place,
   type Start,
   type Topic,
+  type Turn,
 } from '@tsq/broker'
-import { hostPort, type MemoryHolder } from '@tsq/daemon'
+import { type ConnectionMemory, hostPort, type Logger, type MemoryHolder } from '@tsq/daemon'
 import {
   type ChannelName,
   encodeError,
@@ -22,9 +24,11 @@ import {
   type TopicName,
 } from '@tsq/protocol'
 
+import type { AuthServers } from '../auth/auth-servers.ts'
 import { SessionAuth } from '../auth/session-auth.ts'
 import type { NsqdOptions } from '../options/options.ts'
 import { localityOf } from '../topology.ts'
+import type { CommandContext, SessionState } from './command-context.ts'
 import { CommandReader } from './command-reader.ts'
 import { execute, executeWithoutTls } from './commands.ts'
 import type { PublishCommand } from './commands/publishing.ts'
@@ -34,9 +38,8 @@ import { defaultIdentity, type Identity } from './identify/identity.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
 import { OK_FRAME, Outbox } from './outbox.ts'
-import { Publishings } from './publishings.ts'
-import { type Outlet, SessionSubscriber } from './session-subscriber.ts'
-import type { SessionHost } from './sessions.ts'
+import { PublishCounters } from './publish-counters.ts'
+import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
 
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
@@ -50,8 +53,20 @@ const MAX_TURN_BYTES = 1024 * 1024
 /** How long a peer may take to read a fatal error and close the connection. */
 const LINGER_MS = 1_000
 
-/** What a client may do: NSQ's client states, which statistics show. */
-export type SessionState = 'init' | 'subscribed' | 'closing'
+/** What sessions need from their nsqd. */
+export interface SessionHost {
+  readonly options: NsqdOptions
+  readonly turn: Turn
+  readonly clock: Clock
+  readonly memory: ConnectionMemory
+  readonly logger: Logger
+  /** Undefined if nsqd has no auth servers. */
+  readonly auth: AuthServers | undefined
+  /** Whether connections without TLS may only send IDENTIFY. */
+  readonly isTlsRequired: boolean
+  /** Creates the topic if necessary. */
+  topic(name: TopicName): Topic
+}
 
 /**
  * The phases of a connection.
@@ -77,7 +92,9 @@ type Phase =
   | 'closed'
 
 /** One client connection: its protocol state, its commands and its output. */
-export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
+export class Session
+  implements CommandContext, SubscriberConnection, AckWaiter, Flusher, MemoryHolder
+{
   readonly id: number
   readonly options: NsqdOptions
   readonly mpubWalk = new MpubWalk()
@@ -85,7 +102,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   readonly connectedAtMs: number
   /** `host:port`, or `@` without one, as Go prints it. */
   readonly remoteAddress: string
-  readonly publishings: Publishings
+  readonly publishCounters: PublishCounters
   readonly subscriber: SessionSubscriber
   /** Undefined if nsqd has no auth servers. */
   readonly auth: SessionAuth | undefined
@@ -118,7 +135,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishings = new Publishings((name) => this.#openTopic(name).openPublisher())
+    this.publishCounters = new PublishCounters((name) => this.#openTopic(name).openPublisher())
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
@@ -143,8 +160,8 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
 
   #makeReader(): CommandReader {
     const { isTlsRequired, turn, clock } = this.#host
-    const commanded = {
-      greeted: () => {
+    const executor = {
+      onMagic: () => {
         this.#cancelTimer()
         this.#heartbeat.start(this.heartbeatIntervalMs)
       },
@@ -162,7 +179,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
       pauseReading: () => this.#transport.pause(),
       resumeReading: () => this.#transport.resume(),
     }
-    return new CommandReader(commanded, turn, clock)
+    return new CommandReader(executor, turn, clock)
   }
 
   /** The time now, in Unix ms. */
@@ -214,7 +231,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
 
   /** @param bytes the size of the body. */
   identify(identity: Identity, bytes: number): void {
-    this.#reader.lookSoon()
+    this.#reader.checkClockSoon()
     if (this.#identityBytes === 0) this.subscriber.locality = localityOf(identity, this.options)
     this.#identityBytes = bytes
     this.identity = identity
@@ -235,7 +252,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
    * @param receipt sent instead of `OK`.
    */
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void {
-    const topic = this.publishings.lastTopic
+    const topic = this.publishCounters.lastTopic
     this.#outbox.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
     this.#changed()
   }
@@ -274,17 +291,17 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     return true
   }
 
-  #find(topic: Topic, place: Place): Start {
+  #find(topic: Topic, position: Place): Start {
     // Synchronous, since responses must stay in order. This typically takes a few small reads.
-    this.#reader.lookSoon()
-    const start = doAll(findStart(topic, place))
+    this.#reader.checkClockSoon()
+    const start = doAll(findStart(topic, position))
     if (start !== undefined) return start
-    throw new ProtocolError('E_INVALID', `SUB from: ${place.kind} not found`)
+    throw new ProtocolError('E_INVALID', `SUB from: ${position.kind} not found`)
   }
 
   /** Creates the topic if necessary, which may take long. */
   #openTopic(name: TopicName): Topic {
-    this.#reader.lookSoon()
+    this.#reader.checkClockSoon()
     return this.#host.topic(name)
   }
 
@@ -323,12 +340,12 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
     blocking?.intake.awaitAck(this)
     const isPushedBack = this.#outbox.isPushedBack()
     if (isPushedBack) this.#holdBack()
-    if (this.#phase !== 'open' && !this.#outbox.hasReplies) this.#allAnswered()
+    if (this.#phase !== 'open' && !this.#outbox.hasReplies) this.#onAllResponsesSent()
     if (isPushedBack || this.heldBytes > this.#identityBytes) this.#countMemory()
   }
 
   /** Continues whatever was waiting for all responses to be sent. */
-  #allAnswered(): void {
+  #onAllResponsesSent(): void {
     switch (this.#phase) {
       case 'subscribing':
         this.#phase = 'open'
@@ -390,8 +407,8 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   #countMemory(): void {
     let bytes = 0
     if (this.#phase !== 'closed') {
-      const introduction = this.#identityBytes + (this.auth?.secretBytes ?? 0)
-      bytes = introduction + this.#reader.heldBytes + this.#transport.heldBytes
+      const handshakeBytes = this.#identityBytes + (this.auth?.secretBytes ?? 0)
+      bytes = handshakeBytes + this.#reader.heldBytes + this.#transport.heldBytes
     }
     if (bytes !== this.heldBytes) this.#host.memory.set(this, bytes)
   }
@@ -403,8 +420,8 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
   // ---- Heartbeats -----------------------------------------------------------------------------------------------
 
   /** When the client last sent a command; now, if commands may be waiting here. */
-  get heardMs(): number {
-    return this.#reader.isHeldUp ? this.#host.clock.now() : this.#reader.heardMs
+  get lastCommandMs(): number {
+    return this.#reader.isPaused ? this.#host.clock.now() : this.#reader.lastCommandMs
   }
 
   sendHeartbeat(): void {
@@ -431,7 +448,7 @@ export class Session implements Outlet, AckWaiter, Flusher, MemoryHolder {
 
   /** The client sends no more commands: removes it from its channel and from statistics. */
   #leave(): void {
-    this.publishings.clear()
+    this.publishCounters.clear()
     this.subscriber.leave()
   }
 

@@ -1,29 +1,8 @@
-import type { Clock, Topic, Turn } from '@tsq/broker'
-import type { ConnectionMemory, Logger } from '@tsq/daemon'
-import type { TopicName } from '@tsq/protocol'
-
-import type { AuthServers } from '../auth/auth-servers.ts'
-import type { NsqdOptions } from '../options/options.ts'
-import { Session } from './session.ts'
+import { Session, type SessionHost } from './session.ts'
 import type { Transport } from './transport.ts'
 
 /** How long peers may take to read their last bytes when all sessions are closed. */
 const CLOSE_MS = 1_000
-
-/** What sessions need from their nsqd. */
-export interface SessionHost {
-  readonly options: NsqdOptions
-  readonly turn: Turn
-  readonly clock: Clock
-  readonly memory: ConnectionMemory
-  readonly logger: Logger
-  /** Undefined if nsqd has no auth servers. */
-  readonly auth: AuthServers | undefined
-  /** Whether connections without TLS may only send IDENTIFY. */
-  readonly isTlsRequired: boolean
-  /** Creates the topic if necessary. */
-  topic(name: TopicName): Topic
-}
 
 /** All open sessions, of connections of every kind. */
 export class Sessions implements Iterable<Session> {

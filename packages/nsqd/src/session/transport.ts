@@ -6,7 +6,7 @@ export interface Transport {
   /** Whether {@link upgrade} can start TLS. */
   readonly offersTls: boolean
   /** Undefined without TLS. */
-  readonly tls: TlsFigures | undefined
+  readonly tls: TlsInfo | undefined
   readonly compression: Compression['name'] | undefined
   /** More than 0 while something written has not been handed to the operating system. */
   readonly pendingBytes: number
@@ -74,7 +74,7 @@ export interface UpgradeEvents {
 }
 
 /** A connection's TLS as `/stats` shows it. */
-export interface TlsFigures {
+export interface TlsInfo {
   /** `TLS1.0`…`TLS1.3` */
   readonly version: string
   /** IANA's name, or `Unknown` and the number for suites without a name in NSQ's nsqd. */

@@ -12,7 +12,7 @@ import type {
 import { DepthTrend, drainMs } from '@tsq/daemon'
 
 /** How many requeued messages, or deferred ones before the first fresh one, are searched for the oldest. */
-const LOOKED_AT = 1_000
+const MAX_SCANNED = 1_000
 
 export interface Lag {
   /** Age of the oldest waiting message: 0 if none waits, undefined until it is known. */
@@ -112,11 +112,11 @@ interface Meter {
 
 /** The sequence number of a channel's oldest waiting message; undefined if finding it would take long. */
 function oldestWaiting({ window, again, log, releasedSequence }: ChannelView): number | undefined {
-  const requeued = again.least(LOOKED_AT)
+  const requeued = again.least(MAX_SCANNED)
   let fresh = log.holes.skip(window.cursor)
   for (let i = 0; fresh < releasedSequence; i++) {
     if (window.stragglers.find(fresh) === -1) return Math.min(fresh, requeued)
-    if (i === LOOKED_AT) break
+    if (i === MAX_SCANNED) break
     fresh = log.holes.skip(fresh + 1)
   }
   return requeued === Infinity ? undefined : requeued

@@ -11,7 +11,7 @@ import {
 
 const GROUP = 'Statistics'
 /** The largest payload of a UDP packet. */
-const LARGEST_PACKET_BYTES = 65_507
+const MAX_PACKET_BYTES = 65_507
 
 /** The options for statsd, Prometheus, latency percentiles and the debug routes. */
 export const statisticsOptions = {
@@ -45,7 +45,7 @@ export const statisticsOptions = {
     flag: 'statsd-udp-packet-size',
     default: 508,
     min: 1,
-    max: LARGEST_PACKET_BYTES,
+    max: MAX_PACKET_BYTES,
     group: GROUP,
     doc: 'maximum size of a statsd packet; a longer line is sent in its own packet',
   }),

@@ -33,7 +33,7 @@ export function collectGarbage(): void {
 }
 
 /** What keeps the process alive: kinds of resources and how many there are, the most frequent first. */
-export function waitingFor(): string {
+export function activeResources(): string {
   const counts = new Map<string, number>()
   for (const kind of process.getActiveResourcesInfo()) {
     counts.set(kind, (counts.get(kind) ?? 0) + 1)

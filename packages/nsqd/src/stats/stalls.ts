@@ -1,6 +1,6 @@
 /** Shorter stalls are indistinguishable from operating system scheduling. */
-const SHORTEST_MS = 1
-const LOOK_EVERY_MS = 10
+const MIN_STALL_MS = 1
+const POLL_INTERVAL_MS = 10
 const MAX_KEPT = 200
 
 /** A time in which the event loop, and so all of nsqd, was stuck in one task. */
@@ -22,21 +22,21 @@ export class StallWatch {
     return this.#kept
   }
 
-  /** @param leastMs 0 to stop watching. Stalls kept so far are dropped. */
-  watch(leastMs: number): void {
+  /** @param thresholdMs 0 to stop watching. Stalls kept so far are dropped. */
+  watch(thresholdMs: number): void {
     clearInterval(this.#timer)
     this.#timer = undefined
     this.#kept = []
     this.count = 0
-    if (leastMs <= 0) return
-    const least = Math.max(leastMs, SHORTEST_MS)
+    if (thresholdMs <= 0) return
+    const threshold = Math.max(thresholdMs, MIN_STALL_MS)
     let last = performance.now()
     this.#timer = setInterval(() => {
       const now = performance.now()
-      const late = now - last - LOOK_EVERY_MS
+      const late = now - last - POLL_INTERVAL_MS
       last = now
-      if (late >= least) this.#keep({ endedAtMs: Date.now(), ms: late })
-    }, LOOK_EVERY_MS)
+      if (late >= threshold) this.#keep({ endedAtMs: Date.now(), ms: late })
+    }, POLL_INTERVAL_MS)
     this.#timer.unref()
   }
 

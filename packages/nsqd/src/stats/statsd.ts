@@ -31,7 +31,7 @@ export class Statsd {
   readonly #timer: NodeJS.Timeout
   #counters: CounterValues = new Map()
   /** The push that is being prepared. */
-  #making: Promise<void> | undefined
+  #preparing: Promise<void> | undefined
   #push: Push | undefined
 
   /** @param stats collects the metrics of one push. */
@@ -46,8 +46,8 @@ export class Statsd {
     this.#slicer = slicer
     this.#onError = onError
     this.#timer = setInterval(() => {
-      this.#making ??= this.#run().finally(() => {
-        this.#making = undefined
+      this.#preparing ??= this.#run().finally(() => {
+        this.#preparing = undefined
       })
     }, options.intervalMs).unref()
   }
@@ -72,7 +72,7 @@ export class Statsd {
   /** Sends the rest of the last push at once. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
-    await this.#making
+    await this.#preparing
     const late = setTimeout(() => this.#push?.drop(), CLOSE_MS)
     await this.#push?.finish()
     clearTimeout(late)
@@ -87,7 +87,7 @@ class Push {
   readonly #onDone: (() => void)[] = []
   #socket: Socket | undefined
   #timer: NodeJS.Timeout | undefined
-  #isHurried = false
+  #isFlushing = false
   #isDone = false
 
   constructor(
@@ -127,7 +127,7 @@ class Push {
     }
     this.#socket!.send(packet, (error) => {
       if (error !== null) this.#fail(error)
-      else if (this.#isHurried || this.#packets.length === 0) this.#next()
+      else if (this.#isFlushing || this.#packets.length === 0) this.#next()
       else this.#wait()
     })
   }
@@ -159,7 +159,7 @@ class Push {
 
   finish(): Promise<void> {
     if (this.#isDone) return Promise.resolve()
-    this.#isHurried = true
+    this.#isFlushing = true
     const done = new Promise<void>((resolve) => this.#onDone.push(resolve))
     if (this.#timer !== undefined) {
       clearTimeout(this.#timer)

@@ -11,9 +11,9 @@ const NS_PER_MS = 1_000_000
 const MAX_DRIFT_MS = 5
 
 /** A timer that is later than this means that the process was stalled. */
-const STANDSTILL_MS = 50
+const STALL_MS = 50
 /** After a stall, timers wait this long so that queued input is read first. */
-const LISTEN_MS = 50
+const READ_AFTER_STALL_MS = 50
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export class SystemClock implements Clock {
@@ -45,7 +45,7 @@ export class SystemClock implements Clock {
       immediate = setImmediate(run)
     }
     let timer = setTimeout(() => {
-      if (performance.now() - dueMs > STANDSTILL_MS) timer = setTimeout(runWhenRead, LISTEN_MS)
+      if (performance.now() - dueMs > STALL_MS) timer = setTimeout(runWhenRead, READ_AFTER_STALL_MS)
       else runWhenRead()
     }, delayMs)
     timer.unref()

@@ -8,13 +8,13 @@ import { plainHost, type TlsAcceptor } from '@tsq/daemon'
 
 import type {
   Compression,
-  TlsFigures,
+  TlsInfo,
   Transport,
   TransportEvents,
   UpgradeEvents,
   Upgrades,
 } from '../session/transport.ts'
-import { tlsFigures } from '../tls/names.ts'
+import { tlsInfo } from '../tls/names.ts'
 import { descriptorOf, writeDirectly } from './direct-write.ts'
 import { DeflateLayer } from './layers/deflate-layer.ts'
 import type { Below, Layer } from './layers/layer.ts'
@@ -32,7 +32,7 @@ export interface StreamTransportOptions {
 export class StreamTransport implements Transport {
   readonly remoteHost: string
   readonly remotePort: number | undefined
-  tls: TlsFigures | undefined
+  tls: TlsInfo | undefined
   readonly #options: StreamTransportOptions
   /** The accepted stream, or the TLS socket on top of it. */
   #stream: Duplex
@@ -45,7 +45,7 @@ export class StreamTransport implements Transport {
   /** The compression layer has as much as it may hold. */
   #isFull = false
   /** Incoming bytes are thrown away. */
-  #isDeaf = false
+  #isDiscarding = false
 
   /** @param accepted nothing has been read from it; a socket must be paused. */
   constructor(accepted: Duplex, options: StreamTransportOptions = {}) {
@@ -82,7 +82,7 @@ export class StreamTransport implements Transport {
   }
 
   #receive(bytes: Buffer, isWhole = false): void {
-    if (this.#isDeaf) return
+    if (this.#isDiscarding) return
     if (this.#layer === undefined) this.#events.onBytes(bytes, isWhole)
     else this.#layer.receive(bytes)
   }
@@ -129,7 +129,7 @@ export class StreamTransport implements Transport {
   }
 
   discardInput(): void {
-    this.#isDeaf = true
+    this.#isDiscarding = true
     this.#layer?.hold(true)
     this.#isHeld = false
     this.#isFull = false
@@ -180,7 +180,7 @@ export class StreamTransport implements Transport {
     tls.accept(plain, ({ socket, problem }) => {
       if (socket !== undefined) {
         this.#stream = socket
-        this.tls = tlsFigures(socket)
+        this.tls = tlsInfo(socket)
         this.#listen(socket)
         socket.on('data', (bytes: Buffer) => this.#receive(bytes))
         // A TLS socket does not close by itself when it gets invalid bytes.

@@ -8,7 +8,7 @@ import { StreamTransport, type StreamTransportOptions } from './stream-transport
 const KEEP_ALIVE_MS = 15_000
 
 /** The log mentions refused connections at most this often. */
-const REFUSAL_NOTE_MS = 60_000
+const REFUSAL_LOG_INTERVAL_MS = 60_000
 
 export interface TcpServerOptions extends StreamTransportOptions {
   /** `host:port`, or a path. */
@@ -53,10 +53,10 @@ export class TcpServer {
 
   #limitConnections(limit: number, logger: Logger): void {
     this.#server.maxConnections = limit
-    let notedAt = -Infinity
+    let loggedAt = -Infinity
     this.#server.on('drop', () => {
-      if (performance.now() - notedAt < REFUSAL_NOTE_MS) return
-      notedAt = performance.now()
+      if (performance.now() - loggedAt < REFUSAL_LOG_INTERVAL_MS) return
+      loggedAt = performance.now()
       logger.warn(
         `TCP: refusing connections at the limit of ${limit}; raise ulimit -n to allow more`,
       )

@@ -4,12 +4,12 @@ import { loadTls, type Logger, TlsReloader, type TlsSettings } from '@tsq/daemon
 
 import { loadLookupTls } from '../lookup/options.ts'
 import type { NsqdOptions } from '../options/options.ts'
-import { loadAskingTls, loadNatsTls } from './asking.ts'
+import { loadHttpClientTls, loadNatsTls } from './client-tls.ts'
 
 /** The TLS settings of nsqd's listeners and of its outgoing connections. */
 export interface Certificates {
   readonly server: TlsSettings | undefined
-  readonly asking: SecureContextOptions
+  readonly httpClient: SecureContextOptions
   readonly lookup: SecureContextOptions | undefined
   readonly nats: SecureContextOptions
 }
@@ -18,7 +18,7 @@ export interface Certificates {
 export function loadCertificates(options: NsqdOptions): Certificates {
   return {
     server: loadTls(options),
-    asking: loadAskingTls(options),
+    httpClient: loadHttpClientTls(options),
     lookup: loadLookupTls(options),
     nats: options.replicateTo === '' ? {} : loadNatsTls(options),
   }
@@ -37,7 +37,7 @@ export function watchCertificates(
     [tlsCert, tlsKey, tlsRootCaFile],
     () => loadTls(options)?.server,
   )
-  reloader.watch(tls.asking, [tlsRootCaFile], () => loadAskingTls(options))
+  reloader.watch(tls.httpClient, [tlsRootCaFile], () => loadHttpClientTls(options))
   const lookupFiles = [options.lookupdTlsCert, options.lookupdTlsKey, options.lookupdTlsRootCaFile]
   reloader.watch(tls.lookup, lookupFiles, () => loadLookupTls(options))
   if (options.replicateTo === '') return reloader

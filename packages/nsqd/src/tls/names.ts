@@ -2,7 +2,7 @@
 
 import type { PeerCertificate, TLSSocket } from 'node:tls'
 
-import type { TlsFigures } from '../session/transport.ts'
+import type { TlsInfo } from '../session/transport.ts'
 
 /** Suites that nsqd shows by name. */
 const NAMED: ReadonlySet<string> = new Set([
@@ -40,7 +40,7 @@ const NUMBERS: Readonly<Record<string, number>> = {
   TLS_RSA_WITH_AES_256_CBC_SHA256: 0x003d,
 }
 
-export function tlsFigures(socket: TLSSocket): TlsFigures {
+export function tlsInfo(socket: TLSSocket): TlsInfo {
   const protocol = socket.getProtocol() ?? ''
   const suite = socket.getCipher()?.standardName ?? ''
   const version = protocol === 'TLSv1' ? 'TLS1.0' : protocol.replace('TLSv', 'TLS')

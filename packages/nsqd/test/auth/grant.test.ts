@@ -7,7 +7,7 @@ function answer(fields: object): string {
   return JSON.stringify({ ttl: 60, ...fields })
 }
 
-void suite('the answer of an auth server', () => {
+void suite('the response of an auth server', () => {
   void test('allows an action only if a single entry matches it completely', () => {
     const grant = new Grant(
       answer({

@@ -43,7 +43,7 @@ function given(): Given {
   return { endpoints, clock, records, found: () => found }
 }
 
-void suite('names of nsqlookupd', () => {
+void suite('nsqlookupd host names', () => {
   void test('resolve to all records of one address family, so that a dual-stack host counts once', async () => {
     const { endpoints, records, found } = given()
     records['lookup.example'] = ['10.0.0.2', '10.0.0.1', 'fd00::1']
@@ -135,7 +135,7 @@ void suite('names of nsqlookupd', () => {
   })
 
   void test(
-    'are connected to, and left when their record vanishes',
+    'are connected to, and disconnected when their record disappears',
     { skip: ipv6Missing() },
     async () => {
       const port = await findFreePort()

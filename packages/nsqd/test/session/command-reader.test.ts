@@ -20,7 +20,7 @@ class SlowSession implements Executor {
     this.#clock = clock
   }
 
-  greeted(): void {}
+  onMagic(): void {}
   refuseProtocol(): void {
     assert.fail('refused the protocol')
   }

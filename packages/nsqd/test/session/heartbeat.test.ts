@@ -19,7 +19,7 @@ class HaltingClock extends ManualClock {
 }
 
 class Peer implements HeartbeatPeer {
-  heardMs = 0
+  lastCommandMs = 0
   stuckSinceMs: number | undefined
   beats = 0
   dropped: string | undefined
@@ -42,7 +42,7 @@ function beating(): { clock: HaltingClock; peer: Peer } {
 
 test('a silent peer is dropped after two intervals, not later', () => {
   const { clock, peer } = beating()
-  peer.heardMs = 300
+  peer.lastCommandMs = 300
   clock.advance(2_299)
   assert.deepEqual([peer.beats, peer.dropped], [2, undefined])
   clock.advance(1)
@@ -54,7 +54,7 @@ test('a peer that reads nothing for an interval is dropped', () => {
   peer.stuckSinceMs = 1
   clock.advance(1_000)
   assert.equal(peer.dropped, undefined)
-  peer.heardMs = clock.now()
+  peer.lastCommandMs = clock.now()
   clock.advance(1_000)
   assert.equal(peer.dropped, 'stopped reading')
 })

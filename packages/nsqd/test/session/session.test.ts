@@ -27,7 +27,7 @@ async function publish(address: string, topic: string, ...bodies: string[]): Pro
   client.close()
 }
 
-void suite('a session in time', { concurrency: true }, () => {
+void suite('session timing', { concurrency: true }, () => {
   void test('a message for a quiet channel arrives at once, whatever the ready count', async (t) => {
     const { tcpAddress } = await runNsqd(t)
     const client = await subscriber(tcpAddress, 'quiet', 100)

@@ -1,11 +1,11 @@
 import { hasLetters } from '@tsq/broker'
 
-import { mayHaveExpired } from './truth/limits.ts'
-import type { ChannelTruth } from './truth/places.ts'
-import { Client } from './world/client.ts'
-import { KILLED } from './world/machine.ts'
-import { LONGEST_DELAY_MS } from './world/settings.ts'
-import type { World } from './world/world.ts'
+import { mayHaveExpired } from './model/limits.ts'
+import type { ChannelModel } from './model/topics.ts'
+import { Client } from './system/client.ts'
+import { KILLED } from './system/machine.ts'
+import { MAX_DELAY_MS } from './system/settings.ts'
+import type { Simulation } from './system/simulation.ts'
 
 /** Long enough for another node to adopt a dead node's backlog. */
 const ADOPTED_MS = 60_000
@@ -14,60 +14,60 @@ const READY_COUNT = 2_500
 const ROUND_MS = 5_000
 
 /** Repairs all faults and consumes everything that is left. No acknowledged message may be missing afterwards. */
-export async function end(world: World): Promise<void> {
-  world.truth.isEnding = true
-  await mend(world)
+export async function end(sim: Simulation): Promise<void> {
+  sim.model.isEnding = true
+  await repairFaults(sim)
   const served = new Set<string>()
-  const consumers = await consumeAll(world, served)
+  const consumers = await consumeAll(sim, served)
   // One extra round for messages that become due at the very end.
-  for (let ms = 0; ms <= LONGEST_DELAY_MS + ROUND_MS; ms += ROUND_MS) {
+  for (let ms = 0; ms <= MAX_DELAY_MS + ROUND_MS; ms += ROUND_MS) {
     // New dead-letter topics may have appeared.
-    consumers.push(...(await consumeAll(world, served)))
-    await finishAll(world, consumers)
-    await world.pass(ROUND_MS)
+    consumers.push(...(await consumeAll(sim, served)))
+    await finishAll(sim, consumers)
+    await sim.pass(ROUND_MS)
   }
-  for (const channel of world.truth.channels) checkNothingMissing(world, channel)
+  for (const channel of sim.model.channels) checkNothingMissing(sim, channel)
   for (const consumer of consumers) consumer.connection?.cut()
-  await world.settle()
-  for (const { process } of world.machines) {
+  await sim.settle()
+  for (const { process } of sim.machines) {
     const held = process?.memory.heldBytes ?? 0
-    if (held > 0) world.truth.break('connections that are gone hold no memory', `${held} bytes`)
+    if (held > 0) sim.model.break('connections that are gone hold no memory', `${held} bytes`)
   }
 }
 
-async function mend(world: World): Promise<void> {
-  for (const connection of world.connections) connection.isHeld = false
-  for (const client of world.clients) client.connection?.cut()
-  for (const machine of world.machines) {
+async function repairFaults(sim: Simulation): Promise<void> {
+  for (const connection of sim.connections) connection.isHeld = false
+  for (const client of sim.clients) client.connection?.cut()
+  for (const machine of sim.machines) {
     machine.process?.disk.heal()
     machine.process?.disk.dieAfter(Infinity, 0)
     // A node that is down must survive its next start.
-    machine.fate = KILLED
+    machine.crash = KILLED
     if (machine.way !== undefined) machine.way.isCut = false
   }
-  if (world.replicaStreams !== undefined) {
-    world.replicaStreams.isAway = false
-    world.replicaStreams.leaderless.clear()
-    world.replicaStreams.lossRate = 0
+  if (sim.replicaStreams !== undefined) {
+    sim.replicaStreams.isAway = false
+    sim.replicaStreams.leaderless.clear()
+    sim.replicaStreams.lossRate = 0
   }
-  await world.pass(world.replicaStreams === undefined ? 31_000 : ADOPTED_MS)
+  await sim.pass(sim.replicaStreams === undefined ? 31_000 : ADOPTED_MS)
 }
 
 /** Creates a consumer for each channel of the topics that have none yet, on every node. */
-async function consumeAll(world: World, served: Set<string>): Promise<Client[]> {
+async function consumeAll(sim: Simulation, served: Set<string>): Promise<Client[]> {
   const consumers: Client[] = []
-  for (const { nodeId, process } of world.machines) {
+  for (const { nodeId, process } of sim.machines) {
     for (const topic of process?.broker.list() ?? []) {
-      const place = `${nodeId} ${topic.name}`
-      if (served.has(place)) continue
-      served.add(place)
+      const key = `${nodeId} ${topic.name}`
+      if (served.has(key)) continue
+      served.add(key)
       topic.changeSettings({ rate: 0 })
-      if (topic.isPaused) world.truth.topicPaused(nodeId, topic.name, false)
+      if (topic.isPaused) sim.model.topicPaused(nodeId, topic.name, false)
       topic.setPaused(false)
       for (const channel of topic.channels.values()) {
-        world.truth.place(nodeId, topic.name).channels.set(channel.name, { isPaused: false })
+        sim.model.topicModel(nodeId, topic.name).channels.set(channel.name, { isPaused: false })
         topic.setChannelPaused(channel, false)
-        const number = world.clients.length + consumers.length + 1
+        const number = sim.clients.length + consumers.length + 1
         const consumer = new Client(number, {
           topic: topic.name,
           channel: channel.name,
@@ -77,29 +77,29 @@ async function consumeAll(world: World, served: Set<string>): Promise<Client[]> 
           takesHeaders: hasLetters(topic.name),
         })
         consumers.push(consumer)
-        world.connect(consumer, nodeId)
+        sim.connect(consumer, nodeId)
       }
     }
   }
-  await world.settle()
+  await sim.settle()
   return consumers
 }
 
 /** Finishes all messages in flight, and those delivered as a result. */
-async function finishAll(world: World, consumers: readonly Client[]): Promise<void> {
-  while (world.truth.broken === undefined) {
+async function finishAll(sim: Simulation, consumers: readonly Client[]): Promise<void> {
+  while (sim.model.violation === undefined) {
     if (consumers.every(({ held }) => held.size === 0)) return
     for (const consumer of consumers) {
       for (const id of consumer.held) consumer.reply('FIN', id)
     }
-    await world.settle()
+    await sim.settle()
   }
 }
 
-function checkNothingMissing(world: World, { topic, name, owed }: ChannelTruth): void {
-  const missing = [...owed.values()].filter((one) => one.must && !mayHaveExpired(one, world.truth))
+function checkNothingMissing(sim: Simulation, { topic, name, tracked }: ChannelModel): void {
+  const missing = [...tracked.values()].filter((one) => one.must && !mayHaveExpired(one, sim.model))
   if (missing.length === 0) return
   const names = missing.slice(0, 3).map(({ message }) => message.name)
   const what = `${missing.length} messages never came to ${topic}/${name}: ${names.join(', ')}`
-  world.truth.break('what was acknowledged is there', what)
+  sim.model.break('what was acknowledged is there', what)
 }

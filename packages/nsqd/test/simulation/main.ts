@@ -4,10 +4,10 @@
 import { runInParts } from '@tsq/testing'
 
 import { problemOf } from './report.ts'
-import { storyOf } from './story.ts'
+import { scenarioOf } from './scenario.ts'
 
-await runInParts({ name: 'simulation', unit: 'worlds', goal: 100_000 }, async (seed) => {
-  const problem = await problemOf(storyOf(seed))
+await runInParts({ name: 'simulation', unit: 'scenarios', goal: 100_000 }, async (seed) => {
+  const problem = await problemOf(scenarioOf(seed))
   if (problem !== undefined) {
     process.exitCode = 1
     process.stdout.write(`${problem}\n\n`)

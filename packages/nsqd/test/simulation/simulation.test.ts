@@ -5,14 +5,14 @@ import { SEED } from '@tsq/testing'
 
 import { problemOf } from './report.ts'
 import { simulate } from './simulate.ts'
-import { type Story, storyOf } from './story.ts'
+import { type Scenario, scenarioOf } from './scenario.ts'
 
 /** simulation.full.test.ts continues with the next seeds. */
 const SEEDS = 200
 
 test('the invariants hold under random client, operator, disk, network and clock events', async () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
-    const problem = await problemOf(storyOf(seed))
+    const problem = await problemOf(scenarioOf(seed))
     assert.equal(problem, undefined, problem)
   }
 })
@@ -20,7 +20,7 @@ test('the invariants hold under random client, operator, disk, network and clock
 test('a seed produces the same scenario and result each time', async () => {
   let deliveries = 0
   for (let seed = 1; seed <= 10; seed++) {
-    const [first, second] = [await simulate(storyOf(seed)), await simulate(storyOf(seed))]
+    const [first, second] = [await simulate(scenarioOf(seed)), await simulate(scenarioOf(seed))]
     assert.deepEqual(second, first)
     deliveries += first.deliveries
   }
@@ -30,8 +30,8 @@ test('a seed produces the same scenario and result each time', async () => {
 test('a broken durability guarantee is detected and shrunk to a short scenario', async () => {
   let problem: string | undefined
   for (let seed = 1; problem === undefined && seed <= SEEDS; seed++) {
-    const story = storyOf(seed)
-    if (story.settings.nodes === 1) problem = await problemOf(answeringEarly(story))
+    const scenario = scenarioOf(seed)
+    if (scenario.settings.nodes === 1) problem = await problemOf(answeringEarly(scenario))
   }
   assert.match(problem!, /^seed \d+: this does not hold: /)
   const steps = problem!.match(/^ +\d+\.\d{3} s {2}.+$/gm)!
@@ -40,7 +40,7 @@ test('a broken durability guarantee is detected and shrunk to a short scenario',
 })
 
 /** Its nsqd sends OK before it writes, and clients rely on the write. */
-function answeringEarly({ settings, ...story }: Story): Story {
+function answeringEarly({ settings, ...scenario }: Scenario): Scenario {
   const options = { ...settings.options, ackAfter: 'memory' } as const
-  return { ...story, settings: { ...settings, options, promised: 'write' } }
+  return { ...scenario, settings: { ...settings, options, promised: 'write' } }
 }

@@ -2,7 +2,7 @@ import { emptyBatchHeader, readBatchHeader } from '@tsq/broker'
 
 import { ENTRY, readRecord } from '../../src/replication/record/record.ts'
 
-export interface HomeBatch {
+export interface RecordBatch {
   /** The epoch of its topic. */
   readonly topic: number
   readonly firstSequence: number
@@ -10,7 +10,7 @@ export interface HomeBatch {
 }
 
 /** The message batches in a record; of a fragmented batch, only the first fragment. @throws if the record is damaged. */
-export function batchesIn(record: Buffer): HomeBatch[] {
+export function batchesIn(record: Buffer): RecordBatch[] {
   const read = readRecord(record)
   if (read === undefined) throw new Error('the record is damaged')
   return read.entries.flatMap(({ kind, topic, body }) => {

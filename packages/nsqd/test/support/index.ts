@@ -1,7 +1,7 @@
 // Helpers for tests outside this package, such as those that inspect or claim replica streams. Never published.
 
 export { batchesIn } from './batches-in.ts'
-export type { HomeBatch } from './batches-in.ts'
+export type { RecordBatch } from './batches-in.ts'
 export { seizeHome } from './seize-home.ts'
 export { checkStreamContract } from './stream-contract.ts'
 export type { StreamDamage } from './stream-contract.ts'

@@ -37,13 +37,13 @@ export function oldRecords(messages: readonly OldMessage[]): Buffer {
   return Buffer.concat(messages.map(oldRecord))
 }
 
-export interface OldTopicEntry {
+export interface NsqTopicEntry {
   readonly name: string
   readonly paused?: boolean
   readonly channels?: readonly { readonly name: string; readonly paused?: boolean }[] | null
 }
 
-export function writeMetadata(dataPath: string, topics: readonly OldTopicEntry[] | null): void {
+export function writeMetadata(dataPath: string, topics: readonly NsqTopicEntry[] | null): void {
   const content = JSON.stringify({ topics, version: '1.3.0' })
   writeFileSync(path.join(dataPath, 'nsqd.dat'), content, { mode: 0o600 })
 }

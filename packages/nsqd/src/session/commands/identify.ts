@@ -1,12 +1,12 @@
 import { encodeResponse, ProtocolError } from '@tsq/protocol'
 
-import { mostIntroductionBytes, negotiate } from '../identify/identity.ts'
+import type { CommandContext } from '../command-context.ts'
+import { maxHandshakeBytes, negotiate } from '../identify/identity.ts'
 import { type Input, NEED_MORE, UPGRADE } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
-import type { Session } from '../session.ts'
 
 /** IDENTIFY LF size(int32) json: who the client is and how it wants to be served. */
-export function identify(session: Session, input: Input): number {
+export function identify(session: CommandContext, input: Input): number {
   if (session.state !== 'init') {
     throw new ProtocolError('E_INVALID', 'cannot IDENTIFY in current state')
   }
@@ -15,7 +15,7 @@ export function identify(session: Session, input: Input): number {
     // NSQ's nsqd accepts this and then mixes up its layers.
     throw new ProtocolError('E_INVALID', 'cannot IDENTIFY again after TLS or compression')
   }
-  const end = input.readBody('IDENTIFY', mostIntroductionBytes(session.options))
+  const end = input.readBody('IDENTIFY', maxHandshakeBytes(session.options))
   if (end === NEED_MORE) return NEED_MORE
   const body = input.bytes.subarray(input.bodyStart, end)
   const { identity, response, upgrades } = negotiate(

@@ -2,10 +2,10 @@
 
 import { ProtocolError, readUint32 } from '@tsq/protocol'
 
+import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, PART, SIZE_BYTES, WAIT } from '../input.ts'
-import { checkHeaded, publishHeaded } from '../headed-message.ts'
-import { checkMpubCount, MOST_PUBLISHED_AT_ONCE, skipMessages } from '../mpub-walk.ts'
-import type { Session } from '../session.ts'
+import { checkExtMessage, publishExtMessage } from '../ext-message.ts'
+import { checkMpubCount, MAX_PUBLISHED_AT_ONCE, skipMessages } from '../mpub-walk.ts'
 import { headerError, publishError } from './publishing.ts'
 
 const COUNT_BYTES = 4
@@ -15,24 +15,24 @@ const COUNT_BYTES = 4
  *
  * Nothing is published until all messages have arrived and are valid. Batches of up to ten thousand are written as one.
  */
-export function mpub(session: Session, input: Input): number {
+export function mpub(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB')
 }
 
 /** MPUB_EXT topic LF size(int32) count(int32) (size(int32) length(uint16) headers(JSON) body)* */
-export function mpubExt(session: Session, input: Input): number {
+export function mpubExt(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB_EXT')
 }
 
 type Command = 'MPUB' | 'MPUB_EXT'
 
-function publishBatch(session: Session, input: Input, command: Command): number {
+function publishBatch(session: CommandContext, input: Input, command: Command): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', `${command} insufficient number of parameters`)
   }
-  session.publishings.check(input, 1, command)
+  session.publishCounters.check(input, 1, command)
   const walk = session.mpubWalk
-  const isPartlyPublished = walk.isUnderWay && walk.published > 0
+  const isPartlyPublished = walk.isInProgress && walk.published > 0
   // Before the body has arrived, as in NSQ's nsqd.
   if (session.auth !== undefined && !isPartlyPublished) {
     if (!session.auth.mayPublish(command, input.text(1))) return WAIT
@@ -41,7 +41,7 @@ function publishBatch(session: Session, input: Input, command: Command): number 
   const count = readCount(input, command, maxBodySize)
   if (count === NEED_MORE) return NEED_MORE
   const first = input.bodyStart + COUNT_BYTES
-  if (!walk.isUnderWay) walk.begin(command, first - input.start, count, maxBodySize)
+  if (!walk.isInProgress) walk.begin(command, first - input.start, count, maxBodySize)
   const isWhole = walk.walk(input, maxMsgSize)
   if (command === 'MPUB_EXT') checkArrived(session, input)
   if (!isWhole) {
@@ -51,10 +51,10 @@ function publishBatch(session: Session, input: Input, command: Command): number 
   }
   const { bytes } = input
   const start = input.start + walk.publishedOffset
-  const some = Math.min(count - walk.published, MOST_PUBLISHED_AT_ONCE)
+  const some = Math.min(count - walk.published, MAX_PUBLISHED_AT_ONCE)
   const end = some === count ? input.start + walk.offset : skipMessages(bytes, start, some)
   try {
-    const topic = session.publishings.topicFor(input, 1, some)
+    const topic = session.publishCounters.topicFor(input, 1, some)
     const isContinued = walk.published > 0
     let from = Infinity
     if (command === 'MPUB') {
@@ -67,7 +67,7 @@ function publishBatch(session: Session, input: Input, command: Command): number 
       )
     } else {
       forEachMessage(bytes, start, end, (message, next) => {
-        from = Math.min(from, publishHeaded(topic, bytes, message, next, 0, isContinued))
+        from = Math.min(from, publishExtMessage(topic, bytes, message, next, 0, isContinued))
       })
     }
     walk.firstPosition = isContinued ? Math.min(walk.firstPosition, from) : from
@@ -83,10 +83,10 @@ function publishBatch(session: Session, input: Input, command: Command): number 
 }
 
 /** Checks the headers of messages that have arrived since the last call. */
-function checkArrived({ mpubWalk: walk, options }: Session, { bytes, start }: Input): void {
+function checkArrived({ mpubWalk: walk, options }: CommandContext, { bytes, start }: Input): void {
   try {
     forEachMessage(bytes, start + walk.checkedOffset, start + walk.offset, (from, to) =>
-      checkHeaded(bytes, from, to, options),
+      checkExtMessage(bytes, from, to, options),
     )
   } catch (error) {
     throw headerError(error, 'MPUB_EXT')

@@ -1,7 +1,7 @@
+import type { CommandContext } from '../command-context.ts'
 import type { Input } from '../input.ts'
-import type { Session } from '../session.ts'
 
 /** NOP LF: the response to a heartbeat. */
-export function nop(_session: Session, input: Input): number {
+export function nop(_session: CommandContext, input: Input): number {
   return input.next
 }

@@ -6,24 +6,24 @@ import {
   ProtocolError,
 } from '@tsq/protocol'
 
-import { checkHeaded, publishHeaded, traceIdOf } from '../headed-message.ts'
+import type { CommandContext } from '../command-context.ts'
+import { checkExtMessage, publishExtMessage, traceIdOf } from '../ext-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
-import type { Session } from '../session.ts'
 import { headerError, publishError } from './publishing.ts'
 
 /** PUB_EXT topic LF size(int32) length(uint16) headers(JSON) body: publishes a message with headers. */
-export function pubExt(session: Session, input: Input): number {
+export function pubExt(session: CommandContext, input: Input): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', 'PUB_EXT insufficient number of parameters')
   }
-  session.publishings.check(input, 1, 'PUB_EXT')
+  session.publishCounters.check(input, 1, 'PUB_EXT')
   const end = input.readBody('PUB_EXT', session.options.maxMsgSize)
   if (end === NEED_MORE) return NEED_MORE
   if (session.auth !== undefined && !session.auth.mayPublish('PUB_EXT', input.text(1))) return WAIT
   const { bytes, bodyStart } = input
   try {
-    checkHeaded(bytes, bodyStart, end, session.options)
+    checkExtMessage(bytes, bodyStart, end, session.options)
   } catch (error) {
     throw headerError(error, 'PUB_EXT')
   }
@@ -31,9 +31,9 @@ export function pubExt(session: Session, input: Input): number {
   let sequence: number
   let from: number
   try {
-    topic = session.publishings.topicFor(input, 1, 1)
+    topic = session.publishCounters.topicFor(input, 1, 1)
     sequence = topic.endSequence
-    from = publishHeaded(topic, bytes, bodyStart, end)
+    from = publishExtMessage(topic, bytes, bodyStart, end)
   } catch (error) {
     throw publishError(error, 'PUB_EXT')
   }

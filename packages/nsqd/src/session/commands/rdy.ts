@@ -1,11 +1,11 @@
 import { ProtocolError } from '@tsq/protocol'
 
+import type { CommandContext } from '../command-context.ts'
 import { EchoError } from '../echo-error.ts'
 import type { Input } from '../input.ts'
-import type { Session } from '../session.ts'
 
 /** RDY [count] LF: sets how many messages the client may have in flight. */
-export function rdy(session: Session, input: Input): number {
+export function rdy(session: CommandContext, input: Input): number {
   if (session.state === 'closing') return input.next
   if (session.state !== 'subscribed') {
     throw new ProtocolError('E_INVALID', 'cannot RDY in current state')

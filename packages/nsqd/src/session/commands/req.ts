@@ -1,14 +1,14 @@
 import type { RequeueKind } from '@tsq/broker'
 import { type RequeueFlag, UNCOUNTED } from '@tsq/protocol'
 
+import type { CommandContext } from '../command-context.ts'
 import { EchoError } from '../echo-error.ts'
 import type { Input } from '../input.ts'
-import type { Session } from '../session.ts'
-import { checkAnswer, reportAnswer } from './answers.ts'
+import { checkMessageCommand, reportOutcome } from './message-command.ts'
 
 /** REQ id delay(ms) [flag]... LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit. */
-export function req(session: Session, input: Input): number {
-  checkAnswer(session, input, 'REQ', 2)
+export function req(session: CommandContext, input: Input): number {
+  checkMessageCommand(session, input, 'REQ', 2)
   const delayMs = input.number(2)
   if (delayMs === undefined) {
     throw new EchoError('E_INVALID', 'REQ could not parse timeout ', input.token(2))
@@ -17,7 +17,7 @@ export function req(session: Session, input: Input): number {
   const usesRetry = hasFlag(input, 'default') && subscriber.channel?.settings.retry !== 'off'
   const waitMs = usesRetry ? 0 : Math.min(delayMs, options.maxReqTimeoutMs)
   const outcome = subscriber.requeue(input.bytes, input.from(1), waitMs, kindOf(input))
-  return reportAnswer(session, input, 'REQ', outcome)
+  return reportOutcome(session, input, 'REQ', outcome)
 }
 
 function kindOf(input: Input): RequeueKind {

@@ -1,15 +1,15 @@
 import { ChannelFull, parsePlace, type Place, PLACES, PublishFailure } from '@tsq/broker'
 import { parseChannelName, parseTopicName, ProtocolError, quoteBytes } from '@tsq/protocol'
 
+import type { CommandContext } from '../command-context.ts'
 import { type Input, WAIT } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
-import type { Session } from '../session.ts'
 
 /**
  * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does not exist is created at
  * that position.
  */
-export function sub(session: Session, input: Input): number {
+export function sub(session: CommandContext, input: Input): number {
   if (session.state !== 'init') throw new ProtocolError('E_INVALID', 'cannot SUB in current state')
   if (session.heartbeatIntervalMs === 0) {
     throw new ProtocolError('E_INVALID', 'cannot SUB with heartbeats disabled')
@@ -29,7 +29,7 @@ export function sub(session: Session, input: Input): number {
   }
   if (session.auth !== undefined && !session.auth.maySubscribe(topicName, channelName)) return WAIT
   try {
-    if (!session.subscribe(topicName, channelName, placeIn(session, input))) return WAIT
+    if (!session.subscribe(topicName, channelName, positionIn(session, input))) return WAIT
   } catch (error) {
     if (error instanceof PublishFailure) {
       throw new ProtocolError('E_SUB_FAILED', `SUB failed ${error.message}`, { cause: error })
@@ -45,11 +45,11 @@ export function sub(session: Session, input: Input): number {
 const FROM = 'from='
 
 /** nsqd 1.3.0 ignores whatever follows the channel. */
-function placeIn(session: Session, input: Input): Place | undefined {
+function positionIn(session: CommandContext, input: Input): Place | undefined {
   const text = input.params > 2 ? input.text(3) : ''
   if (!text.startsWith(FROM)) return undefined
-  const place = parsePlace(text.slice(FROM.length), session.wallMs)
-  if (place !== undefined) return place
+  const position = parsePlace(text.slice(FROM.length), session.wallMs)
+  if (position !== undefined) return position
   const quoted = quoteBytes(input.token(3))
   throw new ProtocolError('E_INVALID', `SUB ${quoted} is not valid, from must be ${PLACES}`)
 }

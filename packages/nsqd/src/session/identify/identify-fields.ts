@@ -4,7 +4,7 @@ import { ProtocolError } from '@tsq/protocol'
 
 const INTEGER = /^-?\d+$/
 /** The length of the longest 64-bit integer, with its sign. */
-const LONGEST_INTEGER = 20
+const MAX_INTEGER_LENGTH = 20
 
 /** The known fields and the checks of their types. Other fields are ignored. */
 const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
@@ -46,10 +46,10 @@ export class IdentifyFields {
     if (typeof parsed !== 'object' || Array.isArray(parsed)) undecodable()
     forEachMember(text, (key, value) => {
       const name = key.toLowerCase()
-      const isRight = TYPES.get(name)
+      const isValid = TYPES.get(name)
       // As in Go, null does not replace the value of an earlier field with the same name.
-      if (isRight === undefined || value === 'null') return
-      if (!isRight(value)) undecodable()
+      if (isValid === undefined || value === 'null') return
+      if (!isValid(value)) undecodable()
       this.#values.set(name, value)
     })
   }
@@ -96,7 +96,7 @@ function isInt64(value: string): boolean {
 
 function isInteger(value: string, bits: number): boolean {
   // Like Go, this does not accept 1.0 or 1e3 as integers.
-  if (!INTEGER.test(value) || value.length > LONGEST_INTEGER) return false
+  if (!INTEGER.test(value) || value.length > MAX_INTEGER_LENGTH) return false
   const integer = BigInt(value)
   return BigInt.asIntN(bits, integer) === integer
 }

@@ -8,19 +8,19 @@ import { grantUpgrades, type GrantedUpgrades, NO_UPGRADES } from './upgrades.ts'
 /** How clients turn off heartbeats and buffering. */
 const OFF = -1
 const DEFAULT_HEARTBEAT_MS = 30_000
-const SMALLEST_HEARTBEAT_MS = 1_000
+const MIN_HEARTBEAT_MS = 1_000
 const DEFAULT_OUTPUT_BUFFER_BYTES = 16_384
 /** The buffer size reported if the client turned buffering off. */
 const UNBUFFERED_BYTES = 1
-const SMALLEST_OUTPUT_BUFFER_BYTES = 64
-const SMALLEST_MSG_TIMEOUT_MS = 1_000
+const MIN_OUTPUT_BUFFER_BYTES = 64
+const MIN_MSG_TIMEOUT_MS = 1_000
 
 /** IDENTIFY bodies and AUTH secrets are kept as long as their connection, so they are limited. */
-const MAX_INTRODUCTION_BYTES = 64 * 1024
+const MAX_HANDSHAKE_BYTES = 64 * 1024
 
 /** The largest body of IDENTIFY and AUTH. */
-export function mostIntroductionBytes({ maxBodySize }: NsqdOptions): number {
-  return Math.min(maxBodySize, MAX_INTRODUCTION_BYTES)
+export function maxHandshakeBytes({ maxBodySize }: NsqdOptions): number {
+  return Math.min(maxBodySize, MAX_HANDSHAKE_BYTES)
 }
 
 /** The values from a client's IDENTIFY, with nsqd's defaults for the rest. */
@@ -103,14 +103,14 @@ export function negotiate(
   }
   const upgrades = grantUpgrades(wanted, options, offersTls)
   const response = {
-    ...answer(identity, upgrades, options),
+    ...responseOf(identity, upgrades, options),
     ...(fields.boolean('requeue_flags') ? { requeue_flags: true } : {}),
   }
   return { identity, response, upgrades }
 }
 
 /** Keys in NSQ's order. `extend_support` comes from Youzan's fork, and is sent only to clients that requested it. */
-function answer(identity: Identity, upgrades: GrantedUpgrades, options: NsqdOptions): object {
+function responseOf(identity: Identity, upgrades: GrantedUpgrades, options: NsqdOptions): object {
   return {
     max_rdy_count: options.maxRdyCount,
     version: NSQ_VERSION,
@@ -135,7 +135,7 @@ function heartbeat(fields: IdentifyFields, known: Identity, options: NsqdOptions
   const value = fields.integer('heartbeat_interval')
   if (value === OFF) return 0
   if (value === 0) return known.heartbeatIntervalMs
-  if (value < SMALLEST_HEARTBEAT_MS || value > options.maxHeartbeatIntervalMs) {
+  if (value < MIN_HEARTBEAT_MS || value > options.maxHeartbeatIntervalMs) {
     invalid(fields, 'heartbeat_interval')
   }
   return value
@@ -160,7 +160,7 @@ function outputBufferSize(fields: IdentifyFields, known: Identity, options: Nsqd
   const value = fields.integer('output_buffer_size')
   if (value === OFF) return UNBUFFERED_BYTES
   if (value === 0) return known.outputBufferSize
-  if (value < SMALLEST_OUTPUT_BUFFER_BYTES || value > options.maxOutputBufferSize) {
+  if (value < MIN_OUTPUT_BUFFER_BYTES || value > options.maxOutputBufferSize) {
     invalid(fields, 'output_buffer_size')
   }
   return value
@@ -169,7 +169,7 @@ function outputBufferSize(fields: IdentifyFields, known: Identity, options: Nsqd
 function msgTimeout(fields: IdentifyFields, known: Identity, options: NsqdOptions): number {
   const value = fields.integer('msg_timeout')
   if (value === 0) return known.msgTimeoutMs
-  if (value < SMALLEST_MSG_TIMEOUT_MS || value > options.maxMsgTimeoutMs) {
+  if (value < MIN_MSG_TIMEOUT_MS || value > options.maxMsgTimeoutMs) {
     invalid(fields, 'msg_timeout')
   }
   return value

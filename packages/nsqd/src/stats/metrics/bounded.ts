@@ -18,7 +18,7 @@ interface Reader<T> {
   gauges(item: T): readonly number[]
   counters(item: T): readonly number[]
   /** Whether the gauge aggregates by maximum, as ages do, instead of by sum. */
-  isGreatest(gauge: number): boolean
+  aggregatesByMax(gauge: number): boolean
 }
 
 /**
@@ -84,7 +84,7 @@ export class BoundedReadings<T extends object> {
       sums = gauges.map((value, i) => {
         const before = sums[i] ?? Number.NaN
         if (Number.isNaN(before)) return value
-        if (reader.isGreatest(i)) return value > before ? value : before
+        if (reader.aggregatesByMax(i)) return value > before ? value : before
         return before + value
       })
       this.#otherCounters = counters.map(

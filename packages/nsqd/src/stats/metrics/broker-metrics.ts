@@ -1,10 +1,10 @@
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
-import type { Nsqd } from '../../nsqd.ts'
 import { NSQ_VERSION } from '../../version.ts'
+import type { MetricsHost } from './metrics-host.ts'
 
 /** Metrics of the broker as a whole: size, clients, health, and the logs' work on the disk. */
-export function brokerMetrics(metrics: Metrics, nsqd: Nsqd): void {
+export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   metrics.gauge({
     name: 'nsqd_info',
     help: 'constant 1',
@@ -45,13 +45,13 @@ export function brokerMetrics(metrics: Metrics, nsqd: Nsqd): void {
   logMetrics(metrics, nsqd)
 }
 
-function clientsByRole(nsqd: Nsqd): MetricSample[] {
+function clientsByRole(nsqd: MetricsHost): MetricSample[] {
   let consumers = 0
   let producers = 0
   let others = 0
   for (const session of nsqd.statsSource().sessions) {
     if (session.subscriber.channel !== undefined) consumers += 1
-    else if (session.publishings.counts.length > 0) producers += 1
+    else if (session.publishCounters.counts.length > 0) producers += 1
     else others += 1
   }
   return [
@@ -61,11 +61,11 @@ function clientsByRole(nsqd: Nsqd): MetricSample[] {
   ]
 }
 
-function logMetrics(metrics: Metrics, nsqd: Nsqd): void {
+function logMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   const { figures } = nsqd.broker.logContext
   metrics.counter({
     name: 'nsqd_log_commits_total',
-    help: "commits handed to the operating system, each a turn's messages of a topic",
+    help: "log writes, each with one topic's messages from one event loop iteration",
     read: () => figures.commits,
   })
   metrics.counter({

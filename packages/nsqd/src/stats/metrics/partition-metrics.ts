@@ -2,12 +2,12 @@ import type { Topic } from '@tsq/broker'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 import { countedBacklog, type PartitionSnapshot, partitionSnapshots } from '../../cluster/view.ts'
-import type { Nsqd } from '../../nsqd.ts'
+import type { MetricsHost } from './metrics-host.ts'
 
 /** Registered only with `--replicate-to`. A topic has at most 12 series in each metric. */
 export function partitionMetrics(
   metrics: Metrics,
-  { broker, replication, lags }: Pick<Nsqd, 'broker' | 'replication' | 'lags'>,
+  { broker, replication, lags }: Pick<MetricsHost, 'broker' | 'replication' | 'lags'>,
 ): void {
   function gauge(
     name: string,

@@ -4,29 +4,29 @@ import type { ReplicationView } from '../../replication/stats.ts'
 
 /** Metrics of replica streams and adoption. Registered only with `--replicate-to`. */
 export function replicationMetrics(metrics: Metrics, view: ReplicationView): void {
-  homeMetrics(metrics, view)
+  streamMetrics(metrics, view)
   metrics.gauge({
     name: 'nsqd_replication_silent_homes',
-    help: 'dead nodes whose messages nobody has taken over yet, as this node sees it',
+    help: 'failed nodes whose backlog has not been adopted yet, as seen by this node',
     read: () =>
       view.silent.filter(({ why }) => !['quiet', 'stopped', 'damaged'].includes(why)).length,
   })
   metrics.counter({
     name: 'nsqd_replication_adoptions_total',
-    help: 'dead nodes whose messages this node has taken over',
+    help: 'failed nodes whose backlog this node has adopted',
     read: () => view.totals.adoptions,
   })
   metrics.gauge({
     name: 'nsqd_replication_adopted_depth',
-    help: 'messages of dead nodes that this node still has to deliver',
+    help: 'adopted messages that this node still has to deliver',
     read: () => view.adopted.reduce((sum, { depth = 0 }) => sum + depth, 0),
   })
 }
 
-function homeMetrics(metrics: Metrics, view: ReplicationView): void {
+function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   metrics.gauge({
     name: 'nsqd_replication_up',
-    help: '1 while the quorum takes copies; else publishes to replicated topics are refused',
+    help: '1 while the replica stream is writable; otherwise publishes to replicated topics are refused',
     read: () => Number(view.state === 'open' || view.state === 'stating'),
   })
   metrics.gauge({
@@ -36,12 +36,12 @@ function homeMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.counter({
     name: 'nsqd_replication_records_total',
-    help: 'records that the quorum acknowledged, each with what came in a turn or more',
+    help: 'records acknowledged by the quorum, each with the writes of one or more event loop iterations',
     read: () => view.totals.records,
   })
   metrics.counter({
     name: 'nsqd_replication_bytes_total',
-    help: 'bytes of these records',
+    help: 'bytes of records acknowledged by the quorum',
     read: () => view.totals.bytes,
   })
   metrics.histogram({
@@ -56,7 +56,7 @@ function homeMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.gauge({
     name: 'nsqd_replication_without_copy_bytes',
-    help: 'bytes of older messages that wait for their first copy: they are lost with the disk',
+    help: 'bytes of older messages awaiting the initial sync, which exist only on the local disk',
     read: () => view.withoutCopyBytes,
   })
   metrics.counter({
@@ -66,17 +66,17 @@ function homeMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.gauge({
     name: 'nsqd_replication_home_bytes',
-    help: 'size of the copy',
+    help: 'size of the replica stream',
     read: () => view.streamBytes,
   })
   metrics.counter({
     name: 'nsqd_replication_copied_forward_bytes_total',
-    help: 'bytes copied again so that older ones could be deleted',
+    help: 'bytes copied forward by compaction of the replica stream',
     read: () => view.totals.copiedForwardBytes,
   })
   metrics.counter({
     name: 'nsqd_replication_lost_records_total',
-    help: 'acknowledged records that NATS no longer has: worth an alert',
+    help: 'acknowledged records that NATS no longer has; alert on any increase',
     read: () => view.totals.lostRecords,
   })
 }

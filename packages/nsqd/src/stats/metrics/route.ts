@@ -3,16 +3,16 @@ import { gossipMetrics } from '@tsq/clusterinfo/gossip'
 import { HttpReply, Metrics, METRICS_TYPE, type Route } from '@tsq/daemon'
 
 import { staleDepths } from '../../cluster/view.ts'
-import type { Nsqd } from '../../nsqd.ts'
 import { LongText } from '../long-text.ts'
 import { brokerMetrics } from './broker-metrics.ts'
+import type { MetricsHost } from './metrics-host.ts'
 import { partitionMetrics } from './partition-metrics.ts'
 import { processMetrics } from './process-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { TopicMetrics } from './topic-metrics.ts'
 
 /** GET /metrics, in Prometheus' text format. It only reads values that are tracked anyway. */
-export function metricsRoute(nsqd: Nsqd): Route {
+export function metricsRoute(nsqd: MetricsHost): Route {
   const metrics = new Metrics()
   const { metricsMaxSeries, e2eLatencyPercentiles } = nsqd.options
   brokerMetrics(metrics, nsqd)
@@ -35,15 +35,15 @@ export function metricsRoute(nsqd: Nsqd): Route {
     }
     return new HttpReply({ contentType: METRICS_TYPE, body: yield* text.finish() })
   }
-  let underWay: Promise<HttpReply> | undefined
+  let inProgress: Promise<HttpReply> | undefined
   return {
     method: 'GET',
     path: '/metrics',
     quiet: true,
     // Requests that arrive during a scrape share its response.
     handle: () =>
-      (underWay ??= nsqd.slicer.run(scrape()).finally(() => {
-        underWay = undefined
+      (inProgress ??= nsqd.slicer.run(scrape()).finally(() => {
+        inProgress = undefined
       })),
   }
 }

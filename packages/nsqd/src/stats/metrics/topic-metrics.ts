@@ -9,7 +9,7 @@ import { BoundedReadings, type Reading } from './bounded.ts'
  * A metric of every topic or channel: name, help, and how it is read. NaN means unknown. If it belongs to a setting, it
  * is shown only where that is on.
  */
-type Figure<T, S> = readonly [
+type MetricDefinition<T, S> = readonly [
   name: string,
   help: string,
   read: (stats: S, item: T, lag: Lag) => number,
@@ -18,7 +18,7 @@ type Figure<T, S> = readonly [
 
 const MS_PER_SECOND = 1_000
 /** Metrics that aggregate by maximum over several topics or channels. */
-const GREATEST = /_oldest_message_age_seconds$|_drain_seconds$/
+const AGGREGATED_BY_MAX = /_oldest_message_age_seconds$|_drain_seconds$/
 
 /** Sums over the node's own log and the partitions that it leads. */
 function sumOf({ own, parts }: Topic, read: (part: TopicPart) => number): number {
@@ -26,7 +26,7 @@ function sumOf({ own, parts }: Topic, read: (part: TopicPart) => number): number
   return counted.reduce((sum, part) => sum + read(part), 0)
 }
 
-const topicGauges: readonly Figure<Topic, TopicStats>[] = [
+const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [
   ['nsqd_topic_depth', 'messages not yet passed to any channel', (stats) => stats.depth],
   [
     'nsqd_topic_backend_depth',
@@ -69,7 +69,7 @@ const topicGauges: readonly Figure<Topic, TopicStats>[] = [
   ],
 ]
 
-const topicCounters: readonly Figure<Topic, TopicStats>[] = [
+const topicCounters: readonly MetricDefinition<Topic, TopicStats>[] = [
   ['nsqd_topic_messages_total', 'messages published', (stats) => stats.messageCount],
   ['nsqd_topic_message_bytes_total', 'message body bytes published', (stats) => stats.messageBytes],
   [
@@ -92,7 +92,7 @@ const topicCounters: readonly Figure<Topic, TopicStats>[] = [
   ],
 ]
 
-const channelGauges: readonly Figure<Channel, ChannelStats>[] = [
+const channelGauges: readonly MetricDefinition<Channel, ChannelStats>[] = [
   ['nsqd_channel_depth', 'messages waiting for delivery', (stats) => stats.depth],
   [
     'nsqd_channel_backend_depth',
@@ -125,7 +125,7 @@ const channelGauges: readonly Figure<Channel, ChannelStats>[] = [
   ['nsqd_channel_paused', '1 while paused', (_, channel) => Number(channel.isPaused)],
 ]
 
-const channelCounters: readonly Figure<Channel, ChannelStats>[] = [
+const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
   ['nsqd_channel_messages_total', 'messages given to the channel', (stats) => stats.messageCount],
   ['nsqd_channel_finished_total', 'messages finished by consumers', (stats) => stats.finishCount],
   ['nsqd_channel_requeues_total', 'messages requeued by consumers', (stats) => stats.requeueCount],
@@ -184,7 +184,7 @@ export class TopicMetrics {
         return readAll(topicGauges, { ...stats, depth }, topic, lags.ofTopic(topic, stats.depth))
       },
       counters: (topic) => readAll(topicCounters, topic.stats(), topic),
-      isGreatest: (i) => GREATEST.test(topicGauges[i]![0]),
+      aggregatesByMax: (i) => AGGREGATED_BY_MAX.test(topicGauges[i]![0]),
     })
     this.#channels = new BoundedReadings(limit, {
       labels: (channel) => [this.#topicOf.get(channel)?.name ?? '', channel.name],
@@ -195,7 +195,7 @@ export class TopicMetrics {
         return readAll(channelGauges, { ...stats, depth }, channel, lags.ofChannel(channel, stats))
       },
       counters: (channel) => readAll(channelCounters, channel.stats(), channel),
-      isGreatest: (i) => GREATEST.test(channelGauges[i]![0]),
+      aggregatesByMax: (i) => AGGREGATED_BY_MAX.test(channelGauges[i]![0]),
     })
     const ofTopics = { labelNames: ['topic'] }
     for (const [i, [name, help, , isOn]] of topicGauges.entries()) {
@@ -253,12 +253,12 @@ export class TopicMetrics {
 const NO_LAG: Lag = { oldestMs: undefined, perSecond: undefined, drainMs: undefined }
 
 function readAll<T, S>(
-  figures: readonly Figure<T, S>[],
+  definitions: readonly MetricDefinition<T, S>[],
   stats: S,
   item: T,
   lag = NO_LAG,
 ): readonly number[] {
-  return figures.map(([, , read]) => read(stats, item, lag))
+  return definitions.map(([, , read]) => read(stats, item, lag))
 }
 
 function secondsOf(ms: number | undefined): number {

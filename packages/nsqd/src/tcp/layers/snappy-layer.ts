@@ -62,11 +62,11 @@ export class SnappyLayer implements Layer {
 
   receive(bytes: Buffer): void {
     if (this.#isHeld) this.#kept = Buffer.concat([this.#kept, bytes])
-    else this.#kept = Buffer.from(this.#restore(bytes))
+    else this.#kept = Buffer.from(this.#decompress(bytes))
   }
 
   /** Hands on decompressed bytes until the session pauses. Returns the bytes left over. */
-  #restore(bytes: Buffer): Buffer {
+  #decompress(bytes: Buffer): Buffer {
     if (this.#isBroken) return NO_BYTES
     try {
       return bytes.subarray(this.#decoder.decode(bytes, this.#onPlain))
@@ -86,7 +86,7 @@ export class SnappyLayer implements Layer {
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     if (isHeld || this.#kept.length === 0) return
-    this.#kept = this.#restore(this.#kept)
+    this.#kept = this.#decompress(this.#kept)
     if (this.#isEnded && this.#kept.length === 0) this.#above.onEnd()
   }
 

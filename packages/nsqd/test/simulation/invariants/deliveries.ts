@@ -1,76 +1,77 @@
-import type { Conversation } from '../truth/conversation.ts'
-import type { Message } from '../truth/message.ts'
-import type { Owed } from '../truth/owed.ts'
-import type { TopicPlace } from '../truth/places.ts'
-import { hasExpired, isTooFast, mayHaveExpired } from '../truth/limits.ts'
-import { isItsTurn, isKeyInFlight } from '../truth/order.ts'
-import type { Truth } from '../truth/truth.ts'
+import type { ConnectionModel } from '../model/connection-model.ts'
+import type { Message } from '../model/message.ts'
+import type { ExpectedMessage } from '../model/expected-message.ts'
+import type { TopicModel } from '../model/topics.ts'
+import { hasExpired, isTooFast, mayHaveExpired } from '../model/limits.ts'
+import { isItsTurn, isKeyInFlight } from '../model/order.ts'
+import type { Model } from '../model/model.ts'
 
 /** A message that nsqd is sending, and the model's state for it before this delivery. */
 export interface Delivery {
   readonly message: Message
-  readonly conversation: Conversation
+  readonly connectionModel: ConnectionModel
   /** Undefined if the channel was never expected to deliver the message. */
-  readonly owed: Owed | undefined
+  readonly tracked: ExpectedMessage | undefined
   readonly attempts: number
   readonly id: string
   /** Whether no other message ever had this id, except one that a power cut may have lost. */
   readonly isOwnId: boolean
-  readonly place: TopicPlace
+  readonly topicModel: TopicModel
   readonly nowMs: number
 }
 
 /** The invariants for every delivery. */
-export const OF_DELIVERIES: Readonly<
-  Record<string, (delivery: Delivery, truth: Truth) => boolean>
+export const DELIVERY_INVARIANTS: Readonly<
+  Record<string, (delivery: Delivery, model: Model) => boolean>
 > = {
   'no two messages have the same id': ({ isOwnId }) => isOwnId,
 
   'a message keeps its id': ({ message, id }) => message.id === undefined || message.id === id,
 
-  'a channel gets only what was published since it was made': ({ owed }) => owed !== undefined,
+  'a channel gets only what was published since it was made': ({ tracked }) =>
+    tracked !== undefined,
 
-  'what was finished does not come again': ({ owed }) => owed?.may !== false,
+  'what was finished does not come again': ({ tracked }) => tracked?.may !== false,
 
-  'a message is in flight to one subscriber of a channel at most': ({ owed, message, nowMs }) =>
-    owed?.holder === undefined || owed.deadlineMs <= nowMs || message.isContested,
+  'a message is in flight to one subscriber of a channel at most': ({ tracked, message, nowMs }) =>
+    tracked?.holder === undefined || tracked.deadlineMs <= nowMs || message.isContested,
 
-  'nobody has more in flight than its ready count': ({ conversation, nowMs }) =>
-    conversation.isOver || conversation.hasRoom(nowMs),
+  'nobody has more in flight than its ready count': ({ connectionModel, nowMs }) =>
+    connectionModel.isOver || connectionModel.hasRoom(nowMs),
 
-  'a deferred message does not come early': ({ owed, message, nowMs }, { hurriedMs }) =>
-    owed === undefined || message.isContested || nowMs + hurriedMs + 1 >= owed.dueMs,
+  'a deferred message does not come early': ({ tracked, message, nowMs }, { clockForwardMs }) =>
+    tracked === undefined || message.isContested || nowMs + clockForwardMs + 1 >= tracked.dueMs,
 
-  'attempts are counted': ({ owed, message, attempts }, truth) =>
-    owed === undefined ||
+  'attempts are counted': ({ tracked, message, attempts }, model) =>
+    tracked === undefined ||
     message.isContested ||
-    (attempts > owed.sureAttempts && attempts <= owed.attempts + 1) ||
+    (attempts > tracked.sureAttempts && attempts <= tracked.attempts + 1) ||
     // After a restart, a message on its last attempt is delivered with that attempt number again.
-    owed.isExhausted ||
-    attempts === truth.rulesOf(message.topic).maxAttempts,
+    tracked.isExhausted ||
+    attempts === model.rulesOf(message.topic).maxAttempts,
 
-  'no delivery has a number above max_attempts': ({ message, attempts }, truth) =>
-    attempts <= truth.rulesOf(message.topic).maxAttempts,
+  'no delivery has a number above max_attempts': ({ message, attempts }, model) =>
+    attempts <= model.rulesOf(message.topic).maxAttempts,
 
-  'nobody gets what has expired': ({ owed }, truth) =>
-    owed === undefined || !hasExpired(owed, truth),
+  'nobody gets what has expired': ({ tracked }, model) =>
+    tracked === undefined || !hasExpired(tracked, model),
 
-  'a channel hands out no more than its rate': ({ message, conversation, nowMs }, truth) =>
-    truth.isEnding ||
-    !isTooFast(conversation.channel!.handedOut, nowMs, truth.rulesOf(message.topic).rate),
+  'a channel hands out no more than its rate': ({ message, connectionModel, nowMs }, model) =>
+    model.isEnding ||
+    !isTooFast(connectionModel.channel!.handedOut, nowMs, model.rulesOf(message.topic).rate),
 
-  'with order_by, no two messages of a key are in flight': (delivery, truth) =>
-    !isKeyInFlight(delivery, truth),
+  'with order_by, no two messages of a key are in flight': (delivery, model) =>
+    !isKeyInFlight(delivery, model),
 
-  'with order_by, nobody gets a message before the one before it is settled': (delivery, truth) =>
-    isItsTurn(delivery, truth),
+  'with order_by, nobody gets a message before the one before it is settled': (delivery, model) =>
+    isItsTurn(delivery, model),
 
-  'a paused channel gets nothing': ({ place, conversation }) =>
-    place.channels.get(conversation.channel!.name)?.isPaused !== true,
+  'a paused channel gets nothing': ({ topicModel, connectionModel }) =>
+    topicModel.channels.get(connectionModel.channel!.name)?.isPaused !== true,
 
-  'a paused topic keeps what is new': ({ place, message, owed }, truth) =>
-    !place.isPaused ||
-    !place.unreleased.has(message) ||
+  'a paused topic keeps what is new': ({ topicModel, message, tracked }, model) =>
+    !topicModel.isPaused ||
+    !topicModel.unreleased.has(message) ||
     // A paused topic releases expired messages. The clocks may have been set back since.
-    (owed !== undefined && mayHaveExpired(owed, truth)),
+    (tracked !== undefined && mayHaveExpired(tracked, model)),
 }

@@ -1,6 +1,6 @@
-import { makeMessage, type Message } from '../truth/message.ts'
-import type { Client } from '../world/client.ts'
-import { LONGEST_DELAY_MS, TOPICS } from '../world/settings.ts'
+import { makeMessage, type Message } from '../model/message.ts'
+import type { Client } from '../system/client.ts'
+import { MAX_DELAY_MS, TOPICS } from '../system/settings.ts'
 import { type Operations, withSome } from './operation.ts'
 
 const isProducer = ({ subscription }: Client): boolean => subscription === undefined
@@ -9,20 +9,20 @@ const isAny = (): boolean => true
 
 const KEYS = ['a', 'b', 'c', undefined] as const
 
-export const OF_CLIENTS: Operations = {
+export const CLIENT_OPERATIONS: Operations = {
   publish: {
     weight: 30,
     isNeeded: true,
-    run: withSome(isProducer, (client, world, random, number) => {
-      if (!world.connect(client)) return undefined
+    run: withSome(isProducer, (client, sim, random, number) => {
+      if (!sim.connect(client)) return undefined
       const topic = random.pick(TOPICS)
       const batches = random.pick([1, 1, 1, 5])
-      const told: string[] = []
+      const descriptions: string[] = []
       let count = 0
       for (let batch = 0; batch < batches; batch++) {
         const size = random.pick([1, 1, 1, 2, 30])
         const hasHeaders = random.chance(0.2)
-        const delayMs = size === 1 && random.chance(0.25) ? random.between(1, LONGEST_DELAY_MS) : 0
+        const delayMs = size === 1 && random.chance(0.25) ? random.between(1, MAX_DELAY_MS) : 0
         const messages: Message[] = []
         for (let i = 0; i < size; i++) {
           count += 1
@@ -32,22 +32,22 @@ export const OF_CLIENTS: Operations = {
           messages.push(makeMessage(name, topic, bytes, { delayMs, hasHeaders, key }))
         }
         client.publish(messages)
-        told.push(describe(messages))
+        descriptions.push(describe(messages))
       }
-      return `publishes to ${topic}: ${told.join(', ')}`
+      return `publishes to ${topic}: ${descriptions.join(', ')}`
     }),
   },
 
   'publish again': {
     weight: 10,
     isFor: ({ nodes, rules }) => nodes === 1 && Object.values(rules).some((one) => one.dedupes),
-    run: withSome(isProducer, (client, world, random) => {
-      const { truth } = world
+    run: withSome(isProducer, (client, sim, random) => {
+      const { model } = sim
       // Otherwise it may be stored twice.
-      if (!truth.isClean || !world.connect(client)) return undefined
-      const stored = [...truth.messages.values()].filter(
+      if (!model.isClean || !sim.connect(client)) return undefined
+      const stored = [...model.messages.values()].filter(
         ({ topic, outcome, delayMs, onlyFor, mayBeLost }) =>
-          truth.rulesOf(topic).dedupes &&
+          model.rulesOf(topic).dedupes &&
           outcome !== 'failed' &&
           delayMs === 0 &&
           onlyFor === undefined &&
@@ -63,8 +63,8 @@ export const OF_CLIENTS: Operations = {
   subscribe: {
     weight: 8,
     isNeeded: true,
-    run: withSome(isConsumer, (client, world) => {
-      if (client.connection !== undefined || !world.connect(client)) return undefined
+    run: withSome(isConsumer, (client, sim) => {
+      if (client.connection !== undefined || !sim.connect(client)) return undefined
       return `subscribes, ready for ${client.subscription!.readyCount}`
     }),
   },
@@ -81,21 +81,21 @@ export const OF_CLIENTS: Operations = {
   'answer something': {
     weight: 20,
     run: withSome(isConsumer, (client, _, random) => {
-      const told: string[] = []
+      const descriptions: string[] = []
       for (const id of [...client.held].filter(() => random.chance(0.5))) {
         const name = random.pick(['FIN', 'FIN', 'REQ', 'TOUCH'] as const)
-        const delayMs = random.pick([0, random.between(1, LONGEST_DELAY_MS)])
+        const delayMs = random.pick([0, random.between(1, MAX_DELAY_MS)])
         client.reply(name, id, delayMs)
-        told.push(name === 'REQ' ? `REQ ${id} ${delayMs}` : `${name} ${id}`)
+        descriptions.push(name === 'REQ' ? `REQ ${id} ${delayMs}` : `${name} ${id}`)
       }
-      return told.length === 0 ? undefined : `answers: ${told.join(', ')}`
+      return descriptions.length === 0 ? undefined : `answers: ${descriptions.join(', ')}`
     }),
   },
 
   'answer for somebody else': {
     weight: 2,
-    run: withSome(isConsumer, (client, world, random) => {
-      const others = world.clients.filter((other) => other !== client && other.held.size > 0)
+    run: withSome(isConsumer, (client, sim, random) => {
+      const others = sim.clients.filter((other) => other !== client && other.held.size > 0)
       if (client.connection === undefined || others.length === 0) return undefined
       const id = random.pick([...random.pick(others).held])
       const name = random.pick(['FIN', 'REQ', 'TOUCH'] as const)
@@ -117,8 +117,8 @@ export const OF_CLIENTS: Operations = {
   'stop reading': {
     weight: 3,
     run: withSome(isAny, ({ connection }) => {
-      if (connection === undefined || connection.isDeaf) return undefined
-      connection.isDeaf = true
+      if (connection === undefined || connection.isNotReading) return undefined
+      connection.isNotReading = true
       return 'stops reading'
     }),
   },
@@ -126,9 +126,9 @@ export const OF_CLIENTS: Operations = {
   'read again': {
     weight: 5,
     run: withSome(
-      ({ connection }) => connection?.isDeaf === true,
+      ({ connection }) => connection?.isNotReading === true,
       ({ connection }) => {
-        connection!.hear()
+        connection!.resumeReading()
         return 'reads again'
       },
     ),

@@ -6,11 +6,11 @@ import type { Random } from '@tsq/testing'
 import { importTopic } from '../../replication/disks.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import { Way } from '../../replication/way.ts'
-import { makeMessage } from '../truth/message.ts'
-import { type Flags, KILLED, type Machine } from '../world/machine.ts'
-import { Process } from '../world/process.ts'
-import { TOPICS } from '../world/settings.ts'
-import type { World } from '../world/world.ts'
+import { makeMessage } from '../model/message.ts'
+import { type Flags, KILLED, type Machine } from '../system/machine.ts'
+import { Process } from '../system/process.ts'
+import { TOPICS } from '../system/settings.ts'
+import type { Simulation } from '../system/simulation.ts'
 import { isReplicated, type Operation, type Operations } from './operation.ts'
 
 /** Too short for a takeover, and long enough for one even after a graceful shutdown. */
@@ -19,7 +19,7 @@ const RECOVERY_SECONDS = 120
 
 interface Job {
   readonly machine: Machine
-  readonly world: World
+  readonly sim: Simulation
   readonly random: Random
   readonly number: number
 }
@@ -56,39 +56,38 @@ export const MAINTENANCE: Operations = {
   }),
 
   'a topic is imported': maintenance(1, async (job) => {
-    const { machine, world, random, number } = job
+    const { machine, sim, random, number } = job
     const name = `imported${number}`
     const how = await restart(job, {}, random.pick(ABSENCES_MS), (files) =>
       importTopic(files, machine.nodeId, name, ['old']),
     )
     await recover(job)
     const { broker } = machine.process!
-    if (broker.find(name)?.stats().depth !== 1)
-      world.truth.break('imported messages are kept', name)
+    if (broker.find(name)?.stats().depth !== 1) sim.model.break('imported messages are kept', name)
     broker.delete(name)
     return `${how} and imports a topic`
   }),
 
-  'a copy of a data path starts': maintenance(1, async ({ machine, world, random, number }) => {
+  'a copy of a data path starts': maintenance(1, async ({ machine, sim, random, number }) => {
     const original = machine.process!
     const { home } = original.replication!
     const copy = new Process({
-      ...world.settings,
+      ...sim.settings,
       nodeId: random.pick([machine.nodeId, 100 + number]),
       files: machine.files.afterKill(),
       wallMs: original.clock.wallMs(),
       seed: number,
-      way: new Way(world.replicaStreams!),
-      onDefect: (text) => world.truth.break('nothing in nsqd is broken', text),
+      way: new Way(sim.replicaStreams!),
+      onDefect: (text) => sim.model.break('nothing in nsqd is broken', text),
     })
     for (let ms = 0; ms < 12_000; ms += 500) {
-      await world.pass(500)
+      await sim.pass(500)
       copy.advance(500)
       copy.clock.run()
     }
     copy.die()
     if (original.replication!.home !== home) {
-      world.truth.break('a running node keeps its replica stream', `a copy took ${home}`)
+      sim.model.break('a running node keeps its replica stream', `a copy took ${home}`)
     }
     return 'is copied, and the copy is started'
   }),
@@ -99,17 +98,17 @@ function maintenance(weight: number, act: (job: Job) => Promise<string>): Operat
   return {
     weight,
     isFor: isReplicated,
-    run: async (world, random, number) => {
-      const machine = random.pick(world.machines)
+    run: async (sim, random, number) => {
+      const machine = random.pick(sim.machines)
       if (machine.process === undefined) return undefined
-      const job = { machine, world, random, number }
+      const job = { machine, sim, random, number }
       machine.process.disk.dieAfter(Infinity, 0)
-      machine.fate = KILLED
-      world.replicaStreams!.lossRate = 0
+      machine.crash = KILLED
+      sim.replicaStreams!.lossRate = 0
       let what = ''
-      await world.divided(machine, async () => {
+      await sim.whilePartitioned(machine, async () => {
         await recover(job)
-        if (world.truth.broken === undefined) what = await act(job)
+        if (sim.model.violation === undefined) what = await act(job)
         await recover(job)
       })
       return `node ${machine.nodeId} ${what}`
@@ -118,40 +117,40 @@ function maintenance(weight: number, act: (job: Job) => Promise<string>): Operat
 }
 
 async function restart(
-  { machine, world, random }: Job,
+  { machine, sim, random }: Job,
   flags: Flags,
   downMs = 0,
   change = (files: MemoryFiles) => files,
 ): Promise<string> {
   const isGraceful = random.chance(0.5)
-  if (isGraceful) await world.stop(machine.process!)
+  if (isGraceful) await sim.stop(machine.process!)
   machine.flags = flags
-  world.kill(machine, { ...KILLED, downMs })
+  sim.kill(machine, { ...KILLED, downMs })
   machine.files = change(machine.files)
-  await world.pass(downMs + 1_000)
+  await sim.pass(downMs + 1_000)
   return `${isGraceful ? 'shuts down' : 'is killed'} for ${downMs} ms`
 }
 
 /** Publishes to each topic on the node, and lets it run. Returns for how long. */
-async function serve({ machine, world, random, number }: Job, phase = 'during'): Promise<number> {
-  const producer = world.clients[0]!
+async function serve({ machine, sim, random, number }: Job, phase = 'during'): Promise<number> {
+  const producer = sim.clients[0]!
   producer.connection?.cut()
-  await world.settle()
-  world.connect(producer, machine.nodeId)
+  await sim.settle()
+  sim.connect(producer, machine.nodeId)
   for (const topic of TOPICS) {
     const options = { delayMs: random.pick([0, 0, 15_000]), hasHeaders: random.chance(0.2) }
     producer.publish([makeMessage(`${number}.${phase}.${topic}`, topic, 30, options)])
   }
   const ms = random.pick(ABSENCES_MS)
-  await world.pass(ms)
+  await sim.pass(ms)
   return ms
 }
 
-async function recover({ machine, world }: Job): Promise<void> {
+async function recover({ machine, sim }: Job): Promise<void> {
   for (let seconds = 0; seconds < RECOVERY_SECONDS; seconds++) {
-    await world.pass(1_000)
+    await sim.pass(1_000)
     const { state, sinceOkMs, waitingBytes } = machine.process!.replication!
     if (state === 'open' && sinceOkMs! <= 1_000 && waitingBytes === 0) return
   }
-  world.truth.break('a node replicates again after maintenance', `node ${machine.nodeId} does not`)
+  sim.model.break('a node replicates again after maintenance', `node ${machine.nodeId} does not`)
 }

@@ -1,8 +1,8 @@
 import type { Random } from '@tsq/testing'
 
-import type { Client } from '../world/client.ts'
-import type { Settings } from '../world/settings.ts'
-import type { World } from '../world/world.ts'
+import type { Client } from '../system/client.ts'
+import type { Settings } from '../system/settings.ts'
+import type { Simulation } from '../system/simulation.ts'
 
 /** A kind of step. */
 export interface Operation {
@@ -19,7 +19,7 @@ export interface Operation {
    * @returns a description of the step; undefined if there was nothing to do.
    */
   run(
-    world: World,
+    sim: Simulation,
     random: Random,
     number: number,
   ): Promise<string | undefined> | string | undefined
@@ -27,12 +27,12 @@ export interface Operation {
 
 export type Operations = Readonly<Record<string, Operation>>
 
-export const isAlone = ({ nodes }: Settings): boolean => nodes === 1
+export const isSingleNode = ({ nodes }: Settings): boolean => nodes === 1
 export const isReplicated = ({ nodes }: Settings): boolean => nodes > 1
 
 /** Picks one client, or many in a scenario with thousands. */
-export function someOf(clients: readonly Client[], world: World, random: Random): Client[] {
-  const count = Math.min(random.between(1, world.settings.crowd), clients.length)
+export function someOf(clients: readonly Client[], sim: Simulation, random: Random): Client[] {
+  const count = Math.min(random.between(1, sim.settings.crowd), clients.length)
   const first = random.below(clients.length)
   return Array.from({ length: count }, (_, i) => clients[(first + i) % clients.length]!)
 }
@@ -40,17 +40,19 @@ export function someOf(clients: readonly Client[], world: World, random: Random)
 /** Applies `act` to some of the matching clients. */
 export function withSome(
   isFit: (client: Client) => boolean,
-  act: (client: Client, world: World, random: Random, number: number) => string | undefined,
+  act: (client: Client, sim: Simulation, random: Random, number: number) => string | undefined,
 ): Operation['run'] {
-  return (world, random, number) => {
-    const fit = world.clients.filter(isFit)
+  return (sim, random, number) => {
+    const fit = sim.clients.filter(isFit)
     if (fit.length === 0) return undefined
-    const told: string[] = []
-    for (const client of someOf(fit, world, random)) {
-      const what = act(client, world, random, number)
-      if (what !== undefined) told.push(`${client.name} ${what}`)
+    const descriptions: string[] = []
+    for (const client of someOf(fit, sim, random)) {
+      const what = act(client, sim, random, number)
+      if (what !== undefined) descriptions.push(`${client.name} ${what}`)
     }
-    if (told.length === 0) return undefined
-    return told.length === 1 ? told[0] : `${told[0]}, and ${told.length - 1} others do the like`
+    if (descriptions.length === 0) return undefined
+    return descriptions.length === 1
+      ? descriptions[0]
+      : `${descriptions[0]}, and ${descriptions.length - 1} others do likewise`
   }
 }

@@ -11,46 +11,46 @@ import {
 import type { ChannelName } from '@tsq/protocol'
 import type { Random } from '@tsq/testing'
 
-import { Cancelling } from '../truth/cancelling.ts'
-import { nameIn } from '../truth/message.ts'
-import { KILLED } from '../world/machine.ts'
-import { ORDERED, TOPICS, UNORDERED } from '../world/settings.ts'
-import type { World } from '../world/world.ts'
-import { isAlone, type Operation, type Operations } from './operation.ts'
+import { Cancellation } from '../model/cancellation.ts'
+import { nameIn } from '../model/message.ts'
+import { KILLED } from '../system/machine.ts'
+import { ORDERED, TOPICS, UNORDERED } from '../system/settings.ts'
+import type { Simulation } from '../system/simulation.ts'
+import { isSingleNode, type Operation, type Operations } from './operation.ts'
 
 /** Applies `act` to a random topic, as an HTTP request would. */
 function onTopic(
-  act: (topic: Topic, nodeId: number, world: World, random: Random) => string | undefined,
+  act: (topic: Topic, nodeId: number, sim: Simulation, random: Random) => string | undefined,
 ): Operation['run'] {
-  return (world, random) => {
-    const { process, nodeId } = world.machines[0]!
+  return (sim, random) => {
+    const { process, nodeId } = sim.machines[0]!
     const topic = process?.broker.find(random.pick(TOPICS))
     if (topic === undefined) return undefined
-    const what = act(topic, nodeId, world, random)
+    const what = act(topic, nodeId, sim, random)
     return what && `an operator ${what}`
   }
 }
 
 function onChannel(
-  act: (channel: Channel, topic: Topic, nodeId: number, world: World) => string,
+  act: (channel: Channel, topic: Topic, nodeId: number, sim: Simulation) => string,
 ): Operation['run'] {
-  return onTopic((topic, nodeId, world, random) => {
+  return onTopic((topic, nodeId, sim, random) => {
     const name = random.pick(NAMES)
     const channel = topic.channels.get(name as ChannelName)
-    return channel && `${act(channel, topic, nodeId, world)} ${topic.name}/${name}`
+    return channel && `${act(channel, topic, nodeId, sim)} ${topic.name}/${name}`
   })
 }
 
 const NAMES = ['a', 'b', 'late'] as const
 
-export const OF_OPERATORS: Operations = {
+export const OPERATOR_OPERATIONS: Operations = {
   'make a channel': {
     weight: 2,
-    isFor: isAlone,
-    run: onTopic((topic, nodeId, world, random) => {
+    isFor: isSingleNode,
+    run: onTopic((topic, nodeId, sim, random) => {
       const name = random.pick(NAMES)
       if (topic.channels.has(name as ChannelName)) return undefined
-      world.truth.channelMade(nodeId, topic.name, name)
+      sim.model.channelMade(nodeId, topic.name, name)
       topic.channel(name as ChannelName)
       return `makes channel ${topic.name}/${name}`
     }),
@@ -58,9 +58,9 @@ export const OF_OPERATORS: Operations = {
 
   'delete a channel': {
     weight: 1,
-    isFor: isAlone,
-    run: onChannel((channel, topic, nodeId, world) => {
-      world.truth.channelDeleted(nodeId, topic.name, channel.name)
+    isFor: isSingleNode,
+    run: onChannel((channel, topic, nodeId, sim) => {
+      sim.model.channelDeleted(nodeId, topic.name, channel.name)
       topic.deleteChannel(channel.name)
       return 'deletes channel'
     }),
@@ -68,9 +68,9 @@ export const OF_OPERATORS: Operations = {
 
   'empty a channel': {
     weight: 1,
-    isFor: isAlone,
-    run: onChannel((channel, topic, nodeId, world) => {
-      world.truth.emptied(nodeId, topic.name, channel.name)
+    isFor: isSingleNode,
+    run: onChannel((channel, topic, nodeId, sim) => {
+      sim.model.emptied(nodeId, topic.name, channel.name)
       topic.emptyChannel(channel)
       return 'empties channel'
     }),
@@ -78,13 +78,13 @@ export const OF_OPERATORS: Operations = {
 
   'send a channel back or forward': {
     weight: 3,
-    isFor: isAlone,
-    run: onTopic((topic, nodeId, world, random) => {
+    isFor: isSingleNode,
+    run: onTopic((topic, nodeId, sim, random) => {
       const channel = topic.channels.get(random.pick(NAMES) as ChannelName)
       if (channel === undefined) return undefined
       const kind = random.pick(['beginning', 'end'] as const)
       const start = doAll(findStart(topic, { kind }))!
-      world.truth.sought(nodeId, topic.name, channel.name, kind === 'beginning')
+      sim.model.sought(nodeId, topic.name, channel.name, kind === 'beginning')
       topic.seekChannel(channel, start)
       return `sends channel ${topic.name}/${channel.name} to the ${kind}`
     }),
@@ -92,29 +92,29 @@ export const OF_OPERATORS: Operations = {
 
   'send a channel forward, and kill the process': {
     weight: 1,
-    isFor: isAlone,
-    run: async (world, random) => {
-      const machine = world.machines[0]!
+    isFor: isSingleNode,
+    run: async (sim, random) => {
+      const machine = sim.machines[0]!
       const topic = machine.process?.broker.find(random.pick(TOPICS))
       const channel = topic?.channels.get(random.pick(NAMES) as ChannelName)
       if (topic === undefined || channel === undefined) return undefined
-      world.truth.sought(machine.nodeId, topic.name, channel.name, false)
+      sim.model.sought(machine.nodeId, topic.name, channel.name, false)
       topic.seekChannel(channel, doAll(findStart(topic, { kind: 'end' }))!)
-      await world.pass(2)
-      world.kill(machine, KILLED)
-      await world.pass(0)
+      await sim.pass(2)
+      sim.kill(machine, KILLED)
+      await sim.pass(0)
       return `an operator sends channel ${topic.name}/${channel.name} to the end, and the process is killed`
     },
   },
 
   'pause or unpause a channel': {
     weight: 3,
-    isFor: isAlone,
-    run: onChannel((channel, topic, nodeId, world) => {
+    isFor: isSingleNode,
+    run: onChannel((channel, topic, nodeId, sim) => {
       const isPaused = !channel.isPaused
-      const place = world.truth.place(nodeId, topic.name)
-      place.channels.set(channel.name, { isPaused })
-      place.changedMs = world.nowMs
+      const topicModel = sim.model.topicModel(nodeId, topic.name)
+      topicModel.channels.set(channel.name, { isPaused })
+      topicModel.changedMs = sim.nowMs
       topic.setChannelPaused(channel, isPaused)
       return isPaused ? 'pauses channel' : 'unpauses channel'
     }),
@@ -122,10 +122,10 @@ export const OF_OPERATORS: Operations = {
 
   'cancel a message': {
     weight: 5,
-    isFor: isAlone,
-    run: async (world, random) => {
-      const machine = world.machines[0]!
-      const { truth } = world
+    isFor: isSingleNode,
+    run: async (sim, random) => {
+      const machine = sim.machines[0]!
+      const { model } = sim
       const topic = machine.process?.broker.find(random.pick(TOPICS))
       const channel = topic?.channels.get(random.pick(NAMES) as ChannelName)
       if (topic === undefined || channel === undefined) return undefined
@@ -138,33 +138,37 @@ export const OF_OPERATORS: Operations = {
       if (messages.length === 0) return undefined
       const { id, body_base64: body } = random.pick(messages)
       const name = nameIn(Buffer.from(body, 'base64'))
-      const message = truth.messageOf(id) ?? truth.messages.get(name)!
-      const told = `an operator cancels ${message.name}`
-      const cancelling = new Cancelling(truth, truth.place(machine.nodeId, topic.name), message)
-      world.ask(machine, cancelMessage(topic, id), (answer) => cancelling.answered(answer))
-      if (random.chance(0.7)) return told
-      await world.pass(random.pick([0, 1_500]))
-      world.kill(machine, KILLED)
-      await world.pass(0)
-      return `${told}, and the process is killed`
+      const message = model.messageOf(id) ?? model.messages.get(name)!
+      const description = `an operator cancels ${message.name}`
+      const cancellation = new Cancellation(
+        model,
+        model.topicModel(machine.nodeId, topic.name),
+        message,
+      )
+      sim.ask(machine, cancelMessage(topic, id), (answer) => cancellation.answered(answer))
+      if (random.chance(0.7)) return description
+      await sim.pass(random.pick([0, 1_500]))
+      sim.kill(machine, KILLED)
+      await sim.pass(0)
+      return `${description}, and the process is killed`
     },
   },
 
   'order by key or not': {
     weight: 5,
     isFor: ({ nodes, rules }) => nodes === 1 && Object.values(rules).some((one) => one.isOrdered),
-    run: async (world, random) => {
+    run: async (sim, random) => {
       // Messages in flight must be settled before ordering is turned on.
-      for (const client of world.clients) world.connect(client)
-      await world.settle()
-      const { truth, clients, machines } = world
+      for (const client of sim.clients) sim.connect(client)
+      await sim.settle()
+      const { model, clients, machines } = sim
       const { process, nodeId, hasLyingDisk } = machines[0]!
-      const ordered = TOPICS.filter((name) => truth.rulesOf(name).isOrdered)
+      const ordered = TOPICS.filter((name) => model.rulesOf(name).isOrdered)
       const topic = process?.broker.find(random.pick(ordered))
       // A power cut could lose all settings.
       if (topic === undefined || hasLyingDisk) return 'all clients come'
-      const isOrdered = truth.place(nodeId, topic.name).orderedMs === Infinity
-      truth.ordered(nodeId, topic.name, isOrdered)
+      const isOrdered = model.topicModel(nodeId, topic.name).orderedMs === Infinity
+      model.ordered(nodeId, topic.name, isOrdered)
       topic.changeSettings(isOrdered ? ORDERED : UNORDERED)
       for (const client of clients) {
         const [first] = client.held
@@ -176,10 +180,10 @@ export const OF_OPERATORS: Operations = {
 
   'pause or unpause a topic': {
     weight: 3,
-    isFor: isAlone,
-    run: onTopic((topic, nodeId, world) => {
+    isFor: isSingleNode,
+    run: onTopic((topic, nodeId, sim) => {
       const isPaused = !topic.isPaused
-      world.truth.topicPaused(nodeId, topic.name, isPaused)
+      sim.model.topicPaused(nodeId, topic.name, isPaused)
       topic.setPaused(isPaused)
       return `${isPaused ? 'pauses' : 'unpauses'} topic ${topic.name}`
     }),

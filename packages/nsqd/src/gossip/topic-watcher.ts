@@ -1,0 +1,33 @@
+import type { Channel, Topic, TopicWatcher } from '@tsq/broker'
+import type { GossipMember } from '@tsq/clusterinfo/gossip'
+
+/** Announces this node's topic and channel changes over gossip, and passes each event to the next watcher. */
+export class GossipTopicWatcher implements TopicWatcher {
+  readonly #gossip: Pick<GossipMember, 'change'>
+  readonly #next: TopicWatcher
+
+  constructor(gossip: Pick<GossipMember, 'change'>, next: TopicWatcher) {
+    this.#gossip = gossip
+    this.#next = next
+  }
+
+  topicCreated(topic: Topic): void {
+    this.#gossip.change('had', topic.name)
+    this.#next.topicCreated(topic)
+  }
+
+  topicDeleted(topic: Topic): void {
+    this.#gossip.change('gone', topic.name)
+    this.#next.topicDeleted(topic)
+  }
+
+  channelCreated(topic: Topic, channel: Channel): void {
+    this.#gossip.change('had', topic.name, channel.name)
+    this.#next.channelCreated(topic, channel)
+  }
+
+  channelDeleted(topic: Topic, channel: Channel): void {
+    this.#gossip.change('gone', topic.name, channel.name)
+    this.#next.channelDeleted(topic, channel)
+  }
+}

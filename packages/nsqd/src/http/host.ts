@@ -1,0 +1,21 @@
+import type { Logger } from '@tsq/daemon'
+
+import type { Lookupds } from '../lookup/lookupds.ts'
+import type { MetricsHost } from '../stats/metrics/metrics-host.ts'
+
+/** What the HTTP routes need from their nsqd. */
+export interface HttpHost extends MetricsHost {
+  readonly logger: Logger
+  readonly lookupds: Pick<Lookupds, 'addresses' | 'registrationsOf'>
+  readonly versionText: string
+  readonly startedAt: Date
+  readonly startTime: number
+  readonly tcpPort: number
+  readonly httpPort: number
+  readonly broadcastTcpPort: number
+  readonly broadcastHttpPort: number
+  readonly isStopping: boolean
+  readonly isDraining: boolean
+  readonly messagesLeft: number
+  drain(): void
+}

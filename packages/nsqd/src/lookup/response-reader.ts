@@ -1,0 +1,32 @@
+import { HeldBytes } from '@tsq/daemon'
+
+/** A larger response cannot come from an nsqlookupd. */
+const MAX_RESPONSE_BYTES = 64 * 1024
+const SIZE_BYTES = 4
+
+/** Splits the bytes from an nsqlookupd into responses. response => size(int32) text */
+export class ResponseReader {
+  readonly #held = new HeldBytes()
+
+  /**
+   * Returns the responses that are now complete.
+   *
+   * @param bytes borrowed for the call.
+   * @throws {Error} if a size is invalid.
+   */
+  push(bytes: Buffer): string[] {
+    const held = this.#held
+    held.append(bytes)
+    const responses: string[] = []
+    while (held.length >= SIZE_BYTES) {
+      const size = held.bytes.readInt32BE(held.start)
+      if (size < 0 || size > MAX_RESPONSE_BYTES)
+        throw new Error(`invalid response size of ${size} bytes`)
+      if (held.length < SIZE_BYTES + size) break
+      const start = held.start + SIZE_BYTES
+      responses.push(held.bytes.toString('utf8', start, start + size))
+      held.dropTo(start + size)
+    }
+    return responses
+  }
+}

@@ -1,0 +1,131 @@
+import fs from 'node:fs'
+import { open } from 'node:fs/promises'
+import path from 'node:path'
+
+import { lockDataPath } from '@tsq/daemon'
+import { formatSize } from '@tsq/protocol'
+
+import { checkDataPath } from '../check/data-path.ts'
+import type { Finding } from '../check/report.ts'
+import { NodeFiles } from '../../system/node-files.ts'
+import { BackupError, BackupReader, type Manifest } from './format.ts'
+import { writeIndexes } from './indexes.ts'
+import { type BackupReport, type OnProgress, progressOf, reportOf } from './report.ts'
+
+/** Holds the files until they are verified. */
+const STAGING = '.restoring'
+/** What an empty data path may contain. */
+const HARMLESS = /^(?:\.tsq-lock.*|\.gossip-id|\.restoring|lost\+found)$/
+
+export interface RestoreReport extends BackupReport {
+  /** Damage that the original data path had when it was backed up. */
+  readonly problems: readonly Finding[]
+}
+
+/** Reads a backup to its end and writes nothing. @throws {BackupError} if it is damaged. */
+export async function verifyBackup(
+  source: AsyncIterable<Buffer>,
+  onProgress?: OnProgress,
+): Promise<BackupReport> {
+  const reader = new BackupReader(source)
+  const manifest = await reader.manifest()
+  const count = progressOf(manifest, onProgress)
+  for (const file of manifest.files) {
+    for await (const chunk of reader.content(file.bytes)) count(file.path, chunk.length)
+  }
+  await reader.end()
+  return reportOf(manifest, [])
+}
+
+/**
+ * Restores a backup into an empty data path, which is created if necessary. The topics appear only after the whole backup
+ * is verified.
+ *
+ * @throws {BackupError | DataPathError}, or what the file system reports.
+ */
+export async function restoreBackup(
+  source: AsyncIterable<Buffer>,
+  dataPath: string,
+  onProgress?: OnProgress,
+): Promise<RestoreReport> {
+  const reader = new BackupReader(source)
+  const manifest = await reader.manifest()
+  const files = new NodeFiles()
+  files.makeFolder(dataPath)
+  await using lock = await lockDataPath(dataPath)
+  checkEmpty(lock.path)
+  const staging = path.join(lock.path, STAGING)
+  files.removeFolder(staging)
+  const hasAdopted = manifest.files.some((file) => file.path.startsWith('adopted/'))
+  const report = reportOf(
+    manifest,
+    hasAdopted
+      ? [
+          'the backup has messages adopted from a failed node; nsqd delivers them only with --replicate-to',
+        ]
+      : [],
+  )
+  const free = files.space(lock.path)?.freeBytes ?? Infinity
+  if (report.bytes > free) {
+    throw new BackupError(
+      `the backup needs ${formatSize(report.bytes)}, but ${dataPath} has ${formatSize(free)} free`,
+    )
+  }
+  try {
+    await unpack(reader, manifest, staging, onProgress)
+    const { findings } = await checkDataPath(staging, onProgress)
+    writeIndexes(staging, files)
+    // `topics` last, since it makes the folder a data path.
+    for (const name of hasAdopted ? ['adopted', 'topics'] : ['topics']) {
+      finish(path.join(staging, name), fs.statSync(lock.path), files)
+      files.rename(path.join(staging, name), path.join(lock.path, name))
+    }
+    files.syncFolder(lock.path)
+    return { ...report, problems: findings.filter(({ severity }) => severity === 'problem') }
+  } finally {
+    files.removeFolder(staging)
+  }
+}
+
+/** @throws {BackupError} unless a backup can be restored into the folder without replacing anything. */
+export function checkEmpty(dataPath: string): void {
+  const found = new NodeFiles().list(dataPath).find((name) => !HARMLESS.test(name))
+  if (found === undefined) return
+  throw new BackupError(
+    `${dataPath} is not empty (it contains ${JSON.stringify(found)}); restore into a new directory`,
+  )
+}
+
+async function unpack(
+  reader: BackupReader,
+  manifest: Manifest,
+  folder: string,
+  onProgress: OnProgress | undefined,
+): Promise<void> {
+  const count = progressOf(manifest, onProgress)
+  for (const file of manifest.files) {
+    const target = path.join(folder, file.path)
+    fs.mkdirSync(path.dirname(target), { recursive: true })
+    const handle = await open(target, 'ax', 0o600)
+    try {
+      for await (const chunk of reader.content(file.bytes)) {
+        await handle.appendFile(chunk)
+        count(file.path, chunk.length)
+      }
+      await handle.sync()
+    } finally {
+      await handle.close()
+    }
+  }
+  await reader.end()
+}
+
+/** Syncs the folders. Files that root restored go to the owner of the data path, so that its nsqd can read them. */
+function finish(root: string, owner: fs.Stats, files: NodeFiles): void {
+  const isRoot = process.getuid?.() === 0
+  for (const name of ['', ...fs.readdirSync(root, { recursive: true, encoding: 'utf8' })]) {
+    const entry = path.join(root, name)
+    if (isRoot && owner.uid !== 0) fs.chownSync(entry, owner.uid, owner.gid)
+    if (fs.statSync(entry).isDirectory()) files.syncFolder(entry)
+  }
+}

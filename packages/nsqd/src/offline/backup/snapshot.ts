@@ -1,0 +1,160 @@
+// A consistent view of a data path that nsqd is writing to, without its help. It equals the state after a crash, from
+// which nsqd recovers, because of the order in which it is taken:
+//
+// 1. Read the state of each topic and open its segments. Open files outlive deletion and compaction.
+// 2. Read all checkpoints and settings. What they list as pending is in the open segments, or in newer ones.
+// 3. Open the newer segments and note all sizes. No checkpoint is ahead of its log, and a message that a checkpoint
+//    has settled by dead-lettering is in the log of the dead letters.
+// 4. Start again if a topic or channel was created or deleted in the meantime.
+
+import fs from 'node:fs'
+import path from 'node:path'
+
+import {
+  decodeName,
+  decodeState,
+  isMissing,
+  parseSegmentName,
+  SETTINGS_FILE,
+  STATE_FILE,
+} from '@tsq/broker'
+import { parseTopicName } from '@tsq/protocol'
+
+import { NodeFiles } from '../../system/node-files.ts'
+import { BackupError } from './format.ts'
+
+const MAX_ATTEMPTS = 50
+const OWNER_FILE = 'owner.json'
+
+/** Small files are held in memory, and segments are held open. */
+export type SnapshotFile =
+  | { readonly path: string; readonly bytes: number; readonly content: Buffer }
+  | { readonly path: string; readonly bytes: number; readonly descriptor: number }
+
+export class Snapshot implements Disposable {
+  readonly files: SnapshotFile[] = []
+  readonly #dataPath: string
+  readonly #system: NodeFiles
+  /** Open segments by path. */
+  readonly #descriptors = new Map<string, number>()
+
+  /**
+   * @param system replaced by tests that change the data path between two reads.
+   * @throws {BackupError}, or what the file system reports.
+   */
+  static take(dataPath: string, system = new NodeFiles()): Snapshot {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const snapshot = new Snapshot(dataPath, system)
+      let isConsistent = false
+      try {
+        isConsistent = snapshot.#capture()
+        if (isConsistent) return snapshot
+      } finally {
+        if (!isConsistent) snapshot[Symbol.dispose]()
+      }
+    }
+    throw new BackupError(
+      `topics or channels changed during each of ${MAX_ATTEMPTS} attempts; try again`,
+    )
+  }
+
+  private constructor(dataPath: string, system: NodeFiles) {
+    this.#dataPath = dataPath
+    this.#system = system
+  }
+
+  /** Closes a segment that has been copied, so that nsqd can free its space. */
+  release(file: string): void {
+    const descriptor = this.#descriptors.get(file)
+    if (this.#descriptors.delete(file)) fs.closeSync(descriptor!)
+  }
+
+  [Symbol.dispose](): void {
+    for (const file of this.#descriptors.keys()) this.release(file)
+  }
+
+  #capture(): boolean {
+    const roots = this.#roots()
+    const topics = this.#topicsIn(roots)
+    const shapes = topics.map((topic) => shapeOf(this.#copy(`${topic}/${STATE_FILE}`)))
+    for (const topic of topics) this.#openSegments(topic)
+    for (const topic of topics) {
+      for (const name of this.#list(topic)) {
+        if (name === SETTINGS_FILE || name.endsWith('.channel')) this.#copy(`${topic}/${name}`)
+      }
+    }
+    for (const topic of topics) this.#openSegments(topic)
+    for (const [file, descriptor] of this.#descriptors) {
+      this.files.push({ path: file, bytes: fs.fstatSync(descriptor).size, descriptor })
+    }
+    for (const root of roots) this.#copyRootFiles(root)
+    return (
+      this.#topicsIn(this.#roots()).join() === topics.join() &&
+      topics.every((topic, i) => shapeOf(this.#read(`${topic}/${STATE_FILE}`)) === shapes[i])
+    )
+  }
+
+  /** The node's own topics, and those of each failed node that it has adopted completely. */
+  #roots(): string[] {
+    const adopted = this.#list('adopted').map((name) => `adopted/${name}`)
+    const complete = adopted.filter((folder) => this.#read(`${folder}/${OWNER_FILE}`) !== undefined)
+    return ['topics', ...complete.map((folder) => `${folder}/topics`)]
+  }
+
+  #topicsIn(roots: readonly string[]): string[] {
+    return roots.flatMap((root) =>
+      this.#list(root)
+        .filter((name) => !name.startsWith('.') && parseTopicName(decodeName(name)) !== undefined)
+        .map((name) => `${root}/${name}`),
+    )
+  }
+
+  /** Leaves out `.home`, with which a restored node would claim the replica stream of the original. */
+  #copyRootFiles(root: string): void {
+    this.#copy(`${root}/.epoch`)
+    if (root !== 'topics') {
+      this.#copy(`${path.posix.dirname(root)}/${OWNER_FILE}`)
+      return
+    }
+    // Marks a crash, so that nsqd skips the message ids that follow, but drops the label that names the stream.
+    const crashes = Number.parseInt(this.#read(`${root}/.running`)?.toString() ?? '', 10) || 0
+    this.#add(`${root}/.running`, Buffer.from(`${crashes}\n`))
+  }
+
+  /** Newest first: compaction merges segments into the oldest, so one that has vanished is found in a later open. */
+  #openSegments(topic: string): void {
+    for (const name of this.#list(topic).toReversed()) {
+      const file = `${topic}/${name}`
+      if (parseSegmentName(name) === undefined || this.#descriptors.has(file)) continue
+      try {
+        this.#descriptors.set(file, this.#system.open(path.join(this.#dataPath, file), 'read'))
+      } catch (error) {
+        if (!isMissing(error)) throw error
+      }
+    }
+  }
+
+  #copy(file: string): Buffer | undefined {
+    const content = this.#read(file)
+    if (content !== undefined) this.#add(file, content)
+    return content
+  }
+
+  #add(file: string, content: Buffer): void {
+    this.files.push({ path: file, bytes: content.length, content })
+  }
+
+  #read(file: string): Buffer | undefined {
+    return this.#system.readWhole(path.join(this.#dataPath, file))
+  }
+
+  #list(folder: string): string[] {
+    return this.#system.list(path.join(this.#dataPath, folder)).toSorted()
+  }
+}
+
+/** The part of a topic's state that must match its other files. The rest may be older than they are. */
+function shapeOf(content: Buffer | undefined): string {
+  const state = decodeState(content)
+  return JSON.stringify([state?.epoch, state?.version, state?.channels])
+}

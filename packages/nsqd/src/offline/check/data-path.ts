@@ -1,0 +1,112 @@
+import fs from 'node:fs'
+import path from 'node:path'
+
+import { decodeName, HALF_DELETED, HALF_MADE, parseSegmentName } from '@tsq/broker'
+import { lockDataPath, StartupError } from '@tsq/daemon'
+import { parseTopicName } from '@tsq/protocol'
+
+import { importState } from '../import/import-data-path.ts'
+import { hasNsqFiles, METADATA_FILE } from '../import/queue-files.ts'
+import { NodeFiles } from '../../system/node-files.ts'
+import type { DataPathReport, Finding, Progress, TopicReport } from './report.ts'
+import { TopicCheck } from './topic-check.ts'
+
+/** Called after each segment. */
+export type OnProgress = (progress: Progress) => void
+
+/**
+ * Reads and checks everything under a data path, changing nothing.
+ *
+ * @throws {DataPathError} while an nsqd uses it.
+ */
+export async function checkDataPath(
+  dataPath: string,
+  onProgress?: OnProgress,
+): Promise<DataPathReport> {
+  await using lock = await lockDataPath(dataPath)
+  return await inspect(lock.path, true, onProgress)
+}
+
+/** Describes a data path by reading only indexes and headers. An nsqd may be using it. */
+export async function describeDataPath(
+  dataPath: string,
+  onProgress?: OnProgress,
+): Promise<DataPathReport> {
+  if (!fs.existsSync(dataPath)) throw new StartupError(`${dataPath} does not exist`)
+  return await inspect(path.resolve(dataPath), false, onProgress)
+}
+
+async function inspect(
+  dataPath: string,
+  isDeep: boolean,
+  onProgress: OnProgress | undefined,
+): Promise<DataPathReport> {
+  const files = new NodeFiles()
+  const root = path.join(dataPath, 'topics')
+  if (!fs.existsSync(root) && !hasNsqFiles(dataPath)) {
+    throw new StartupError(`${dataPath} is not an nsqd data path: it has no topics directory`)
+  }
+  const findings: Finding[] = []
+  const isMarkedRunning = files.readWhole(path.join(root, '.running')) !== undefined
+  if (isDeep && isMarkedRunning) {
+    const text = 'shows an unclean shutdown: on startup, nsqd skips ahead in sequence numbers'
+    findings.push({ severity: 'note', where: 'topics/.running', text })
+  }
+  if (isDeep && importState(dataPath) === 'wanted') {
+    const text = 'and the queue files are from NSQ: on startup, nsqd imports them'
+    findings.push({ severity: 'note', where: METADATA_FILE, text })
+  }
+  const folders = files.list(root).toSorted()
+  const totalBytes = segmentBytes(root, folders)
+  const topics: TopicReport[] = []
+  let doneBytes = 0
+  for (const entry of folders) {
+    if (entry.startsWith('.')) continue
+    const where = `topics/${entry}`
+    if (entry.startsWith(HALF_MADE) || entry.startsWith(HALF_DELETED)) {
+      findings.push({
+        severity: 'note',
+        where,
+        text: 'is left over from an interrupted create or delete: on startup, nsqd removes it',
+      })
+      continue
+    }
+    const name = parseTopicName(decodeName(entry))
+    if (name === undefined) {
+      findings.push({ severity: 'note', where, text: 'is not a topic: nsqd ignores it' })
+      continue
+    }
+    const check = new TopicCheck(files, path.join(root, entry), name, { isDeep, isMarkedRunning })
+    const steps = check.run()
+    let step = steps.next()
+    while (step.done !== true) {
+      doneBytes += step.value
+      onProgress?.({ topic: name, doneBytes, totalBytes })
+      // Lets the lock answer other processes that ask whether the data path is in use.
+      await new Promise((resolve) => setImmediate(resolve))
+      step = steps.next()
+    }
+    topics.push(step.value)
+    findings.push(...check.findings)
+  }
+  return {
+    dataPath,
+    topics,
+    findings,
+    isMarkedRunning,
+    bytes: topics.reduce((sum, { bytes }) => sum + bytes, 0),
+    messages: topics.reduce((sum, { messages }) => sum + messages, 0),
+  }
+}
+
+function segmentBytes(root: string, folders: readonly string[]): number {
+  let bytes = 0
+  for (const entry of folders) {
+    if (entry.startsWith('.')) continue
+    for (const name of new NodeFiles().list(path.join(root, entry))) {
+      if (parseSegmentName(name) === undefined) continue
+      bytes += fs.statSync(path.join(root, entry, name), { throwIfNoEntry: false })?.size ?? 0
+    }
+  }
+  return bytes
+}

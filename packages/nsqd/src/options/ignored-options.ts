@@ -1,0 +1,28 @@
+import { boolean, integer } from '@tsq/daemon'
+
+const GROUP = 'Without effect'
+
+/** Flags of NSQ's nsqd that do nothing here. They are accepted so that existing command lines and files keep working. */
+export const ignoredOptions = {
+  workerId: boolean({
+    flag: 'worker-id',
+    default: false,
+    group: GROUP,
+    deprecated: 'use --node-id',
+    doc: 'has no effect',
+  }),
+  queueScanWorkerPoolMax: integer({
+    flag: 'queue-scan-worker-pool-max',
+    default: 4,
+    group: GROUP,
+    deprecated: 'tsq does not scan queues',
+    doc: 'has no effect',
+  }),
+  queueScanSelectionCount: integer({
+    flag: 'queue-scan-selection-count',
+    default: 20,
+    group: GROUP,
+    deprecated: 'tsq does not scan queues',
+    doc: 'has no effect',
+  }),
+}

@@ -1,0 +1,35 @@
+import type { Place } from '@tsq/broker'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import type { SessionAuth } from '../auth/session-auth.ts'
+import type { NsqdOptions } from '../options/options.ts'
+import type { PublishCommand } from './commands/publishing.ts'
+import type { Identity } from './identify/identity.ts'
+import type { MpubWalk } from './mpub-walk.ts'
+import type { PublishCounters } from './publish-counters.ts'
+import type { SessionSubscriber } from './session-subscriber.ts'
+import type { Transport, Upgrades } from './transport.ts'
+
+/** What a client may do: NSQ's client states, which statistics show. */
+export type SessionState = 'init' | 'subscribed' | 'closing'
+
+/** The part of a session that command handlers use. `Session` implements and documents it. */
+export interface CommandContext {
+  readonly options: NsqdOptions
+  readonly state: SessionState
+  readonly identity: Identity
+  readonly auth: SessionAuth | undefined
+  readonly subscriber: SessionSubscriber
+  readonly publishCounters: PublishCounters
+  readonly mpubWalk: MpubWalk
+  readonly layers: Pick<Transport, 'tls' | 'compression' | 'offersTls'>
+  readonly heartbeatIntervalMs: number
+  readonly wallMs: number
+  identify(identity: Identity, bytes: number): void
+  upgrade(response: Buffer, upgrades: Upgrades): void
+  subscribe(topicName: TopicName, channelName: ChannelName, from?: Place): boolean
+  beginClosing(): void
+  reply(frame: Buffer): void
+  replyError(text: Buffer): void
+  replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void
+}

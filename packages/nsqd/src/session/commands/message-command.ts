@@ -1,0 +1,48 @@
+import type { AnswerOutcome } from '@tsq/broker'
+import { type ErrorCode, MESSAGE_ID_BYTES, ProtocolError } from '@tsq/protocol'
+
+import type { CommandContext } from '../command-context.ts'
+import type { Input } from '../input.ts'
+
+const REASONS: Readonly<Record<Exclude<AnswerOutcome, 'done'>, string>> = {
+  'not in flight': 'ID not in flight',
+  'not owned': 'client does not own message',
+}
+
+/** The checks that FIN, REQ and TOUCH have in common. */
+export function checkMessageCommand(
+  session: CommandContext,
+  input: Input,
+  command: 'FIN' | 'REQ' | 'TOUCH',
+  params: number,
+): void {
+  if (session.state === 'init') {
+    throw new ProtocolError('E_INVALID', `cannot ${command} in current state`)
+  }
+  if (input.params < params) {
+    throw new ProtocolError('E_INVALID', `${command} insufficient number of params`)
+  }
+  if (input.to(1) - input.from(1) !== MESSAGE_ID_BYTES) {
+    throw new ProtocolError('E_INVALID', 'invalid message ID')
+  }
+}
+
+/** Sends an error unless the outcome is `done`. The connection stays open. The id is echoed byte for byte. */
+export function reportOutcome(
+  session: CommandContext,
+  input: Input,
+  command: 'FIN' | 'REQ' | 'TOUCH',
+  outcome: AnswerOutcome,
+): number {
+  if (outcome !== 'done') {
+    const code: ErrorCode = `E_${command}_FAILED`
+    session.replyError(
+      Buffer.concat([
+        Buffer.from(`${code} ${command} `),
+        input.token(1),
+        Buffer.from(` failed ${REASONS[outcome]}`),
+      ]),
+    )
+  }
+  return input.next
+}

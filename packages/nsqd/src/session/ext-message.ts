@@ -1,0 +1,78 @@
+// Hot: runs for every message that is published with headers.
+//
+// message => length(uint16) headers(JSON) body
+
+import type { Publisher } from '@tsq/broker'
+import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+
+import { maxDeferMs } from '../options/defer-limit.ts'
+import type { NsqdOptions } from '../options/options.ts'
+
+/** The length of `{}`, which counts as no headers. */
+const EMPTY_BYTES = 2
+
+const defer = new HeaderFinder('##defer')
+const traceId = new HeaderFinder('##trace_id')
+
+/** @throws {HeaderError} if the message in `source` has no body or invalid headers. */
+export function checkExtMessage(
+  source: Buffer,
+  start: number,
+  end: number,
+  options: NsqdOptions,
+): void {
+  if (end - start < HEADERS_LENGTH_BYTES) throw new HeaderError('header length is missing')
+  const json = start + HEADERS_LENGTH_BYTES
+  const body = bodyStartOf(source, start)
+  if (body > end) throw new HeaderError(`header length ${body - json} > ${end - json}`)
+  if (body === end) throw new HeaderError('invalid message body size 0')
+  if (body === json) return
+  checkHeaders(source, json, body)
+  const delayMs = delayOf(source, json, body)
+  if (delayMs > maxDeferMs(options)) {
+    const max = Math.floor(maxDeferMs(options))
+    throw new HeaderError(`header ##defer ${delayMs} out of range 0-${max}`)
+  }
+}
+
+function bodyStartOf(source: Buffer, start: number): number {
+  return start + HEADERS_LENGTH_BYTES + ((source[start]! << 8) | source[start + 1]!)
+}
+
+function delayOf(source: Buffer, start: number, end: number): number {
+  return defer.find(source, start, end)
+    ? Number(source.toString('latin1', defer.start, defer.end))
+    : 0
+}
+
+/**
+ * Publishes a message that has been validated.
+ *
+ * @param delayMs overrides the `##defer` header, unless it is 0.
+ * @param isContinued as in `Intake.publish`, whose result is returned.
+ * @throws {PublishFailure}
+ */
+export function publishExtMessage(
+  topic: Publisher,
+  source: Buffer,
+  start: number,
+  end: number,
+  delayMs = 0,
+  isContinued = false,
+): number {
+  const json = start + HEADERS_LENGTH_BYTES
+  const body = bodyStartOf(source, start)
+  // Stored as a plain message, so that the topic keeps the format that older versions can read.
+  if (body - json <= EMPTY_BYTES)
+    return topic.intake.publish(source, body, end, delayMs, isContinued)
+  const dueMs = delayMs || delayOf(source, json, body)
+  return topic.intake.publishWithHeaders(source, start, end, dueMs, isContinued)
+}
+
+/** The `##trace_id` header, with which a publisher requests a receipt. */
+export function traceIdOf(source: Buffer, start: number): bigint | undefined {
+  const json = start + HEADERS_LENGTH_BYTES
+  const body = bodyStartOf(source, start)
+  if (body === json || !traceId.find(source, json, body)) return undefined
+  return BigInt(source.toString('latin1', traceId.start, traceId.end))
+}

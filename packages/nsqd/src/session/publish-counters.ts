@@ -1,0 +1,76 @@
+// Hot: runs for every PUB, MPUB and DPUB.
+
+import type { Publisher } from '@tsq/broker'
+import { parseTopicName, ProtocolError, quoteBytes, type TopicName } from '@tsq/protocol'
+
+import type { Input } from './input.ts'
+
+/** How much a connection has published to one topic. */
+interface PublishCounter {
+  readonly name: Buffer
+  topic: Publisher
+  count: number
+}
+
+/**
+ * The topics that a connection publishes to, and how much. Usually there is only one, so the last name is compared as bytes, without
+ * creating a string.
+ */
+export class PublishCounters {
+  readonly #open: (name: TopicName) => Publisher
+  readonly #all = new Map<string, PublishCounter>()
+  #last: PublishCounter | undefined
+
+  /** @param open finds a topic, or creates it. */
+  constructor(open: (name: TopicName) => Publisher) {
+    this.#open = open
+  }
+
+  /** Topic names and counts of messages published. */
+  get counts(): [topic: string, count: number][] {
+    const counts: [string, number][] = []
+    for (const [name, { count }] of this.#all) if (count > 0) counts.push([name, count])
+    return counts
+  }
+
+  /** The topic that {@link topicFor} last returned. */
+  get lastTopic(): Publisher {
+    return this.#last!.topic
+  }
+
+  /** @throws {ProtocolError} `E_BAD_TOPIC` if the token is not a valid topic name. */
+  check(input: Input, token: number, command: string): void {
+    if (this.#isLast(input, token)) return
+    if (parseTopicName(input.text(token)) !== undefined) return
+    const quoted = quoteBytes(input.token(token))
+    throw new ProtocolError('E_BAD_TOPIC', `${command} topic name ${quoted} is not valid`)
+  }
+
+  /** The topic named by a token, which must have been checked. Counts `count` publishes to it. */
+  topicFor(input: Input, token: number, count: number): Publisher {
+    if (!this.#isLast(input, token)) {
+      const name = input.text(token) as TopicName
+      const known = this.#all.get(name)
+      this.#last = known ?? { name: Buffer.from(name), topic: this.#open(name), count: 0 }
+      if (known === undefined) this.#all.set(name, this.#last)
+    }
+    const counter = this.#last!
+    if (counter.topic.isStale) counter.topic = this.#open(counter.topic.name)
+    counter.count += count
+    return counter.topic
+  }
+
+  #isLast(input: Input, token: number): boolean {
+    const last = this.#last?.name
+    const from = input.from(token)
+    if (last === undefined || input.to(token) - from !== last.length) return false
+    for (let i = 0; i < last.length; i++) if (input.bytes[from + i] !== last[i]) return false
+    return true
+  }
+
+  /** Removes the connection from the statistics of producers. */
+  clear(): void {
+    this.#all.clear()
+    this.#last = undefined
+  }
+}

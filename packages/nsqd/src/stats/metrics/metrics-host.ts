@@ -1,0 +1,21 @@
+import type { Broker, TimeSlicer } from '@tsq/broker'
+import type { GossipMember } from '@tsq/clusterinfo/gossip'
+
+import type { NsqdOptions } from '../../options/options.ts'
+import type { Replication } from '../../replication/replication.ts'
+import type { DiskSpace } from '../disk-space.ts'
+import type { Lags } from '../lag.ts'
+import type { StatsSource } from '../snapshot.ts'
+
+/** What `/metrics` reads from its nsqd. */
+export interface MetricsHost {
+  readonly options: NsqdOptions
+  readonly broker: Broker
+  readonly slicer: TimeSlicer
+  readonly replication: Replication | undefined
+  readonly gossip: GossipMember | undefined
+  readonly lags: Lags
+  readonly disk: DiskSpace
+  readonly health: string
+  statsSource(): StatsSource
+}

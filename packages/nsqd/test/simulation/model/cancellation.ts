@@ -1,0 +1,67 @@
+import type { Cancelled } from '@tsq/broker'
+
+import { isThere, mayHaveExpired } from './limits.ts'
+import type { Message } from './message.ts'
+import type { ExpectedMessage } from './expected-message.ts'
+import type { TopicModel } from './topics.ts'
+import type { Model } from './model.ts'
+
+const RULE = 'cancelling takes a message from the channels where it waits'
+
+/** The expected result for one channel. */
+interface Expected {
+  readonly name: string
+  readonly tracked: ExpectedMessage | undefined
+  readonly outcome: 'cancelled' | 'late' | 'either'
+}
+
+/** A cancellation in progress. Until the response arrives, a kill may undo it. */
+export class Cancellation {
+  readonly #model: Model
+  readonly #message: Message
+  readonly #expected: readonly Expected[]
+
+  /** Call when the request is sent to nsqd. */
+  constructor(model: Model, topicModel: TopicModel, message: Message) {
+    this.#model = model
+    this.#message = message
+    const isHeldBack = topicModel.unreleased.delete(message)
+    if (isHeldBack) {
+      // Channels created later do not get it, unless a crash undoes the cancellation.
+      message.mayBeLost = true
+      topicModel.between.add(message)
+    }
+    this.#expected = [...topicModel.channels.keys()].map((name) => {
+      const tracked = model.channel(topicModel.topic, name).tracked.get(message)
+      const outcome = expectedOf(tracked, isHeldBack, model)
+      if (outcome === 'cancelled') tracked!.settle(model.nowMs, isHeldBack)
+      else if (outcome === 'either' && tracked !== undefined) tracked.isUnsure = true
+      return { name, tracked, outcome }
+    })
+  }
+
+  /** @param answer undefined if there is no such message. */
+  answered(answer: Cancelled | undefined): void {
+    for (const { name, tracked, outcome } of this.#expected) {
+      const actual = answer?.cancelled.some((one) => one === name) === true ? 'cancelled' : 'late'
+      if (actual !== outcome && outcome !== 'either') {
+        const what = `${this.#message.name} was ${actual} in ${this.#message.topic}/${name}`
+        this.#model.break(RULE, `${what} instead of ${outcome}`)
+      }
+      // The cancellation now survives a kill.
+      if (outcome === 'cancelled') tracked!.isCancelled = true
+    }
+  }
+}
+
+function expectedOf(
+  tracked: ExpectedMessage | undefined,
+  isHeldBack: boolean,
+  model: Model,
+): Expected['outcome'] {
+  if (tracked === undefined) return 'either'
+  if (isHeldBack) return mayHaveExpired(tracked, model) ? 'either' : 'cancelled'
+  const isInFlight = tracked.holder !== undefined
+  if (!isInFlight) return isThere(tracked, model) ? 'cancelled' : tracked.may ? 'either' : 'late'
+  return tracked.deadlineMs > model.nowMs ? 'late' : 'either'
+}

@@ -1,0 +1,64 @@
+import type { Taken } from '@tsq/broker'
+
+import type { DeadLetterOrigin } from './dead-letters.ts'
+import { type Message, sentBack } from './message.ts'
+import type { ExpectedMessage } from './expected-message.ts'
+import type { ChannelModel } from './topics.ts'
+import type { Model } from './model.ts'
+
+/**
+ * A return of dead letters in progress. A kill before the response may keep the dead letters although their messages are
+ * back.
+ */
+export class DeadLetterReturn {
+  readonly #model: Model
+  readonly #deaths: readonly DeadLetterOrigin[]
+  readonly #messages: readonly Message[]
+  /** Messages that were dead-lettered before the channel was reset. */
+  readonly #earlier: ExpectedMessage[] = []
+
+  /**
+   * Call once nsqd has republished the messages.
+   *
+   * @param epoch the channel's epoch.
+   * @param ids the new ids of the messages.
+   */
+  constructor(
+    model: Model,
+    channel: ChannelModel,
+    epoch: number,
+    deaths: readonly (DeadLetterOrigin & { readonly name: string })[],
+    ids: readonly string[],
+  ) {
+    this.#model = model
+    this.#deaths = deaths
+    this.#messages = deaths.map((death, i) => {
+      const dead = model.messageOf(death.of) ?? model.messages.get(death.name)!
+      const tracked = channel.tracked.get(dead)
+      // A power cut can damage the checkpoint and so reset the channel. The message was still dead-lettered only once.
+      const diedOnce = !model.isClean && tracked?.earlierDeaths === 0
+      const isCurrent = death.epoch === epoch || diedOnce
+      if (!isCurrent && tracked !== undefined) this.#earlier.push(tracked)
+      const message = sentBack(dead, ids[i]!, channel.name, isCurrent ? tracked : undefined)
+      model.published(message, dead.nodeId)
+      return message
+    })
+  }
+
+  answered({ count }: Taken): void {
+    // A partial result does not say which ones were returned.
+    if (count < this.#messages.length) return
+    this.#model.deadLetters.returned(this.#deaths.map(({ id }) => id))
+    const { nowMs, isClean } = this.#model
+    for (const message of this.#messages) {
+      message.outcome = 'acknowledged'
+      message.ackedMs = nowMs
+      const { died } = message
+      if (died === undefined) continue
+      // A message that is in flight again may be dead-lettered again.
+      if (!died.isInFlight(nowMs)) died.isExhausted = false
+      died.cameBack(nowMs, isClean)
+    }
+    for (const tracked of this.#earlier) tracked.earlierDeaths -= 1
+  }
+}

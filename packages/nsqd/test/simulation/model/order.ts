@@ -1,0 +1,69 @@
+// The guarantees of `order_by` for messages with the same key, as far as clients can observe them.
+
+import type { Delivery } from '../invariants/deliveries.ts'
+import { isThere } from './limits.ts'
+import type { Message } from './message.ts'
+import type { ExpectedMessage } from './expected-message.ts'
+import type { Model } from './model.ts'
+
+/** All messages by topic and key. */
+export class Keys {
+  readonly #messages = new Map<string, Message[]>()
+  #count = 0
+
+  /** Appends a message to the publish order. */
+  add(message: Message): void {
+    this.#count += 1
+    message.position = this.#count
+    if (message.key === undefined) return
+    const like = this.like(message)
+    if (like.length === 0) this.#messages.set(`${message.topic} ${message.key}`, like)
+    like.push(message)
+  }
+
+  /** All messages with this message's key, including itself. */
+  like({ topic, key }: Message): Message[] {
+    return this.#messages.get(`${topic} ${key}`) ?? []
+  }
+}
+
+/** Whether another message with the same key is in flight. */
+export function isKeyInFlight(delivery: Delivery, model: Model): boolean {
+  return others(delivery, model).some(
+    ({ holder, deadlineMs }) => holder !== undefined && deadlineMs > delivery.nowMs,
+  )
+}
+
+/** Whether all messages that must be settled before this one are. */
+export function isItsTurn(delivery: Delivery, model: Model): boolean {
+  const { message, tracked, topicModel } = delivery
+  return !others(delivery, model).some((other) => {
+    if (!isThere(other, model)) return false
+    const hasPosition = other.message.delayMs === 0 && other.message.onlyFor === undefined
+    if (hasPosition) return other.message.position < message.position
+    // A deferred or returned message gets its position only when it is first delivered. Until then others may overtake it.
+    return tracked?.attempts === 0 && other.orderedAtMs >= topicModel.orderedMs
+  })
+}
+
+/** The channel's other messages with the same key. Each log is ordered separately. */
+function others(
+  { message, connectionModel, topicModel }: Delivery,
+  model: Model,
+): ExpectedMessage[] {
+  if (topicModel.orderedMs === Infinity || message.key === undefined || message.isContested)
+    return []
+  const all: ExpectedMessage[] = []
+  for (const other of model.keys.like(message)) {
+    if (other === message || !isSameLog(other, message, model)) continue
+    const tracked = connectionModel.channel!.tracked.get(other)
+    if (tracked !== undefined) all.push(tracked)
+  }
+  return all
+}
+
+function isSameLog(one: Message, other: Message, { isReplicated }: Model): boolean {
+  if (!isReplicated) return true
+  const isSameInstant = one.publishedMs === other.publishedMs
+  return one.nodeId === other.nodeId && isSameInstant && !one.isContested
+}

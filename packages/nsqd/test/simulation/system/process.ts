@@ -1,0 +1,157 @@
+import { Broker, ManualClock, type MemoryFiles } from '@tsq/broker'
+import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
+import { Random } from '@tsq/testing'
+
+import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
+import type { Replication } from '../../../src/replication/replication.ts'
+import { Sessions } from '../../../src/session/sessions.ts'
+import { replicationOver, type Way } from '../../replication/way.ts'
+import type { Connection } from './connection.ts'
+import { Disk } from './disk.ts'
+
+export const DATA_PATH = '/data'
+
+const MIB = 1024 * 1024
+/** A node may be lost right after a graceful shutdown. The end of a scenario waits for its adoption. */
+const ADOPT_STOPPED_AFTER_MS = 30_000
+const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
+
+/** What a process is started with. */
+export interface ProcessOptions {
+  readonly nodeId: number
+  readonly files: MemoryFiles
+  readonly wallMs: number
+  readonly seed: number
+  readonly options: Partial<NsqdOptions>
+  readonly mostHeld: number
+  /** Undefined if topics are not replicated. */
+  readonly way: Way | undefined
+  /** The process dies after this many disk changes. */
+  readonly dieAfter?: readonly [calls: number, share: number]
+  /** Called for log lines that indicate a bug. */
+  onDefect(text: string): void
+}
+
+/** An nsqd without ports, from its start to its death. */
+export class Process {
+  isDead = false
+  /** The process is stalled while time passes. */
+  isStalled = false
+  readonly nodeId: number
+  readonly clock: ManualClock
+  readonly disk: Disk
+  readonly memory: ConnectionMemory
+  readonly broker: Broker
+  readonly replication: Replication | undefined
+  readonly #sessions: Sessions
+  readonly #way: Way | undefined
+
+  /** @throws {ProcessDied} when it dies in its start. */
+  constructor(start: ProcessOptions) {
+    const { nodeId, files, way } = start
+    this.nodeId = nodeId
+    this.#way = way
+    // Time 0 means "never", so no process may run at it.
+    this.clock = new ManualClock(start.wallMs - 1)
+    this.clock.standStill(1)
+    this.disk = new Disk(files)
+    this.disk.clock = this.clock
+    this.disk.onDeath = () => this.die()
+    if (start.dieAfter !== undefined) this.disk.dieAfter(...start.dieAfter)
+    const logger = defectLogger((text) => {
+      if (!this.isDead) start.onDefect(text)
+    })
+    // Not validated: limits below the minimum make more happen in a short scenario.
+    const options = { ...DEFAULTS, ...start.options, nodeId, dataPath: DATA_PATH }
+    const node = {
+      nodeId,
+      files: this.disk,
+      logger,
+      dataPath: DATA_PATH,
+      maxRecordBytes: MIB,
+      replicatedTopics: options.replicatedTopics,
+      adoptStoppedAfterMs: ADOPT_STOPPED_AFTER_MS,
+    }
+    this.replication = way && replicationOver(way, node)
+    const random = new Random(start.seed)
+    this.broker = new Broker(
+      { ...options, prefersNear: false },
+      {
+        files: this.disk,
+        clock: this.clock,
+        random: () => random.next(),
+        note: (level, text) => logger[level](text),
+        copies: this.replication?.copies,
+      },
+    )
+    Object.assign(this.broker.channelLimits, { mostHeld: start.mostHeld })
+    this.memory = new ConnectionMemory(options.connectionBytes)
+    this.#sessions = new Sessions({
+      options,
+      logger,
+      turn: this.broker.turn,
+      clock: this.broker.clock,
+      memory: this.memory,
+      auth: undefined,
+      isTlsRequired: false,
+      topic: (name) => this.broker.topic(name),
+    })
+    this.replication?.start(this.broker).catch(() => undefined)
+  }
+
+  /** Neither dead nor stalled. */
+  get isRunning(): boolean {
+    return !this.isDead && !this.isStalled
+  }
+
+  /** The time until its next timer, rounded up to whole ms, since fractions would never add up exactly. */
+  get dueInMs(): number {
+    return Math.ceil(this.clock.nextMs - this.clock.now())
+  }
+
+  /** Lets time pass. */
+  advance(ms: number): void {
+    if (this.isStalled) this.clock.standStill(ms)
+    else this.clock.advance(ms)
+  }
+
+  open(connection: Connection): void {
+    this.#sessions.open(connection)
+  }
+
+  /** Cuts it off from the disk and the network. */
+  die(): void {
+    this.isDead = true
+    this.disk.end()
+    if (this.#way !== undefined) this.#way.isCut = true
+  }
+
+  /** Shuts down gracefully, as nsqd does. */
+  async stop(): Promise<void> {
+    this.replication?.beginStop()
+    this.broker.turn.run()
+    await this.#sessions.close()
+    await this.broker.close()
+    await this.replication?.stop(false)
+  }
+}
+
+const ignore = (): void => undefined
+
+/** Passes on only the log lines that indicate a bug in nsqd. */
+function defectLogger(onDefect: (text: string) => void): Logger {
+  const error = (text: string): void => {
+    if (/internal error|invariant violated|^client .*\n +at /.test(text)) onDefect(text)
+  }
+  const logger: Logger = {
+    level: 'error',
+    isEnabled: (level) => level === 'error',
+    debug: ignore,
+    info: ignore,
+    warn: ignore,
+    error,
+    fatal: error,
+    child: () => logger,
+  }
+  return logger
+}

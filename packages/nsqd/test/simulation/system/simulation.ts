@@ -1,0 +1,342 @@
+import { setImmediate as turn } from 'node:timers/promises'
+
+import { ManualClock, PublishFailure, type TopicRule } from '@tsq/broker'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+import { Random } from '@tsq/testing'
+
+import { Way } from '../../replication/way.ts'
+import { ConnectionModel } from '../model/connection-model.ts'
+import type { Message } from '../model/message.ts'
+import { Model } from '../model/model.ts'
+import { Client } from './client.ts'
+import { Connection } from './connection.ts'
+import { ProcessDied } from './disk.ts'
+import { LossyStreams } from './lossy-streams.ts'
+import { type Crash, KILLED, Machine, RECOVERY_MS } from './machine.ts'
+import { DATA_PATH, Process } from './process.ts'
+import { CHANNELS, type Settings, TOPICS, writtenRules } from './settings.ts'
+
+const START_MS = new ManualClock().wallMs()
+/** With `--ack-after=memory` a message is written this long after it was acknowledged, unless something is wrong. */
+const MEMORY_MS = 2_100
+/** An nsqd stops within this time, whatever its clients, disk and NATS do. */
+const STOPPED_MS = 100_000
+/** How often topic creation is attempted, once a second. */
+const MAX_TRIES = 60
+/** More rounds than this without becoming idle indicate a livelock. */
+const MAX_ROUNDS = 100_000
+
+/** The simulated system: machines with their processes, clients, the network between them, and time. */
+export class Simulation {
+  readonly settings: Settings
+  readonly model: Model
+  readonly machines: readonly Machine[]
+  readonly clients: readonly Client[]
+  /** Undefined if topics are not replicated. */
+  readonly replicaStreams: LossyStreams | undefined
+  random = new Random(0)
+  nowMs = 0
+  /** The offset of the wall clocks from elapsed time. */
+  wallOffsetMs = 0
+  readonly #connections = new Set<Connection>()
+  /** Whether promises may be pending, so that settling must yield to the event loop. */
+  #isAwaited: boolean
+
+  private constructor(settings: Settings) {
+    this.settings = settings
+    this.model = new Model(settings, () => this.nowMs)
+    this.machines = Array.from({ length: settings.nodes }, (_, i) => new Machine(i + 1))
+    this.replicaStreams = settings.nodes > 1 ? new LossyStreams() : undefined
+    this.#isAwaited = this.replicaStreams !== undefined
+    const producers = Array.from({ length: settings.producers }, (_, i) => new Client(i + 1))
+    const consumers = settings.consumers.map(
+      (subscription, i) => new Client(producers.length + i + 1, subscription),
+    )
+    this.clients = [...producers, ...consumers]
+  }
+
+  /** Starts all nodes, and creates the topics and channels durably. */
+  static async make(settings: Settings): Promise<Simulation> {
+    const sim = new Simulation(settings)
+    for (const machine of sim.machines) {
+      machine.files.makeFolder(DATA_PATH)
+      sim.#start(machine)
+    }
+    await sim.createTopics(sim.machines)
+    return sim
+  }
+
+  /** Creates the topics with their channels, as nsqd does from nsqlookupd, and waits until they are on disk. */
+  async createTopics(machines: readonly Machine[]): Promise<void> {
+    for (const machine of machines) {
+      for (let tries = 0; !this.#createTopics(machine) && tries < MAX_TRIES; tries++) {
+        await this.pass(1_000)
+      }
+    }
+    await this.pass(5_000)
+    for (const machine of machines) machine.files.writeBack(() => true)
+  }
+
+  /** Returns false while the node takes no new topics. */
+  #createTopics({ nodeId, process }: Machine): boolean {
+    try {
+      for (const name of TOPICS) {
+        const topic = process!.broker.topic(name as TopicName)
+        if (this.replicaStreams === undefined)
+          topic.changeSettings(writtenRules(this.settings.rules[name]!))
+        for (const channel of CHANNELS) {
+          topic.channel(channel as ChannelName)
+          this.model.channelMade(nodeId, name, channel)
+        }
+      }
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** Starts a step. All randomness during it comes from `random`. */
+  begin(random: Random): void {
+    this.random = random
+    if (this.replicaStreams !== undefined) this.replicaStreams.random = random
+  }
+
+  /** Replicated nodes get their settings from the configuration, since they may be replaced. */
+  get #patterns(): readonly TopicRule[] {
+    if (this.replicaStreams === undefined) return []
+    return TOPICS.map((match) => ({ match, ...writtenRules(this.settings.rules[match]!) }))
+  }
+
+  // ---- Time -----------------------------------------------------------------------------------------------------
+
+  /** Runs everything that is ready, without advancing time. */
+  async settle(): Promise<void> {
+    for (let round = 0; round < MAX_ROUNDS; round++) {
+      let isBusy = false
+      for (const { process } of this.machines) {
+        while (this.#step(process)) isBusy = true
+      }
+      for (const connection of this.#connections) {
+        if (connection.carry()) isBusy = true
+      }
+      this.#handleCrashes()
+      if (isBusy) continue
+      if (!this.#isAwaited) return
+      await turn()
+      if (!this.machines.some(({ process }) => process?.isRunning && process.clock.isBusy)) return
+    }
+    this.model.break('nsqd becomes idle', 'there is always more work')
+  }
+
+  /** Runs one callback. Whatever it throws would end the process. */
+  #step(process: Process | undefined): boolean {
+    if (process?.isRunning !== true) return false
+    try {
+      return process.clock.step()
+    } catch (error) {
+      if (!process.isDead) this.model.break('nothing ends the process', (error as Error).stack!)
+      return false
+    }
+  }
+
+  /** Runs only some of what is ready. */
+  runSome(callbacks: number): void {
+    for (const connection of this.#connections) connection.carry()
+    for (const { process } of this.machines) {
+      for (let i = 0; i < callbacks; i++) this.#step(process)
+    }
+    this.#handleCrashes()
+  }
+
+  /** Advances time, and runs everything that becomes due. */
+  async pass(ms: number): Promise<void> {
+    const untilMs = this.nowMs + ms
+    await this.settle()
+    while (this.model.violation === undefined) {
+      let next = untilMs
+      for (const { process, startsMs } of this.machines) {
+        if (startsMs !== undefined) next = Math.min(next, startsMs)
+        if (process?.isRunning === true) next = Math.min(next, this.nowMs + process.dueInMs)
+      }
+      const passed = Math.max(next - this.nowMs, 0)
+      this.nowMs = Math.max(next, this.nowMs)
+      for (const machine of this.machines) {
+        machine.process?.advance(passed)
+        if (machine.startsMs !== undefined && machine.startsMs <= this.nowMs) this.#start(machine)
+      }
+      await this.settle()
+      if (next >= untilMs) break
+    }
+  }
+
+  /** Shuts a process down gracefully, unless it dies first. */
+  async stop(process: Process): Promise<void> {
+    const wasAwaited = this.#isAwaited
+    this.#isAwaited = true
+    const stopping = { isDone: false }
+    const finish = (): void => {
+      stopping.isDone = true
+    }
+    process.stop().then(finish, finish)
+    const latestMs = this.nowMs + STOPPED_MS
+    while (!stopping.isDone && !process.isDead && this.nowMs < latestMs) {
+      await this.settle()
+      if (!stopping.isDone) await this.pass(100)
+    }
+    this.#isAwaited = wasAwaited
+    if (stopping.isDone || process.isDead) return
+    this.model.break('nsqd shuts down gracefully', `it did not within ${STOPPED_MS} ms`)
+  }
+
+  /**
+   * Runs `happen` while this machine is partitioned from the others. They may declare it dead, and deliver the same
+   * messages as it does.
+   */
+  async whilePartitioned(machine: Machine, happen: () => Promise<void>): Promise<void> {
+    const { model } = this
+    model.isPartitioned = this.replicaStreams !== undefined
+    await happen()
+    model.isPartitioned = false
+    machine.lastFaultMs = Math.max(machine.lastFaultMs, this.nowMs)
+  }
+
+  /** Sets the wall clocks. */
+  setClock(ms: number): void {
+    this.wallOffsetMs += ms
+    this.model.clockForwardMs += Math.max(ms, 0)
+    this.model.clockBackMs += Math.max(-ms, 0)
+    for (const { process } of this.machines) process?.clock.setWall(process.clock.wallMs() + ms)
+  }
+
+  // ---- Clients --------------------------------------------------------------------------------------------------
+
+  /**
+   * Connects a client if necessary. Returns whether it is connected.
+   *
+   * @param nodeId the node to connect to; by default any running one.
+   */
+  connect(client: Client, nodeId?: number): boolean {
+    if (client.connection !== undefined) return true
+    const alive = this.machines.filter(({ process }) => process !== undefined)
+    const machine =
+      alive.find((candidate) => candidate.nodeId === nodeId) ?? alive[client.number % alive.length]
+    if (machine === undefined) return false
+    const connectionModel = new ConnectionModel(client.number, machine.nodeId)
+    const connection = new Connection(machine.process!, this.model, connectionModel, {
+      onMessage: (id) => client.onMessage(id),
+      onHeartbeat: () => client.onHeartbeat(),
+      onClosed: () => {
+        this.#connections.delete(connection)
+        if (client.connection === connection) client.onClosed()
+      },
+    })
+    this.#connections.add(connection)
+    machine.process!.open(connection)
+    client.begin(connection)
+    return true
+  }
+
+  get connections(): Iterable<Connection> {
+    return this.#connections
+  }
+
+  /** Models an HTTP request to a machine's process. If the process dies, no response arrives. */
+  ask<T>({ process }: Machine, answer: Promise<T>, take: (answer: T) => void): void {
+    const onResponse = (value: T): void => {
+      if (!process!.isDead) take(value)
+    }
+    const fail = (error: Error): void => {
+      if (process!.isDead || error instanceof PublishFailure) return
+      this.model.break('nothing in nsqd is broken', error.stack!)
+    }
+    answer.then(onResponse, fail)
+  }
+
+  // ---- Processes ------------------------------------------------------------------------------------------------
+
+  #start(machine: Machine): void {
+    const { nodeId, files, crash } = machine
+    machine.startsMs = undefined
+    machine.crash = KILLED
+    const { nats = this.replicaStreams, ...flags } = machine.flags
+    machine.way = nats === undefined || nats === 'off' ? undefined : new Way(nats)
+    try {
+      machine.process = new Process({
+        nodeId: flags.nodeId ?? nodeId,
+        files,
+        wallMs: START_MS + this.nowMs + this.wallOffsetMs,
+        seed: this.random.below(2 ** 32),
+        options: { ...this.settings.options, ...flags, topics: this.#patterns },
+        mostHeld: this.settings.mostHeld,
+        way: machine.way,
+        ...(crash.dieAfter === undefined ? {} : { dieAfter: crash.dieAfter }),
+        onDefect: (text) => this.model.break('nothing in nsqd is broken', text),
+      })
+    } catch (error) {
+      if (error instanceof ProcessDied) this.#handleCrash(machine)
+      else this.model.break('nsqd starts on whatever was left', (error as Error).stack!)
+      return
+    }
+    // Replicated topics open later, and no operation changes them in a replicated scenario.
+    if (this.replicaStreams !== undefined) return
+    this.model.restarted(nodeId, machine.process.broker, machine.rememberedMs)
+    machine.rememberedMs = Infinity
+  }
+
+  /** Kills the machine's process. */
+  kill(machine: Machine, crash: Crash): void {
+    machine.crash = crash
+    machine.process?.die()
+    this.#handleCrashes()
+  }
+
+  #handleCrashes(): void {
+    for (const machine of this.machines)
+      if (machine.process?.isDead === true) this.#handleCrash(machine)
+  }
+
+  #handleCrash(machine: Machine): void {
+    const { nodeId, crash } = machine
+    machine.process = undefined
+    for (const connection of this.#connections) {
+      if (connection.connectionModel.nodeId === nodeId) connection.cut()
+    }
+    const isWhole = crash.cut === undefined || this.#isSynced(machine)
+    const rememberedMs = isWhole && machine.isRecovered(this.nowMs) ? this.nowMs - 1 : -Infinity
+    this.model.died(nodeId, {
+      operatorSureMs: rememberedMs,
+      keepsDeadLetters: this.replicaStreams !== undefined || this.settings.promised !== 'memory',
+      isPowerCut: crash.cut !== undefined,
+      isContested: this.replicaStreams !== undefined && !this.#wouldNoticeAdoption(machine),
+      keeps: (message) => this.#isKept(machine, message),
+      sureMs: crash.cut === undefined ? machine.checkpointedMs(this.nowMs) : -Infinity,
+    })
+    // The previous process may have died during startup, before the model saw its state.
+    machine.rememberedMs = Math.min(machine.rememberedMs, rememberedMs)
+    if (crash.cut !== undefined) machine.files = crash.cut(machine.files)
+    machine.startsMs = this.nowMs + crash.downMs
+  }
+
+  /** Whether `--ack-after` guarantees that an acknowledged message survives this crash. */
+  #isKept(machine: Machine, { ackedMs }: Message): boolean {
+    if (this.replicaStreams !== undefined) return true
+    if (machine.crash.cut !== undefined) return this.#isSynced(machine)
+    if (this.settings.promised !== 'memory') return true
+    return ackedMs < this.nowMs - MEMORY_MS && machine.lastFaultMs < ackedMs
+  }
+
+  /**
+   * Whether the next process would notice that another node has adopted its backlog. It does not if a power cut damages
+   * checkpoints, or if the replica stream was incomplete; it then delivers everything again.
+   */
+  #wouldNoticeAdoption(machine: Machine): boolean {
+    const { nodeId, crash } = machine
+    const hasAll = !this.model.isAnswerDue(nodeId, this.nowMs - RECOVERY_MS)
+    return crash.cut === undefined && machine.isRecovered(this.nowMs) && hasAll
+  }
+
+  /** Whether everything acknowledged has been synced to the device. */
+  #isSynced({ hasLyingDisk }: Machine): boolean {
+    return this.settings.promised === 'fsync' && !hasLyingDisk
+  }
+}
