@@ -63,7 +63,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'packages/nsqadmin/test/permissions': 10,
   'packages/nsqd/test/auth/auth': 10,
   'packages/nsqd/test/gossip/gossip': 10,
-  'packages/nsqd/test/http/dead': 5,
+  'packages/nsqd/test/http/dead-routes': 5,
   'packages/nsqd/test/replication/stream/chain': 20,
   'packages/nsqd/test/replication/reading/reader': 15,
   'packages/nsqd/test/simulation/simulation': 20,

@@ -21,7 +21,7 @@ async function refusal(nsqd: Nsqd, method: string, target: string): Promise<stri
 }
 
 /** `billing` requeues each of these once, which dead-letters them. `mail` has them too. */
-async function letDie(nsqd: Nsqd, bodies: readonly string[]): Promise<void> {
+async function deadLetterAll(nsqd: Nsqd, bodies: readonly string[]): Promise<void> {
   await post(nsqd, '/topic/create?topic=orders')
   for (const name of ['billing', 'mail']) {
     await post(nsqd, `/channel/create?topic=orders&channel=${name}`)
@@ -35,10 +35,10 @@ async function letDie(nsqd: Nsqd, bodies: readonly string[]): Promise<void> {
     const { id } = await client.next()
     client.command(`REQ ${id} 0`)
   }
-  await until('the messages have died', () => letterCount(nsqd) === bodies.length)
+  await until('the messages have died', () => deadLetterCount(nsqd) === bodies.length)
 }
 
-function letterCount(nsqd: Nsqd): number {
+function deadLetterCount(nsqd: Nsqd): number {
   return nsqd.broker.find('orders.billing.dead')?.stats().messageCount ?? 0
 }
 
@@ -53,7 +53,7 @@ interface Listed {
 
 void test('dead letters are listed, returned to their channel and dropped', async (t) => {
   const nsqd = await runNsqd(t)
-  await letDie(nsqd, ['{"id":1}', '{"id":2}', '{"id":3}', '{"id":4}'])
+  await deadLetterAll(nsqd, ['{"id":1}', '{"id":2}', '{"id":3}', '{"id":4}'])
   const list = `/dead/list?${BILLING}`
   const { messages, left } = (await getJson(nsqd, `${list}&limit=1`)) as Listed
   assert.equal(left, 3)
@@ -129,12 +129,12 @@ void test('an uncounted requeue does not use up an attempt', async (t) => {
   await post(nsqd, '/pub?topic=orders', 'm')
   for (let i = 0; i < 3; i++) client.command(`REQ ${(await client.next()).id} 0 uncounted`)
   client.command(`REQ ${(await client.next()).id} 0`)
-  await until('the messages have died', () => letterCount(nsqd) === 1)
+  await until('the messages have died', () => deadLetterCount(nsqd) === 1)
 })
 
 void test('a selector or a dry run is honoured or refused, never ignored', async (t) => {
   const nsqd = await runNsqd(t)
-  await letDie(nsqd, ['a', 'b', 'c'])
+  await deadLetterAll(nsqd, ['a', 'b', 'c'])
   const mail = 'topic=orders&channel=mail'
   const { id } = ((await getJson(nsqd, `/peek?${mail}`)) as Listed).messages[0]!
   const refused = [

@@ -14,14 +14,14 @@ function lagOf(lags: Lags, broker: MemoryBroker, channel = 'c'): Lag {
 }
 
 /** Counts file reads, and how many run concurrently. */
-function watchReads(broker: MemoryBroker): { count: number; bytes: number; most: number } {
-  const seen = { count: 0, bytes: 0, most: 0 }
+function watchReads(broker: MemoryBroker): { count: number; bytes: number; maxConcurrent: number } {
+  const seen = { count: 0, bytes: 0, maxConcurrent: 0 }
   let now = 0
   const readLater = broker.files.readLater.bind(broker.files)
   broker.files.readLater = (descriptor, target, length, position, done) => {
     seen.count += 1
     seen.bytes += length
-    seen.most = Math.max(seen.most, ++now)
+    seen.maxConcurrent = Math.max(seen.maxConcurrent, ++now)
     readLater(descriptor, target, length, position, (...result) => {
       now -= 1
       done(...result)
@@ -100,7 +100,7 @@ describe('a backlog that is on disk only', () => {
     assert.deepEqual(ages(), [240_000, 240_000, 240_000])
     broker.advance(5_000)
     assert.deepEqual(ages(), [245_000, 245_000, 245_000])
-    assert.deepEqual([reads.count, reads.most], [3, 1], 'one after the other')
+    assert.deepEqual([reads.count, reads.maxConcurrent], [3, 1], 'one after the other')
     assert.ok(reads.bytes <= 3 * 66_000, `${reads.bytes} bytes`)
   })
 

@@ -51,7 +51,7 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
   const { streams, catalog } = subject
   const viewOf = async (home: string) => (await streams.list()).find((view) => view.home === home)
 
-  /** NATS places no stream while it counts a server as offline, which it does for a while after that has started. */
+  /** NATS cannot create a stream while it considers a server offline, as it does for a while after that server starts. */
   async function create(home: string, nodeId: number): Promise<void> {
     const isCreated = () =>
       streams.create(home, nodeId, 'key').then(

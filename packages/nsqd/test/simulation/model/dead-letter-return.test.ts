@@ -37,7 +37,7 @@ function refuse(model: Model, connectionModel: ConnectionModel, id: string): voi
 }
 
 /** Publishes the message, and fails it until it is dead-lettered. */
-function letDie(model: Model): ConnectionModel {
+function deadLetterMessage(model: Model): ConnectionModel {
   const connectionModel = subscribe(model)
   model.published({ ...message, outcome: 'acknowledged' }, NODE)
   deliver(model, connectionModel, DEAD)
@@ -68,7 +68,7 @@ function cutPower(model: Model, keeps: boolean): void {
 
 test('after a power cut, a message and its returned dead letter may both be in flight', () => {
   const model = makeModel()
-  const before = letDie(model)
+  const before = deadLetterMessage(model)
   returnDeadLetter(model, 0)
   cutPower(model, false)
   before.end()
@@ -83,7 +83,7 @@ test('after a power cut, a message and its returned dead letter may both be in f
 
 test('after a power cut has reset the channel, a returned dead letter may replace its original', () => {
   const model = makeModel()
-  letDie(model).end()
+  deadLetterMessage(model).end()
   cutPower(model, true)
   const tracked = model.channel('orders', 'a').tracked.get(model.messageOf(DEAD)!)!
   assert.equal(tracked.must, true)
