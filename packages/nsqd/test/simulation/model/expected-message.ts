@@ -40,7 +40,7 @@ export class ExpectedMessage {
   isCancelled = false
   /** It was delivered as often as `max_attempts` allows, so it may be a dead letter. */
   isExhausted = false
-  /** The most dead letters that it may have produced. `letters` has the ids of those seen. */
+  /** The most dead letters that it may have produced. `deadLetters` has the ids of those seen. */
   deaths = 0
   /** How many of them date from before the channel was last reset. */
   earlierDeaths = 0
