@@ -2,7 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { JoinResult } from '../../src/core/streams/joiner.ts'
-import { Cluster } from './cluster.ts'
+import { MessageType } from '../../src/wire/constants.ts'
+import { indirectPingBody, type Ping, pingBody } from '../../src/wire/messages/bodies.ts'
+import { PacketCodec } from '../../src/wire/packet.ts'
+import { envelopeWith } from '../support/envelopes.ts'
+import { Cluster, PORT } from './cluster.ts'
 import type { SimulatedMember } from './simulated-member.ts'
 
 const SECOND = 1_000
@@ -112,4 +116,87 @@ void test('a periodic sync does not merge with a node that only has the name of 
   cluster.time.pass(MINUTE)
   assert.ok(stranger.core.counters.streamBytesIn > 0)
   assert.deepEqual(stranger.sees(), ['node-2'])
+})
+
+/** Three members, of which the last has left or died, and a node of another cluster that has its address. */
+function clusterWithStranger(state: 'left' | 'dead'): {
+  cluster: Cluster
+  member: SimulatedMember
+  other: SimulatedMember
+  gone: SimulatedMember
+  staging: SimulatedMember
+} {
+  const cluster = new Cluster({ seed: 7, size: 3 })
+  cluster.joinAll()
+  const [member, other, gone] = cluster.members as [
+    SimulatedMember,
+    SimulatedMember,
+    SimulatedMember,
+  ]
+  if (state === 'left') gone.core.leave(() => gone.kill())
+  else gone.kill()
+  const isKnown = ({ core }: SimulatedMember): boolean =>
+    core.members.get(gone.name)?.state === state
+  assert.ok(cluster.time.passUntil(MINUTE, () => gone.isDead && [member, other].every(isKnown), 10))
+  const staging = cluster.start({ name: 'staging-1', addr: gone.core.self.addr })
+  return { cluster, member, other, gone, staging }
+}
+
+/** Delivers a delayed message while the receiver has an update to gossip. */
+function deliverLate(message: Buffer, from: SimulatedMember, to: SimulatedMember): void {
+  to.core.updateMeta(Buffer.from('changed'), () => {})
+  to.receive(new PacketCodec(envelopeWith()).seal(message, false), from.endpoint)
+}
+
+function pingFields({ core, name }: SimulatedMember): Omit<Ping, 'node'> {
+  return { seqNo: 1, sourceAddr: core.self.addr, sourceNode: name, sourcePort: PORT }
+}
+
+function indirectPing(from: SimulatedMember, { core, name }: SimulatedMember): Buffer {
+  const target = { node: name, target: core.self.addr, port: PORT }
+  return indirectPingBody.encode({ ...pingFields(from), ...target, nack: true })
+}
+
+for (const state of ['left', 'dead'] as const) {
+  for (const reply of ['ack', 'relayed ack', 'nack'] as const) {
+    void test(`a late ${reply} to a ${state} member does not merge the cluster that has its address`, () => {
+      const { cluster, member, other, gone, staging } = clusterWithStranger(state)
+      const ping = pingBody.encode({ ...pingFields(gone), node: member.name })
+      if (reply === 'nack') other.stall(SECOND)
+      deliverLate(reply === 'ack' ? ping : indirectPing(gone, other), gone, member)
+      // The first update has been sent by the time a nack is due.
+      cluster.time.after(399, () => member.core.updateMeta(Buffer.from('again'), () => {}))
+      cluster.time.pass(MINUTE)
+      assert.ok(staging.core.counters.packetsIn > 0)
+      assert.deepEqual([clustersSeenBy(member), clustersSeenBy(staging)], [['node'], ['staging']])
+    })
+  }
+
+  // Go's memberlist accepts the gossip that accompanies a ping for another member.
+  void test(`direct and relayed pings to a ${state} member carry no gossip`, () => {
+    const { cluster, member, other, gone, staging } = clusterWithStranger(state)
+    const codec = new PacketCodec(envelopeWith())
+    const packets: number[][] = []
+    staging.receive = (packet) => packets.push(Array.from(codec.open(packet), ([type]) => type!))
+    deliverLate(indirectPing(other, gone), other, member)
+    member.core.ping(member.core.members.get(gone.name)!, () => {})
+    cluster.time.pass(10)
+    const pings = packets.filter((types) => types.includes(MessageType.ping))
+    assert.deepEqual(pings, [[MessageType.ping], [MessageType.ping]])
+  })
+}
+
+void test('another cluster stays apart at the old address of a seed that moved', () => {
+  const cluster = new Cluster({ seed: 7, size: 2, settings: { rejoinIntervalMs: 30 * SECOND } })
+  cluster.joinAll()
+  const [seed, member] = cluster.members as [SimulatedMember, SimulatedMember]
+  seed.core.leave(() => seed.kill())
+  cluster.time.pass(2 * SECOND)
+  cluster.join(cluster.start({ name: seed.name, firstIncarnation: 1_000 }), member)
+  cluster.waitForAll(5 * SECOND)
+  const staging = cluster.start({ name: 'staging-1', addr: seed.core.self.addr })
+  cluster.join(cluster.start({ name: 'staging-2' }), staging)
+  cluster.time.pass(5 * MINUTE)
+  assert.deepEqual([clustersSeenBy(member), clustersSeenBy(staging)], [['node'], ['staging']])
+  assert.ok(member.warnings.some((text) => text.includes('not rejoining')))
 })

@@ -1,6 +1,6 @@
 import { formatEndpoint } from '../address.ts'
 import type { Endpoint, Random } from '../environment.ts'
-import type { MemberRecord } from './member.ts'
+import { MemberRecord } from './member.ts'
 
 const MAX_FORMER = 128
 
@@ -9,7 +9,7 @@ export class Members {
   readonly #random: Random
   readonly #byName = new Map<string, MemberRecord>()
   readonly #byEndpoint = new Map<string, MemberRecord>()
-  /** Members that were removed from the table, by address, oldest first. The dead ones may only be partitioned. */
+  /** Members that were removed from the table or moved, by old address, oldest first. The dead ones may only be partitioned. */
   readonly #former = new Map<string, MemberRecord>()
   /** All but this node. */
   #others: MemberRecord[] = []
@@ -66,6 +66,10 @@ export class Members {
 
   move(record: MemberRecord, addr: Buffer, address: string, port: number): void {
     this.#forgetEndpoint(record)
+    // A seed's old address must stay known, or a rejoin would take it for a first contact and merge unchecked.
+    const former = new MemberRecord(record.toAlive(), record.address, record.changedAtMs)
+    former.state = 'left'
+    this.#rememberFormer(former)
     record.addr = addr
     record.address = address
     record.port = port

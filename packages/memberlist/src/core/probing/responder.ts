@@ -70,7 +70,8 @@ export class Responder {
   /** Gossip is piggybacked only on replies to members, which prevents traffic amplification. */
   #reply(message: Buffer, to: Endpoint): void {
     const { members, sender } = this.#context
-    if (members.at(to) === undefined) sender.sendAlone(message, to)
-    else sender.send(message, to)
+    const member = members.at(to)
+    if (member === undefined) sender.sendAlone(message, to)
+    else sender.send(message, member)
   }
 }

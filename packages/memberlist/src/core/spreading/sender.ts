@@ -19,8 +19,12 @@ export class Sender {
     this.#counters = counters
   }
 
-  /** Sends a message, and piggybacks as many queued broadcasts as fit. */
-  send(message: Buffer, to: Endpoint): void {
+  /**
+   * Sends a message, and piggybacks as many queued broadcasts as fit. A member that died or left gets none: another
+   * cluster may have its address by now, and a single `alive` would merge the two.
+   */
+  send(message: Buffer, to: MemberRecord): void {
+    if (to.isGone) return this.sendAlone(message, to)
     const room = this.#codec.room - message.length - COMPOUND_PART_BYTES
     const others = this.#broadcasts.take(room, 1)
     const whole = others.length === 0 ? message : encodeCompound([message, ...others])
