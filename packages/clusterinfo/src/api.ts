@@ -1,4 +1,4 @@
-// Asks one server one question.
+// HTTP requests to a single nsqd or nsqlookupd.
 
 import { STATUS_CODES } from 'node:http'
 import type { ConnectionOptions } from 'node:tls'
@@ -8,11 +8,11 @@ import { formatGoDuration, HttpClient } from '@tsq/daemon'
 import type { AdminRequest } from './admin/transport.ts'
 import { codeIn, reasonIn } from './codes.ts'
 import { type Json, objectIn, ShapeError } from './shapes.ts'
-import { Silence } from './silence.ts'
+import { CircuitBreaker } from './circuit-breaker.ts'
 import { SourceError } from './upstream-error.ts'
 
-/** Room for the statistics of some 100,000 clients. */
-const MAX_ANSWER_BYTES = 256 * 1024 * 1024
+/** Large enough for the statistics of about 100,000 clients. */
+const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
 const KEEP_ALIVE_MS = 90_000
 
 const METHODS = { Get: 'GET', Post: 'POST', Put: 'PUT' } as const
@@ -22,50 +22,50 @@ const BYTES = { 'Content-Type': 'application/octet-stream' }
 
 export interface ApiOptions {
   readonly connectTimeoutMs?: number
-  /** From the question to the last byte of the answer. */
+  /** From the call to the last byte of the response. */
   readonly requestTimeoutMs?: number
-  /** For servers that want TLS. */
+  /** For servers that require TLS. */
   readonly tls?: ConnectionOptions
   readonly maxAnswerBytes?: number
   /** Sent to nsqds that ask for a secret; empty for none. */
   readonly nsqdSecret?: string
-  /** Whether errors say all that a server says, for who could ask it himself. */
-  readonly repeatsReasons?: boolean
+  /** Whether errors quote the server's full error text. For users who could query that server themselves. */
+  readonly quotesErrors?: boolean
 }
 
 export type Params = Readonly<Record<string, string>>
 
 /**
- * Asks nsqlookupds or nsqds, and turns whatever goes wrong into a {@link SourceError}. Anyone can pose as an nsqd,
- * so the error repeats nothing of the answer but NSQ's own codes, unless it is asked to.
+ * Sends requests to nsqlookupds or nsqds, and converts every failure to a {@link SourceError}. Anyone can register as
+ * an nsqd, so by default errors quote nothing from the response except NSQ's error codes.
  */
 export class Api {
   readonly #requestTimeoutMs: number
-  readonly #repeatsReasons: boolean
-  readonly #silence = new Silence((address) => this.#answers(address))
+  readonly #quotesErrors: boolean
+  readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
   readonly #reads: HttpClient
   readonly #writes: HttpClient
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
-    this.#repeatsReasons = options.repeatsReasons ?? false
+    this.#quotesErrors = options.quotesErrors ?? false
     const client = {
       connectTimeoutMs: options.connectTimeoutMs ?? 2_000,
       requestTimeoutMs: this.#requestTimeoutMs,
-      maxAnswerBytes: options.maxAnswerBytes ?? MAX_ANSWER_BYTES,
+      maxAnswerBytes: options.maxAnswerBytes ?? MAX_RESPONSE_BYTES,
       ...(options.tls === undefined ? {} : { tls: options.tls }),
       nsqdSecret: options.nsqdSecret || undefined,
     }
     this.#reads = new HttpClient({ ...client, keepAliveMs: KEEP_ALIVE_MS })
-    // Each write gets a new connection. A kept one may be closed by the server just as it is used, and a write
-    // can't be repeated.
+    // Each write gets a new connection. The server may close a keep-alive connection just as it is reused, and a write
+    // cannot be retried.
     this.#writes = new HttpClient(client)
   }
 
   /**
-   * @param read turns the JSON into the result; it may throw a {@link ShapeError}.
-   * @param hurry aborts the request; the error gives its reason. With it, a server that was silent last time is not
-   * asked at all.
+   * @param read converts the JSON; it may throw a {@link ShapeError}.
+   * @param deadline aborts the request, with its reason as the error. If it is given, a server whose last request timed
+   * out is skipped.
    * @throws {SourceError}
    */
   async get<T>(
@@ -73,21 +73,21 @@ export class Api {
     path: string,
     params: Params,
     read: (json: Json) => T,
-    hurry?: AbortSignal,
+    deadline?: AbortSignal,
   ): Promise<T> {
     const url = urlOf(address, path, params)
-    const silentMs = hurry === undefined ? undefined : this.#silence.of(address)
+    const silentMs = deadline === undefined ? undefined : this.#breaker.of(address)
     if (silentMs !== undefined) {
       const silence = formatGoDuration(Math.ceil(silentMs / 1_000) * 1_000)
       throw new SourceError(`Get "${url}": no answer for ${silence}`, address, 0)
     }
-    const text = await this.#ask('Get', this.#reads, address, url, { signal: hurry }).catch(
+    const text = await this.#ask('Get', this.#reads, address, url, { signal: deadline }).catch(
       (error: unknown) => {
-        if (hurry?.aborted === true || isTimeout(error)) this.#silence.add(address)
+        if (deadline?.aborted === true || isTimeout(error)) this.#breaker.add(address)
         throw error
       },
     )
-    this.#silence.delete(address)
+    this.#breaker.delete(address)
     const parse = WITH_USER_JSON.has(path)
       ? (await import('@tsq/daemon/json')).parseJson
       : JSON.parse
@@ -112,7 +112,7 @@ export class Api {
   }
 
   #readJson<T>(
-    question: string,
+    description: string,
     address: string,
     text: string,
     read: (json: Json) => T,
@@ -122,9 +122,9 @@ export class Api {
       return read(objectIn(parse(text), 'the answer'))
     } catch (error) {
       if (!(error instanceof ShapeError || error instanceof SyntaxError)) throw error
-      // A syntax error quotes the answer.
+      // The message of a SyntaxError would quote the response.
       const reason = error instanceof ShapeError ? error.message : 'it is not JSON'
-      throw new SourceError(`${question}: invalid response: ${reason}`, address, 200, error)
+      throw new SourceError(`${description}: invalid response: ${reason}`, address, 200, error)
     }
   }
 
@@ -144,8 +144,8 @@ export class Api {
     this.#writes.close()
   }
 
-  /** Whether it answers at all, even with an error. */
-  async #answers(address: string): Promise<boolean> {
+  /** Whether the server responds at all, even with an error. */
+  async #ping(address: string): Promise<boolean> {
     try {
       await this.#ask('Get', this.#reads, address, urlOf(address, '/ping', {}), {})
       return true
@@ -182,7 +182,7 @@ export class Api {
       })
       .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
     if (answer.status === 200) return answer.text
-    const reason = this.#repeatsReasons ? reasonIn(answer.text) : undefined
+    const reason = this.#quotesErrors ? reasonIn(answer.text) : undefined
     const status = `${answer.status} ${STATUS_CODES[answer.status] ?? ''}`.trimEnd()
     const code = codeIn(answer.text)
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`
@@ -198,7 +198,7 @@ export class Api {
     if (!('code' in error)) return error.message
     const code = String(error.code)
     const reason = REASONS[code]
-    // Only the texts of system calls are free of what the other side sent, such as names in its certificate.
+    // Only system call errors are sure to contain no text from the peer, such as the names in its certificate.
     if (!('syscall' in error)) return reason ?? code
     return reason === undefined ? error.message : `${error.message} (${reason})`
   }

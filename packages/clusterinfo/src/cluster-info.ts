@@ -10,7 +10,7 @@ import {
   type RegisteredNodes,
   registeredNodesIn,
 } from './node-info.ts'
-import { Patience } from './patience.ts'
+import { StragglerTimeout } from './straggler-timeout.ts'
 import { type Json, namesIn } from './shapes.ts'
 import { topicNamesIn, topicStatsIn } from './stats-in.ts'
 import type { TopicStats } from './stats.ts'
@@ -19,11 +19,11 @@ import { SourceError } from './upstream-error.ts'
 export interface ClusterInfoOptions extends ApiOptions {
   /** `host:port` of every nsqlookupd. */
   readonly lookupds: readonly string[]
-  /** `host:port` of every nsqd, for a cluster without nsqlookupd. Not looked at when there are lookupds. */
+  /** `host:port` of every nsqd, for a cluster without nsqlookupd. Ignored if there are lookupds. */
   readonly nsqds?: readonly string[]
   /** How long the other servers may take once one has answered. Without it only the request timeout applies. */
   readonly patienceMs?: number
-  /** Milliseconds since 1970; tests give a clock of their own. */
+  /** Unix milliseconds; tests supply their own clock. */
   readonly now?: () => number
 }
 
@@ -31,14 +31,13 @@ export interface ClusterInfoOptions extends ApiOptions {
 interface StatsFilter {
   readonly topic?: string
   readonly channel?: string
-  /** Clients too; left out unless asked for. */
+  /** Whether to include clients; false by default. */
   readonly clients?: boolean
 }
 
 /**
- * Asks the nsqlookupds and nsqds of a cluster over HTTP and merges what they say into one answer. A server that
- * doesn't answer, or answers something unusable, is named in a warning; when none answers, that is an {@link
- * UpstreamError}.
+ * Queries the nsqlookupds and nsqds of a cluster over HTTP and merges their responses. A server that fails or sends an
+ * invalid response is named in a warning. If all fail, an {@link UpstreamError} is thrown.
  *
  * Changes to the cluster are in `admin/`.
  */
@@ -48,7 +47,7 @@ export class ClusterInfo {
   readonly lookupApi: Api
   readonly nsqds: readonly string[]
   readonly #now: () => number
-  readonly #patienceMs: number | undefined
+  readonly #stragglerTimeoutMs: number | undefined
   #lookupds: readonly string[]
 
   constructor(options: ClusterInfoOptions) {
@@ -57,10 +56,10 @@ export class ClusterInfo {
     this.nsqds = options.nsqds ?? []
     this.#lookupds = options.lookupds
     this.#now = options.now ?? Date.now
-    this.#patienceMs = options.patienceMs
+    this.#stragglerTimeoutMs = options.patienceMs
   }
 
-  /** Takes effect with the next question. */
+  /** A change takes effect with the next request. */
   get lookupds(): readonly string[] {
     return this.#lookupds
   }
@@ -69,7 +68,7 @@ export class ClusterInfo {
     this.#lookupds = addresses
   }
 
-  /** Whether nodes are found by nsqlookupd. Otherwise only those given are known. */
+  /** Whether nodes are discovered through nsqlookupd. Otherwise only the configured ones are known. */
   get hasLookupds(): boolean {
     return this.#lookupds.length > 0
   }
@@ -78,12 +77,12 @@ export class ClusterInfo {
   async topics(): Promise<Answer<string[]>> {
     const gathered = this.hasLookupds
       ? await this.#askLookupds('/topics', {}, (json) => namesIn(json, 'topics'))
-      : await this.askAll(this.nsqds, (address, hurry) => this.#topicNames(address, hurry))
+      : await this.askAll(this.nsqds, (address, deadline) => this.#topicNames(address, deadline))
     const warnings = warningsOf(this.hasLookupds ? 'nsqlookupd' : 'nsqd', gathered)
     return { value: namesOf(gathered), warnings }
   }
 
-  /** The channels of a topic by nsqlookupd, those without a node too, sorted. @throws {UpstreamError} */
+  /** A topic's channels according to nsqlookupd, sorted, including those on no node. @throws {UpstreamError} */
   async channels(topic: string): Promise<Answer<string[]>> {
     const gathered = await this.#askLookupds('/channels', { topic }, (json) =>
       namesIn(json, 'channels'),
@@ -103,10 +102,10 @@ export class ClusterInfo {
   /** Every node of the cluster. @throws {UpstreamError} */
   async nodes(): Promise<Answer<NodeInfo[]>> {
     if (!this.hasLookupds) {
-      const gathered = await this.askAll(this.nsqds, async (address, hurry) => {
+      const gathered = await this.askAll(this.nsqds, async (address, deadline) => {
         const [info, topics] = await Promise.all([
-          this.api.get(address, '/info', {}, (json) => json, hurry),
-          this.#topicNames(address, hurry),
+          this.api.get(address, '/info', {}, (json) => json, deadline),
+          this.#topicNames(address, deadline),
         ])
         return ownInfo(address, info, topics)
       })
@@ -117,7 +116,7 @@ export class ClusterInfo {
   }
 
   /**
-   * What nodes say of their topics: of each node by itself, in the order of the nodes.
+   * Topic statistics per node, unmerged, in the order of the nodes.
    *
    * @throws {UpstreamError} also when there are no nodes.
    */
@@ -131,7 +130,7 @@ export class ClusterInfo {
   /**
    * Like `stats`, for callers that need only a part.
    *
-   * @param read picks that part from a node's answer; it may throw a `ShapeError`.
+   * @param read extracts that part from a node's response; it may throw a `ShapeError`.
    */
   async askForStats<T>(
     nodes: readonly NodeInfo[],
@@ -139,31 +138,31 @@ export class ClusterInfo {
     read: (json: Json, node: NodeInfo) => T,
   ): Promise<Answer<T[]>> {
     const params = statsParams(filter)
-    const gathered = await this.askAll(nodes, (node, hurry) =>
-      this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node), hurry),
+    const gathered = await this.askAll(nodes, (node, deadline) =>
+      this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node), deadline),
     )
     return { value: valuesOf(gathered), warnings: warningsOf('nsqd', gathered) }
   }
 
-  /** Asks every source. `ask` gets a signal that aborts when `patienceMs` is over. */
+  /** Queries every source. The signal passed to `ask` aborts when the straggler timeout expires. */
   async askAll<S, T>(
     sources: readonly S[],
-    ask: (source: S, hurry: AbortSignal | undefined) => Promise<T>,
+    ask: (source: S, deadline: AbortSignal | undefined) => Promise<T>,
     concurrency?: number,
   ): Promise<Gathered<S, T>> {
-    if (this.#patienceMs === undefined) {
+    if (this.#stragglerTimeoutMs === undefined) {
       return gather(sources, (source) => ask(source, undefined), concurrency)
     }
-    const patience = new Patience(this.#patienceMs)
+    const timeout = new StragglerTimeout(this.#stragglerTimeoutMs)
     try {
       const askOne = async (source: S): Promise<T> => {
-        const value = await ask(source, patience.asked())
-        patience.answered()
+        const value = await ask(source, timeout.asked())
+        timeout.answered()
         return value
       }
       return await gather(sources, askOne, concurrency)
     } finally {
-      patience.end()
+      timeout.end()
     }
   }
 
@@ -175,7 +174,7 @@ export class ClusterInfo {
 
   async #lookUp(topic: string): Promise<Answer<NodeInfo[]>> {
     const gathered = await this.#registered('/lookup', { topic })
-    // nsqlookupds don't share what they know, so it is normal that some don't know a topic.
+    // nsqlookupds do not share state, so it is normal for some not to know a topic.
     const isKnown = gathered.answers.length > 0
     const errors = gathered.errors.filter(({ status }) => !(isKnown && status === 404))
     const warnings = warningsOf('nsqlookupd', { ...gathered, errors })
@@ -189,18 +188,18 @@ export class ClusterInfo {
 
   async #findAmongNsqds(topic: string): Promise<Answer<NodeInfo[]>> {
     const params = statsParams({ topic })
-    const gathered = await this.askAll(this.nsqds, async (address, hurry) => {
-      const names = await this.api.get(address, '/stats', params, topicNamesIn, hurry)
+    const gathered = await this.askAll(this.nsqds, async (address, deadline) => {
+      const names = await this.api.get(address, '/stats', params, topicNamesIn, deadline)
       if (!names.includes(topic)) return []
-      const info = await this.api.get(address, '/info', {}, (json) => json, hurry)
+      const info = await this.api.get(address, '/info', {}, (json) => json, deadline)
       return [ownInfo(address, info, [topic])]
     })
     const nodes = inOrder(valuesOf(gathered).flat())
     return { value: nodes, warnings: warningsOf('nsqd', gathered) }
   }
 
-  #topicNames(address: string, hurry: AbortSignal | undefined): Promise<string[]> {
-    return this.api.get(address, '/stats', statsParams({}), topicNamesIn, hurry)
+  #topicNames(address: string, deadline: AbortSignal | undefined): Promise<string[]> {
+    return this.api.get(address, '/stats', statsParams({}), topicNamesIn, deadline)
   }
 
   #askLookupds<T>(
@@ -208,8 +207,8 @@ export class ClusterInfo {
     params: Params,
     read: (json: Json, address: string) => T,
   ): Promise<Gathered<string, T>> {
-    return this.askAll(this.#lookupds, (address, hurry) =>
-      this.lookupApi.get(address, path, params, (json) => read(json, address), hurry),
+    return this.askAll(this.#lookupds, (address, deadline) =>
+      this.lookupApi.get(address, path, params, (json) => read(json, address), deadline),
     )
   }
 
@@ -218,15 +217,15 @@ export class ClusterInfo {
    */
   async #registered(path: string, params: Params): Promise<Gathered<string, readonly NodeInfo[]>> {
     const { answers, errors } = await this.#askLookupds(path, params, registeredNodesIn)
-    const complaints = answers.flatMap(({ source, value }) => complaintsOf(source, path, value))
+    const invalid = answers.flatMap(({ source, value }) => registrationErrors(source, path, value))
     return {
       answers: answers.map(({ source, value }) => ({ source, value: value.nodes })),
-      errors: [...errors, ...complaints],
+      errors: [...errors, ...invalid],
     }
   }
 }
 
-function complaintsOf(lookupd: string, path: string, { leftOut }: RegisteredNodes): SourceError[] {
+function registrationErrors(lookupd: string, path: string, { leftOut }: RegisteredNodes): SourceError[] {
   if (leftOut === 0) return []
   const text = `Get "http://${lookupd}${path}": ${leftOut} invalid nsqd registrations ignored`
   return [new SourceError(text, lookupd, 200)]

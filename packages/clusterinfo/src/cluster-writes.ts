@@ -13,29 +13,29 @@ export interface NodeResult {
   readonly kind: UpstreamKind
   readonly ok: boolean
   readonly error?: string
-  /** How many messages it was about, where the server tells. */
+  /** Number of messages affected, if the server reports it. */
   readonly count?: number
   /** Unfinished messages that a seek discarded, where the server reports it. */
   readonly skipped?: number
 }
 
-/** Creates a topic, or a channel of it. @throws {UpstreamError} when no server could be asked for the nodes. */
+/** Creates a topic or channel. @throws {UpstreamError} if the topic's nodes cannot be looked up. */
 export async function create(
   cluster: ClusterInfo,
   topic: string,
   channel?: string,
 ): Promise<Answer<NodeResult[]>> {
   const steps = new Steps()
-  await steps.tell(cluster, 'nsqlookupd', cluster.lookupds, '/topic/create', { topic })
+  await steps.post(cluster, 'nsqlookupd', cluster.lookupds, '/topic/create', { topic })
   if (!cluster.hasLookupds) {
     // Without nsqlookupd nothing remembers a name, so the topic is created on the nodes themselves.
-    await steps.tell(cluster, 'nsqd', cluster.nsqds, '/topic/create', { topic })
+    await steps.post(cluster, 'nsqd', cluster.nsqds, '/topic/create', { topic })
   }
   if (channel === undefined) return steps.answer
   const params = { topic, channel }
-  await steps.tell(cluster, 'nsqlookupd', cluster.lookupds, '/channel/create', params)
-  const nodes = steps.noting(await cluster.topicNodes(topic))
-  await steps.tell(cluster, 'nsqd', addressesOf(nodes), '/channel/create', params)
+  await steps.post(cluster, 'nsqlookupd', cluster.lookupds, '/channel/create', params)
+  const nodes = steps.unwrap(await cluster.topicNodes(topic))
+  await steps.post(cluster, 'nsqd', addressesOf(nodes), '/channel/create', params)
   return steps.answer
 }
 
@@ -51,8 +51,8 @@ export async function tombstone(
 ): Promise<Answer<NodeResult[]>> {
   const steps = new Steps()
   const { lookupds } = cluster
-  await steps.tell(cluster, 'nsqlookupd', lookupds, '/topic/tombstone', { topic, node })
-  await steps.tell(cluster, 'nsqd', [node], '/topic/delete', {
+  await steps.post(cluster, 'nsqlookupd', lookupds, '/topic/tombstone', { topic, node })
+  await steps.post(cluster, 'nsqd', [node], '/topic/delete', {
     topic,
     cluster: 'false',
     tombstone: 'true',
@@ -73,13 +73,13 @@ class Steps {
     return { value: this.#results, warnings: this.#warnings }
   }
 
-  noting<T>({ value, warnings }: Answer<T>): T {
+  unwrap<T>({ value, warnings }: Answer<T>): T {
     this.#warnings.push(...warnings)
     return value
   }
 
   /** Sends a write to every server, even when one of them fails. */
-  async tell(
+  async post(
     cluster: ClusterInfo,
     kind: UpstreamKind,
     addresses: readonly string[],

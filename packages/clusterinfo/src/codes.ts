@@ -1,4 +1,4 @@
-/** What nsqd and nsqlookupd answer over HTTP where they refuse. */
+/** The HTTP error codes of nsqd and nsqlookupd. */
 const CODES: ReadonlySet<string> = new Set([
   'AUTH_FAILED',
   'AUTH_FIRST',
@@ -49,7 +49,7 @@ const CODES: ReadonlySet<string> = new Set([
   'UNSUPPORTED_ARG',
 ])
 
-/** The code in an answer such as `{"message":"TOPIC_NOT_FOUND"}`, without what follows it; undefined for any other text. */
+/** Extracts the code from a response such as `{"message":"TOPIC_NOT_FOUND"}`; undefined unless it is a known code. */
 export function codeIn(answer: string): string | undefined {
   const code =
     /^\{"message": ?"([A-Z_]+)(?: (?:[^"\\]|\\.)*)?"(?:,"detail":".*"|[^{}]*)\}\s*$/.exec(
@@ -58,15 +58,15 @@ export function codeIn(answer: string): string | undefined {
   return code !== undefined && CODES.has(code) ? code : undefined
 }
 
-const MOST_SHOWN = 500
+const MAX_REASON_LENGTH = 500
 
-/** The whole text of such an answer, for a terminal: nothing in it may command that. */
+/** The full error text of such a response, with control characters replaced so that it is safe to print. */
 export function reasonIn(answer: string): string | undefined {
   try {
     const { message, detail } = JSON.parse(answer) as { message?: unknown; detail?: unknown }
     if (typeof message !== 'string' || message === '') return undefined
     const text = typeof detail === 'string' ? `${message}: ${detail}` : message
-    return text.slice(0, MOST_SHOWN).replaceAll(/\p{C}/gu, '·')
+    return text.slice(0, MAX_REASON_LENGTH).replaceAll(/\p{C}/gu, '·')
   } catch {
     return undefined
   }

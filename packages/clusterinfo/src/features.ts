@@ -1,4 +1,4 @@
-// What nodes can do that NSQ's nsqd can't.
+// Features that tsq's nsqd has and NSQ's lacks.
 
 import type { ClusterInfo } from './cluster-info.ts'
 import { type Answer, warningsOf } from './gather.ts'
@@ -23,8 +23,8 @@ export async function featuresOf(
 ): Promise<Answer<NodeFeatures[]>> {
   const { value: nodes, warnings } = await cluster.topicNodes(topic)
   if (nodes.length === 0) return { value: [], warnings }
-  const gathered = await cluster.askAll(nodes.map(httpAddressOf), (address, hurry) =>
-    cluster.api.get(address, '/info', {}, featuresIn, hurry),
+  const gathered = await cluster.askAll(nodes.map(httpAddressOf), (address, deadline) =>
+    cluster.api.get(address, '/info', {}, featuresIn, deadline),
   )
   const value = gathered.answers.map(({ source, value: features }) => ({ node: source, features }))
   return { value, warnings: [...warnings, ...warningsOf('nsqd', gathered)] }

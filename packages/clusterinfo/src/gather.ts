@@ -1,21 +1,21 @@
 import { linesOf, SourceError, UpstreamError, type UpstreamKind } from './upstream-error.ts'
 
-/** The merged answer of many servers, with a warning for each step in which some did not answer. */
+/** A result merged from many servers, with a warning for each step in which some failed. */
 export interface Answer<T> {
   readonly value: T
   readonly warnings: readonly string[]
 }
 
-/** What several servers answered to the same question. */
+/** The responses of several servers to the same request. */
 export interface Gathered<S, T> {
   readonly answers: readonly { readonly source: S; readonly value: T }[]
   readonly errors: readonly SourceError[]
 }
 
-/** How many servers are asked at a time unless told otherwise. */
+/** Default number of concurrent requests. */
 const CONCURRENCY = 100
 
-/** Asks every source, a limited number at a time. Answers and errors keep the order of the sources. */
+/** Queries every source with limited concurrency. Results and errors keep the order of the sources. */
 export async function gather<S, T>(
   sources: readonly S[],
   ask: (source: S) => Promise<T>,
@@ -50,16 +50,16 @@ async function outcomeOf<S, T>(source: S, ask: (source: S) => Promise<T>): Promi
 }
 
 /**
- * The warnings of a step: none when all answered, one that names each that did not.
+ * The warnings of a step: none if all servers responded, otherwise one that names each failure.
  *
- * @throws {UpstreamError} when nobody answered, or there was nobody to ask.
+ * @throws {UpstreamError} if no server responded, or there was none to query.
  */
 export function warningsOf(kind: UpstreamKind, { answers, errors }: Gathered<unknown, unknown>) {
   if (answers.length === 0) throw new UpstreamError(kind, errors)
   return errors.length === 0 ? [] : [linesOf(errors)]
 }
 
-/** The `message` of an answer: empty, or `WARNING: ` and the steps that are incomplete. */
+/** The `message` field of a response: empty, or `WARNING: ` followed by the warnings. */
 export function warningMessage(warnings: readonly string[]): string {
   return warnings.length === 0 ? '' : `WARNING: ${warnings.join('; ')}`
 }

@@ -1,16 +1,16 @@
-// What our nsqd says in /stats of the nodes that it gossips with.
+// Parses the `gossip` section of nsqd's `/stats`.
 
 import { type Json, listIn, numberIn, objectIn, textIn } from './shapes.ts'
 
 const MAX_ABSENT = 100
 
-/** The others, as one node sees them. */
+/** The cluster's membership as one node sees it. */
 export interface GossipView {
-  /** Its own; grows whenever it has to say something new about itself, or that it is alive. */
+  /** This node's incarnation. It increases when the node updates its metadata or refutes a suspicion. */
   readonly incarnation: number
-  /** How many are there, itself included. */
+  /** Live members, including this node. */
   readonly member_count: number
-  /** Those that it suspects, or that died lately. */
+  /** Suspected and recently failed members. */
   readonly absent: readonly AbsentNode[]
 }
 

@@ -1,4 +1,4 @@
-// Asks nsqlookupd and nsqd over HTTP and merges the answers. Internal: for nsqadmin and the tools.
+// Queries nsqlookupd and nsqd over HTTP and merges the responses. Internal: for nsqadmin and the tools.
 
 export { TRANSPORT } from './admin/transport.ts'
 export type { Transport } from './admin/transport.ts'
@@ -22,7 +22,7 @@ export { nsqdSecretOption, readNsqdSecret } from './nsqd-secret.ts'
 export type { PartitionSummary } from './admin/types.ts'
 export { mergePartitions, partitionsIn, partitionWarnings } from './partitions.ts'
 export { replicationIn } from './replication.ts'
-export type { AdoptedHome, Replication, SilentHome } from './replication.ts'
+export type { AdoptedStream, Replication, SilentStream } from './replication.ts'
 export {
   listIn,
   nameIn,

@@ -23,7 +23,7 @@ export interface Latency {
   readonly host: string
 }
 
-/** A node's own figures. @throws {ShapeError} */
+/** Parses one node's latency. @throws {ShapeError} */
 export function latencyIn(object: Json): Latency {
   const given = object['e2e_processing_latency']
   const json = given === undefined || given === null ? {} : objectIn(given, 'latency')
@@ -43,7 +43,7 @@ export function latencyIn(object: Json): Latency {
   }
 }
 
-/** Merges the figures of several nodes. Nodes that don't measure add nothing. */
+/** Merges the latencies of several nodes. Nodes that do not measure add nothing. */
 export function mergeLatencies(
   latencies: readonly Latency[],
   topic: string,

@@ -5,7 +5,7 @@ import { isValidName } from '@tsq/protocol'
 
 import { type Json, listIn, numberIn, objectIn, ShapeError, textIn, textLike } from './shapes.ts'
 
-/** A registered nsqd, with the names nsqadmin gives its JSON. */
+/** A registered nsqd, with the field names of nsqadmin's JSON. */
 export interface NodeInfo {
   /** One `<nsqlookupd>/<address the node connected from>` each; null without nsqlookupd. */
   readonly remote_addresses: readonly string[] | null
@@ -36,7 +36,7 @@ const SEMVER =
   /^v?(\d{1,9})\.(\d{1,9})\.(\d{1,9})(?:-([0-9A-Za-z.-]{1,32}))?(?:\+[0-9A-Za-z.-]{1,32})?$/
 const HOST = /^[\w.:%-]{1,255}$/
 const HOST_AND_PORT = /^[\w.:%[\]-]{1,300}$/
-/** What operators call their zones and regions. */
+/** A zone or region name. */
 const LABEL = /^[\w.:/-]{1,64}$/
 
 /** What an nsqlookupd lists. */
@@ -79,7 +79,7 @@ function registeredNodeIn(value: unknown, lookupd: string): NodeInfo {
   }
 }
 
-/** A node by its own `/info`. @throws {ShapeError} */
+/** Parses a node's own `/info`. @throws {ShapeError} */
 export function ownInfoIn(json: Json, topics: readonly string[]): NodeInfo {
   return {
     ...identityIn(json),
@@ -136,7 +136,7 @@ function markOld(nodes: readonly NodeInfo[]): NodeInfo[] {
   }))
 }
 
-/** By host name, then by address, so that every answer has the same order. */
+/** Sorts by host name, then by address, so that responses have a stable order. */
 export function inOrder(nodes: readonly NodeInfo[]): NodeInfo[] {
   return nodes.toSorted(
     (a, b) =>

@@ -1,13 +1,13 @@
-// The secret for nsqds that ask for one over HTTP (`nsqd --http-auth`). From a file, since others see command lines.
+// The secret for nsqds that run with `--http-auth`. It is read from a file, because other users can see command lines.
 
 import { type Option, readSecretFile, text } from '@tsq/daemon'
 
-/** The option of every program that asks nsqds over HTTP. */
-export function nsqdSecretOption(place: { readonly group?: string } = {}): Option<string> {
+/** The option shared by all programs that query nsqd over HTTP. */
+export function nsqdSecretOption(section: { readonly group?: string } = {}): Option<string> {
   return text({
     flag: 'nsqd-secret-file',
     default: '',
-    ...place,
+    ...section,
     doc: 'file containing the secret for nsqd nodes that require AUTH or HTTP authentication; it is sent to no other server',
     check: (file) => {
       try {

@@ -1,55 +1,55 @@
-// What our nsqd says in /stats of the copies that its replicated topics have elsewhere.
+// Parses the `replication` section of nsqd's `/stats`.
 
 import { type Json, listIn, numberIn, objectIn, textIn } from './shapes.ts'
 
-/** More homes than this are not shown. */
-const MAX_HOMES = 100
+/** Further streams are not shown. */
+const MAX_STREAMS = 100
 const MAX_SERVERS = 5
 
-/** The copy of a node's replicated topics, its "home", and what it took over from dead nodes. */
+/** The state of a node's replica stream, and of the streams that it has adopted from dead nodes. */
 export interface Replication {
-  /** Empty while there is none. */
+  /** The name of the replica stream; empty while there is none. */
   readonly home: string
   /** `connecting`, `stating`, `open`, `no quorum`; newer nsqds may have others. */
   readonly state: string
-  /** Why nothing is acknowledged; empty while it is. */
+  /** Why writes are not being acknowledged; empty while they are. */
   readonly error: string
-  /** Whether NATS syncs what it acknowledges; null where nobody knows. */
+  /** Whether NATS fsyncs before it acknowledges; null if unknown. */
   readonly synced: boolean | null
   readonly bytes: number
   readonly waiting_bytes: number
-  /** Messages that are on this node's disk alone. */
+  /** Messages that exist only on this node's disk. */
   readonly without_copy_bytes: number
-  /** How long ago a copy was acknowledged; null before the first one. */
+  /** Time since the last acknowledged write; null before the first. */
   readonly last_ok_ms: number | null
   /** How many of three NATS servers can acknowledge a write; null where the node does not know. */
   readonly available_replicas: number | null
   readonly unavailable_servers: readonly string[]
-  readonly adopted: readonly AdoptedHome[]
-  readonly silent: readonly SilentHome[]
+  readonly adopted: readonly AdoptedStream[]
+  readonly silent: readonly SilentStream[]
 }
 
-export interface AdoptedHome {
+export interface AdoptedStream {
   readonly home: string
   /** The dead node: `broadcast_address:http_port`. */
   readonly from: string
   /** `reading`, `served`, `settled` */
   readonly state: string
-  /** What was left when it was taken over, and what still is; null until that is read. */
+  /** The backlog at adoption and now; null until the stream has been read. */
   readonly message_count: number | null
   readonly depth: number | null
   readonly bytes: number
   readonly read_bytes: number
 }
 
-/** The copy of a node that is silent, which nobody has taken over yet. */
-export interface SilentHome {
+/** The replica stream of an unresponsive node that has not been adopted yet. */
+export interface SilentStream {
   readonly home: string
   readonly from: string
   readonly bytes: number
-  /** Why the node that tells of it hasn't: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq`. */
+  /** Why the reporting node has not adopted it: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq`. */
   readonly why: string
-  /** When it will, if the silent one stays away; null if it cannot. */
+  /** Time until it adopts the stream, unless the owner returns; null if it cannot. */
   readonly due_ms: number | null
 }
 
@@ -71,29 +71,29 @@ export function replicationIn(stats: Json): Replication | undefined {
     unavailable_servers: listIn(json, 'unavailable_servers')
       .filter((name) => typeof name === 'string')
       .slice(0, MAX_SERVERS),
-    adopted: homesIn(json, 'adopted').map((home) => ({
-      home: textIn(home, 'home'),
-      from: textIn(home, 'from'),
-      state: textIn(home, 'state'),
-      message_count: numberOrNullIn(home, 'message_count'),
-      depth: numberOrNullIn(home, 'depth'),
-      bytes: numberIn(home, 'bytes'),
-      read_bytes: numberIn(home, 'read_bytes'),
+    adopted: streamsIn(json, 'adopted').map((stream) => ({
+      home: textIn(stream, 'home'),
+      from: textIn(stream, 'from'),
+      state: textIn(stream, 'state'),
+      message_count: numberOrNullIn(stream, 'message_count'),
+      depth: numberOrNullIn(stream, 'depth'),
+      bytes: numberIn(stream, 'bytes'),
+      read_bytes: numberIn(stream, 'read_bytes'),
     })),
-    silent: homesIn(json, 'silent').map((home) => ({
-      home: textIn(home, 'home'),
-      from: textIn(home, 'from'),
-      bytes: numberIn(home, 'bytes'),
-      why: textIn(home, 'why'),
-      due_ms: numberOrNullIn(home, 'due_ms'),
+    silent: streamsIn(json, 'silent').map((stream) => ({
+      home: textIn(stream, 'home'),
+      from: textIn(stream, 'from'),
+      bytes: numberIn(stream, 'bytes'),
+      why: textIn(stream, 'why'),
+      due_ms: numberOrNullIn(stream, 'due_ms'),
     })),
   }
 }
 
-function homesIn(json: Json, name: string): Json[] {
+function streamsIn(json: Json, name: string): Json[] {
   return listIn(json, name)
-    .slice(0, MAX_HOMES)
-    .map((home) => objectIn(home, 'a home'))
+    .slice(0, MAX_STREAMS)
+    .map((stream) => objectIn(stream, 'a home'))
 }
 
 function numberOrNullIn(json: Json, name: string): number | null {

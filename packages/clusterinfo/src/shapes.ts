@@ -1,16 +1,16 @@
-// Reads answers of other servers. Every field is checked before it is used.
+// Parses responses from other servers. Every field is validated before it is used.
 
 import { isValidName } from '@tsq/protocol'
 
 export type Json = Readonly<Record<string, unknown>>
 
-/** An answer that isn't what its sender should send. The message says where and why. */
+/** A malformed response. The message names the field and the problem. */
 export class ShapeError extends Error {
   override readonly name = 'ShapeError'
   readonly code = 'ERR_SHAPE'
 }
 
-/** Longer texts are cut: only people read them. */
+/** Longer strings are truncated, since they are only displayed. */
 const MAX_TEXT_LENGTH = 1_024
 /** Invisible characters, and those that change how the others are shown. */
 const INVISIBLE = /\p{C}/gu
@@ -55,7 +55,7 @@ export function textIn(object: Json, name: string): string {
   throw new ShapeError(`${name} is not text`)
 }
 
-/** Text that looks as it should; empty where it doesn't. @throws {ShapeError} */
+/** A string if it matches the pattern; otherwise empty. @throws {ShapeError} */
 export function textLike(object: Json, name: string, pattern: RegExp): string {
   const value = textIn(object, name)
   return pattern.test(value) ? value : ''

@@ -1,4 +1,4 @@
-// Reads an nsqd's answer to /stats?format=json.
+// Parses nsqd's `/stats?format=json`.
 
 import { latencyIn } from './latency.ts'
 import { httpAddressOf, type NodeInfo } from './node-info.ts'
@@ -7,7 +7,7 @@ import type { ChannelStats, ClientStats, DeliveryCounts, TopicStats } from './st
 
 const NANOS_PER_SECOND = 1e9
 
-/** Whose answer it is, and when it came. */
+/** The node that responded, and when. */
 interface From {
   readonly node: NodeInfo
   readonly address: string

@@ -1,4 +1,4 @@
-// What nsqd says of its topics, channels and clients, with the names nsqadmin gives its JSON.
+// nsqd's topic, channel and client statistics, with the field names of nsqadmin's JSON.
 
 import type { Latency } from './latency.ts'
 
@@ -79,7 +79,7 @@ export interface TopicStats {
   readonly message_count: number
   readonly nodes: readonly TopicStats[] | null
   readonly channels: readonly ChannelStats[] | null
-  /** Whether it has copies elsewhere. Only nsqds with `--replicate-to` say so. */
+  /** Present only on nsqds that run with `--replicate-to`. */
   readonly replicated?: boolean
   readonly paused: boolean
   readonly e2e_processing_latency: Latency | null

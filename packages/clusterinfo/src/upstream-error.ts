@@ -1,13 +1,13 @@
 /** Which kind of server was asked. */
 export type UpstreamKind = 'nsqlookupd' | 'nsqd'
 
-/** One server that didn't answer as it should. The message names its URL or repeats its answer. */
+/** A failed request to one server. The message names the URL or quotes the response. */
 export class SourceError extends Error {
   override readonly name = 'SourceError'
   readonly code = 'ERR_SOURCE'
   /** The server as configured or announced: `host:port`. */
   readonly address: string
-  /** Of the answer; 0 when there was none. */
+  /** The HTTP status; 0 if there was no response. */
   readonly status: number
   /** The error code in the response, such as `TOPIC_NOT_FOUND`, if it is a known one. */
   readonly serverCode: string | undefined
@@ -37,7 +37,7 @@ export class UpstreamError extends Error {
     this.errors = errors
   }
 
-  /** Whether every server answered that there is no such thing. */
+  /** Whether every server responded with 404. */
   get isNotFound(): boolean {
     return this.errors.length > 0 && this.errors.every(({ status }) => status === 404)
   }

@@ -7,20 +7,20 @@ const MIB = 1024 * 1024
 export interface MemoryHolder {
   /** Starts at 0; only {@link ConnectionMemory} changes it. */
   heldBytes: number
-  /** Closes the connection, because all of them together hold too much. */
+  /** Closes the connection because the process-wide limit is exceeded. */
   closeForMemory(): void
 }
 
 /**
- * Limits what all connections of a process hold together: incomplete commands and requests, and answers that nobody
- * has read. Each connection has limits of its own, but there may be thousands. Past the limit the connection that
- * holds most is closed, the oldest one first among equals. A peer that sends and reads normally holds almost
- * nothing, so it is never the one.
+ * Limits the memory that all connections of a process hold together: incomplete commands and requests, and unread
+ * responses. Per-connection limits are not enough, because there may be thousands of connections. Above the limit the
+ * largest holder is closed, the oldest first on a tie. A peer that sends and reads normally holds almost nothing, so it
+ * is never closed.
  */
 export class ConnectionMemory {
   readonly limitBytes: number
   #heldBytes = 0
-  /** Those that hold something, oldest first. */
+  /** Connections that hold any bytes, oldest first. */
   readonly #holders = new Set<MemoryHolder>()
 
   constructor(limitBytes: number) {
@@ -31,7 +31,7 @@ export class ConnectionMemory {
     return this.#heldBytes
   }
 
-  /** Notes that `holder` now holds `bytes`, 0 for nothing. It may be closed before this returns. */
+  /** Records that `holder` now holds `bytes`. It may be closed before this returns. */
   set(holder: MemoryHolder, bytes: number): void {
     if (bytes === holder.heldBytes) return
     if (holder.heldBytes === 0) this.#holders.add(holder)

@@ -30,7 +30,7 @@ const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 const MAX_ATTEMPTS = 20
 const PROBE_TIMEOUT_MS = 1_000
 /** Sockets left by processes that were killed while starting are removed when they are older than this. */
-const LITTER_AGE_MS = 60_000
+const ORPHAN_AGE_MS = 60_000
 
 /** The file calls that the lock makes; tests replace them by failing ones. */
 export type LockFs = Pick<
@@ -58,11 +58,11 @@ export class DataPathError extends StartupError {
   }
 }
 
-/** While it is held, no other instance uses the folder. It ends with the process, however that ends. */
+/** Excludes other instances from the folder. It is released when the process ends, even by a crash. */
 export interface DataPathLock extends AsyncDisposable {
   /** The absolute path of the folder. */
   readonly path: string
-  /** Lets the next instance in. One promise for every caller. */
+  /** Idempotent. */
   release(): Promise<void>
 }
 
@@ -140,8 +140,8 @@ class Lock implements DataPathLock {
     this.#fs.accessSync(this.path, nodeFs.constants.W_OK)
     const isLocked = this.#lockFile()
     if (this.#inodeOf(LOCK_NAME) !== undefined) {
-      const life = await this.#probe(LOCK_NAME)
-      if (life.kind === 'alive') throw inUse(this.#folder, life.pid)
+      const owner = await this.#probe(LOCK_NAME)
+      if (owner.kind === 'alive') throw inUse(this.#folder, owner.pid)
     }
     if (isLocked) return
     if (!this.#hasAbstractName) throw socketError
@@ -160,9 +160,9 @@ class Lock implements DataPathLock {
     return true
   }
 
-  async #probe(name: string): Promise<Life> {
-    const life = await probe(this.#folder.socketPath(name))
-    if (life.kind !== 'denied') return life
+  async #probe(name: string): Promise<ProbeResult> {
+    const owner = await probe(this.#folder.socketPath(name))
+    if (owner.kind !== 'denied') return owner
     // Only earlier releases leave a socket that others cannot probe. One that still ran in this network namespace would
     // hold the abstract name, and its data files are private to its user.
     if (this.#hasAbstractName) return { kind: 'dead' }
@@ -186,7 +186,7 @@ class Lock implements DataPathLock {
 
   async #release(): Promise<void> {
     if (this.#fileDescriptor !== undefined) this.#fs.closeSync(this.#fileDescriptor)
-    // The name goes while the socket still listens, so nobody finds a dead socket after a clean stop.
+    // Unlink before closing the socket, so that a clean shutdown never exposes a stale lock.
     if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {
       tryUnlink(join(this.path, LOCK_NAME), this.#fs)
     }
@@ -242,7 +242,7 @@ function checkFolder(path: string, fs: LockFs): void {
   if (!isFolder) throw new DataPathError(path, 'is not a directory')
 }
 
-/** A socket that tells anyone who connects which process holds it. It does not keep the process alive. */
+/** Listens on a socket that replies with this process's pid. It does not keep the process alive. */
 function listen(path: string): Promise<Server> {
   const server = createServer((socket) => {
     socket.on('error', () => socket.destroy())
@@ -270,8 +270,8 @@ async function takeAbstractName(folder: Folder, fs: LockFs): Promise<Server[]> {
     } catch (error) {
       if (codeOf(error) !== 'EADDRINUSE') return []
     }
-    const life = await probe(name)
-    if (life.kind === 'alive') throw inUse(folder, life.pid)
+    const owner = await probe(name)
+    if (owner.kind === 'alive') throw inUse(folder, owner.pid)
   }
   throw contended(folder)
 }
@@ -293,9 +293,9 @@ async function takeName(
       if (codeOf(error) !== 'EEXIST') throw error
     }
     const inode = inodeOf(name, fs)
-    const life = await probeName(LOCK_NAME)
-    if (life.kind === 'alive') throw inUse(folder, life.pid)
-    if (life.kind === 'dead') await moveAway(folder, ownName, inode, fs, probeName)
+    const owner = await probeName(LOCK_NAME)
+    if (owner.kind === 'alive') throw inUse(folder, owner.pid)
+    if (owner.kind === 'dead') await moveAway(folder, ownName, inode, fs, probeName)
   }
   throw contended(folder)
 }
@@ -324,8 +324,8 @@ async function moveAway(
   }
   const isSame = inodeOf(aside, fs) === deadInode
   // Inode numbers are reused, so the same number is checked once more.
-  const life = isSame ? await probeName(asideName) : undefined
-  if (life?.kind !== 'dead') {
+  const owner = isSame ? await probeName(asideName) : undefined
+  if (owner?.kind !== 'dead') {
     try {
       fs.linkSync(aside, name)
     } catch (error) {
@@ -335,7 +335,7 @@ async function moveAway(
   tryUnlink(aside, fs)
 }
 
-type Life =
+type ProbeResult =
   | { readonly kind: 'alive'; readonly pid: string }
   | { readonly kind: 'dead' }
   /** The name vanished meanwhile. */
@@ -344,17 +344,17 @@ type Life =
   | { readonly kind: 'denied' }
 
 /** Probes the socket of this name in the folder. */
-type Probe = (name: string) => Promise<Life>
+type Probe = (name: string) => Promise<ProbeResult>
 
-/** Asks a socket for its process. One that accepts but doesn't say, because it is busy, is alive. */
-function probe(path: string): Promise<Life> {
+/** Asks a socket for its pid. A process that accepts the connection but is too busy to reply counts as alive. */
+function probe(path: string): Promise<ProbeResult> {
   return new Promise((resolve) => {
     let pid = ''
     const socket = connect({ path })
-    const finish = (life: Life): void => {
+    const finish = (owner: ProbeResult): void => {
       clearTimeout(deadline)
       socket.destroy()
-      resolve(life)
+      resolve(owner)
     }
     const alive = (): void => finish({ kind: 'alive', pid: /^\d+$/.test(pid) ? pid : 'unknown' })
     const deadline = setTimeout(alive, PROBE_TIMEOUT_MS)
@@ -378,7 +378,7 @@ function sweep(folder: Folder, fs: LockFs): void {
     if (!name.startsWith(`${LOCK_NAME}.`)) continue
     const path = join(folder.path, basename(name))
     try {
-      if (Date.now() - fs.statSync(path).mtimeMs > LITTER_AGE_MS) fs.unlinkSync(path)
+      if (Date.now() - fs.statSync(path).mtimeMs > ORPHAN_AGE_MS) fs.unlinkSync(path)
     } catch {
       // Gone already, or not ours to remove; neither matters.
     }
@@ -413,7 +413,7 @@ function tryUnlink(path: string, fs: LockFs): void {
   try {
     fs.unlinkSync(path)
   } catch {
-    // A name that is already gone is what was wanted; one that stays is swept by a later start.
+    // Either already removed, or left for the next start to sweep.
   }
 }
 

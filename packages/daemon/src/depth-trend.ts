@@ -1,39 +1,35 @@
-/** The rate is measured over at least this long, once there are enough looks, and over at most twice as long. */
-const PACE_MS = 10_000
-/** Two looks closer together than this give no rate. */
-const LEAST_MS = 1_000
+/** Given enough samples, the rate is measured over one to two of these windows. */
+const RATE_WINDOW_MS = 10_000
+/** Samples closer together than this give no rate. */
+const MIN_INTERVAL_MS = 1_000
 /** A growing queue must be deeper after each interval of this length. */
 const GROWTH_MS = 60_000
 
-/** The depth at one moment. */
-interface Look {
+interface Sample {
   readonly atMs: number
   readonly depth: number
 }
 
-/**
- * Whether a queue grows or drains, and how fast, measured each time its depth is looked at. Keeps three looks and
- * no timer.
- */
+/** Tracks how fast a queue grows or drains, from depths sampled on demand. Keeps three samples and no timer. */
 export class DepthTrend {
-  /** Messages a second, negative while it drains; undefined until two looks are far enough apart. */
+  /** Messages per second, negative while draining; undefined until two samples are far enough apart. */
   perSecond: number | undefined
-  /** Since when each minute has ended deeper than the one before; undefined while it doesn't grow. */
+  /** Start of the current run of minutes in which the depth grew; undefined if it is not growing. */
   growingSinceMs: number | undefined
   /** The start of the current measurement, and of the next one. */
-  #from: Look | undefined
-  #next: Look | undefined
-  #minute: Look | undefined
+  #from: Sample | undefined
+  #next: Sample | undefined
+  #minute: Sample | undefined
 
-  /** @param nowMs from a clock that only goes forward. */
+  /** @param nowMs from a monotonic clock. */
   look(nowMs: number, depth: number): void {
     const look = { atMs: nowMs, depth }
     this.#from ??= look
     this.#next ??= look
     this.#minute ??= look
     const elapsedMs = nowMs - this.#from.atMs
-    if (elapsedMs >= LEAST_MS) this.perSecond = ((depth - this.#from.depth) * 1_000) / elapsedMs
-    if (nowMs - this.#next.atMs >= PACE_MS) {
+    if (elapsedMs >= MIN_INTERVAL_MS) this.perSecond = ((depth - this.#from.depth) * 1_000) / elapsedMs
+    if (nowMs - this.#next.atMs >= RATE_WINDOW_MS) {
       this.#from = this.#next
       this.#next = look
     }

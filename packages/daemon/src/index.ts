@@ -1,4 +1,4 @@
-// What every tsq daemon shares. Internal: promises nothing to others.
+// Code shared by all tsq daemons. Internal: not a public API.
 
 export { formatGoDuration } from './go/duration.ts'
 export { goJson } from './go/json.ts'
@@ -76,17 +76,17 @@ export type { DataPathLock } from './data-path-lock.ts'
 
 export { openFilesLimit } from './open-files-limit.ts'
 
-export { processFigures } from './process-figures.ts'
+export { processFigures } from './process-stats.ts'
 export { exitProcess } from './exit.ts'
-export { exitWithoutStart, runForLife } from './process-life.ts'
-export type { LastWords, Running, SignalHandlers } from './process-life.ts'
+export { exitWithoutStart, runForLife } from './run-process.ts'
+export type { LastWords, Running, SignalHandlers } from './run-process.ts'
 export { runDaemon } from './run-daemon.ts'
 export { Pattern, PatternBudget, PatternError } from './pattern.ts'
 export { strftime, unknownTimeCode } from './strftime.ts'
 
 export { ConnectionMemory, connectionBytesOption } from './connection-memory.ts'
 export type { MemoryHolder } from './connection-memory.ts'
-export { HeldBytes } from './held-bytes.ts'
+export { HeldBytes } from './read-buffer.ts'
 export { StatusLine } from './status-line.ts'
 export { MAX_TIMER_MS } from './timers.ts'
 export { readSecretFile, readTextFile } from './text-file.ts'

@@ -4,9 +4,9 @@ import path from 'node:path'
 import { StartupError } from './startup-error.ts'
 
 /**
- * Makes a folder, and those above it. Node's own `recursive` never returns where no folder can be made, such as in /proc.
+ * Creates a folder and its parents. Node's `recursive` option hangs where folders cannot be created, such as in /proc.
  *
- * @throws {StartupError} if there is none then.
+ * @throws {StartupError} if the folder does not exist afterwards.
  */
 export function makeFolder(folder: string): void {
   const missing: string[] = []
@@ -14,7 +14,7 @@ export function makeFolder(folder: string): void {
   try {
     for (const one of missing) mkdirSync(one)
   } catch (error) {
-    // Somebody else may have made it meanwhile.
+    // Another process may have created it in the meantime.
     if (!isFolder(folder)) throw failure(folder, (error as Error).message, error)
   }
   if (!isFolder(folder)) throw failure(folder, 'a file with this name exists')

@@ -1,8 +1,8 @@
-// Metrics for Prometheus, read when somebody asks.
+// Prometheus metrics, evaluated on each scrape.
 
 import { HttpReply } from './http/reply.ts'
 import type { Route } from './http/routes.ts'
-import { processFigures } from './process-figures.ts'
+import { processFigures } from './process-stats.ts'
 
 /** One sample: a value for each label, and the measurement. */
 export type MetricSample<T = number> = readonly [labels: readonly string[], value: T]
@@ -71,7 +71,7 @@ export class Metrics {
     })
   }
 
-  /** The text in pieces of a line or two. Each metric is read when its turn comes. */
+  /** Yields the text a line or two at a time. Each metric is read lazily. */
   *lines(): Generator<string> {
     let isFirst = true
     for (const lines of this.#metrics) {

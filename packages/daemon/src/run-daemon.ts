@@ -5,8 +5,8 @@ import { loggerOf } from './log/options.ts'
 import type { LogOptionTable } from './log/options.ts'
 import { resolveOptions } from './options/resolve.ts'
 import type { OptionRules, OptionsOf, OptionTable } from './options/table.ts'
-import { exitWithoutStart, runForLife } from './process-life.ts'
-import type { LastWords, Running } from './process-life.ts'
+import { exitWithoutStart, runForLife } from './run-process.ts'
+import type { LastWords, Running } from './run-process.ts'
 import { StartupError } from './startup-error.ts'
 
 /** Passed to a daemon's `start`. */
@@ -17,7 +17,7 @@ interface DaemonContext {
   readonly stopping: AbortSignal
 }
 
-interface DaemonFrame<T extends OptionTable, D extends Running> {
+interface DaemonSpec<T extends OptionTable, D extends Running> {
   /** The command's name, such as `nsqd`. */
   readonly program: string
   readonly table: T
@@ -36,10 +36,10 @@ interface DaemonFrame<T extends OptionTable, D extends Running> {
 
 /** Runs a daemon for the life of the process. For `main.ts` files only. */
 export async function runDaemon<T extends OptionTable & LogOptionTable, D extends Running>(
-  frame: DaemonFrame<T, D>,
+  spec: DaemonSpec<T, D>,
 ): Promise<void> {
-  const { program, versionText } = frame
-  const resolution = resolveOptions(frame.table, frame)
+  const { program, versionText } = spec
+  const resolution = resolveOptions(spec.table, spec)
   if (resolution.kind !== 'options') {
     return exitWithoutStart(resolution, versionText, (text, reason) => {
       // No options, hence no log settings yet: the default line format.
@@ -50,14 +50,14 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
   const { values, warnings } = resolution
   const logger = loggerOf(values)
   for (const warning of warnings) logger.warn(warning)
-  const lastWords = lastWordsIn(logger, program)
+  const lastWords = exitReporterFor(logger, program)
   // nsqd dies of SIGHUP without writing anything.
-  await runForLife<D>({ ...frame, lastWords, onHangup: 'stop' }, (stop, stopping) =>
-    frame.start(values, logger, { stop, stopping }),
+  await runForLife<D>({ ...spec, lastWords, onHangup: 'stop' }, (stop, stopping) =>
+    spec.start(values, logger, { stop, stopping }),
   )
 }
 
-function lastWordsIn(logger: Logger, program: string): LastWords {
+function exitReporterFor(logger: Logger, program: string): LastWords {
   return {
     notStarted: (error) => {
       if (error instanceof StartupError)

@@ -1,6 +1,6 @@
 import { VERSION } from '@tsq/protocol'
 
-/** The NSQ release that ours behaves like. Clients, peers and scripts are told this version. */
+/** The NSQ release that tsq is compatible with. This version is reported to clients, peers and scripts. */
 export const NSQ_VERSION = '1.3.0'
 /** Has the form that NSQ's daemons use, because scripts look for it. */
 export const BUILT_WITH = `(built w/node${process.versions.node})`

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { GatheredLines } from '../src/log/standard-error.ts'
+import { BatchedLines } from '../src/log/standard-error.ts'
 
 test('the lines of a turn of the event loop are written together, in order', async () => {
   const written: string[] = []
-  const lines = new GatheredLines({ write: (text) => void written.push(text) })
+  const lines = new BatchedLines({ write: (text) => void written.push(text) })
   lines.write('a\n')
   lines.write('b\n')
   await turn()
@@ -16,7 +16,7 @@ test('the lines of a turn of the event loop are written together, in order', asy
 
 test('what was gathered can be written at once', async () => {
   const written: string[] = []
-  const lines = new GatheredLines({ write: (text) => void written.push(text) })
+  const lines = new BatchedLines({ write: (text) => void written.push(text) })
   lines.write('a\n')
   lines.flush()
   assert.deepEqual(written, ['a\n'])

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import { type AdoptedHome, type Replication, replicationIn } from '@tsq/clusterinfo'
+import { type AdoptedStream, type Replication, replicationIn } from '@tsq/clusterinfo'
 
 import { type ReplicatingNode, replicationWarnings } from '../src/sampler/replication-warnings.ts'
 import { watched } from './support/admin.ts'
@@ -15,7 +15,7 @@ function node(address: string, given: object = {}): ReplicatingNode {
   return { address, replication, upMs: 60_000 }
 }
 
-function adopted(given: Partial<AdoptedHome> = {}): AdoptedHome {
+function adopted(given: Partial<AdoptedStream> = {}): AdoptedStream {
   const counts = { message_count: 120_431, depth: 120_431, bytes: 40 * MIB, read_bytes: 40 * MIB }
   return { home: '17_b1', from: 'b1:4151', state: 'served', ...counts, ...given }
 }

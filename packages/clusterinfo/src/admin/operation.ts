@@ -29,9 +29,9 @@ export class Operation {
   }
 
   /**
-   * The parameters that have replicated nodes record a change in their catalog, once. Other nodes ignore them.
+   * Parameters that make replicated nodes record a change in the cluster catalog exactly once. Other nodes ignore them.
    *
-   * @param step tells apart the changes of one operation.
+   * @param step distinguishes the changes of one operation.
    */
   scope(step: string): Params {
     return { cluster: String(this.#isWholeCluster), request_id: `${this.#id}-${step}` }

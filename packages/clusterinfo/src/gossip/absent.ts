@@ -2,27 +2,27 @@ import { hostPort } from '@tsq/daemon'
 import type { Member } from '@tsq/memberlist'
 
 import type { AbsentNode } from '../gossip-in.ts'
-import { decodeAbout, type NodeAbout } from './about.ts'
+import { decodeMeta, type NodeAbout } from './node-meta.ts'
 import type { KnownNode } from './directory.ts'
 
-/** The members that are suspected or dead, but for those that were started again, under another name. */
+/** The suspected or dead members, except those that have restarted under a new name. */
 export function absentNodes(
   members: readonly Pick<Member, 'incarnation' | 'meta' | 'state'>[],
   nodes: Iterable<Pick<KnownNode, 'about' | 'isHere'>>,
 ): AbsentNode[] {
   const startedAt = new Map<string, number>()
   for (const { isHere, about } of nodes) {
-    const place = placeOf(about)
-    if (isHere) startedAt.set(place, Math.max(about.startedAt, startedAt.get(place) ?? 0))
+    const key = addressKey(about)
+    if (isHere) startedAt.set(key, Math.max(about.startedAt, startedAt.get(key) ?? 0))
   }
   return members.flatMap(({ state, incarnation, meta }) => {
-    const about = decodeAbout(meta)
+    const about = decodeMeta(meta)
     if (state === 'alive' || state === 'left' || about === undefined) return []
-    if ((startedAt.get(placeOf(about)) ?? 0) > about.startedAt) return []
+    if ((startedAt.get(addressKey(about)) ?? 0) > about.startedAt) return []
     return [{ node: hostPort(about.broadcastAddress, about.httpPort), state, incarnation }]
   })
 }
 
-function placeOf({ broadcastAddress, tcpPort, httpPort }: NodeAbout): string {
+function addressKey({ broadcastAddress, tcpPort, httpPort }: NodeAbout): string {
   return `${broadcastAddress} ${tcpPort} ${httpPort}`
 }

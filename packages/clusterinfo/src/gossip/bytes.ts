@@ -2,7 +2,7 @@ const FIRST_BYTES = 256
 const MAX_TEXT_BYTES = 255
 const TIME_BYTES = 6
 
-/** Writes what gossiping nodes send each other: numbers, and texts of up to 255 bytes. */
+/** Encodes the fields of gossip messages: integers, and strings of up to 255 bytes. */
 export class ByteWriter {
   #bytes = Buffer.allocUnsafe(FIRST_BYTES)
   #length = 0
@@ -34,7 +34,7 @@ export class ByteWriter {
     return this
   }
 
-  /** @param ms since 1970 */
+  /** @param ms Unix milliseconds. */
   time(ms: number): this {
     return this.number(ms, TIME_BYTES)
   }
@@ -54,13 +54,13 @@ export class ByteWriter {
   }
 }
 
-/** Reads the same. Every function throws a RangeError where the bytes end too early. */
+/** Decodes what ByteWriter wrote. Every method throws a RangeError on truncated input. */
 export class ByteReader {
   readonly #bytes: Buffer
   readonly #latest: number
   #at = 0
 
-  /** @param latest no time may be after it */
+  /** @param latest later timestamps are rejected. */
   constructor(bytes: Uint8Array, latest = Infinity) {
     this.#latest = latest
     this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,7 +1,7 @@
 import { goJson, hostPort } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
-import type { NodeAbout } from './about.ts'
+import type { NodeAbout } from './node-meta.ts'
 import { Names } from './names.ts'
 
 /** The topics of a node, each with its channels. */
@@ -11,27 +11,27 @@ export type Topics = ReadonlyMap<string, ReadonlySet<string>>
 export interface Change {
   readonly topic: string
   readonly channel: string
-  /** `gone` also deletes the name; `known` only makes others remember it. */
+  /** `had`: the node has it. `gone`: the node deleted it, and the name too. `known`: only registers the name. */
   readonly kind: 'had' | 'gone' | 'known'
   readonly at: number
 }
 
-/** What is known of one node. */
+/** A node with its list of topics and channels. */
 export class KnownNode {
   readonly name: string
   readonly about: NodeAbout
   /** Its fields as `/lookup` and `/nodes` show them, without the braces. */
   readonly jsonFields: string
-  /** `host:port` where clients reach it. */
+  /** `host:port` of its TCP listener. */
   readonly address: string
   /** Alive or suspected. */
   isHere = true
-  /** When it was last asked for its list, and when it went; milliseconds since 1970. */
+  /** When its list was last requested, and when it was declared dead, in Unix milliseconds. */
   askedAt = 0
   goneAt = 0
-  /** Grows with every change of its list; 0 while the list isn't known. */
+  /** Incremented by every change to its list; 0 until the list is received. */
   version = 0
-  /** The latest version that was heard of. It may be ahead of the list. */
+  /** The highest version announced. It may be ahead of the list. */
   latestVersion = 0
   #topics = new Map<string, Set<string>>()
   #size = 0
@@ -90,12 +90,12 @@ export function sizeOf(topics: Topics): number {
   return size
 }
 
-/** All nodes that gossip, with their topics and channels, and the names that outlive them. It answers as nsqlookupd does. */
+/** All gossiping nodes with their topics and channels, and the names that outlive them. Serves nsqlookupd's queries. */
 export class Directory {
   readonly names = new Names()
   readonly nodes = new Map<string, KnownNode>()
 
-  /** The nodes that clients are sent to. Of two with one address it is the one started last, since the other must be gone. */
+  /** The nodes to return to clients. Of two with the same address, the older must be gone and is omitted. */
   listed(): KnownNode[] {
     const byAddress = new Map<string, KnownNode>()
     for (const node of this.nodes.values()) {
@@ -128,7 +128,7 @@ export class Directory {
     return [...names].toSorted()
   }
 
-  /** The channels that a new topic should have, so that they miss none of its messages. */
+  /** The durable channels to create with a new topic, so that they miss none of its messages. */
   lastingChannels(topic: string): string[] {
     return this.channels(topic).filter((name) => !isEphemeralName(name))
   }

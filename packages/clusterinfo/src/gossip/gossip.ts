@@ -1,4 +1,4 @@
-import type { NodeAbout } from './about.ts'
+import type { NodeAbout } from './node-meta.ts'
 import { type Change, Directory, KnownNode, sizeOf, type Topics } from './directory.ts'
 import {
   decodeMessage,
@@ -10,47 +10,50 @@ import {
 } from './messages.ts'
 import { Names, type NameTimes } from './names.ts'
 
-/** More changes at once aren't sent; the others then ask for the whole list. */
+/** Larger batches of changes are not sent; the other nodes request the whole list instead. */
 const MAX_CHANGES = 256
-/** More topics and channels than this, of all nodes together, aren't believed. They need some 600 MB at most. */
+/** Maximum number of topics and channels over all nodes. That many take about 600 MB. */
 const MAX_LISTED = 2_000_000
 const ASK_AGAIN_AFTER_MS = 1_000
-/** How long the list of a dead node is kept, in case that it comes back. */
+/** How long the list of a dead node is kept, in case it returns. */
 const KEEP_DEAD_MS = 600_000
-/** Clocks may be wrong, even at 1970. Times that are further ahead than this would be followed until there are no later ones. */
+/**
+ * Timestamps further ahead are rejected, because the logical clock would follow them and overflow. The limit is
+ * generous, since a node's clock may still be at 1970.
+ */
 const MAX_AHEAD_MS = 100 * 365 * 24 * 3_600_000
-/** Besides the node's name. */
+/** Excludes the node's name. */
 const CHANGES_HEADER_BYTES = 7
 
-/** How a node reaches the others. */
-export interface GossipWorld {
-  /** Milliseconds since 1970. */
+/** The clock and the transport. */
+export interface GossipContext {
+  /** Unix milliseconds. */
   now(): number
-  /** Runs something when what is being done now is over. */
+  /** Runs a callback after the current task. */
   soon(run: () => void): void
-  /** The most bytes that `tellAll` takes. */
+  /** Maximum size of a broadcast. */
   packetBytes(): number
-  /** Tells every other node at once. Some may miss it. */
-  tellAll(bytes: Uint8Array): void
-  /** Tells one node something of any length, when its turn comes. One of a kind is enough. It may fail. */
-  tell(node: string, kind: string, write: () => Uint8Array): void
+  /** Best-effort delivery to all other nodes. */
+  broadcast(bytes: Uint8Array): void
+  /** Queues a message of any size for one node, replacing a queued one of the same kind. Delivery may fail. */
+  send(node: string, kind: string, write: () => Uint8Array): void
 }
 
 /**
- * Keeps the directory of one node like that of all others. Each node has a list of its topics and channels, whose version counts its
- * changes. Changes are told at once; who missed some sees it by the version, and asks for the list.
+ * Synchronizes this node's directory with the others. Each node owns a versioned list of its topics and channels, and
+ * broadcasts every change. A node that sees a gap in the versions requests the whole list.
  */
 export class Gossip {
   readonly directory = new Directory()
-  readonly #world: GossipWorld
+  readonly #context: GossipContext
   readonly #maxListed: number
   #self: KnownNode | undefined
-  /** The latest time that was seen here or elsewhere. Who changes something is always later than what it knows of. */
+  /** Hybrid logical clock: the highest timestamp seen. A local change is stamped later than everything this node knows. */
   #latest = 0
-  #untold: Change[] = []
+  #pending: Change[] = []
 
-  constructor(world: GossipWorld, maxListed = MAX_LISTED) {
-    this.#world = world
+  constructor(context: GossipContext, maxListed = MAX_LISTED) {
+    this.#context = context
     this.#maxListed = maxListed
   }
 
@@ -64,36 +67,36 @@ export class Gossip {
     this.#remember(self.topics, this.#time())
   }
 
-  // ---- What happens here ----------------------------------------------------------------------------------------
+  // ---- Local changes ----
 
   /**
-   * Tells the others of a change here: this node has a topic or channel now (`had`), or deleted one (`gone`), which deletes the
-   * name everywhere, or somebody wants its name to be known.
+   * Applies and broadcasts a local change: this node now has a topic or channel (`had`), has deleted one (`gone`),
+   * which deletes the name everywhere, or a client has registered a name (`known`).
    */
   change(kind: Change['kind'], topic: string, channel = ''): void {
     const self = this.#self
-    // It will start with what there is then.
+    // Not started yet: `start` receives the current topics.
     if (self === undefined) return
     const change = { kind, topic, channel, at: this.#time() }
     self.apply(change)
     self.version++
     this.#learn(change)
-    this.#untold.push(change)
-    if (this.#untold.length === 1) this.#world.soon(() => this.#tellChanges(self))
+    this.#pending.push(change)
+    if (this.#pending.length === 1) this.#context.soon(() => this.#broadcastChanges(self))
   }
 
-  #tellChanges(self: KnownNode): void {
-    const untold = this.#untold
-    this.#untold = []
-    let version = self.version - untold.length
-    for (const changes of untold.length > MAX_CHANGES ? [[]] : this.#inPackets(untold, self)) {
+  #broadcastChanges(self: KnownNode): void {
+    const pending = this.#pending
+    this.#pending = []
+    let version = self.version - pending.length
+    for (const changes of pending.length > MAX_CHANGES ? [[]] : this.#inPackets(pending, self)) {
       version = changes.length === 0 ? self.version : version + changes.length
-      this.#world.tellAll(encodeMessage({ kind: 'changes', node: self.name, version, changes }))
+      this.#context.broadcast(encodeMessage({ kind: 'changes', node: self.name, version, changes }))
     }
   }
 
   #inPackets(changes: readonly Change[], { name }: KnownNode): Change[][] {
-    const room = this.#world.packetBytes() - CHANGES_HEADER_BYTES - Buffer.byteLength(name)
+    const room = this.#context.packetBytes() - CHANGES_HEADER_BYTES - Buffer.byteLength(name)
     const packets: Change[][] = []
     let left = 0
     for (const change of changes) {
@@ -108,10 +111,10 @@ export class Gossip {
     return packets
   }
 
-  // ---- Who is there ---------------------------------------------------------------------------------------------
+  // ---- Membership ----
 
-  /** A node came, is back, or says something else about itself. */
-  nodeCame(name: string, about: NodeAbout, remoteAddress: string): void {
+  /** A node joined, returned or updated its metadata. */
+  nodeJoined(name: string, about: NodeAbout, remoteAddress: string): void {
     const node = new KnownNode(name, about, remoteAddress)
     const before = this.directory.nodes.get(name)
     if (before !== undefined) {
@@ -119,39 +122,39 @@ export class Gossip {
       node.version = before.version
     }
     this.directory.nodes.set(name, node)
-    // Its own list comes in return.
-    if (before?.isHere !== true) this.#tellList(node)
+    // The node replies with its own list.
+    if (before?.isHere !== true) this.#sendList(node)
   }
 
   nodeDied(name: string): void {
     const node = this.directory.nodes.get(name)
     if (node === undefined) return
     node.isHere = false
-    node.goneAt = this.#world.now()
+    node.goneAt = this.#context.now()
   }
 
   nodeLeft(name: string): void {
     this.directory.nodes.delete(name)
   }
 
-  // ---- What others tell -----------------------------------------------------------------------------------------
+  // ---- Incoming messages ----
 
-  /** @throws {RangeError} for what no node sends; nothing has changed then */
-  hear(bytes: Uint8Array): void {
-    const message = decodeMessage(bytes, this.#world.now() + MAX_AHEAD_MS)
+  /** @throws {RangeError} for an invalid message, without changing any state. */
+  receive(bytes: Uint8Array): void {
+    const message = decodeMessage(bytes, this.#context.now() + MAX_AHEAD_MS)
     switch (message.kind) {
       case 'changes':
-        return this.#hearChanges(message)
+        return this.#receiveChanges(message)
       case 'ask':
         return this.#answer(message)
       case 'list':
-        return this.#hearList(message)
+        return this.#receiveList(message)
       case 'names':
         return this.#merge(message.names)
     }
   }
 
-  /** What this node tells when it compares notes with another. @param join whether one of the two is just joining */
+  /** This node's state for a push/pull sync. @param join whether either node is joining. */
   state(join: boolean): Uint8Array {
     this.#sweep()
     const { names, nodes } = this.directory
@@ -164,9 +167,9 @@ export class Gossip {
     })
   }
 
-  /** @throws {RangeError} for what no node sends; nothing has changed then */
-  hearState(bytes: Uint8Array, join: boolean): void {
-    const { node, digest, versions, names } = decodeState(bytes, this.#world.now() + MAX_AHEAD_MS)
+  /** @throws {RangeError} for an invalid message, without changing any state. */
+  receiveState(bytes: Uint8Array, join: boolean): void {
+    const { node, digest, versions, names } = decodeState(bytes, this.#context.now() + MAX_AHEAD_MS)
     this.#merge(names)
     if (!join && digest !== this.directory.names.digest) this.#ask(node, true)
     for (const [name, version] of versions) {
@@ -175,11 +178,11 @@ export class Gossip {
     }
   }
 
-  #hearChanges({ node, version, changes }: Message & { readonly kind: 'changes' }): void {
+  #receiveChanges({ node, version, changes }: Message & { readonly kind: 'changes' }): void {
     const known = this.directory.nodes.get(node)
     if (known === this.#self) return
     // Each may be a new topic with a channel.
-    this.#checkRoom(2 * changes.length)
+    this.#checkCapacity(2 * changes.length)
     for (const change of changes) this.#learn(change)
     if (known === undefined || version <= known.version) return
     known.latestVersion = Math.max(known.latestVersion, version)
@@ -189,29 +192,29 @@ export class Gossip {
     known.version = version
   }
 
-  #hearList({ node, version, at, known, topics }: Message & { readonly kind: 'list' }): void {
+  #receiveList({ node, version, at, known, topics }: Message & { readonly kind: 'list' }): void {
     const from = this.directory.nodes.get(node)
     const self = this.#self
     if (from === undefined || self === undefined || from === self) return
-    const isNews = version > from.version
+    const isNewer = version > from.version
     if (version >= from.version) {
-      this.#checkRoom(sizeOf(topics) - from.size)
+      this.#checkCapacity(sizeOf(topics) - from.size)
       from.version = version
       from.topics = topics
     }
-    if (isNews) {
-      // It answers, so it may be asked again at once: changes that overtook this list may be missing already.
+    if (isNewer) {
+      // The node responds, so allow another request at once: changes that overtook this list may be missing.
       from.askedAt = 0
       if (version < from.latestVersion) this.#askForList(from)
     }
-    this.#see(at)
+    this.#observeTime(at)
     this.#remember(topics, at)
-    // A higher one is forged. Answering that would never end, should the other one be fooled likewise.
-    if (known < self.version) this.#tellList(from)
+    // A higher version is forged. Replying to it could loop forever if the other node was deceived too.
+    if (known < self.version) this.#sendList(from)
   }
 
   /** @throws {RangeError} */
-  #checkRoom(more: number): void {
+  #checkCapacity(more: number): void {
     let size = more
     for (const node of this.directory.nodes.values()) size += node.size
     if (size <= this.#maxListed) return
@@ -222,14 +225,14 @@ export class Gossip {
     const { nodes, names } = this.directory
     const from = nodes.get(node)
     if (from === undefined) return
-    if (!wantsNames) return this.#tellList(from)
-    this.#world.tell(node, 'names', () => encodeMessage({ kind: 'names', names: names.all() }))
+    if (!wantsNames) return this.#sendList(from)
+    this.#context.send(node, 'names', () => encodeMessage({ kind: 'names', names: names.all() }))
   }
 
-  #tellList({ name }: KnownNode): void {
+  #sendList({ name }: KnownNode): void {
     const self = this.#self
     if (self === undefined) return
-    this.#world.tell(name, 'list', () => {
+    this.#context.send(name, 'list', () => {
       const { name: node, version, topics } = self
       const known = this.directory.nodes.get(name)?.version ?? 0
       return encodeMessage({ kind: 'list', node, version, at: this.#time(), known, topics })
@@ -237,28 +240,28 @@ export class Gossip {
   }
 
   #askForList(node: KnownNode): void {
-    const now = this.#world.now()
+    const now = this.#context.now()
     if (!node.isHere || now - node.askedAt < ASK_AGAIN_AFTER_MS) return
     node.askedAt = now
     this.#ask(node.name, false)
   }
 
-  #ask(whom: string, wantsNames: boolean): void {
+  #ask(target: string, wantsNames: boolean): void {
     const node = this.#self?.name
     if (node === undefined) return
     const kind = wantsNames ? 'ask for names' : 'ask for list'
-    this.#world.tell(whom, kind, () => encodeMessage({ kind: 'ask', node, wantsNames }))
+    this.#context.send(target, kind, () => encodeMessage({ kind: 'ask', node, wantsNames }))
   }
 
-  // ---- Names ----------------------------------------------------------------------------------------------------
+  // ---- Names ----
 
   #learn({ kind, topic, channel, at }: Change): void {
     const { names } = this.directory
-    this.#see(at)
+    this.#observeTime(at)
     if (kind !== 'gone') return names.had(topic, channel, at)
     names.deleted(topic, channel, at)
     const channels = this.#self?.topics.get(topic)
-    if (channels !== undefined) this.#insistOn(topic, channels)
+    if (channels !== undefined) this.#reassert(topic, channels)
   }
 
   #remember(topics: Topics, at: number): void {
@@ -271,14 +274,14 @@ export class Gossip {
 
   #merge(all: Iterable<NameTimes>): void {
     for (const times of all) {
-      this.#see(Math.max(times.had, times.deleted))
+      this.#observeTime(Math.max(times.had, times.deleted))
       this.directory.names.merge(times)
     }
-    for (const [topic, channels] of this.#self?.topics ?? []) this.#insistOn(topic, channels)
+    for (const [topic, channels] of this.#self?.topics ?? []) this.#reassert(topic, channels)
   }
 
-  /** Somebody may have deleted names elsewhere that this node still has. */
-  #insistOn(topic: string, channels: ReadonlySet<string>): void {
+  /** Announces again any names that this node still has but another node has deleted. */
+  #reassert(topic: string, channels: ReadonlySet<string>): void {
     const { names } = this.directory
     if (names.isFull) return
     for (const channel of ['', ...channels]) {
@@ -288,20 +291,20 @@ export class Gossip {
     }
   }
 
-  // ---- Time -----------------------------------------------------------------------------------------------------
+  // ---- Time ----
 
   #time(): number {
-    this.#latest = Math.max(this.#world.now(), this.#latest + 1)
+    this.#latest = Math.max(this.#context.now(), this.#latest + 1)
     return this.#latest
   }
 
-  #see(at: number): void {
+  #observeTime(at: number): void {
     this.#latest = Math.max(this.#latest, at)
   }
 
   #sweep(): void {
     const { names, nodes } = this.directory
-    const now = this.#world.now()
+    const now = this.#context.now()
     names.sweep(now)
     for (const node of nodes.values()) {
       if (!node.isHere && now - node.goneAt > KEEP_DEAD_MS) nodes.delete(node.name)

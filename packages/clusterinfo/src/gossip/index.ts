@@ -1,11 +1,11 @@
-// Nodes that find each other by gossip, and the directory that they share: for nsqd and nsqlookupd.
+// Gossip membership and the shared topic directory, for nsqd and nsqlookupd.
 
 import type { Logger } from '@tsq/daemon'
 
 import type { GossipMember } from './member.ts'
 import type { GossipOptions } from './options.ts'
 
-export type { NodeAbout } from './about.ts'
+export type { NodeAbout } from './node-meta.ts'
 export type { Change, Directory, KnownNode, Topics } from './directory.ts'
 export type { GossipMember } from './member.ts'
 export type { AbsentNode, GossipView } from '../gossip-in.ts'
@@ -15,9 +15,9 @@ export type { GossipOptions } from './options.ts'
 export { directoryRoutes, nodeFields } from './routes.ts'
 
 /**
- * Undefined without `--gossip-address`. Then nothing of gossip is loaded either.
+ * Undefined without `--gossip-address`, in which case no gossip code is loaded.
  *
- * @throws {StartupError} for a file of keys that can't be used
+ * @throws {StartupError} for an invalid key file.
  */
 export async function gossipFor(
   options: GossipOptions,

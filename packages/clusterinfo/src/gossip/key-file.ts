@@ -6,10 +6,10 @@ import { readKeys } from './options.ts'
 const INTERVAL_MS = 5_000
 
 /**
- * Keeps a keyring like its file, so that keys can be changed while the cluster runs. A file that can't be used changes nothing.
+ * Reloads a keyring from its file, so that keys can be rotated while the cluster runs. An invalid file changes nothing.
  *
- * @param file empty for none
- * @returns ends it
+ * @param file empty for none.
+ * @returns a function that stops the polling.
  */
 export function followKeyFile(file: string, keyring: Keyring, logger: Logger): () => void {
   if (file === '') return () => undefined
@@ -29,17 +29,17 @@ export function followKeyFile(file: string, keyring: Keyring, logger: Logger): (
   }
   // It may have changed since the program started.
   read()
-  // Its content is compared, not its time: two changes within one tick of the file system's clock have the same.
+  // Compares contents, because two changes within one tick of the file system's clock have the same mtime.
   const timer = setInterval(read, INTERVAL_MS).unref()
   return () => clearInterval(timer)
 }
 
-/** Returns whether anything was different. */
+/** Returns whether anything changed. */
 function change(keyring: Keyring, keys: readonly Buffer[]): boolean {
   const before = keyring.keys
   const added = keys.filter((key) => !has(before, key))
   const removed = before.filter((key) => !has(keys, key))
-  // The order of the others doesn't matter.
+  // Only the position of the primary key matters.
   if (added.length + removed.length === 0 && before[0]?.equals(keys[0]!) === true) return false
   for (const key of added) keyring.add(key)
   keyring.use(keys[0]!)

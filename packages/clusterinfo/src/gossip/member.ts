@@ -5,26 +5,26 @@ import { hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import type { GossipView } from '../gossip-in.ts'
-import { decodeAbout, encodeAbout, isSameNode, LAYOUT, type NodeAbout } from './about.ts'
+import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeAbout } from './node-meta.ts'
 import { absentNodes } from './absent.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
-import { Letters } from './letters.ts'
+import { SendQueue } from './send-queue.ts'
 import { bindOf, type GossipOptions, readKeys, targetsIn } from './options.ts'
 import { Tombstones } from './tombstones.ts'
 
-/** Up to so many other nodes are sent changes directly; in larger clusters gossip alone has to do. */
-const MAX_TOLD_DIRECTLY = 64
+/** With up to this many peers, changes are also sent to each directly. Larger clusters rely on gossip alone. */
+const MAX_DIRECT_PEERS = 64
 const LEAVE_TIMEOUT_MS = 1_000
-/** After a warning of what can't be read there is none for so long, lest somebody fills the log. */
-const QUIET_MS = 10_000
-const FIRST_PAUSE_MS = 250
-const LAST_PAUSE_MS = 16_000
-/** Once the pauses are longer, new topics no longer wait for the others. */
-const PATIENT_PAUSE_MS = 2_000
+/** Minimum interval between warnings about invalid messages, so that a peer cannot flood the log. */
+const WARNING_INTERVAL_MS = 10_000
+const MIN_BACKOFF_MS = 250
+const MAX_BACKOFF_MS = 16_000
+/** Once the join backoff exceeds this, new topics stop waiting for the join. */
+const MAX_BLOCKING_BACKOFF_MS = 2_000
 
-/** A node among those that gossip: finds the others, and keeps the directory that all of them share. */
+/** This node's gossip membership: discovers the other nodes and maintains the shared directory. */
 export class GossipMember {
   readonly tombstones: Tombstones
   readonly #options: GossipOptions
@@ -38,22 +38,22 @@ export class GossipMember {
   #isClosing = false
   #retry: NodeJS.Timeout | undefined
   #stopFollowing: () => void = () => undefined
-  #warnedAtMs = -QUIET_MS
+  #warnedAtMs = -WARNING_INTERVAL_MS
 
-  /** @throws {StartupError} when there are no keys where they should be */
+  /** @throws {StartupError} for an invalid key file. */
   constructor(options: GossipOptions, logger: Logger) {
     this.#options = options
     this.#logger = logger
     this.#keys = readKeys(options.gossipKeyFile)
     this.#started = new Promise((resolve) => (this.#start = resolve))
-    const letters = new Letters((node, bytes) => this.#tell(node, bytes))
+    const sendQueue = new SendQueue((node, bytes) => this.#send(node, bytes))
     this.#gossip = new Gossip({
       now: Date.now,
-      // Before a consumer learns that it is subscribed, if possible: it may publish elsewhere at once.
+      // If possible, before a consumer learns that it is subscribed, because it may publish elsewhere at once.
       soon: (run) => queueMicrotask(run),
       packetBytes: () => this.#list!.maxBroadcastBytes,
-      tellAll: (bytes) => this.#tellAll(bytes),
-      tell: (node, kind, write) => letters.add(node, kind, write),
+      broadcast: (bytes) => this.#broadcast(bytes),
+      send: (node, kind, write) => sendQueue.add(node, kind, write),
     })
     this.tombstones = new Tombstones(this.directory, logger, () => this.#list?.self.name)
   }
@@ -84,27 +84,27 @@ export class GossipMember {
     }
   }
 
-  /** Resolves when others have told what they know, or can't be reached now. */
+  /** Resolves once the other nodes have sent their state, or have proved unreachable. */
   get joined(): Promise<void> {
     return this.#started.then(() => this.#joined)
   }
 
   /**
-   * Listens, and begins to join the others.
+   * Starts listening and begins to join the cluster.
    *
-   * @param topics gives those of this node; asked once it listens, since clients may make some meanwhile
+   * @param topics returns this node's topics. Called after binding, because clients may create some in the meantime.
    * @throws {StartupError}
    */
   async start(about: NodeAbout, topics: () => Topics): Promise<void> {
     const { gossipAddress, gossipLabel, gossipJoin, gossipKeyFile } = this.#options
     const bind = bindOf(gossipAddress)!
     const seeds = targetsIn(gossipJoin)
-    const place = hostPort(about.broadcastAddress, about.tcpPort || about.httpPort)
+    const hostAndPort = hostPort(about.broadcastAddress, about.tcpPort || about.httpPort)
     try {
-      const meta = encodeAbout(about)
+      const meta = encodeMeta(about)
       const list = await Memberlist.create({
-        // A node that starts again is another member: the old name may still be taken.
-        name: `${place}-${randomBytes(4).toString('hex')}`,
+        // A restarted node gets a new member name, because the old one may still be taken.
+        name: `${hostAndPort}-${randomBytes(4).toString('hex')}`,
         bind,
         ...advertised(bind.address, about.broadcastAddress),
         meta: () => meta,
@@ -128,19 +128,19 @@ export class GossipMember {
     this.#start()
   }
 
-  /** Tells the other nodes of a change here; see `Gossip`. */
+  /** Announces a local change; see `Gossip.change`. */
   change(kind: Change['kind'], topic: string, channel?: string): void {
     this.#gossip.change(kind, topic, channel)
   }
 
-  /** Tells the others that this node goes, so that they send nobody here any more. */
+  /** Announces that this node is leaving, so that the others stop sending clients to it. */
   async leave(): Promise<void> {
     if (this.#isClosing) return
     this.#isClosing = true
     clearTimeout(this.#retry)
     this.#stopFollowing()
     this.#start()
-    // Who can't be told will notice.
+    // Nodes that miss the announcement detect a failure instead.
     await this.#list?.leave({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined)
   }
 
@@ -167,18 +167,18 @@ export class GossipMember {
       if (this.#isClosing) return
       // Normal for the first node of a cluster.
       this.#logger.warn(`GOSSIP: ${(error as Error).message}; retrying until one responds`)
-      await this.#joinLater(seeds, FIRST_PAUSE_MS)
+      await this.#joinLater(seeds, MIN_BACKOFF_MS)
     }
   }
 
   /**
-   * Nodes are often started together, so the others may be there in a moment. Later the member itself tries now and then. Resolves when
-   * it has joined, or the others seem to be away for longer.
+   * Retries with backoff, because nodes are often started together. After that, memberlist's periodic rejoin takes
+   * over. Resolves once joined, or when the backoff exceeds `MAX_BLOCKING_BACKOFF_MS`.
    */
   #joinLater(seeds: readonly string[], pauseMs: number): Promise<void> {
     return new Promise((resolve) => {
-      if (pauseMs > PATIENT_PAUSE_MS) resolve()
-      if (pauseMs > LAST_PAUSE_MS) return
+      if (pauseMs > MAX_BLOCKING_BACKOFF_MS) resolve()
+      if (pauseMs > MAX_BACKOFF_MS) return
       this.#retry = setTimeout(() => {
         if (this.#list!.members().length > 1) return resolve()
         this.#list!.join(seeds).then(
@@ -191,16 +191,16 @@ export class GossipMember {
 
   #listen(list: Memberlist): void {
     const logger = this.#logger
-    const came = (member: Member): void => {
-      const about = decodeAbout(member.meta)
+    const onMember = (member: Member): void => {
+      const about = decodeMeta(member.meta)
       if (about === undefined) logger.warn(`GOSSIP: ${member.name} is not a tsq node; ignored`)
-      else this.#gossip.nodeCame(member.name, about, hostPort(member.address, member.port))
+      else this.#gossip.nodeJoined(member.name, about, hostPort(member.address, member.port))
     }
     list.on('join', (member) => {
       logger.info(`GOSSIP: ${member.name} joined`)
-      came(member)
+      onMember(member)
     })
-    list.on('update', came)
+    list.on('update', onMember)
     list.on('leave', ({ name }, reason) => {
       logger.info(`GOSSIP: ${name} removed (${reason})`)
       if (reason === 'left') this.#gossip.nodeLeft(name)
@@ -211,12 +211,12 @@ export class GossipMember {
       logger.warn(`GOSSIP: ${text}${hint}`)
     })
     list.on('message', (bytes, from) => {
-      this.#ifReadable(from?.name ?? 'somebody', () => this.#gossip.hear(bytes))
+      this.#ifReadable(from?.name ?? 'somebody', () => this.#gossip.receive(bytes))
     })
     list.shareState({
       local: (join) => this.#gossip.state(join),
       merge: (bytes, join) => {
-        this.#ifReadable('a member', () => this.#gossip.hearState(bytes, join))
+        this.#ifReadable('a member', () => this.#gossip.receiveState(bytes, join))
       },
     })
   }
@@ -227,19 +227,20 @@ export class GossipMember {
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
       const nowMs = performance.now()
-      if (nowMs - this.#warnedAtMs < QUIET_MS) return
+      if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return
       this.#warnedAtMs = nowMs
       this.#logger.warn(`GOSSIP: ${who} sent an invalid message - ${error.message}`)
     }
   }
 
-  #tellAll(bytes: Uint8Array): void {
+  #broadcast(bytes: Uint8Array): void {
     const list = this.#list
     if (list === undefined || this.#isClosing) return
     list.broadcast(bytes)
-    // Gossip takes up to a second. Who subscribes here and publishes elsewhere right after must not miss the message.
+    // Gossip takes up to a second. A client that subscribes here and then publishes elsewhere must not miss the
+    // message.
     const others = [...this.directory.nodes.keys()].filter((name) => name !== list.self.name)
-    if (others.length > MAX_TOLD_DIRECTLY) return
+    if (others.length > MAX_DIRECT_PEERS) return
     for (const name of others) {
       // Another cluster may have the address of a dead node.
       const state = list.member(name)?.state
@@ -247,18 +248,18 @@ export class GossipMember {
     }
   }
 
-  async #tell(node: string, bytes: Uint8Array): Promise<void> {
+  async #send(node: string, bytes: Uint8Array): Promise<void> {
     if (this.#list === undefined || this.#isClosing) return
     try {
       await this.#list.sendReliable(node, bytes)
     } catch (error) {
-      // What is missed is asked for later.
+      // The receiver requests what it missed after a later sync.
       this.#logger.debug(`GOSSIP: failed to send to ${node} - ${(error as Error).message}`)
     }
   }
 }
 
-/** The address that others are told: the broadcast address, where this node listens on all and that is one. */
+/** Advertises the broadcast address if it is an IP address and the node listens on all interfaces. */
 function advertised(bound: string, broadcast: string): { advertise?: { address: string } } {
   const isEvery = bound === '0.0.0.0' || bound === '::'
   return isEvery && isIP(broadcast) !== 0 ? { advertise: { address: broadcast } } : {}

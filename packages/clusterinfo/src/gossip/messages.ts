@@ -1,13 +1,13 @@
-// What gossiping nodes tell each other. Times are milliseconds since 1970.
+// The wire format of gossip messages. Times are Unix milliseconds.
 
 import { isValidName } from '@tsq/protocol'
 
-import { LAYOUT } from './about.ts'
+import { LAYOUT } from './node-meta.ts'
 import { ByteReader, ByteWriter } from './bytes.ts'
 import type { Change } from './directory.ts'
 import type { NameTimes } from './names.ts'
 
-/** One node isn't believed to have more topics than this. */
+/** Maximum number of topics accepted from one node. */
 const MAX_TOPICS = 100_000
 const VERSION_BYTES = 4
 
@@ -18,31 +18,31 @@ export type Message =
   | {
       readonly kind: 'changes'
       readonly node: string
-      /** Of its list after the changes. Each counts as one. */
+      /** The version of the node's list after these changes. Each change adds one. */
       readonly version: number
       readonly changes: readonly Change[]
     }
-  /** `node` wants to know the names, or the list of who gets this. */
+  /** `node` requests all names, or the receiver's list. */
   | { readonly kind: 'ask'; readonly node: string; readonly wantsNames: boolean }
   | {
       readonly kind: 'list'
       readonly node: string
       readonly version: number
       readonly at: number
-      /** The version that it knows of the receiver's list. */
+      /** The sender's version of the receiver's list. */
       readonly known: number
       readonly topics: Map<string, Set<string>>
     }
   | { readonly kind: 'names'; readonly names: Iterable<NameTimes> }
 
-/** What two members compare now and then. */
+/** What two members exchange in a periodic push/pull sync. */
 export interface State {
   readonly node: string
-  /** Of the names that are known. */
+  /** Checksum of the known names. */
   readonly digest: number
   /** The version of each node's list. */
   readonly versions: ReadonlyMap<string, number>
-  /** All names when one of the two is just joining; else none. */
+  /** All names if either member is joining; otherwise empty. */
   readonly names: Iterable<NameTimes>
 }
 
@@ -82,8 +82,8 @@ export function encodeChange({ kind, topic, channel, at }: Change): Uint8Array {
 }
 
 /**
- * @param latest no time in it may be after this one
- * @throws {RangeError} for what no node sends
+ * @param latest later timestamps are rejected.
+ * @throws {RangeError} for an invalid message.
  */
 export function decodeMessage(bytes: Uint8Array, latest: number): Message {
   const reader = new ByteReader(bytes, latest)
@@ -110,8 +110,8 @@ export function encodeState({ node, digest, versions, names }: State): Uint8Arra
 }
 
 /**
- * @param latest no time in it may be after this one
- * @throws {RangeError} for what no node sends
+ * @param latest later timestamps are rejected.
+ * @throws {RangeError} for an invalid message.
  */
 export function decodeState(bytes: Uint8Array, latest: number): State {
   const reader = new ByteReader(bytes, latest)

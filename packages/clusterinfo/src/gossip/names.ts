@@ -4,10 +4,10 @@ import { isEphemeralName } from '@tsq/protocol'
 
 /** More topics and channels than this aren't remembered. */
 const MAX_NAMES = 250_000
-/** After this long it is forgotten that a name was deleted. Nobody should still bring it up then. */
+/** How long a deletion is remembered. By then no node should still be announcing the old name. */
 const FORGET_AFTER_MS = 24 * 3_600_000
 
-/** When somebody last had a name, and when somebody last deleted it, in milliseconds since 1970; 0 for never. */
+/** When a name was last present on any node, and last deleted, in Unix milliseconds; 0 for never. */
 interface Times {
   had: number
   deleted: number
@@ -17,17 +17,17 @@ interface TopicTimes extends Times {
   readonly channels: Map<string, Times>
 }
 
-/** A name with its times, to tell others. `channel` is empty for the topic itself. */
+/** A name with its timestamps, as sent to other nodes. `channel` is empty for the topic itself. */
 export interface NameTimes extends Readonly<Times> {
   readonly topic: string
   readonly channel: string
 }
 
 /**
- * The names of all topics and channels, as every node of a cluster remembers them. They outlive their nodes until somebody deletes
- * them. Nodes hear of changes in any order, and of some twice: since the latest time counts, all end up with the same names.
+ * The cluster's topic and channel names, as a last-writer-wins set: all nodes converge even if changes are reordered or
+ * duplicated. A name outlives the nodes that had it, until it is deleted.
  *
- * Ephemeral names aren't here; they go with their nodes.
+ * Ephemeral names are not stored here; they disappear with their nodes.
  */
 export class Names {
   readonly #topics = new Map<string, TopicTimes>()
@@ -44,7 +44,7 @@ export class Names {
   }
 
   /**
-   * Somebody has a topic, or a channel of it.
+   * Records that a node has a topic or channel.
    *
    * @param channel empty for the topic itself
    */
@@ -52,7 +52,7 @@ export class Names {
     this.merge({ topic, channel, had: at, deleted: 0 })
   }
 
-  /** Somebody deleted a topic with all its channels, or one channel. */
+  /** Records the deletion of a channel, or of a topic with all its channels. */
   deleted(topic: string, channel: string, at: number): void {
     this.merge({ topic, channel, had: 0, deleted: at })
   }
@@ -65,30 +65,30 @@ export class Names {
     const times = known.channels.get(channel) ?? this.#add(known.channels, channel)
     if (times === undefined) return
     this.#update(times, had, deleted)
-    // Who has a channel has its topic.
+    // A channel implies its topic.
     this.#update(known, had, 0)
   }
 
   isKnown(topic: string, channel = ''): boolean {
     const known = this.#topics.get(topic)
-    if (known === undefined || !isThere(known)) return false
+    if (known === undefined || !isPresent(known)) return false
     const times = known.channels.get(channel)
-    return channel === '' || (times !== undefined && isThere(times, known))
+    return channel === '' || (times !== undefined && isPresent(times, known))
   }
 
   topics(): string[] {
-    return [...this.#topics].filter(([, topic]) => isThere(topic)).map(([name]) => name)
+    return [...this.#topics].filter(([, topic]) => isPresent(topic)).map(([name]) => name)
   }
 
   channels(name: string): string[] {
     const topic = this.#topics.get(name)
     if (topic === undefined) return []
     return [...topic.channels]
-      .filter(([, times]) => isThere(times, topic))
+      .filter(([, times]) => isPresent(times, topic))
       .map(([channel]) => channel)
   }
 
-  /** Everything that others need to have the same names, deleted ones too. */
+  /** The full state, including deleted names. */
   *all(): Iterable<NameTimes> {
     for (const [name, topic] of this.#topics) {
       yield { topic: name, channel: '', had: topic.had, deleted: topic.deleted }
@@ -98,15 +98,15 @@ export class Names {
     }
   }
 
-  /** The same 32 bits wherever the same names are known. */
+  /** An order-independent 32-bit checksum of the known names. */
   get digest(): number {
-    return (this.#digest ??= this.#sum())
+    return (this.#digest ??= this.#checksum())
   }
 
   /** Forgets what was deleted long ago. */
   sweep(now: number): void {
     const isOld = (times: Times, topic?: Times): boolean =>
-      !isThere(times, topic) && deletedAt(times, topic) < now - FORGET_AFTER_MS
+      !isPresent(times, topic) && deletedAt(times, topic) < now - FORGET_AFTER_MS
     for (const [name, topic] of this.#topics) {
       for (const [channel, times] of topic.channels) {
         if (isOld(times, topic)) this.#size -= Number(topic.channels.delete(channel))
@@ -115,7 +115,7 @@ export class Names {
     }
   }
 
-  #sum(): number {
+  #checksum(): number {
     let sum = 0
     for (const name of this.topics()) {
       sum = (sum + crc32(name)) >>> 0
@@ -150,8 +150,8 @@ export class Names {
   }
 }
 
-/** Whether somebody had it after it was deleted, and after its topic was. */
-function isThere(times: Times, topic?: Times): boolean {
+/** Whether the name was present after its last deletion and that of its topic. */
+function isPresent(times: Times, topic?: Times): boolean {
   return times.had > deletedAt(times, topic)
 }
 

@@ -13,7 +13,7 @@ const GROUP = 'Gossip'
 const KEY_BYTES = [16, 24, 32]
 const MAX_LABEL_BYTES = 255
 
-/** The options of nsqd and nsqlookupd for finding each other without a directory. */
+/** The gossip options of nsqd and nsqlookupd. */
 export const gossipOptions = {
   gossipAddress: text({
     flag: 'gossip-address',
@@ -71,19 +71,19 @@ export function gossipRules(options: GossipOptions): string[] {
   return given.map(([flag]) => `${flag} needs --gossip-address`)
 }
 
-/** The addresses in `--gossip-join`, each of which may have several. */
+/** Splits the comma-separated values of `--gossip-join`. */
 export function targetsIn(list: readonly string[]): string[] {
   const targets = list.flatMap((some) => some.split(',')).map((target) => target.trim())
   return targets.filter((target) => target !== '')
 }
 
-/** Where to listen; undefined if that is no IP address and port. `:7946` stands for every address. */
+/** Parses the bind address; undefined unless it is an IP address and a port. `:7946` means all interfaces. */
 export function bindOf(
-  place: string,
+  hostAndPort: string,
 ): { readonly address: string; readonly port: number } | undefined {
   try {
-    const address = parseListenAddress(place)
-    if (address.kind !== 'tcp' || place.endsWith(':')) return undefined
+    const address = parseListenAddress(hostAndPort)
+    if (address.kind !== 'tcp' || hostAndPort.endsWith(':')) return undefined
     const host = address.host === '' ? '0.0.0.0' : address.host
     return isIP(host) === 0 ? undefined : { address: host, port: address.port }
   } catch {
@@ -96,10 +96,8 @@ function refuse(why: string, cause?: unknown): never {
 }
 
 /**
- * Reads the keys.
- *
- * @param file empty for none
- * @throws {StartupError} that names the line, but shows nothing of it
+ * @param file empty for none.
+ * @throws {StartupError} that gives the line number but does not quote the line.
  */
 export function readKeys(file: string): Buffer[] {
   if (file === '') return []
@@ -113,8 +111,8 @@ export function readKeys(file: string): Buffer[] {
     const word = line.trim()
     if (word === '') return []
     const key = Buffer.from(word, 'base64')
-    const isSound = /^[\w+/-]+={0,2}$/.test(word) && KEY_BYTES.includes(key.length)
-    return isSound ? [key] : refuse(`line ${i + 1} is not a key of 16, 24 or 32 bytes in base64`)
+    const isValid = /^[\w+/-]+={0,2}$/.test(word) && KEY_BYTES.includes(key.length)
+    return isValid ? [key] : refuse(`line ${i + 1} is not a key of 16, 24 or 32 bytes in base64`)
   })
   return keys.length > 0
     ? keys

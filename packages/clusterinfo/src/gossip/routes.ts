@@ -2,7 +2,7 @@ import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route }
 
 import type { Directory, KnownNode } from './directory.ts'
 
-/** What a node answers so that it can be asked in place of an nsqlookupd. */
+/** nsqlookupd's query routes, served from the gossip directory. */
 export function directoryRoutes(directory: Directory): Route[] {
   return [
     {
@@ -34,7 +34,7 @@ export function directoryRoutes(directory: Directory): Route[] {
   ]
 }
 
-/** A node as `/nodes` shows it, without the braces. Nobody needs tombstones where deletions are told at once. */
+/** A node's entry in `/nodes`, without the braces. No topic is tombstoned, because deletions propagate at once. */
 export function nodeFields({ jsonFields, topics }: KnownNode): string {
   const names = [...topics.keys()].toSorted()
   return `${jsonFields},"tombstones":${JSON.stringify(names.map(() => false))},"topics":${goJson(names)}`

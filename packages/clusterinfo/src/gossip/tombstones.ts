@@ -45,7 +45,7 @@ export class Tombstones {
     }
   }
 
-  /** Whether this node is tombstoned for the topic. A tombstone counts once. */
+  /** Consumes this node's tombstone for the topic, and returns whether there was one. */
   take(topic: string): boolean {
     this.#dropExpired()
     return this.#sinceMs.delete(topic)

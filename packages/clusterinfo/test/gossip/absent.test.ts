@@ -3,12 +3,12 @@ import { test } from 'node:test'
 
 import type { MemberState } from '@tsq/memberlist'
 
-import { encodeAbout, type NodeAbout } from '../../src/gossip/about.ts'
+import { encodeMeta, type NodeAbout } from '../../src/gossip/node-meta.ts'
 import { absentNodes } from '../../src/gossip/absent.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
 
 function member(state: MemberState, about: NodeAbout): Parameters<typeof absentNodes>[0][number] {
-  return { state, incarnation: 3, meta: Buffer.from(encodeAbout(about)) }
+  return { state, incarnation: 3, meta: Buffer.from(encodeMeta(about)) }
 }
 
 void test('who is suspected or dead is absent', () => {

@@ -78,9 +78,9 @@ void suite('nodes that gossip', () => {
     const known = b.directory.nodes.get('a')!
     known.askedAt = cluster.nowMs
     const changes = [{ kind: 'had', topic: 't5', channel: '', at: 1 } as const]
-    b.hear(encodeMessage({ kind: 'changes', node: 'a', version: 5, changes }))
+    b.receive(encodeMessage({ kind: 'changes', node: 'a', version: 5, changes }))
     const topics = new Map([['t2', new Set<string>()]])
-    b.hear(encodeMessage({ kind: 'list', node: 'a', version: 2, at: 1, known: 1, topics }))
+    b.receive(encodeMessage({ kind: 'list', node: 'a', version: 2, at: 1, known: 1, topics }))
     cluster.settle()
     assert.deepEqual([...known.topics.keys()], ['t2', 't3', 't4', 't5'])
   })
@@ -213,8 +213,8 @@ void suite('nodes that gossip', () => {
       known: 9,
       topics: new Map(),
     } as const
-    cluster.gossip('a').hear(encodeMessage({ ...forged, node: 'b' }))
-    cluster.gossip('b').hear(encodeMessage({ ...forged, node: 'a', known: 0 }))
+    cluster.gossip('a').receive(encodeMessage({ ...forged, node: 'b' }))
+    cluster.gossip('b').receive(encodeMessage({ ...forged, node: 'a', known: 0 }))
     cluster.settle()
   })
 
@@ -227,17 +227,17 @@ void suite('nodes that gossip', () => {
     const topics = new Map([['orders', new Set(Array.from({ length: 90 }, (_, i) => `c${i}`))]])
     const list = (node: string): Uint8Array =>
       encodeMessage({ kind: 'list', node, version: 9, at: 1, known: 1, topics })
-    a.hear(list('b'))
-    a.hear(list('c'))
+    a.receive(list('b'))
+    a.receive(list('c'))
     assert.throws(
-      () => a.hear(list('d')),
+      () => a.receive(list('d')),
       /^RangeError: over 200 topics and channels in the cluster/,
     )
     a.nodeLeft('b')
-    a.hear(list('d'))
+    a.receive(list('d'))
     const hearOf = (i: number): void => {
       const changes = [{ kind: 'had', topic: `t${i}`, channel: 'c', at: 1 } as const]
-      a.hear(encodeMessage({ kind: 'changes', node: 'd', version: 10 + i, changes }))
+      a.receive(encodeMessage({ kind: 'changes', node: 'd', version: 10 + i, changes }))
     }
     for (let i = 0; i < 9; i++) hearOf(i)
     assert.throws(() => hearOf(9), /^RangeError: over 200/)
@@ -250,7 +250,7 @@ void suite('nodes that gossip', () => {
     cluster.settle()
     const names = [{ topic: 'orders', channel: '', had: 0, deleted: 2 ** 48 - 1 }]
     assert.throws(
-      () => a.hear(encodeMessage({ kind: 'names', names })),
+      () => a.receive(encodeMessage({ kind: 'names', names })),
       /^RangeError: \+010889-.* is too far in the future$/,
     )
     a.change('had', 'orders')
@@ -268,9 +268,9 @@ void suite('nodes that gossip', () => {
       const bytes = random.chance(0.5) ? random.bytes(random.below(60)) : Buffer.from(sound)
       bytes[0] = 1
       if (bytes.length > 1) bytes[random.below(bytes.length)] = random.below(256)
-      for (const hear of [() => a.hear(bytes), () => a.hearState(bytes, false)]) {
+      for (const receive of [() => a.receive(bytes), () => a.receiveState(bytes, false)]) {
         try {
-          hear()
+          receive()
         } catch (error) {
           assert.ok(error instanceof RangeError, String(error))
         }

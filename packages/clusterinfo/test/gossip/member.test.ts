@@ -8,7 +8,7 @@ import { createLogger } from '@tsq/daemon'
 import { Memberlist } from '@tsq/memberlist'
 import { findFreePort, TempFolder, until } from '@tsq/testing'
 
-import { encodeAbout } from '../../src/gossip/about.ts'
+import { encodeMeta } from '../../src/gossip/node-meta.ts'
 import { GossipMember } from '../../src/gossip/member.ts'
 import type { GossipOptions } from '../../src/gossip/options.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
@@ -103,7 +103,7 @@ void test('who sends nonsense does not fill the log', async (t) => {
   await member.start(aboutNode(), () => new Map())
   await using fool = await Memberlist.create({
     bind: { address: '127.0.0.1', port: 0 },
-    meta: () => encodeAbout(aboutNode({ tcpPort: 1 })),
+    meta: () => encodeMeta(aboutNode({ tcpPort: 1 })),
     applicationVersion: { min: 1, max: 1, current: 1 },
   })
   await fool.join([member.address])

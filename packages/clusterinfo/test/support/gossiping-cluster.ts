@@ -1,6 +1,6 @@
-import type { NodeAbout } from '../../src/gossip/about.ts'
+import type { NodeAbout } from '../../src/gossip/node-meta.ts'
 import type { Directory } from '../../src/gossip/directory.ts'
-import { Gossip, type GossipWorld } from '../../src/gossip/gossip.ts'
+import { Gossip, type GossipContext } from '../../src/gossip/gossip.ts'
 import { Random } from '@tsq/testing'
 
 export function aboutNode(more: Partial<NodeAbout> = {}): NodeAbout {
@@ -36,7 +36,7 @@ export class GossipingCluster {
   readonly #dead = new Set<string>()
   /** Nodes that reach each other, but none of the others. */
   readonly #cutOff = new Set<string>()
-  #underWay: (() => void)[] = []
+  #inFlight: (() => void)[] = []
   nowMs = 1_000_000
   /** How many topics and channels a node believes that there are. */
   maxListed = 100_000
@@ -60,17 +60,17 @@ export class GossipingCluster {
 
   /** Starts a node that joins the first one. */
   start(name: string, topics: Topics = {}, more: Partial<NodeAbout> = {}, aheadMs = 0): Gossip {
-    const world: GossipWorld = {
+    const world: GossipContext = {
       now: () => this.nowMs + aheadMs,
-      soon: (run) => this.#underWay.push(run),
+      soon: (run) => this.#inFlight.push(run),
       packetBytes: () => 1_200,
-      tellAll: (bytes) => {
+      broadcast: (bytes) => {
         for (const other of this.names) {
           if (other === name || this.#random.chance(this.loss)) continue
           this.#send(name, other, Buffer.from(bytes))
         }
       },
-      tell: (other, _kind, write) => this.#send(name, other, Buffer.from(write())),
+      send: (other, _kind, write) => this.#send(name, other, Buffer.from(write())),
     }
     const gossip = new Gossip(world, this.maxListed)
     const port = 4_150 + 10 * this.#nodes.size
@@ -99,7 +99,7 @@ export class GossipingCluster {
     const others = this.names
     this.#dead.delete(name)
     const { about } = this.#nodes.get(name)!
-    for (const other of others) this.gossip(other).nodeCame(name, about, '10.0.0.1:7946')
+    for (const other of others) this.gossip(other).nodeJoined(name, about, '10.0.0.1:7946')
   }
 
   /** Cuts a node off from all that aren't cut off. Each side takes the other for dead. */
@@ -131,15 +131,15 @@ export class GossipingCluster {
     if (!this.#reaches(one, other)) return
     const [first, second] = [this.gossip(one), this.gossip(other)]
     const states = [first.state(join), second.state(join)]
-    second.hearState(states[0]!, join)
-    first.hearState(states[1]!, join)
+    second.receiveState(states[0]!, join)
+    first.receiveState(states[1]!, join)
   }
 
   /** Lets everything arrive that is under way. */
   settle(): void {
-    for (let i = 0; this.#underWay.length > 0; i++) {
+    for (let i = 0; this.#inFlight.length > 0; i++) {
       if (i > 100_000) throw new Error('they never stop talking')
-      const [run] = this.#underWay.splice(this.#random.below(this.#underWay.length), 1)
+      const [run] = this.#inFlight.splice(this.#random.below(this.#inFlight.length), 1)
       run!()
     }
   }
@@ -151,9 +151,9 @@ export class GossipingCluster {
   #meet(one: string, other: string): void {
     const came = (whom: string, who: string): void => {
       const { about } = this.#nodes.get(who)!
-      this.#underWay.push(() => {
+      this.#inFlight.push(() => {
         if (!this.#dead.has(who) && this.#reaches(who, whom))
-          this.gossip(whom).nodeCame(who, about, '10.0.0.1:7946')
+          this.gossip(whom).nodeJoined(who, about, '10.0.0.1:7946')
       })
     }
     came(one, other)
@@ -161,8 +161,8 @@ export class GossipingCluster {
   }
 
   #send(from: string, to: string, bytes: Buffer): void {
-    this.#underWay.push(() => {
-      if (!this.#dead.has(to) && this.#reaches(from, to)) this.gossip(to).hear(bytes)
+    this.#inFlight.push(() => {
+      if (!this.#dead.has(to) && this.#reaches(from, to)) this.gossip(to).receive(bytes)
     })
   }
 }

@@ -1,23 +1,23 @@
 import type { IncomingMessage } from 'node:http'
 
-import { HeldBytes } from '../held-bytes.ts'
+import { HeldBytes } from '../read-buffer.ts'
 import type { RequestMemory } from './request-memory.ts'
 
-/** How much of a refused body is still read, so that a client that writes before it reads gets its answer. */
+/** How much of a rejected body is drained, so that a client that writes before it reads still gets the response. */
 const DRAIN_BYTES = 16 * 1_024 * 1_024
 const NO_BYTES = Buffer.alloc(0)
 
 type BodyOutcome =
   | { readonly kind: 'body'; readonly body: Buffer }
   | { readonly kind: 'tooBig' }
-  /** The peer went away in the middle; there is nobody to answer. */
+  /** The peer disconnected mid-body, so no response can be sent. */
   | { readonly kind: 'aborted' }
 
 /**
- * Reads a request's body, up to `maxBytes`. A larger `Content-Length` is refused without reading. After a refusal
- * the rest is read and dropped up to a limit; then the connection is closed.
+ * Reads a request body of up to `maxBytes`. A larger `Content-Length` is rejected without reading. The rest of a
+ * rejected body is drained up to a limit, and then the connection is closed.
  *
- * @param memory is told how much the body takes; the code that answers the request clears it.
+ * @param memory is charged for the body; the code that sends the response clears it.
  */
 export function readBody(
   request: IncomingMessage,
@@ -25,7 +25,7 @@ export function readBody(
   memory: RequestMemory,
   done: (outcome: BodyOutcome) => void,
 ): void {
-  // Most bodies arrive in one piece, which is used as it is. A peer may also send each byte as a piece of its own.
+  // Most bodies arrive in one chunk, which is used without copying. A peer may also send one chunk per byte.
   let first: Buffer = NO_BYTES
   const held = new HeldBytes()
   const length = Number(request.headers['content-length'] ?? 0)

@@ -1,4 +1,4 @@
-// Asks other servers over HTTP: nsqlookupd, nsqd, auth servers, notification endpoints.
+// HTTP client for nsqlookupd, nsqd, auth servers and notification endpoints.
 
 import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
@@ -7,23 +7,23 @@ import type { ConnectionOptions } from 'node:tls'
 import { MAX_TIMER_MS } from '../timers.ts'
 import { exchange } from './exchange.ts'
 
-/** No answer of an nsqlookupd or an auth server is longer. */
-const MAX_ANSWER_BYTES = 1024 * 1024
-/** Further requests to the same host wait for their turn. */
+/** Large enough for any response from an nsqlookupd or an auth server. */
+const MAX_RESPONSE_BYTES = 1024 * 1024
+/** Further requests to the same host are queued. */
 const MAX_SOCKETS_PER_HOST = 64
 const ACCEPT = 'application/vnd.nsq; version=1.0'
-/** How an nsqd asks for a secret, in `WWW-Authenticate`. */
+/** The `WWW-Authenticate` challenge of an nsqd that requires a secret. */
 export const NSQD_CHALLENGE = 'Basic realm="nsqd"'
 /** How many servers that asked for the secret are remembered. */
-const MAX_ASKERS = 10_000
+const MAX_CHALLENGERS = 10_000
 
 interface HttpClientOptions {
   readonly connectTimeoutMs: number
-  /** From the call to the last byte of the answer. */
+  /** From the call to the last byte of the response. */
   readonly requestTimeoutMs: number
-  /** What HTTPS servers are verified with; the system's authorities by default. */
+  /** Verifies HTTPS servers; the system trust store by default. */
   readonly tls?: ConnectionOptions | undefined
-  /** Longest answer that is taken; 1 MiB unless given. */
+  /** Maximum response size; 1 MiB by default. */
   readonly maxAnswerBytes?: number
   /** How long an idle connection is kept for the next request; by default each request has a new one. */
   readonly keepAliveMs?: number
@@ -46,26 +46,23 @@ export interface HttpAnswer {
   readonly text: string
 }
 
-/** An answer that need not be text. */
+/** A response with a binary body. */
 interface HttpBytes {
   readonly status: number
-  /** Empty where the server doesn't say. */
+  /** Empty if the header is absent. */
   readonly contentType: string
-  /** How it asks for a secret; empty where it doesn't. */
+  /** The `WWW-Authenticate` header; empty if absent. */
   readonly challenge: string
   readonly bytes: Buffer
 }
 
-/**
- * Requests with a limit on everything: connecting, the whole exchange, the size of the answer. Proxies named in the
- * environment are not used.
- */
+/** Limits the connect time, the total time and the response size of each request. Ignores proxy environment variables. */
 export class HttpClient {
   readonly #options: HttpClientOptions
   readonly #http: HttpAgent
   readonly #https: HttpsAgent
   /** Servers that asked for the secret. They get it with every request from then on. */
-  readonly #askers = new Set<string>()
+  readonly #challengers = new Set<string>()
 
   constructor(options: HttpClientOptions) {
     this.#options = options
@@ -80,13 +77,13 @@ export class HttpClient {
     this.#https = new HttpsAgent(agent)
   }
 
-  /** Sends a request. If the server wants HTTPS on another port (403 with `https_port`), asks again there. */
+  /** Sends a request. If the server requires HTTPS on another port (403 with `https_port`), repeats it there. */
   async ask(url: URL, query: HttpQuery): Promise<HttpAnswer> {
     const { status, bytes } = await this.askForBytes(url, query)
     return { status, text: bytes.toString() }
   }
 
-  /** Like `ask`, for an answer that need not be text. */
+  /** Sends a request and returns the response body as bytes. */
   async askForBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
     const late = AbortSignal.timeout(
       Math.min(Math.ceil(this.#options.requestTimeoutMs), MAX_TIMER_MS),
@@ -104,18 +101,18 @@ export class HttpClient {
   async #exchange(url: URL, query: SignalledQuery): Promise<HttpBytes> {
     const { nsqdSecret: secret } = this.#options
     if (secret === undefined) return this.#send(url, query)
-    const isKnown = this.#askers.has(url.origin)
+    const isKnown = this.#challengers.has(url.origin)
     const answer = await this.#send(url, query, isKnown ? secret : undefined)
-    const isAsking = answer.status === 401 && answer.challenge.startsWith(NSQD_CHALLENGE)
-    if (isKnown || !isAsking) return answer
-    if (this.#askers.size >= MAX_ASKERS) this.#askers.clear()
-    this.#askers.add(url.origin)
+    const isChallenge = answer.status === 401 && answer.challenge.startsWith(NSQD_CHALLENGE)
+    if (isKnown || !isChallenge) return answer
+    if (this.#challengers.size >= MAX_CHALLENGERS) this.#challengers.clear()
+    this.#challengers.add(url.origin)
     return this.#send(url, query, secret)
   }
 
   #send(url: URL, query: SignalledQuery, secret?: string): Promise<HttpBytes> {
     const { method, body, signal } = query
-    const { tls, connectTimeoutMs, maxAnswerBytes = MAX_ANSWER_BYTES } = this.#options
+    const { tls, connectTimeoutMs, maxAnswerBytes = MAX_RESPONSE_BYTES } = this.#options
     const headers: Record<string, string | number> = { Accept: ACCEPT, ...query.headers }
     if (body !== undefined) {
       headers['Content-Type'] ??= 'application/json'
@@ -135,7 +132,7 @@ export class HttpClient {
     })
   }
 
-  /** Closes every connection; requests under way fail. */
+  /** Closes all connections. Requests in progress fail. */
   close(): void {
     this.#http.destroy()
     this.#https.destroy()

@@ -7,7 +7,7 @@ import { HttpReply, JSON_TYPE } from './reply.ts'
 const NS_PER_MS = 1e6
 
 /**
- * The answer to `GET /config/:opt`: text as it is, everything else as JSON, durations in nanoseconds.
+ * The response to `GET /config/:opt`: strings unchanged, everything else as JSON, durations in nanoseconds.
  *
  * @param numbers the numbers that Go's daemons show instead of certain words.
  */
@@ -29,7 +29,7 @@ export function configValueReply(
 export const LOG_LEVEL_NUMBERS = Object.fromEntries(LOG_LEVELS.map((level, i) => [level, i + 1]))
 
 /**
- * The level that a body of `PUT /config/log_level` names, in any case.
+ * Parses the body of `PUT /config/log_level`, ignoring case.
  *
  * @throws {HttpError} 400 `INVALID_VALUE`
  */
@@ -39,7 +39,7 @@ export function logLevelIn(body: Buffer): (typeof LOG_LEVELS)[number] {
 }
 
 /**
- * The texts that a body of `PUT /config/…_addresses` lists; null is none.
+ * Parses the body of `PUT /config/…_addresses`; `null` is an empty list.
  *
  * @throws {HttpError} 400 `INVALID_VALUE`
  */

@@ -3,15 +3,15 @@ import { Server as TlsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { peerOf } from './plain-on-tls.ts'
 
-/** A client that has just connected or got an answer may be about to send a request. */
+/** A client that has just connected or received a response may be about to send a request. */
 const IDLE_AFTER_MS = 1_000
-/** Room is made for this part of the limit at a time, because each time looks at every connection. */
-const ROOM_PARTS = 16
+/** Each eviction closes 1/16 of the limit, because it has to scan all connections. */
+const EVICTION_DIVISOR = 16
 
 class Connection {
   readonly socket: Socket
   readonly address: string
-  /** The latest request that has no answer. */
+  /** The latest unanswered request. */
   request: IncomingMessage | undefined
   isUsed = false
   /** When it last connected, sent a request or was answered. */
@@ -49,28 +49,28 @@ export class Connections {
     this.#limit = limit
     this.#onFull = onFull
     const isTls = server instanceof TlsServer
-    const shakingHands = new Map<string, Connection>()
+    const handshakes = new Map<string, Connection>()
     server.on('connection', (socket: Socket) => {
       const connection = new Connection(socket)
       const peer = isTls ? peerOf(socket) : ''
       this.#bySocket.set(socket, connection)
       this.#open.add(connection)
-      if (isTls) shakingHands.set(peer, connection)
+      if (isTls) handshakes.set(peer, connection)
       socket.once('close', () => {
         this.#open.delete(connection)
-        shakingHands.delete(peer)
+        handshakes.delete(peer)
       })
       if (this.#open.size > limit) this.#makeRoom(connection)
     })
     // With TLS, requests arrive on a socket layered over the accepted one.
     server.on('secureConnection', (socket: Socket) => {
-      const connection = shakingHands.get(peerOf(socket))
+      const connection = handshakes.get(peerOf(socket))
       if (connection !== undefined) this.#bySocket.set(socket, connection)
     })
   }
 
-  /** Called when a request begins. */
-  asked(request: IncomingMessage): void {
+  /** Call when a request begins. */
+  requestStarted(request: IncomingMessage): void {
     const connection = this.#bySocket.get(request.socket)
     if (connection === undefined) return
     connection.request = request
@@ -78,7 +78,7 @@ export class Connections {
     connection.sinceMs = performance.now()
   }
 
-  /** Called when its answer has been written. */
+  /** Call when its response has been written. */
   answered(request: IncomingMessage): void {
     const connection = this.#bySocket.get(request.socket)
     if (connection?.request !== request) return
@@ -99,7 +99,7 @@ export class Connections {
     const spare = others.filter(({ isAnswering }) => !isAnswering)
     const beyondShare = spare.filter(({ address }) => held.get(address)! > share)
     const leaving = [beyondShare, spare, others.slice(0, 1)].find(({ length }) => length > 0) ?? []
-    const count = Math.ceil(this.#limit / ROOM_PARTS)
+    const count = Math.ceil(this.#limit / EVICTION_DIVISOR)
     for (const connection of leaving.slice(0, count)) {
       this.#open.delete(connection)
       connection.socket.destroy()

@@ -1,4 +1,4 @@
-// One HTTP request and its answer, with a limit on connecting and on the whole.
+// One HTTP request and response, with a connect timeout and an abort signal.
 
 import { type Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
 import { type Agent as HttpsAgent, request as requestHttps } from 'node:https'
@@ -20,17 +20,16 @@ interface ExchangeOptions {
   /** Aborts at any point; the signal's reason is thrown. */
   readonly signal: AbortSignal
   /**
-   * Whether it may be sent twice. The server may close a kept connection just as it is used again, and then nobody
-   * can tell whether the request arrived.
+   * Whether the request may be sent twice. If the server closes a keep-alive connection just as it is reused, the
+   * client cannot know whether the request arrived.
    */
   readonly isRepeatable: boolean
 }
 
 /**
- * Sends a request and reads its answer.
+ * Sends a request and reads the response.
  *
- * @param read must read the body to its end.
- * @throws {Error} whatever went wrong.
+ * @param read must consume the whole body.
  */
 export async function exchange<T>(
   url: URL,
@@ -58,7 +57,7 @@ function exchangeOnce<T>(
   return new Promise((resolve, reject) => {
     const fail = (error: unknown): void => reject(asError(signal.aborted ? signal.reason : error))
     let isAnswered = false
-    const onAnswer = (answer: IncomingMessage): void => {
+    const onResponse = (answer: IncomingMessage): void => {
       isAnswered = true
       read(answer).then(resolve, fail)
     }
@@ -68,9 +67,9 @@ function exchangeOnce<T>(
         ? requestHttps(
             url,
             { ...withTrust(options.tls), ...settings, agent: agents.https },
-            onAnswer,
+            onResponse,
           )
-        : requestHttp(url, { ...settings, agent: agents.http }, onAnswer)
+        : requestHttp(url, { ...settings, agent: agents.http }, onResponse)
     request.on('error', (error: NodeJS.ErrnoException) => {
       const isStale = request.reusedSocket && !isAnswered && error.code === 'ECONNRESET'
       fail(isStale ? new StaleConnectionError(error.message, { cause: error }) : error)

@@ -1,4 +1,4 @@
-/** An answer other than success. The text is one of NSQ's codes, such as `MISSING_ARG_TOPIC`. */
+/** An error response. The message is one of NSQ's codes, such as `MISSING_ARG_TOPIC`. */
 export class HttpError extends Error {
   override readonly name = 'HttpError'
   readonly code = 'ERR_HTTP_STATUS'

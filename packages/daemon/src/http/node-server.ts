@@ -9,7 +9,6 @@ import { followReloads } from '../tls/reloader.ts'
 import { answerPlainHttp } from './plain-on-tls.ts'
 import { rawReply } from './reply.ts'
 
-/** How long a peer may take. */
 export interface HttpTimeouts {
   /** How long the headers of a request may take. */
   readonly headersTimeoutMs?: number
@@ -40,13 +39,13 @@ export function createServer(
     followReloads(server, options.tls!)
   }
   server.setTimeout(options.idleTimeoutMs ?? 300_000)
-  // A client may close its side as soon as it has asked. Without this, Node would close the other side too, with the
-  // answer still to come. Its types don't have it.
+  // A client may half-close right after its request. Without this untyped option, Node would close the connection
+  // before the response is sent.
   Object.assign(server, { httpAllowHalfOpen: true })
   return server
 }
 
-/** Ends a connection on which something arrives that isn't HTTP, or arrives too slowly. */
+/** Ends a connection whose input is not HTTP or arrives too slowly. */
 export function refuseGarbage(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (!socket.writable) {
     socket.destroy()

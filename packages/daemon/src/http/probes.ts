@@ -2,9 +2,9 @@ import { HttpError } from './http-error.ts'
 import type { Route } from './routes.ts'
 
 /**
- * `/live`, whose failure calls for a restart, and `/ready`, whose failure calls for sending clients elsewhere.
+ * `/live` (on failure, restart the daemon) and `/ready` (on failure, route clients elsewhere).
  *
- * @param whyNotReady returns undefined while the daemon is ready. Anybody can read the reason.
+ * @param whyNotReady returns undefined while the daemon is ready. The reason is served without authentication.
  */
 export function probeRoutes(whyNotReady: () => string | undefined = () => undefined): Route[] {
   const probe = { method: 'GET', plain: true, quiet: true, isProbe: true } as const

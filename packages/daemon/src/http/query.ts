@@ -1,6 +1,6 @@
 import { HttpError } from './http-error.ts'
 
-/** The parameters of a request. The first of repeated ones counts. */
+/** The query parameters of a request. If one is repeated, its first value is used. */
 export class Query {
   /** A parameter that was repeated with another value. */
   readonly conflicting: string | undefined
@@ -50,7 +50,7 @@ export function parseQuery(target: string): Query {
   return new Query(values, conflicting)
 }
 
-// Works on bytes, as the target was sent: escapes that aren't UTF-8 are no error here; the names made of them are.
+// Decodes bytes. Escapes that are invalid UTF-8 pass here, and fail later in name validation.
 function decode(text: string): string {
   if (!ESCAPED.test(text)) return text
   const bytes = text

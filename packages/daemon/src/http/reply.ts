@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http'
 import type { ServerResponse } from 'node:http'
 import { goJson } from '../go/json.ts'
 
-/** A complete answer, for handlers that need another type, bytes or headers. */
+/** A complete response, for handlers that need their own content type, a binary body or headers. */
 export class HttpReply {
   readonly status: number
   readonly contentType: string | undefined
@@ -21,7 +21,7 @@ export class HttpReply {
     this.headers = answer.headers ?? {}
   }
 
-  /** The same answer with more headers, and another body if one is given. */
+  /** A copy with additional headers and, optionally, another body. */
   with(headers: Readonly<Record<string, string>>, body = this.body): HttpReply {
     const { status, contentType } = this
     return new HttpReply({
@@ -33,10 +33,7 @@ export class HttpReply {
   }
 }
 
-/**
- * An answer that goes on, such as server-sent events. The code that begins it must also end it, at the latest
- * before the server closes.
- */
+/** A streaming response, such as server-sent events. The handler must end it before the server closes. */
 export class HttpStream {
   readonly contentType: string
   readonly headers: Readonly<Record<string, string>>
@@ -54,14 +51,13 @@ export class HttpStream {
   }
 }
 
-/** What a handler may return: text, nothing, something to send as JSON, or a complete answer. */
+/** A handler returns text, nothing, a value to send as JSON, or a response. */
 export type HandlerResult = string | undefined | void | HttpReply | HttpStream | object
 
 export const TEXT_TYPE = 'text/plain; charset=utf-8'
 export const JSON_TYPE = 'application/json; charset=utf-8'
 const HTML_TYPE = 'text/html; charset=utf-8'
 
-/** Turns a handler's result into an answer. */
 export function replyOf(result: HandlerResult): HttpReply | HttpStream {
   // As in Go, an empty text has no content type.
   if (result === undefined || result === '') return EMPTY
@@ -72,7 +68,7 @@ export function replyOf(result: HandlerResult): HttpReply | HttpStream {
 
 const EMPTY = new HttpReply({})
 
-/** `{"message":"TEXT"}`, or the text alone where the route answers plainly. */
+/** `{"message":"TEXT"}`, or bare text for a `plain` route. */
 export function errorReply(
   status: number,
   text: string,
@@ -93,7 +89,7 @@ export function errorReply(
       })
 }
 
-/** Sends a client to the path it meant. */
+/** Redirects to the canonical path. */
 export function redirectReply(method: string, location: string): HttpReply {
   if (method !== 'GET') return new HttpReply({ status: 307, headers: { Location: location } })
   const href = location
@@ -110,7 +106,7 @@ export function redirectReply(method: string, location: string): HttpReply {
   })
 }
 
-/** Writes a complete answer. Header names are spelled as Go spells them. */
+/** Writes a complete response, with Go's capitalization of header names. */
 export function sendReply(
   response: ServerResponse,
   reply: HttpReply,
@@ -127,7 +123,7 @@ export function sendReply(
   response.end(reply.body)
 }
 
-/** Writes the headers of a streamed answer and starts it. */
+/** Writes the headers of a streaming response and starts it. */
 export function sendStream(response: ServerResponse, stream: HttpStream): void {
   if (response.headersSent || response.destroyed) return
   response.socket?.once('end', () => response.destroy())
@@ -137,7 +133,7 @@ export function sendStream(response: ServerResponse, stream: HttpStream): void {
   stream.begin(response)
 }
 
-/** A complete answer as bytes, for a socket that is about to be closed because it sent no valid request. */
+/** A serialized response, for a socket that sent no valid request and is about to be closed. */
 export function rawReply(status: number, protocol: '1.0' | '1.1' = '1.1', body?: string): string {
   const reason = STATUS_CODES[status] ?? ''
   const type = body === undefined ? `Content-Type: ${TEXT_TYPE}\r\nConnection: close\r\n` : ''

@@ -8,7 +8,7 @@ export type PathParams = Readonly<Record<string, string | undefined>>
 
 const NO_BODY = Buffer.alloc(0)
 
-/** What a handler is given. */
+/** The request as a handler receives it. */
 export class HttpRequest {
   readonly raw: IncomingMessage
   /** The named parts of the path, percent-decoded. */
@@ -50,7 +50,7 @@ export class HttpRequest {
     return plainHost(this.raw.socket.remoteAddress ?? '')
   }
 
-  /** The peer as `ip:port`; `@` over a Unix socket, as Go has it. */
+  /** The peer as `ip:port`; `@` over a Unix socket, as in Go. */
   get peer(): string {
     const { remoteAddress, remotePort } = this.raw.socket
     return remoteAddress === undefined ? '@' : hostPort(remoteAddress, remotePort ?? 0)

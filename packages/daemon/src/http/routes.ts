@@ -11,17 +11,17 @@ export interface Route {
    * matches the rest of the path and is passed on under that name.
    */
   readonly path: string
-  /** Longest body that is read; bodies are never read for GET. */
+  /** Maximum body size. GET bodies are never read. */
   readonly maxBodyBytes?: number
-  /** The answer to a longer one; 413 `BODY_TOO_BIG` unless given. */
+  /** The response to a larger body; 413 `BODY_TOO_BIG` by default. */
   readonly bodyTooBig?: { readonly status: number; readonly message: string }
   /** Keeps its requests out of the log. */
   readonly quiet?: boolean
   /** Bypasses the server's gate: an orchestrator's probe has no client certificate. */
   readonly isProbe?: boolean
-  /** Answers without NSQ's header, and with bare text for errors. */
+  /** Omits NSQ's response header, and sends errors as bare text. */
   readonly plain?: boolean
-  /** Looks at a request before its body is read; throws an HttpError, or rejects with one, to refuse it. */
+  /** Runs before the body is read. Refuses the request by throwing or rejecting with an HttpError. */
   readonly guard?: (request: HttpRequest) => void | Promise<void>
   readonly handle: (request: HttpRequest) => HandlerResult | Promise<HandlerResult>
 }
@@ -32,7 +32,6 @@ export interface FoundRoute {
   readonly params: PathParams
 }
 
-/** Finds the route for a request. */
 export class RouteTable {
   readonly #routes: readonly Route[]
   /** Routes without named parts, by method and path; they come before the others. */

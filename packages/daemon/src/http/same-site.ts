@@ -2,10 +2,10 @@ import { HttpError } from './http-error.ts'
 import type { HttpRequest } from './request.ts'
 
 /**
- * The refusal for a request that a page of another site may have made in somebody's browser; undefined for any other.
+ * Returns the error for a request that a page on another site may have sent from a user's browser.
  *
  * Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost. Otherwise `Origin` is compared with the request's
- * host. Other programs send neither, and a page cannot make a browser leave both out of a POST, PUT or DELETE.
+ * host. Other programs send neither, and a page cannot make a browser omit both from a POST, PUT or DELETE.
  */
 export function crossSiteError({ headers }: HttpRequest): HttpError | undefined {
   const site = headers['sec-fetch-site']

@@ -1,54 +1,54 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 
-import type { TurnShares } from './turn-shares.ts'
+import type { FairScheduler } from './fair-scheduler.ts'
 
-/** Usually parsed in a few microseconds; in two milliseconds if it is full of requests or chunks. */
-const LEAST_PIECE_BYTES = 4 * 1024
-/** Pieces grow up to this size while they are parsed quickly, as those of a long body are. */
-const MOST_PIECE_BYTES = 16 * 1024
+/** Usually parsed in a few microseconds, but takes 2 ms if it is full of tiny requests or chunks. */
+const MIN_SLICE_BYTES = 4 * 1024
+/** Slices grow up to this size while they parse quickly, as those of a long body do. */
+const MAX_SLICE_BYTES = 16 * 1024
 const QUICK_MS = 0.1
-/** Hardly more than one request. Who sends so little at a time is heard before those who send more. */
-const LITTLE_BYTES = 2 * 1024
+/** About one request. Reads up to this size have priority over larger ones. */
+const SMALL_READ_BYTES = 2 * 1024
 
 type Parse = (this: Socket, bytes: Buffer) => void
 
 /**
- * A connection as the server hears it: in small pieces, and one request at a time. A client may send many requests
- * without waiting for answers. Like NSQ, the server handles each when the one before it is answered.
+ * Feeds a connection's input to the HTTP parser in small slices. Like NSQ, it handles pipelined requests one at a time,
+ * each after the previous response.
  */
 export class ServerConnection {
   readonly #socket: Socket
   #parse: Parse | undefined
-  readonly #shares: TurnShares
-  #pieceBytes = LEAST_PIECE_BYTES
-  /** Whether it is not read until its turn. */
+  readonly #scheduler: FairScheduler
+  #sliceBytes = MIN_SLICE_BYTES
+  /** Whether reading is paused until the scheduler resumes it. */
   #isHeld = false
   #isItsTurn = false
   /** The request that is being handled. */
   #current: IncomingMessage | undefined
-  /** How many requests wait behind it. */
+  /** Number of pipelined requests behind it. */
   #waitingCount = 0
-  /** Ends the connection when all requests are answered, because what follows them isn't one. */
+  /** Set after invalid input. Ends the connection once all earlier requests are answered. */
   #refuse: (() => void) | undefined
 
-  constructor(socket: Socket, shares: TurnShares) {
+  constructor(socket: Socket, scheduler: FairScheduler) {
     this.#socket = socket
-    this.#shares = shares
+    this.#scheduler = scheduler
   }
 
-  /** Puts itself between the socket and Node's parser. */
+  /** Inserts this object between the socket and Node's parser. */
   begin(): void {
     const socket = this.#socket
     const [parse] = socket.listeners('data') as Parse[]
     if (parse === undefined) return
     this.#parse = parse
     socket.removeListener('data', parse)
-    socket.on('data', (bytes: Buffer) => this.#hear(bytes))
+    socket.on('data', (bytes: Buffer) => this.#onData(bytes))
   }
 
   /** @param handle called when all earlier requests are answered. */
-  asked(request: IncomingMessage, response: ServerResponse, handle: () => void): void {
+  requestStarted(request: IncomingMessage, response: ServerResponse, handle: () => void): void {
     // Node gives a response the socket when all earlier ones are written.
     if (response.socket !== null) {
       this.#current = request
@@ -56,10 +56,10 @@ export class ServerConnection {
       return
     }
     this.#waitingCount += 1
-    response.once('socket', () => this.#shares.wait(() => this.#handleNext(request, handle), false))
+    response.once('socket', () => this.#scheduler.wait(() => this.#handleNext(request, handle), false))
   }
 
-  /** Call when the answer is written. */
+  /** Call when the response is written. */
   answered(request: IncomingMessage): void {
     if (this.#current !== request) return
     this.#current = undefined
@@ -81,67 +81,67 @@ export class ServerConnection {
       return
     }
     this.#current = request
-    this.#shares.spend(handle)
-    if (this.#isHeld && !this.#isFull) this.#readOn(false)
+    this.#scheduler.spend(handle)
+    if (this.#isHeld && !this.#isFull) this.#resumeLater(false)
   }
 
-  /** Whether what follows need not be read yet, or ever. */
+  /** Whether to stop reading, because requests are queued or the input is invalid. */
   get #isFull(): boolean {
     return this.#waitingCount > 0 || this.#refuse !== undefined
   }
 
-  #hear(bytes: Buffer): void {
+  #onData(bytes: Buffer): void {
     const socket = this.#socket
-    const shares = this.#shares
-    const isLittle = bytes.length <= LITTLE_BYTES
-    const mayGoFirst = isLittle || this.#isItsTurn || !shares.isCrowded
+    const scheduler = this.#scheduler
+    const isSmall = bytes.length <= SMALL_READ_BYTES
+    const mayGoFirst = isSmall || this.#isItsTurn || !scheduler.isCrowded
     if (!mayGoFirst) {
       this.#holdBack(bytes, false)
       return
     }
     let rest = bytes
     // Node resumes a socket whenever it wants more data, even when it isn't the socket's turn.
-    while (!this.#isHeld && !this.#isFull && shares.hasTime) {
-      rest = this.#parsePiece(rest)
-      // After the last answer nobody needs the rest.
+    while (!this.#isHeld && !this.#isFull && scheduler.hasTime) {
+      rest = this.#parseSlice(rest)
+      // The last response has been sent, so the remaining input is not needed.
       if (!socket.writable) return
       if (socket.isPaused()) {
-        // Paused by Node, until the answers or the body have been read.
+        // Node paused the socket until the responses or the body have been read.
         if (rest.length > 0) socket.unshift(rest)
         return
       }
       if (rest.length === 0) return
     }
-    this.#holdBack(rest, isLittle)
+    this.#holdBack(rest, isSmall)
   }
 
-  /** Returns what is left. */
-  #parsePiece(bytes: Buffer): Buffer {
-    const size = this.#pieceBytes
+  /** Returns the unparsed remainder. */
+  #parseSlice(bytes: Buffer): Buffer {
+    const size = this.#sliceBytes
     const piece = bytes.subarray(0, size)
-    const ms = this.#shares.spend(() => this.#parse?.call(this.#socket, piece))
-    this.#pieceBytes = ms < QUICK_MS ? Math.min(2 * size, MOST_PIECE_BYTES) : LEAST_PIECE_BYTES
+    const ms = this.#scheduler.spend(() => this.#parse?.call(this.#socket, piece))
+    this.#sliceBytes = ms < QUICK_MS ? Math.min(2 * size, MAX_SLICE_BYTES) : MIN_SLICE_BYTES
     return bytes.subarray(size)
   }
 
-  #holdBack(bytes: Buffer, isLittle: boolean): void {
+  #holdBack(bytes: Buffer, isSmall: boolean): void {
     const socket = this.#socket
     socket.pause()
     if (bytes.length > 0) socket.unshift(bytes)
     if (this.#isHeld) return
     this.#isHeld = true
-    if (!this.#isFull) this.#readOn(isLittle)
+    if (!this.#isFull) this.#resumeLater(isSmall)
   }
 
-  /** Reads on in the next turn. */
-  #readOn(wantsLittle: boolean): void {
-    this.#shares.wait(() => {
+  /** Resumes reading when the scheduler allows it. */
+  #resumeLater(isSmall: boolean): void {
+    this.#scheduler.wait(() => {
       this.#isHeld = false
       this.#isItsTurn = true
       this.#socket.resume()
       // Parses at once, so that the time it takes is counted.
       this.#socket.read()
       this.#isItsTurn = false
-    }, wantsLittle)
+    }, isSmall)
   }
 }

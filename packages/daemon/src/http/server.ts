@@ -1,5 +1,4 @@
-// HTTP as NSQ's daemons speak it, on Node's own server. Paths, bodies, answers and errors have exactly the form
-// that clients depend on.
+// NSQ's HTTP conventions on top of Node's server. Clients depend on the exact form of paths, bodies and errors.
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Server as TlsServer, ServerOptions as TlsOptions } from 'node:https'
@@ -32,7 +31,7 @@ import { pathOf, RouteTable } from './routes.ts'
 import type { FoundRoute, Route } from './routes.ts'
 import { crossSiteError } from './same-site.ts'
 import { ServerConnection } from './server-connection.ts'
-import { TurnShares } from './turn-shares.ts'
+import { FairScheduler } from './fair-scheduler.ts'
 
 export interface HttpServerOptions extends HttpTimeouts {
   /** `host:port`, or the path of a Unix socket. */
@@ -42,41 +41,41 @@ export interface HttpServerOptions extends HttpTimeouts {
   /** Makes it HTTPS. */
   readonly tls?: TlsOptions
   /**
-   * Sees every request but probes, unknown paths included; what it returns is the answer. nsqd refuses plain
-   * HTTP here when TLS is required.
+   * Runs for every request except probes, including unknown paths. If it returns a response, that is sent instead. nsqd
+   * uses it to refuse plain HTTP when TLS is required.
    */
   readonly gate?: (request: HttpRequest) => HttpReply | undefined
   /** Exempts a request from the refusal of writes that come from other sites' pages. */
   readonly allowsCrossSite?: (request: HttpRequest) => boolean
-  /** Changes every answer except streams, errors included: adds headers, compresses. */
+  /** Post-processes every non-streaming response, including errors, for example to add headers or compress it. */
   readonly finish?: (request: HttpRequest, reply: HttpReply) => HttpReply | Promise<HttpReply>
   /**
-   * Most connections at a time; beyond it some are closed to make room. The default is 8,192, or a quarter of the
-   * files that the process may open, whichever is less.
+   * Above this number, connections are evicted. The default is 8,192 or a quarter of the open-files limit, whichever is
+   * less.
    */
   readonly maxConnections?: number
-  /** Counts bodies and unread answers. Without it there is no limit on all of them together. */
+  /** Limits the total size of request bodies and unread responses; unlimited if absent. */
   readonly memory?: ConnectionMemory
-  /** How long `close` waits for requests under way. */
+  /** How long `close` waits for requests in progress. */
   readonly closeTimeoutMs?: number
 }
 
 /** Longest body of a route that sets no limit. */
 const DEFAULT_MAX_BODY_BYTES = 64 * 1_024
 const MAX_CONNECTIONS = 8_192
-/** How often the log may mention connections closed to make room. */
-const FULL_NOTE_MS = 60_000
+/** Minimum interval between log lines about evicted connections. */
+const EVICTION_LOG_INTERVAL_MS = 60_000
 
 export class HttpServer implements AsyncDisposable {
   readonly #server: Server | TlsServer
   readonly #logger: Logger
   readonly #gate: HttpServerOptions['gate']
   readonly #allowsCrossSite: HttpServerOptions['allowsCrossSite']
-  readonly #lastWord: HttpServerOptions['finish']
+  readonly #postProcess: HttpServerOptions['finish']
   readonly #memory: ConnectionMemory | undefined
   readonly #closeTimeoutMs: number
   readonly #connections: Connections
-  readonly #heard = new WeakMap<Duplex, ServerConnection>()
+  readonly #serverConnections = new WeakMap<Duplex, ServerConnection>()
   #bound: ListenAddress | undefined
   #closing: Promise<void> | undefined
 
@@ -91,25 +90,25 @@ export class HttpServer implements AsyncDisposable {
     this.#logger = options.logger
     this.#gate = options.gate
     this.#allowsCrossSite = options.allowsCrossSite
-    this.#lastWord = options.finish
+    this.#postProcess = options.finish
     this.#memory = options.memory
     this.#closeTimeoutMs = options.closeTimeoutMs ?? 5_000
     const table = new RouteTable(options.routes)
     this.#server = createServer(options, (request, response) => {
       const handle = (): void => this.#route(table, request, response)
-      const connection = this.#heard.get(request.socket)
+      const connection = this.#serverConnections.get(request.socket)
       if (connection === undefined) handle()
-      else connection.asked(request, response, handle)
+      else connection.requestStarted(request, response, handle)
     })
-    const shares = new TurnShares()
+    const scheduler = new FairScheduler()
     const accepted = options.tls === undefined ? 'connection' : 'secureConnection'
     this.#server.on(accepted, (socket: Socket) => {
-      const connection = new ServerConnection(socket, shares)
+      const connection = new ServerConnection(socket, scheduler)
       connection.begin()
-      this.#heard.set(socket, connection)
+      this.#serverConnections.set(socket, connection)
     })
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-      const connection = this.#heard.get(socket)
+      const connection = this.#serverConnections.get(socket)
       const refuse = (): void => refuseGarbage(error, socket)
       if (error.code === 'ECONNRESET') socket.destroy()
       else if (connection === undefined) refuse()
@@ -130,10 +129,7 @@ export class HttpServer implements AsyncDisposable {
     return this.#bound?.kind === 'tcp' ? this.#bound.port : -1
   }
 
-  /**
-   * Stops accepting, closes idle connections, and waits a limited time for requests under way. One promise for
-   * every caller.
-   */
+  /** Stops accepting, closes idle connections, and waits a limited time for requests in progress. Idempotent. */
   close(): Promise<void> {
     return (this.#closing ??= this.#connections.close(this.#closeTimeoutMs))
   }
@@ -143,10 +139,10 @@ export class HttpServer implements AsyncDisposable {
   }
 
   #limitConnections(limit: number): Connections {
-    let notedAt = Number.NEGATIVE_INFINITY
+    let loggedAt = Number.NEGATIVE_INFINITY
     return new Connections(this.#server, limit, () => {
-      if (performance.now() - notedAt < FULL_NOTE_MS) return
-      notedAt = performance.now()
+      if (performance.now() - loggedAt < EVICTION_LOG_INTERVAL_MS) return
+      loggedAt = performance.now()
       this.#logger.warn(`HTTP: closing connections at the limit of ${limit}`)
     })
   }
@@ -165,9 +161,9 @@ export class HttpServer implements AsyncDisposable {
     const exchange = this.#begin(raw, response, route)
     if (route.isProbe !== true && this.#refuses(exchange, params)) return
     try {
-      const looking = route.guard?.(new HttpRequest(raw, params))
-      if (looking instanceof Promise) {
-        looking
+      const guarding = route.guard?.(new HttpRequest(raw, params))
+      if (guarding instanceof Promise) {
+        guarding
           .then(() => this.#receive(exchange, route, params))
           .catch((error: unknown) => this.#fail(exchange, error))
         return
@@ -265,7 +261,7 @@ export class HttpServer implements AsyncDisposable {
 
   #refuses(exchange: Exchange, params?: PathParams): boolean {
     const request = new HttpRequest(exchange.request, params)
-    // GET is allowed: another site can't read the answer, and people should be able to follow links.
+    // GET is allowed: another site cannot read the response, and links must keep working.
     const crossSite = request.method === 'GET' ? undefined : crossSiteError(request)
     if (crossSite !== undefined && this.#allowsCrossSite?.(request) !== true) {
       this.#finish(
@@ -281,7 +277,7 @@ export class HttpServer implements AsyncDisposable {
   }
 
   #begin(request: IncomingMessage, response: ServerResponse, route?: Route): Exchange {
-    this.#connections.asked(request)
+    this.#connections.requestStarted(request)
     const isPlain = route?.plain === true
     const memory = new RequestMemory(this.#memory, request)
     if (route?.quiet === true || !this.#logger.isEnabled('info')) {
@@ -297,10 +293,10 @@ export class HttpServer implements AsyncDisposable {
       exchange.memory.set(0)
       sendStream(exchange.response, reply)
       exchange.response.once('close', () => this.#answered(exchange.request))
-      this.#note(exchange, 200)
+      this.#log(exchange, 200)
       return
     }
-    const last = this.#lastWord?.(new HttpRequest(exchange.request), reply) ?? reply
+    const last = this.#postProcess?.(new HttpRequest(exchange.request), reply) ?? reply
     if (last instanceof HttpReply) {
       this.#send(exchange, last)
       return
@@ -316,15 +312,15 @@ export class HttpServer implements AsyncDisposable {
     sendReply(response, reply, { isNsq: !isPlain, isLast: this.#closing !== undefined })
     memory.answered(response)
     this.#answered(request)
-    this.#note(exchange, reply.status)
+    this.#log(exchange, reply.status)
   }
 
   #answered(request: IncomingMessage): void {
     this.#connections.answered(request)
-    this.#heard.get(request.socket)?.answered(request)
+    this.#serverConnections.get(request.socket)?.answered(request)
   }
 
-  #note({ request, logged }: Exchange, status: number): void {
+  #log({ request, logged }: Exchange, status: number): void {
     if (logged === undefined) return
     const elapsed = formatGoDuration(performance.now() - logged.startedMs)
     const { method, url } = request
@@ -338,7 +334,7 @@ interface Exchange {
   readonly response: ServerResponse
   readonly isPlain: boolean
   readonly memory: RequestMemory
-  /** What the log line needs; undefined when there is to be none. */
+  /** Undefined if the request is not logged. */
   readonly logged: { readonly peer: string; readonly startedMs: number } | undefined
 }
 

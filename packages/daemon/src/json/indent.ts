@@ -2,9 +2,9 @@
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g
 const INDENT = '  '
-/** Nobody reads deeper levels, and indenting them could turn a megabyte into hundreds. */
+/** Deeper nesting is unreadable anyway, and indenting it could turn a megabyte into hundreds. */
 const MAX_DEPTH = 100
-/** Nobody reads longer texts, and the regular expression that splits them has limits. */
+/** Longer texts are unreadable anyway, and could exceed the limits of the tokenizing regular expression. */
 const MAX_LENGTH = 4 * 1_024 * 1_024
 
 export type TokenKind = 'key' | 'text' | 'number' | 'word'

@@ -16,7 +16,7 @@ type LogFields = Readonly<Record<string, unknown>>
 export interface Logger {
   /** The lowest level that is written. Setting it also changes the logger's parent and all its children. */
   level: LogLevel
-  /** Whether a line of this level would be written. Saves building a text for nothing. */
+  /** Whether this level is logged. Lets callers skip building the text. */
   isEnabled(level: LogLevel): boolean
   debug(text: string, fields?: LogFields): void
   info(text: string, fields?: LogFields): void
@@ -36,7 +36,7 @@ export interface LoggerOptions {
   readonly destination?: DestinationStream
 }
 
-/** Makes a daemon's logger: pino underneath, NSQ's line format or JSON on top. */
+/** Creates a pino logger that writes NSQ's line format or JSON. */
 export function createLogger(options: LoggerOptions = {}): Logger {
   const { level = 'info', prefix = '', format = 'text' } = options
   const destination = options.destination ?? standardError()

@@ -44,7 +44,7 @@ export function logOptions(program: string) {
 export type LogOptionTable = ReturnType<typeof logOptions>
 type LogOptions = OptionsOf<LogOptionTable>
 
-/** The logger that a daemon's options ask for. */
+/** Creates the logger that a daemon's options describe. */
 export function loggerOf(options: Omit<LogOptions, 'verbose'>): Logger {
   return createLogger({
     level: options.logLevel,

@@ -1,8 +1,8 @@
 import { pino } from 'pino'
 import type { DestinationStream } from 'pino'
 
-/** Writes the lines of one turn of the event loop together, because each write stops the whole process. */
-export class GatheredLines implements DestinationStream {
+/** Batches the lines of one event loop turn, because each write blocks the process. */
+export class BatchedLines implements DestinationStream {
   readonly #destination: DestinationStream
   #lines = ''
 
@@ -15,7 +15,6 @@ export class GatheredLines implements DestinationStream {
     this.#lines += line
   }
 
-  /** Writes at once what was gathered. */
   flush(): void {
     const lines = this.#lines
     this.#lines = ''
@@ -23,12 +22,12 @@ export class GatheredLines implements DestinationStream {
   }
 }
 
-let shared: GatheredLines | undefined
+let shared: BatchedLines | undefined
 
 /** Standard error, for every logger of the process. The last lines before an exit are never lost. */
 export function standardError(): DestinationStream {
   if (shared === undefined) {
-    const lines = new GatheredLines(pino.destination({ dest: 2, sync: true }))
+    const lines = new BatchedLines(pino.destination({ dest: 2, sync: true }))
     process.on('exit', () => lines.flush())
     shared = lines
   }

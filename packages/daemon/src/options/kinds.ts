@@ -136,7 +136,7 @@ export function boolean(
     parse: (value) => parseBoolean(value) ?? refuse('parse error'),
     fromConfig: (value) => {
       if (typeof value === 'boolean') return value
-      // nsqd reads 0 as true and 1 as false, which nobody can have meant.
+      // nsqd reads 0 as true and 1 as false, which is surely not what the user meant.
       if (typeof value === 'bigint') return refuse(`write true or false, not ${value}`)
       if (typeof value !== 'string') return refuse('write true or false')
       return parseBoolean(value) ?? refuse(`${goQuote(value)} is neither true nor false`)

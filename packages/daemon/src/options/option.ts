@@ -1,9 +1,9 @@
-// What an option is. One object holds everything about it: flags, configuration file, checks, help text and
-// reference page are all made from it.
+// The definition of an option. Flag parsing, configuration keys, validation, help text and the reference page are all
+// derived from it.
 
 import { maskSecrets } from '../log/mask-secrets.ts'
 
-/** What describes an option of any kind. */
+/** The fields common to options of all kinds. */
 export interface OptionDescription<T> {
   /** The flag's name without dashes, as NSQ spells it. */
   readonly flag: string

@@ -17,7 +17,7 @@ interface ResolveInput<T extends OptionTable> {
   readonly argv: readonly string[]
   /** What must hold across several options. */
   readonly rules?: OptionRules<T>
-  /** Whether `--config` and `--version` exist; both do unless told otherwise. */
+  /** Whether `--config` and `--version` exist; both do by default. */
   readonly builtIn?: Partial<BuiltInFlags>
   readonly readFile?: ReadFile
   /** `process.env` by default. */
@@ -36,7 +36,7 @@ export type Resolution<T extends OptionTable> =
     }
   /** The text belongs on standard error, as Go's flag package puts it. */
   | { readonly kind: 'help'; readonly text: string; readonly exitCode: 0 }
-  /** The values are unchecked: few programs look at them before they print their version. */
+  /** The values are not validated, because few programs use them before printing the version. */
   | {
       readonly kind: 'version'
       readonly values: OptionsOf<T>

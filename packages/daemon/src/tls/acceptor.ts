@@ -8,7 +8,7 @@ const HANDSHAKE_MS = 5_000
 
 /** How a handshake ended. */
 type HandshakeOutcome =
-  /** `problem` says why the client is refused after all. It can be told, because the connection is secure. */
+  /** `problem` is why the client is refused despite the handshake. The secure socket can carry the error. */
   | { readonly socket: TLSSocket; readonly problem: string | undefined }
   /** The handshake failed and the connection is still plain. Write to it at once if at all: it is closed next. */
   | { readonly socket: undefined; readonly problem: string }
@@ -25,7 +25,7 @@ export class TlsAcceptor {
   readonly #server: Server
   readonly #handshakes = new Map<Socket, Handshake>()
 
-  /** @param onSecret gets the lines of a key log, with which connections can be read */
+  /** @param onSecret receives key log lines, with which captured connections can be decrypted. */
   constructor(settings: TlsSettings, onSecret?: (line: Buffer) => void) {
     this.#settings = settings
     this.#server = createServer(settings.server)

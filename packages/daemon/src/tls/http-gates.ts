@@ -7,7 +7,7 @@ import type { TlsSettings } from './settings.ts'
 
 type Gate = (request: HttpRequest) => HttpReply | undefined
 
-/** Refuses plain HTTP. NSQ's tools read the port from the answer and come back over HTTPS. */
+/** Refuses plain HTTP. NSQ's tools read the port from the response and retry over HTTPS. */
 export function plainHttpGate(httpsPort: () => number): Gate {
   return () => refusal(`{"message": "TLS_REQUIRED", "https_port": ${httpsPort()}}`)
 }

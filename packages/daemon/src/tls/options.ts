@@ -1,4 +1,4 @@
-// The TLS options of a daemon, for those who connect to it.
+// TLS options for a daemon's incoming connections.
 
 import { parseBoolean } from '@tsq/protocol'
 
@@ -8,7 +8,7 @@ import type { OptionsOf } from '../options/table.ts'
 
 const TLS = 'TLS'
 
-/** Who must use TLS: nobody, clients over TCP, or also everyone over HTTP. */
+/** Where TLS is required: nowhere, on TCP, or on both TCP and HTTP. */
 export type TlsRequired = 'false' | 'tcp-https' | 'true'
 
 const VERSIONS = {

@@ -1,5 +1,5 @@
-// Reloads certificates while a daemon runs. The options objects are updated in place, so whoever holds one uses the
-// new certificate for the next connection.
+// Reloads certificates while a daemon runs. The options objects are updated in place, so the next connection that uses
+// one gets the new certificate.
 
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -1,6 +1,6 @@
 // What an operator should know of replicated topics, in words that need no knowledge of how copies are made.
 
-import type { AdoptedHome, Replication } from '@tsq/clusterinfo'
+import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 import { formatSize } from '@tsq/protocol'
 
 import type { Warning } from '../api.ts'
@@ -222,10 +222,10 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** How far a node is with what another one left. It may be several homes: the other one had taken some over itself. */
-function takeOver(heir: string, homes: readonly AdoptedHome[]): Warning {
+function takeOver(heir: string, homes: readonly AdoptedStream[]): Warning {
   const open = homes.filter(({ state }) => state !== 'settled')
   const shown = open.length > 0 ? open : homes
-  const sum = (value: (home: AdoptedHome) => number | null): number =>
+  const sum = (value: (home: AdoptedStream) => number | null): number =>
     shown.reduce((total, home) => total + (value(home) ?? 0), 0)
   if (shown.some(({ state }) => state === 'reading')) {
     const bytes = sum((home) => home.bytes)

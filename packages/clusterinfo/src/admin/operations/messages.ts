@@ -102,8 +102,8 @@ export async function settleDeadLetters(
   const params = paramsOf(topic, channel, filter)
   if (filter.ids !== undefined) await checkIds(operation, addresses, params, filter.ids)
   const deadline = performance.now() + timeLimitMs
-  const settle = (node: string, most: number): Promise<SettledDeadLetters> =>
-    settleOnNode(operation, node, verb, params, most, deadline)
+  const settle = (node: string, max: number): Promise<SettledDeadLetters> =>
+    settleOnNode(operation, node, verb, params, max, deadline)
   let nodes: OnNode<SettledDeadLetters>[]
   if (limit === Infinity && !dryRun) {
     nodes = await operation.each(addresses, (node) => settle(node, Infinity))

@@ -55,7 +55,7 @@ export async function moveOnNodes(
     operation.warnings.push(...countWarnings(partitions))
     return movePartitions(operation, addressesOf(states), dryRun, post, parse)
   }
-  // Adopters go last: they skip what the nodes that have returned have just begun to replay.
+  // Adopters go last, so that they can skip the ranges that the restarted owners are already replaying.
   const replayed: string[] = []
   const results: OnNode<ChannelStart>[] = []
   for (const isAdopter of [false, true]) {
@@ -76,7 +76,7 @@ export async function moveOnNodes(
   return results.toSorted(byNode)
 }
 
-/** The first request moves the channel in every partition, so each leader must count before. */
+/** The first request moves the channel in every partition, so all leaders count beforehand with a dry run. */
 async function movePartitions(
   operation: Operation,
   addresses: readonly string[],

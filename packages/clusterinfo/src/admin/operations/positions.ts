@@ -157,7 +157,7 @@ async function checkId(
   path: string,
   params: Params,
 ): Promise<void> {
-  // An adopter rightly has the ids of another node.
+  // An adopter legitimately has another node's ids.
   const nodes = states.filter(({ isAdopter }) => !isAdopter)
   if (!MESSAGE_ID.test(position) || nodes.length < 2) return
   const dryRuns = await Promise.allSettled(

@@ -1,6 +1,6 @@
 // What is seen of replicated topics: a mark on each, and on a node's page its copies and what it took over.
 
-import type { AdoptedHome, Replication } from '@tsq/clusterinfo'
+import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 import { Badge, Notice, Tile, Tiles, VisuallyHidden } from '@tsq/ui'
 import { formatBytes, formatCount } from '@tsq/ui/format'
 
@@ -40,7 +40,7 @@ export function ReplicatedLabel({ topic }: { readonly topic: TopicSummary | unde
 
 const HOME = 'The stream in NATS is called TSQ_ and this'
 
-const TAKEN_OVER_COLUMNS: readonly Column<AdoptedHome>[] = [
+const TAKEN_OVER_COLUMNS: readonly Column<AdoptedStream>[] = [
   { id: 'from', label: 'From', cell: ({ from }) => from },
   {
     id: 'state',

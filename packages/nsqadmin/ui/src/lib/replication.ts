@@ -1,6 +1,6 @@
 // Replicated topics in words.
 
-import type { AdoptedHome, Replication } from '@tsq/clusterinfo'
+import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 
 import { formatWait } from './lag.ts'
 
@@ -66,7 +66,7 @@ export function takeOverState({
   state,
   bytes,
   read_bytes: read,
-}: AdoptedHome): Omit<Told, 'sentence'> {
+}: AdoptedStream): Omit<Told, 'sentence'> {
   switch (state) {
     case 'reading':
       return { tone: 'warn', label: `copying, ${Math.floor((100 * read) / Math.max(bytes, 1))}%` }

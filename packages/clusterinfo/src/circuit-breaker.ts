@@ -3,45 +3,48 @@ const MAX_SERVERS = 1_000
 
 interface Silent {
   readonly sinceMs: number
-  isAsked: boolean
+  isPinging: boolean
 }
 
-/** Servers that accept connections but don't answer, such as a stopped process. Requests in a hurry skip them. */
-export class Silence {
+/**
+ * Tracks servers that accept connections but do not respond, such as a stopped process. Requests with a deadline skip
+ * them.
+ */
+export class CircuitBreaker {
   readonly #servers = new Map<string, Silent>()
   readonly #ping: (address: string) => Promise<boolean>
 
-  /** @param ping whether a server answers at all; it has a timeout of its own. */
+  /** @param ping returns whether a server responds at all; it has its own timeout. */
   constructor(ping: (address: string) => Promise<boolean>) {
     this.#ping = ping
   }
 
   /**
-   * How long a server has been silent, in milliseconds; undefined for one that answers. Also starts a ping, one at
-   * a time, to find out whether it is back.
+   * How long a server has been unresponsive, in milliseconds; undefined if it responds. Also starts a ping, one at a
+   * time, to detect its recovery.
    */
   of(address: string): number | undefined {
     const silent = this.#servers.get(address)
     if (silent === undefined) return undefined
-    if (!silent.isAsked) void this.#ask(address, silent)
+    if (!silent.isPinging) void this.#ask(address, silent)
     return performance.now() - silent.sinceMs
   }
 
-  /** Call when a server did not answer in time. */
+  /** Call when a request timed out. */
   add(address: string): void {
     if (this.#servers.has(address)) return
     if (this.#servers.size >= MAX_SERVERS) this.#servers.delete([...this.#servers.keys()][0]!)
-    this.#servers.set(address, { sinceMs: performance.now(), isAsked: false })
+    this.#servers.set(address, { sinceMs: performance.now(), isPinging: false })
   }
 
-  /** Call when a server answered. */
+  /** Call when a server responded. */
   delete(address: string): void {
     this.#servers.delete(address)
   }
 
   async #ask(address: string, silent: Silent): Promise<void> {
-    silent.isAsked = true
+    silent.isPinging = true
     if (await this.#ping(address)) this.delete(address)
-    silent.isAsked = false
+    silent.isPinging = false
   }
 }

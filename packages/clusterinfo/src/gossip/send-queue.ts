@@ -1,15 +1,15 @@
-const MAX_AT_ONCE = 16
+const MAX_IN_FLIGHT = 16
 
-interface Letter {
+interface QueuedMessage {
   readonly node: string
   readonly write: () => Uint8Array
 }
 
-/** Long messages to single nodes. However many nodes ask, or seem to, only few messages are in memory at a time. */
-export class Letters {
+/** Queues large unicast messages. Only a few are encoded and in flight at a time, however many are requested. */
+export class SendQueue {
   readonly #send: (node: string, bytes: Uint8Array) => Promise<void>
-  readonly #waiting = new Map<string, Letter>()
-  #underWay = 0
+  readonly #waiting = new Map<string, QueuedMessage>()
+  #inFlight = 0
 
   /** @param send must not reject */
   constructor(send: (node: string, bytes: Uint8Array) => Promise<void>) {
@@ -17,9 +17,9 @@ export class Letters {
   }
 
   /**
-   * Sends a message, unless one of the same kind to the same node still waits.
+   * Queues a message, replacing a queued one of the same kind to the same node.
    *
-   * @param write makes the message when its turn comes
+   * @param write encodes the message just before it is sent.
    */
   add(node: string, kind: string, write: () => Uint8Array): void {
     this.#waiting.set(`${kind} ${node}`, { node, write })
@@ -28,16 +28,16 @@ export class Letters {
 
   #sendNext(): void {
     for (const [key, { node, write }] of this.#waiting) {
-      if (this.#underWay === MAX_AT_ONCE) return
+      if (this.#inFlight === MAX_IN_FLIGHT) return
       this.#waiting.delete(key)
-      this.#underWay++
+      this.#inFlight++
       void this.#deliver(node, write())
     }
   }
 
   async #deliver(node: string, bytes: Uint8Array): Promise<void> {
     await this.#send(node, bytes)
-    this.#underWay--
+    this.#inFlight--
     this.#sendNext()
   }
 }

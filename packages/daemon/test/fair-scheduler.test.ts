@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { Random } from '@tsq/testing'
 import { ServerConnection } from '../src/http/server-connection.ts'
-import { TurnShares } from '../src/http/turn-shares.ts'
+import { FairScheduler } from '../src/http/fair-scheduler.ts'
 import { HttpServer, silentLogger } from '../src/index.ts'
 import type { Route } from '../src/index.ts'
 import { exchange } from './raw-http.ts'
@@ -81,7 +81,7 @@ test('a connection is read in small pieces, which grow while they cost little', 
       if (pieces.length === 5) resolve()
     })
   })
-  new ServerConnection(accepted as Socket, new TurnShares(() => nowMs)).begin()
+  new ServerConnection(accepted as Socket, new FairScheduler(() => nowMs)).begin()
   client.write(Buffer.alloc(33_768, 'x'))
   await parsed
   assert.deepEqual(pieces, [4_096, 8_192, 16_384, 4_096, 1_000])

@@ -1,4 +1,4 @@
-// The life of a daemon's or a tool's process: signals, crashes and exit codes. No other code ends the process.
+// The process lifecycle of a daemon or tool: signals, crashes and exit codes. No other code ends the process.
 
 import { exitProcess } from './exit.ts'
 import type { Resolution } from './options/resolve.ts'
@@ -7,17 +7,17 @@ import { nameProcess } from './process-name.ts'
 
 /** The program that runs in the process. */
 export interface Running {
-  /** How long closing would now wait for clients on purpose. It is added to the time that closing may take. */
+  /** How long `close` would currently wait for clients to drain. It is added to the close timeout. */
   readonly closeGraceMs?: number
   close(): Promise<void>
 }
 
-/** How a program reports a bad end: a daemon in its log, a tool on standard error. */
+/** Reports an abnormal exit: to the log in a daemon, to standard error in a tool. */
 export interface LastWords {
   notStarted(error: unknown): void
   notClosed(error: unknown): void
   crashed(error: unknown): void
-  /** Says a whole sentence. */
+  /** The close timeout expired. `text` is a complete sentence. */
   gaveUp(text: string): void
 }
 
@@ -29,7 +29,7 @@ export interface SignalHandlers<R extends Running> {
   readonly onUser1?: (running: R) => void
 }
 
-interface LifeOptions<R extends Running> extends SignalHandlers<R> {
+interface ProcessOptions<R extends Running> extends SignalHandlers<R> {
   readonly program: string
   readonly lastWords: LastWords
   /** How long closing may take before the process ends anyway. */
@@ -39,9 +39,9 @@ interface LifeOptions<R extends Running> extends SignalHandlers<R> {
 const DEFAULT_CLOSE_TIMEOUT_MS = 30_000
 
 /**
- * Ends the process where the command line gave no options to start with.
+ * Exits for `--help`, `--version` or invalid options.
  *
- * @param refuse says what is wrong with the configuration file or the values.
+ * @param refuse reports an invalid configuration file or value.
  */
 export function exitWithoutStart(
   resolution: Exclude<Resolution<OptionTable>, { kind: 'options' }>,
@@ -57,45 +57,45 @@ export function exitWithoutStart(
 }
 
 /**
- * Starts the program, and ends the process with it: exit code 0 after a clean stop, 1 when it can't start or close,
- * 2 after a crash.
+ * Runs the program and then exits: with code 0 after a graceful shutdown, 1 if it fails to start or close, 2 after a
+ * crash.
  *
- * @param start gets a function that stops the program like a signal, and an abort signal that tells it to wait for nothing more.
+ * @param start receives a function that stops the program as a signal would, and a signal that is aborted on shutdown.
  */
 export async function runForLife<R extends Running>(
-  options: LifeOptions<R>,
+  options: ProcessOptions<R>,
   start: (stop: () => void, stopping: AbortSignal) => Promise<R>,
 ): Promise<void> {
   nameProcess(options.program)
-  const life = new ProcessLife(options)
-  life.watchForCrashes()
-  life.watchForSignals(options)
-  life.watchForParent()
+  const lifecycle = new Lifecycle(options)
+  lifecycle.watchForCrashes()
+  lifecycle.watchForSignals(options)
+  lifecycle.watchForParent()
   try {
-    life.started(await start(() => life.stop(), life.stopping.signal))
+    lifecycle.started(await start(() => lifecycle.stop(), lifecycle.stopping.signal))
   } catch (error) {
     options.lastWords.notStarted(error)
-    life.exit(1)
+    lifecycle.exit(1)
   }
 }
 
-class ProcessLife<R extends Running> {
+class Lifecycle<R extends Running> {
   readonly stopping = new AbortController()
   readonly #program: string
-  readonly #lastWords: LastWords
+  readonly #reporter: LastWords
   readonly #closeTimeoutMs: number
   #running: R | undefined
   #stopMs: number | undefined
 
-  constructor({ program, lastWords, closeTimeoutMs }: LifeOptions<R>) {
+  constructor({ program, lastWords, closeTimeoutMs }: ProcessOptions<R>) {
     this.#program = program
-    this.#lastWords = lastWords
+    this.#reporter = lastWords
     this.#closeTimeoutMs = closeTimeoutMs ?? DEFAULT_CLOSE_TIMEOUT_MS
   }
 
   watchForCrashes(): void {
     const crash = (error: unknown): void => {
-      this.#lastWords.crashed(error)
+      this.#reporter.crashed(error)
       this.exit(2)
     }
     process.on('uncaughtException', crash)
@@ -107,9 +107,9 @@ class ProcessLife<R extends Running> {
     process.on('SIGTERM', stop)
     process.on('SIGINT', stop)
     if (onHangup === 'stop') process.on('SIGHUP', stop)
-    else if (onHangup !== undefined) process.on('SIGHUP', () => this.#tell(onHangup))
+    else if (onHangup !== undefined) process.on('SIGHUP', () => this.#dispatch(onHangup))
     // Ignored by default, as by NSQ's programs. Node would open its debugger on SIGUSR1 and end on SIGUSR2.
-    process.on('SIGUSR1', () => this.#tell(onUser1))
+    process.on('SIGUSR1', () => this.#dispatch(onUser1))
     process.on('SIGUSR2', () => undefined)
   }
 
@@ -133,7 +133,7 @@ class ProcessLife<R extends Running> {
     this.stopping.abort()
     const timeoutMs = this.#closeTimeoutMs + (this.#running?.closeGraceMs ?? 0)
     setTimeout(() => {
-      this.#lastWords.gaveUp(
+      this.#reporter.gaveUp(
         `${this.#program} did not stop within ${timeoutMs / 1_000} s, giving up`,
       )
       this.exit(1)
@@ -141,7 +141,7 @@ class ProcessLife<R extends Running> {
     if (this.#running !== undefined) void this.#close(this.#running)
   }
 
-  #tell(handler: ((running: R) => void) | undefined): void {
+  #dispatch(handler: ((running: R) => void) | undefined): void {
     if (this.#running !== undefined && !this.stopping.signal.aborted) handler?.(this.#running)
   }
 
@@ -149,7 +149,7 @@ class ProcessLife<R extends Running> {
     try {
       await running.close()
     } catch (error) {
-      this.#lastWords.notClosed(error)
+      this.#reporter.notClosed(error)
       this.exit(1)
     }
     this.exit(0)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { HeldBytes } from '../src/held-bytes.ts'
+import { HeldBytes } from '../src/read-buffer.ts'
 
 const MEGABYTE = Buffer.alloc(1024 * 1024, 'x')
 

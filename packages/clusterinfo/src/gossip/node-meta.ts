@@ -1,8 +1,8 @@
 import { ByteReader, ByteWriter } from './bytes.ts'
 
-/** What a gossiping node says about itself. */
+/** The metadata that a gossiping node advertises. */
 export interface NodeAbout {
-  /** Milliseconds since 1970. */
+  /** Unix milliseconds. */
   readonly startedAt: number
   readonly broadcastAddress: string
   readonly hostname: string
@@ -16,7 +16,10 @@ export interface NodeAbout {
   readonly identity?: string | undefined
 }
 
-/** Of what is below and of all messages. A new one must still be understood by older nodes while a cluster is upgraded. */
+/**
+ * Format version of the metadata and of all messages. Older nodes must still understand a new one during a rolling
+ * upgrade.
+ */
 export const LAYOUT = 1
 const MAX_BYTES = 512
 
@@ -24,7 +27,7 @@ const MAX_BYTES = 512
 //          broadcast address, hostname, version, zone, region(length(uint8) utf8 each)
 //          identity(length(uint8) utf8)?  whatever later versions add
 /** @throws {RangeError} when it needs more than 512 bytes */
-export function encodeAbout(about: NodeAbout): Uint8Array {
+export function encodeMeta(about: NodeAbout): Uint8Array {
   const writer = new ByteWriter()
     .number(LAYOUT, 1)
     .number(about.startedAt, 6)
@@ -43,8 +46,8 @@ export function encodeAbout(about: NodeAbout): Uint8Array {
   throw new RangeError(`${text}: ${writer.length} bytes > ${MAX_BYTES}`)
 }
 
-/** Undefined for a member that is no node of ours. */
-export function decodeAbout(bytes: Uint8Array): NodeAbout | undefined {
+/** Undefined for a member that is not a tsq node. */
+export function decodeMeta(bytes: Uint8Array): NodeAbout | undefined {
   try {
     const reader = new ByteReader(bytes)
     if (reader.number(1) !== LAYOUT) return undefined
@@ -75,7 +78,7 @@ function identityIn(reader: ByteReader): string | undefined {
 
 /** Whether two members are runs of the same node. */
 export function isSameNode(oneMeta: Uint8Array, otherMeta: Uint8Array): boolean {
-  const [one, other] = [decodeAbout(oneMeta), decodeAbout(otherMeta)]
+  const [one, other] = [decodeMeta(oneMeta), decodeMeta(otherMeta)]
   if (one === undefined || other === undefined) return false
   if (one.identity !== undefined && other.identity !== undefined) {
     return one.identity === other.identity

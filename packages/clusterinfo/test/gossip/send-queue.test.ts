@@ -2,20 +2,20 @@ import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { test } from 'node:test'
 
-import { Letters } from '../../src/gossip/letters.ts'
+import { SendQueue } from '../../src/gossip/send-queue.ts'
 
 void test('few messages are sent at a time, and one of a kind to each node', async () => {
   const sent: string[] = []
   const underWay: (() => void)[] = []
-  const letters = new Letters(async (node, bytes) => {
+  const sendQueue = new SendQueue(async (node, bytes) => {
     sent.push(`${Buffer.from(bytes).toString()} to ${node}`)
     await new Promise<void>((resolve) => underWay.push(resolve))
   })
-  for (let i = 0; i < 16; i++) letters.add(`n${i}`, 'list', () => Buffer.from('list'))
+  for (let i = 0; i < 16; i++) sendQueue.add(`n${i}`, 'list', () => Buffer.from('list'))
   let written = 0
   for (let i = 0; i < 1_000; i++) {
-    letters.add('slow', 'list', () => Buffer.from(`list ${++written}`))
-    letters.add('slow', 'names', () => Buffer.from('names'))
+    sendQueue.add('slow', 'list', () => Buffer.from(`list ${++written}`))
+    sendQueue.add('slow', 'names', () => Buffer.from('names'))
   }
   assert.equal(sent.length, 16)
   for (const finish of underWay) finish()

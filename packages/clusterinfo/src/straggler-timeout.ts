@@ -1,13 +1,12 @@
 import { formatGoDuration } from '@tsq/daemon'
 
 /**
- * Limits how long a question to many servers takes. Once one has answered, the others get a short while longer: a
- * partial answer now is better than a complete one later. As long as none has answered, each keeps its full
- * timeout.
+ * Limits how long a fan-out request waits for slow servers, preferring a prompt partial result to a late complete one.
+ * It applies only once a server has responded; until then each keeps its full request timeout.
  */
-export class Patience {
+export class StragglerTimeout {
   readonly #ms: number
-  /** Restarts with each server that is asked. */
+  /** Restarted by each request. */
   readonly #timer: NodeJS.Timeout
   #controller = new AbortController()
   #hasAnswer = false
@@ -21,7 +20,7 @@ export class Patience {
     }, ms)
   }
 
-  /** Call for each server asked. The signal aborts, with a reason, when the server is given up. */
+  /** Call for each request. The signal aborts, with a reason, when the timeout expires. */
   asked(): AbortSignal {
     this.#isOver = false
     this.#timer.refresh()

@@ -1,27 +1,24 @@
-const SMALLEST_BYTES = 1_024
+const MIN_BYTES = 1_024
 /** A buffer of up to this size stays with its connection. */
 const OWN_BYTES = 16 * 1024
-/**
- * The next larger size: as much as one read brings. These buffers are shared; most commands that arrive in pieces
- * fit.
- */
+/** The next size class, as large as one socket read. These buffers are pooled; most fragmented commands fit. */
 const SHARED_BYTES = 256 * 1024
 const MAX_SPARE = 32
-/** Of each size from here to the last one, a single buffer is kept: an MPUB of 5 MB needs the largest. */
-const LARGEST_KEPT_BYTES = 8 * 1024 * 1024
+/** Larger sizes up to this one are pooled with one buffer each. A 5 MB MPUB needs the largest. */
+const MAX_POOLED_BYTES = 8 * 1024 * 1024
 
 const NO_BYTES = Buffer.alloc(0)
 /** Shared buffers that are free. Touching fresh memory for the first time would cost more than the command. */
 const spare: Buffer[] = []
 /**
- * A free one of each larger size. V8 collects all garbage whenever a few megabytes outside its heap were newly allocated, and everybody
- * waits for that.
+ * One free buffer per larger size. V8 runs a full GC, which pauses the process, after every few megabytes of off-heap
+ * allocation.
  */
 const spareLarge = new Map<number, Buffer>()
 
 /**
- * Bytes that were read and not used yet: the beginning of a command, body or answer. The buffer grows with what has
- * arrived, not with the announced length.
+ * Buffers the received part of an incomplete command, body or response. It grows with the bytes that arrive, not with
+ * the announced length.
  */
 export class HeldBytes {
   bytes: Buffer = NO_BYTES
@@ -58,7 +55,7 @@ export class HeldBytes {
     this.end += count
   }
 
-  /** Forgets what lies before `start`. */
+  /** Discards the bytes before `start`. */
   dropTo(start: number): void {
     this.start = start
     if (this.start === this.end) this.clear()
@@ -82,23 +79,23 @@ export class HeldBytes {
   #replaceBytes(bytes: Buffer): void {
     const old = this.bytes
     this.bytes = bytes
-    if (old !== bytes) keepForOthers(old)
+    if (old !== bytes) returnToPool(old)
   }
 }
 
-function keepForOthers(bytes: Buffer): void {
+function returnToPool(bytes: Buffer): void {
   if (bytes.length === SHARED_BYTES && spare.length < MAX_SPARE) spare.push(bytes)
-  else if (bytes.length > SHARED_BYTES && bytes.length <= LARGEST_KEPT_BYTES) {
+  else if (bytes.length > SHARED_BYTES && bytes.length <= MAX_POOLED_BYTES) {
     spareLarge.set(bytes.length, bytes)
   }
 }
 
-/** Twice as large each time, so that the bytes of a command in many pieces are copied twice on average. */
+/** Capacity doubles, so that each byte of a fragmented command is copied twice on average. */
 function bufferFor(bytes: number): Buffer {
   if (bytes > OWN_BYTES && bytes <= SHARED_BYTES) {
     return spare.pop() ?? Buffer.allocUnsafeSlow(SHARED_BYTES)
   }
-  let capacity = SMALLEST_BYTES
+  let capacity = MIN_BYTES
   while (capacity < bytes) capacity *= 2
   const kept = spareLarge.get(capacity)
   if (kept === undefined) return Buffer.allocUnsafeSlow(capacity)
