@@ -5,7 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient } from '@tsq/daemon'
 
-import type { AdminRequest } from './admin/transport.ts'
+import type { AdminRequest, Params } from './admin/transport.ts'
 import { codeIn, reasonIn } from './codes.ts'
 import { type Json, objectIn, ShapeError } from './shapes.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
@@ -30,10 +30,8 @@ export interface ApiOptions {
   /** Sent to nsqds that ask for a secret; empty for none. */
   readonly nsqdSecret?: string
   /** Whether errors quote the server's full error text. For users who could query that server themselves. */
-  readonly quotesErrors?: boolean
+  readonly repeatsReasons?: boolean
 }
-
-export type Params = Readonly<Record<string, string>>
 
 /**
  * Sends requests to nsqlookupds or nsqds, and converts every failure to a {@link SourceError}. Anyone can register as
@@ -41,14 +39,14 @@ export type Params = Readonly<Record<string, string>>
  */
 export class Api {
   readonly #requestTimeoutMs: number
-  readonly #quotesErrors: boolean
+  readonly #repeatsReasons: boolean
   readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
   readonly #reads: HttpClient
   readonly #writes: HttpClient
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
-    this.#quotesErrors = options.quotesErrors ?? false
+    this.#repeatsReasons = options.repeatsReasons ?? false
     const client = {
       connectTimeoutMs: options.connectTimeoutMs ?? 2_000,
       requestTimeoutMs: this.#requestTimeoutMs,
@@ -182,7 +180,7 @@ export class Api {
       })
       .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
     if (answer.status === 200) return answer.text
-    const reason = this.#quotesErrors ? reasonIn(answer.text) : undefined
+    const reason = this.#repeatsReasons ? reasonIn(answer.text) : undefined
     const status = `${answer.status} ${STATUS_CODES[answer.status] ?? ''}`.trimEnd()
     const code = codeIn(answer.text)
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`

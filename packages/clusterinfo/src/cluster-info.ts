@@ -1,5 +1,6 @@
-import { type ApiOptions, Api, type Params } from './api.ts'
-import { type Answer, gather, type Gathered, warningsOf } from './gather.ts'
+import { type ApiOptions, Api } from './api.ts'
+import type { Params } from './admin/transport.ts'
+import { type PartialResult, gather, type Gathered, warningsOf } from './gather.ts'
 import {
   compareText,
   httpAddressOf,
@@ -22,7 +23,7 @@ export interface ClusterInfoOptions extends ApiOptions {
   /** `host:port` of every nsqd, for a cluster without nsqlookupd. Ignored if there are lookupds. */
   readonly nsqds?: readonly string[]
   /** How long the other servers may take once one has answered. Without it only the request timeout applies. */
-  readonly patienceMs?: number
+  readonly stragglerTimeoutMs?: number
   /** Unix milliseconds; tests supply their own clock. */
   readonly now?: () => number
 }
@@ -56,7 +57,7 @@ export class ClusterInfo {
     this.nsqds = options.nsqds ?? []
     this.#lookupds = options.lookupds
     this.#now = options.now ?? Date.now
-    this.#stragglerTimeoutMs = options.patienceMs
+    this.#stragglerTimeoutMs = options.stragglerTimeoutMs
   }
 
   /** A change takes effect with the next request. */
@@ -74,7 +75,7 @@ export class ClusterInfo {
   }
 
   /** The names of all topics, sorted. @throws {UpstreamError} */
-  async topics(): Promise<Answer<string[]>> {
+  async topics(): Promise<PartialResult<string[]>> {
     const gathered = this.hasLookupds
       ? await this.#askLookupds('/topics', {}, (json) => namesIn(json, 'topics'))
       : await this.askAll(this.nsqds, (address, deadline) => this.#topicNames(address, deadline))
@@ -83,7 +84,7 @@ export class ClusterInfo {
   }
 
   /** A topic's channels according to nsqlookupd, sorted, including those on no node. @throws {UpstreamError} */
-  async channels(topic: string): Promise<Answer<string[]>> {
+  async channels(topic: string): Promise<PartialResult<string[]>> {
     const gathered = await this.#askLookupds('/channels', { topic }, (json) =>
       namesIn(json, 'channels'),
     )
@@ -95,12 +96,12 @@ export class ClusterInfo {
    *
    * @throws {UpstreamError} with `isNotFound` when every nsqlookupd says that there is no such topic.
    */
-  async topicNodes(topic: string): Promise<Answer<NodeInfo[]>> {
+  async topicNodes(topic: string): Promise<PartialResult<NodeInfo[]>> {
     return this.hasLookupds ? this.#lookUp(topic) : this.#findAmongNsqds(topic)
   }
 
   /** Every node of the cluster. @throws {UpstreamError} */
-  async nodes(): Promise<Answer<NodeInfo[]>> {
+  async nodes(): Promise<PartialResult<NodeInfo[]>> {
     if (!this.hasLookupds) {
       const gathered = await this.askAll(this.nsqds, async (address, deadline) => {
         const [info, topics] = await Promise.all([
@@ -120,7 +121,7 @@ export class ClusterInfo {
    *
    * @throws {UpstreamError} also when there are no nodes.
    */
-  async stats(nodes: readonly NodeInfo[], filter: StatsFilter = {}): Promise<Answer<TopicStats[]>> {
+  async stats(nodes: readonly NodeInfo[], filter: StatsFilter = {}): Promise<PartialResult<TopicStats[]>> {
     const { value, warnings } = await this.askForStats(nodes, filter, (json, node) =>
       topicStatsIn(json, node, this.#now()),
     )
@@ -136,7 +137,7 @@ export class ClusterInfo {
     nodes: readonly NodeInfo[],
     filter: StatsFilter,
     read: (json: Json, node: NodeInfo) => T,
-  ): Promise<Answer<T[]>> {
+  ): Promise<PartialResult<T[]>> {
     const params = statsParams(filter)
     const gathered = await this.askAll(nodes, (node, deadline) =>
       this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node), deadline),
@@ -172,7 +173,7 @@ export class ClusterInfo {
     this.lookupApi.close()
   }
 
-  async #lookUp(topic: string): Promise<Answer<NodeInfo[]>> {
+  async #lookUp(topic: string): Promise<PartialResult<NodeInfo[]>> {
     const gathered = await this.#registered('/lookup', { topic })
     // nsqlookupds do not share state, so it is normal for some not to know a topic.
     const isKnown = gathered.answers.length > 0
@@ -186,7 +187,7 @@ export class ClusterInfo {
     return { value: inOrder([...byAddress.values()]), warnings }
   }
 
-  async #findAmongNsqds(topic: string): Promise<Answer<NodeInfo[]>> {
+  async #findAmongNsqds(topic: string): Promise<PartialResult<NodeInfo[]>> {
     const params = statsParams({ topic })
     const gathered = await this.askAll(this.nsqds, async (address, deadline) => {
       const names = await this.api.get(address, '/stats', params, topicNamesIn, deadline)

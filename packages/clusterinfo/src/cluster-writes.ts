@@ -1,9 +1,9 @@
 // The two actions of NSQ's nsqadmin that work on nsqlookupd's registrations. All other changes go through Admin.
 
 import type { ClusterInfo } from './cluster-info.ts'
-import { type Answer, gather } from './gather.ts'
+import { type PartialResult, gather } from './gather.ts'
 import { compareText, httpAddressOf, type NodeInfo } from './node-info.ts'
-import type { Params } from './api.ts'
+import type { Params } from './admin/transport.ts'
 import { linesOf, SourceError, type UpstreamKind } from './upstream-error.ts'
 
 /** The result of a write at one server. */
@@ -24,7 +24,7 @@ export async function create(
   cluster: ClusterInfo,
   topic: string,
   channel?: string,
-): Promise<Answer<NodeResult[]>> {
+): Promise<PartialResult<NodeResult[]>> {
   const steps = new Steps()
   await steps.post(cluster, 'nsqlookupd', cluster.lookupds, '/topic/create', { topic })
   if (!cluster.hasLookupds) {
@@ -48,7 +48,7 @@ export async function tombstone(
   cluster: ClusterInfo,
   node: string,
   topic: string,
-): Promise<Answer<NodeResult[]>> {
+): Promise<PartialResult<NodeResult[]>> {
   const steps = new Steps()
   const { lookupds } = cluster
   await steps.post(cluster, 'nsqlookupd', lookupds, '/topic/tombstone', { topic, node })
@@ -69,11 +69,11 @@ class Steps {
   readonly #results: NodeResult[] = []
   readonly #warnings: string[] = []
 
-  get answer(): Answer<NodeResult[]> {
+  get answer(): PartialResult<NodeResult[]> {
     return { value: this.#results, warnings: this.#warnings }
   }
 
-  unwrap<T>({ value, warnings }: Answer<T>): T {
+  unwrap<T>({ value, warnings }: PartialResult<T>): T {
     this.#warnings.push(...warnings)
     return value
   }

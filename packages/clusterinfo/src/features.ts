@@ -1,7 +1,7 @@
 // Features that tsq's nsqd has and NSQ's lacks.
 
 import type { ClusterInfo } from './cluster-info.ts'
-import { type Answer, warningsOf } from './gather.ts'
+import { type PartialResult, warningsOf } from './gather.ts'
 import { httpAddressOf } from './node-info.ts'
 import { type Json, listIn } from './shapes.ts'
 
@@ -20,7 +20,7 @@ const FEATURES: readonly Feature[] = ['settings', 'headers', 'replay', 'dead']
 export async function featuresOf(
   cluster: ClusterInfo,
   topic: string,
-): Promise<Answer<NodeFeatures[]>> {
+): Promise<PartialResult<NodeFeatures[]>> {
   const { value: nodes, warnings } = await cluster.topicNodes(topic)
   if (nodes.length === 0) return { value: [], warnings }
   const gathered = await cluster.askAll(nodes.map(httpAddressOf), (address, deadline) =>

@@ -1,7 +1,7 @@
 import { linesOf, SourceError, UpstreamError, type UpstreamKind } from './upstream-error.ts'
 
 /** A result merged from many servers, with a warning for each step in which some failed. */
-export interface Answer<T> {
+export interface PartialResult<T> {
   readonly value: T
   readonly warnings: readonly string[]
 }

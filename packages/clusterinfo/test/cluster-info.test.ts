@@ -239,7 +239,7 @@ void suite('a server that takes connections and says nothing', () => {
     const frozen = await upstream(t, { '/topics': silent })
     const well = await upstream(t, { '/topics': { topics: ['a'] } })
     const lookupds = [frozen.address, well.address]
-    const cluster = clusterOf(t, { lookupds, patienceMs: 50, requestTimeoutMs: 10_000 })
+    const cluster = clusterOf(t, { lookupds, stragglerTimeoutMs: 50, requestTimeoutMs: 10_000 })
     const { value, warnings } = await cluster.topics()
     assert.deepEqual(value, ['a'])
     assert.match(warnings.join(), /^Get "http:.*\/topics": no answer within 50ms$/)
@@ -249,7 +249,7 @@ void suite('a server that takes connections and says nothing', () => {
     const slow = await upstream(t, {
       '/topics': (_, response) => void setTimeout(() => response.end('{"topics":["a"]}'), 100),
     })
-    const cluster = clusterOf(t, { lookupds: [slow.address, await nobody()], patienceMs: 10 })
+    const cluster = clusterOf(t, { lookupds: [slow.address, await nobody()], stragglerTimeoutMs: 10 })
     assert.deepEqual((await cluster.topics()).value, ['a'])
   })
 
@@ -263,7 +263,7 @@ void suite('a server that takes connections and says nothing', () => {
     const frozen = await upstream(t, { '/topics': answer, '/ping': answer })
     const well = await upstream(t, { '/topics': { topics: ['a'] } })
     const lookupds = [frozen.address, well.address]
-    const cluster = clusterOf(t, { lookupds, patienceMs: 50, requestTimeoutMs: 10_000 })
+    const cluster = clusterOf(t, { lookupds, stragglerTimeoutMs: 50, requestTimeoutMs: 10_000 })
     assert.match((await cluster.topics()).warnings.join(), /no answer within 50ms/)
     for (let i = 0; i < 3; i++) {
       const { value, warnings } = await cluster.topics()

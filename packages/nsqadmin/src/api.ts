@@ -1,11 +1,11 @@
-// The types of nsqadmin's API for its page, beyond the API of NSQ's nsqadmin (docs/reference/nsqadmin-api.md).
+// The types of the API that nsqadmin adds for its web UI (docs/reference/nsqadmin-api.md).
 //
-// Types only, so the page can import this file without any server code. Names in JSON are snake_case, as everywhere
+// Types only, so the web UI can import this file without any server code. Names in JSON are snake_case, as everywhere
 // in NSQ; times are milliseconds since 1970, rates are per second.
 
 import type { NodeFeatures, Replication } from '@tsq/clusterinfo'
 
-/** Each role includes those before it. */
+/** Each role includes the permissions of those before it. */
 export type Role = 'viewer' | 'operator' | 'admin'
 
 /** `GET /api/session`: the user, and what this nsqadmin can do. */
@@ -16,14 +16,14 @@ export interface Session {
   readonly role?: Role
   /** How users are identified: not at all, by a header that a proxy sets, or by our own login. */
   readonly mode: 'open' | 'header' | 'login'
-  /** Nobody can change anything with this nsqadmin. */
+  /** Whether all changes are refused. */
   readonly read_only: boolean
   /** Sent back in the header `X-CSRF-Token` with every POST, PUT and DELETE. */
   readonly csrf_token: string
   readonly version: string
   readonly lookupds: readonly string[]
   readonly nsqds: readonly string[]
-  /** Whether graphite is configured; the page then offers its graphs too. */
+  /** Whether Graphite is configured; the web UI then offers its graphs too. */
   readonly graphite: boolean
 }
 
@@ -63,7 +63,7 @@ export interface QueueSummary {
 export interface TopicSummary extends QueueSummary {
   readonly topic: string
   readonly channel_count: number
-  /** On how many nodes it has copies elsewhere. */
+  /** Number of nodes on which it is replicated. */
   readonly replicated_node_count: number
   /** Depth over the last minutes, oldest first, at most 30 points. */
   readonly spark: readonly number[]
@@ -73,7 +73,7 @@ export interface ChannelSummary extends QueueSummary {
   readonly channel: string
 }
 
-/** `GET /api/summary/topics`, from the last sample. No node is asked. */
+/** `GET /api/summary/topics`, served from the last sample. */
 export interface TopicSummaries {
   readonly topics: readonly TopicSummary[]
   readonly sampled_at: number
@@ -103,7 +103,7 @@ export interface Partition {
 /** `GET /api/summary/nodes`: every nsqd at the last sample. What a node doesn't report is null. */
 export interface NodeSummaries {
   readonly nodes: readonly NodeSummary[]
-  /** Those of the overview that are about replicated topics: dead nodes are told of here alone. */
+  /** The overview's warnings about replication and gossip. Dead nodes appear only here. */
   readonly warnings: readonly Warning[]
   readonly sampled_at: number
 }
@@ -111,7 +111,7 @@ export interface NodeSummaries {
 export interface NodeSummary {
   /** `broadcast_address:http_port` */
   readonly node: string
-  /** Since when it has not answered; null if it does. */
+  /** When it stopped responding; null if it responds. */
   readonly silent_since: number | null
   readonly error: string
   /** Milliseconds since its start. */
@@ -121,19 +121,19 @@ export interface NodeSummary {
   readonly disk_bytes: number | null
   readonly disk_free_bytes: number | null
   readonly disk_size_bytes: number | null
-  /** Null where topics have no copies elsewhere. */
+  /** Null for a node that does not replicate. */
   readonly replication: Replication | null
   /** Null where it does not gossip. */
   readonly gossip: NodeGossip | null
 }
 
-/** A node that finds others by gossip, and how those see it. */
+/** A node's gossip state, and how the other nodes see it. */
 export interface NodeGossip {
-  /** Its own; grows whenever it has to say that it is alive. */
+  /** Increases whenever the node refutes a suspicion. */
   readonly incarnation: number
   /** How many nodes it sees, itself included. */
   readonly member_count: number
-  /** Nodes to which it is not simply there: `suspect` or `dead`, and the last incarnation that they know. */
+  /** The nodes that consider it `suspect` or `dead`, with the last incarnation that they know. */
   readonly doubted_by: readonly {
     readonly node: string
     readonly state: string
@@ -151,10 +151,10 @@ export interface NodeProblem {
 }
 
 export interface Warning {
-  /** `done`: something that went wrong is over. */
+  /** `done`: a problem has been resolved. */
   readonly level: 'warning' | 'error' | 'done'
   readonly text: string
-  /** Where to look: a path of the page. */
+  /** A path in the web UI with details. */
   readonly link?: string
 }
 
@@ -204,13 +204,13 @@ export interface NodeResult {
   readonly node: string
   readonly ok: boolean
   readonly error?: string
-  /** How many messages it was about, where the node tells. */
+  /** Number of messages affected, if the node reports it. */
   readonly count?: number
   /** Unfinished messages that a seek discarded, where the node reports it. */
   readonly skipped?: number
 }
 
-/** The answer to every action: `message` as in NSQ's nsqadmin, and the result on each node. */
+/** The response to every action: `message` as in NSQ's nsqadmin, and the result on each node. */
 export interface ActionResult {
   readonly message: string
   readonly results: readonly NodeResult[]
@@ -260,7 +260,7 @@ export interface CancelResult extends ActionResult {
   readonly late: readonly string[]
 }
 
-/** `GET /api/features?topic=`: what the nodes of a topic can do that NSQ's nsqd can't. */
+/** `GET /api/features?topic=`: the tsq extensions that each node of a topic supports. */
 export interface Features {
   readonly nodes: readonly NodeFeatures[]
   readonly message: string
@@ -269,19 +269,19 @@ export interface Features {
 /** Values of settings by name; empty for none. */
 export type SettingValues = Readonly<Record<string, string>>
 
-/** One of the settings that can be said of a topic or a channel. */
+/** The description of a topic or channel setting. */
 export interface SettingRow {
   readonly name: string
   readonly doc: string
-  /** What may be written, after "must be". */
+  /** The valid values, as a phrase that follows "must be". */
   readonly allowed: string
-  /** All that may be written, where that is a few words. */
+  /** All valid values, for an enumeration. */
   readonly choices?: readonly string[]
-  /** Whether it is of channels; said of a topic, it counts for all its channels. */
+  /** Whether it is a channel setting. Set on a topic, it applies to all its channels. */
   readonly of_channels: boolean
 }
 
-/** `GET /api/settings?topic=[&channel=]`. `PUT` takes new values by name, null to take one back. */
+/** `GET /api/settings?topic=[&channel=]`. `PUT` takes new values by name; null removes an override. */
 export interface Settings {
   readonly rows: readonly SettingRow[]
   /** Only nodes that have settings. */
@@ -291,24 +291,24 @@ export interface Settings {
 
 export interface NodeSettings {
   readonly node: string
-  /** What counts. */
+  /** The effective values. */
   readonly settings: SettingValues
-  /** What is said of this very topic or channel. */
+  /** The overrides on this topic or channel itself. */
   readonly own: SettingValues
-  /** Where the others come from: a pattern of the configuration file, or `the topic`. Absent for defaults. */
+  /** The source of each inherited value: a pattern in the configuration file, or `the topic`. Absent for defaults. */
   readonly from: SettingValues
-  /** What is said of single channels of the topic. */
+  /** The overrides on the topic's channels. */
   readonly channels: Readonly<Record<string, SettingValues>>
-  /** The node could not read what was set before. */
+  /** Whether the node could not read its stored settings. */
   readonly damaged: boolean
 }
 
 /**
- * `GET /api/start?topic=[&channel=]&at=`: what a channel, or a new one, would get from a place on: `beginning`, `end`, a span ago such as
- * `2h`, a time, a message's id or `channel:name`.
+ * `GET /api/start?topic=[&channel=]&at=`: previews the backlog of an existing or new channel at a position:
+ * `beginning`, `end`, a duration ago such as `2h`, a time, a message id or `channel:name`.
  */
 export interface Start {
-  /** The place as a time; null where it is none. */
+  /** The position as a time; null if it is not a time. */
   readonly at: number | null
   readonly nodes: readonly {
     readonly node: string
@@ -321,7 +321,7 @@ export interface Start {
   readonly message: string
 }
 
-/** `POST /api/seek`: takes a channel to a place. `POST /api/topics` takes `from` for one that begins there. */
+/** `POST /api/seek`: moves a channel to a position. To create one there, pass `from` to `POST /api/topics`. */
 export interface SeekRequest {
   readonly topic: string
   readonly channel: string
@@ -349,7 +349,7 @@ export interface PeekedMessage {
   readonly headers?: Readonly<Record<string, unknown>>
   readonly body_base64: string
   readonly body_bytes: number
-  /** Whether `body_base64` is only the beginning. */
+  /** Whether `body_base64` is truncated. */
   readonly truncated: boolean
 }
 
@@ -361,7 +361,7 @@ export interface PeekResult {
   readonly message: string
 }
 
-/** Which dead letters are meant; all if left out. */
+/** Selects dead letters; all by default. */
 export interface DeadChoice {
   /** `requeued`, `timed out` or `connection lost` */
   readonly why?: string
@@ -371,7 +371,7 @@ export interface DeadChoice {
 
 /** `GET /api/dead?topic=&channel=[&why=][&where=][&limit=]`: messages that failed too often, oldest first. */
 export interface DeadLetters {
-  /** Where they lie, in the channel `kept`; null for an ephemeral channel, which keeps none. */
+  /** The dead-letter topic, whose channel `kept` holds them; null for an ephemeral channel, which has none. */
   readonly topic: string | null
   /** How many there are on all nodes. */
   readonly count: number
@@ -379,20 +379,20 @@ export interface DeadLetters {
   readonly message: string
 }
 
-/** `POST /api/dead`: gives dead letters back to their channel, or throws them away. */
+/** `POST /api/dead`: returns dead letters to their channel, or drops them. */
 export interface DeadRequest extends DeadChoice {
   readonly action: 'return' | 'drop'
   readonly topic: string
   readonly channel: string
   /** Maximum number in the whole cluster. Not with `letters`. */
   readonly limit?: number
-  /** These alone, at most 100. */
+  /** Only these, at most 100. */
   readonly letters?: readonly { readonly node: string; readonly id: string }[]
 }
 
 /** The `count` of a result is how many were returned or dropped there. */
 export interface DeadResult extends ActionResult {
-  /** How many of those that are meant are left on all nodes. */
+  /** How many matching dead letters remain on all nodes. */
   readonly left: number
 }
 
@@ -433,7 +433,7 @@ export interface SampleEvent {
   readonly sampled_at: number
 }
 
-/** The answer to every request that fails. */
+/** The body of every error response. */
 export interface ApiError {
   readonly message: string
   /** An explanation of the code in `message`. */

@@ -5,7 +5,7 @@ export class Cidr {
   readonly #range = new BlockList()
   readonly #family: 'ipv4' | 'ipv6'
 
-  /** Undefined if the text is no such range. */
+  /** Undefined for an invalid range. */
   static parse(text: string): Cidr | undefined {
     const match = /^([0-9a-fA-F:.]+)\/(\d{1,3})$/.exec(text)
     const [, address = '', bits = ''] = match ?? []
@@ -19,7 +19,7 @@ export class Cidr {
     this.#range.addSubnet(address, bits, family)
   }
 
-  /** Whether an address is in the range; undefined if the text is no address. */
+  /** Whether an address is in the range; undefined for an invalid address. */
   has(address: string): boolean | undefined {
     const version = isIP(address)
     if (version === 0) return undefined

@@ -6,7 +6,7 @@ import { Nsqadmin } from './nsqadmin.ts'
 import { nsqadminOptions, nsqadminRules } from './options.ts'
 import { VERSION_TEXT } from './version.ts'
 
-/** Runs nsqadmin for the life of the process, or `hash-password`, with the words that follow its name. */
+/** Runs nsqadmin until the process exits, or the `hash-password` command. */
 export async function main(argv: readonly string[]): Promise<void> {
   if (argv[0] === 'hash-password') {
     const entry = { name: 'nsqadmin hash-password', summary: 'hash a password for --user' }

@@ -23,11 +23,11 @@ import { Sampler } from './sampler/sampler.ts'
 import { prepare, type Settings, watchCertificates } from './startup.ts'
 import { VERSION_TEXT } from './version.ts'
 
-/** How many pages may listen at a time; each costs a connection. */
+/** Maximum number of open event streams; each holds a connection. */
 const MAX_VIEWERS = 256
 const MAX_TAILS = 16
 /** How long a page waits for the remaining nodes once one has answered. */
-const PATIENCE_MS = 1_500
+const STRAGGLER_TIMEOUT_MS = 1_500
 
 /**
  * A running nsqadmin.
@@ -84,7 +84,7 @@ export class Nsqadmin implements AsyncDisposable {
       nsqds: options.nsqdHttpAddresses,
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
-      patienceMs: PATIENCE_MS,
+      stragglerTimeoutMs: STRAGGLER_TIMEOUT_MS,
       tls: settings.upstreamTls,
       nsqdSecret: settings.nsqdSecret,
     })
@@ -98,7 +98,7 @@ export class Nsqadmin implements AsyncDisposable {
       intervalMs: options.sampleIntervalMs,
       logger,
     })
-    this.actions = new Actions(this.audit, this.notifier, () => this.sampler.hurry())
+    this.actions = new Actions(this.audit, this.notifier, () => this.sampler.refreshSoon())
     this.graphite = new Graphite({
       url: settings.graphite,
       isProxy: options.proxyGraphite,
@@ -127,7 +127,7 @@ export class Nsqadmin implements AsyncDisposable {
     this.sampler.start()
     logger.info(`${serverTls === undefined ? 'HTTP' : 'HTTPS'}: listening on ${this.httpAddress}`)
     const { mode } = this.gatekeeper
-    if (mode === 'open' && !options.readOnly && !isOnlyHere(this.httpAddress)) {
+    if (mode === 'open' && !options.readOnly && !isLocalAddress(this.httpAddress)) {
       logger.warn(
         'no access control is configured, so every visitor is an admin: see --user and --admin-user',
       )
@@ -139,7 +139,7 @@ export class Nsqadmin implements AsyncDisposable {
     return this.#http?.address ?? ''
   }
 
-  /** Answers requests under way and ends every stream. One promise for every caller. */
+  /** Ends all streams and waits for requests in progress. Idempotent. */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
@@ -153,12 +153,12 @@ export class Nsqadmin implements AsyncDisposable {
     // 1. Open streams would keep the listener from closing.
     this.streams.close()
     this.tails.close()
-    // 2. Requests under way are answered while the cluster can still be asked.
+    // 2. Requests in progress finish while the connections to the cluster are still open.
     if (this.#http !== undefined) {
       this.logger.info(`HTTP: closing ${this.httpAddress}`)
       await this.#http.close()
     }
-    // 3. Nobody asks any more, so the connections to the cluster are closed, with a sample under way.
+    // 3. Closing the connections to the cluster also aborts a sample in progress.
     const sampled = this.sampler.close()
     this.cluster.close()
     this.graphite.close()
@@ -170,6 +170,6 @@ export class Nsqadmin implements AsyncDisposable {
 }
 
 /** Whether only this machine can connect to an address. */
-function isOnlyHere(address: string): boolean {
+function isLocalAddress(address: string): boolean {
   return /^(?:127\.|\[::1\]|\/)/.test(address)
 }

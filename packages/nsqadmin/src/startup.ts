@@ -25,7 +25,7 @@ import type { NsqadminOptions } from './options.ts'
 /** The start waits this long for DNS. A later failure is still logged. */
 const RESOLVE_MS = 2_000
 
-/** What is made from the options. */
+/** Settings derived from the options. */
 export interface Settings {
   /** `''` or `/admin`: the start of every path. */
   readonly basePath: string
@@ -129,7 +129,7 @@ function loadAuthorities(file: string): Buffer {
     throw new StartupError(text, { cause })
   }
   try {
-    // OpenSSL accepts any text as authorities, and then trusts nobody.
+    // OpenSSL accepts any text as a CA file, and then trusts no certificate.
     parseCertificate(bytes)
   } catch (cause) {
     throw new StartupError(`failed to AppendCertsFromPEM ${file}`, { cause })

@@ -3,7 +3,7 @@ import { suite, test } from 'node:test'
 
 import type { Lag } from '../src/api.ts'
 import { ClusterState } from '../src/sampler/cluster-state.ts'
-import { NodeTopics } from '../src/sampler/node-answer.ts'
+import { NodeTopics } from '../src/sampler/node-topics.ts'
 import { topicDetail } from '../src/sampler/views.ts'
 import { warnings } from '../src/sampler/warnings.ts'
 
@@ -51,8 +51,8 @@ class Watched {
     this.sampledAt += SAMPLE_MS
     this.state.beginRound(false)
     const kept = { ...billing, channel_name: 'kept', depth: dead, client_count: 0 }
-    const pile = { ...orders, topic_name: 'orders.billing.dead', channels: [kept] }
-    const topics = dead === undefined ? [orders] : [orders, pile]
+    const deadTopic = { ...orders, topic_name: 'orders.billing.dead', channels: [kept] }
+    const topics = dead === undefined ? [orders] : [orders, deadTopic]
     this.#node.take({ start_time: 1, topics }, this.sampledAt)
     this.state.endRound(this.sampledAt, 1)
   }

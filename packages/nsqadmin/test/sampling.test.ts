@@ -6,8 +6,8 @@ import { Ring } from '../src/history/ring.ts'
 import { HistorySeries, hourOf } from '../src/history/series.ts'
 import { ClusterState } from '../src/sampler/cluster-state.ts'
 import { channelGrowth, growth } from '../src/sampler/counters.ts'
-import { Figures } from '../src/sampler/figures.ts'
-import { NodeTopics } from '../src/sampler/node-answer.ts'
+import { QueueStats } from '../src/sampler/queue-stats.ts'
+import { NodeTopics } from '../src/sampler/node-topics.ts'
 import { watched } from './support/admin.ts'
 import { topicName } from './support/fake-cluster.ts'
 
@@ -49,7 +49,7 @@ function answerOf(counts: Record<string, number>, startTime = 1): Record<string,
 }
 
 /** Feeds answers of one node, `stepMs` apart. Returns the topic's figures after each. */
-function play(answers: readonly Record<string, unknown>[], stepMs = 1_000): Figures[] {
+function play(answers: readonly Record<string, unknown>[], stepMs = 1_000): QueueStats[] {
   const state = new ClusterState()
   const node = new NodeTopics(state)
   return answers.map((answer, i) => {
@@ -79,13 +79,13 @@ void suite('rates', () => {
   })
 
   void test('survive an nsqd that begins anew with its backlog', () => {
-    const figures = play([
+    const totals = play([
       answerOf({ published: 1_000, depth: 500 }),
       answerOf({ published: 3, depth: 503 }, 2),
       answerOf({ published: 5, depth: 495 }, 2),
     ])
     assert.deepEqual(
-      figures.map(({ publish, finish }) => [publish, finish]),
+      totals.map(({ publish, finish }) => [publish, finish]),
       [
         [0, 0],
         [0, 0],
@@ -113,10 +113,10 @@ void suite('rates', () => {
       node.take(answerOf({ published }), now)
       state.endRound(now, 1)
       return [
-        state.figures.publish,
-        state.figures.finish,
-        node.figures.publish,
-        state.figures.messages,
+        state.totals.publish,
+        state.totals.finish,
+        node.totals.publish,
+        state.totals.messages,
       ]
     })
     assert.deepEqual(rates, [
@@ -176,10 +176,10 @@ void suite('history', () => {
   void test('an hour has a point a sample, a day one a minute, as the mean of it', () => {
     const series = new HistorySeries(hourOf(5_000))
     for (let i = 0; i < 24; i++) {
-      const figures = new Figures()
-      figures.depth = i
-      figures.latency = new Map([[0.99, 2e6]])
-      series.record(600_000 + i * 5_000, figures)
+      const totals = new QueueStats()
+      totals.depth = i
+      totals.latency = new Map([[0.99, 2e6]])
+      series.record(600_000 + i * 5_000, totals)
     }
     const end = 600_000 + 23 * 5_000
     const hour = series.recorder('1h')
@@ -197,21 +197,21 @@ void suite('history', () => {
   void test('has room for so many: the busy take the place of the idle', () => {
     const history = new History(1_000, 3)
     const idle = ['a', 'b', 'c'].map((key) => topicAt(key, 0))
-    history.record(1_000, new Figures(), idle)
+    history.record(1_000, new QueueStats(), idle)
     assert.equal(history.seriesCount, 3)
-    history.record(200_000, new Figures(), [...idle, topicAt('busy', 100)])
+    history.record(200_000, new QueueStats(), [...idle, topicAt('busy', 100)])
     assert.equal(history.seriesCount, 3)
     assert.ok(history.find('topic', 'busy'))
     const busier = ['d', 'e', 'f'].map((key) => topicAt(key, 1))
-    history.record(300_000, new Figures(), [topicAt('busy', 100), ...busier])
+    history.record(300_000, new QueueStats(), [topicAt('busy', 100), ...busier])
     assert.ok(history.find('topic', 'busy'), 'less busy ones do not push it out')
     assert.equal(history.seriesCount, 3)
   })
 
   void test('a full series takes as much memory as the option says', () => {
     const series = new HistorySeries(hourOf(5_000))
-    const figures = new Figures()
-    for (let time = 0; time <= 86_400_000; time += 5_000) series.record(time, figures)
+    const totals = new QueueStats()
+    for (let time = 0; time <= 86_400_000; time += 5_000) series.record(time, totals)
     assert.ok(series.bytes > 60_000 && series.bytes < 72_000, String(series.bytes))
   })
 })
@@ -235,7 +235,7 @@ void suite('what the page is told', () => {
     cluster.goOn()
     const { sampler } = admin.admin
     const before = sampler.sampledAt
-    while (sampler.sampledAt === before || sampler.state.figures.publish === 0) {
+    while (sampler.sampledAt === before || sampler.state.totals.publish === 0) {
       await new Promise((resolve) => sampler.once('sample', resolve))
     }
     const { json } = await admin.ask('GET /api/summary/topics')
@@ -309,7 +309,7 @@ void suite('what the page is told', () => {
 })
 
 function topicAt(key: string, publish: number): Subject {
-  const figures = new Figures()
-  figures.publish = publish
-  return { kind: 'topic', key, figures }
+  const totals = new QueueStats()
+  totals.publish = publish
+  return { kind: 'topic', key, totals }
 }

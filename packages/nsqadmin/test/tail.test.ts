@@ -112,7 +112,7 @@ void test('what a made-up nsqd says in a tail stays in the log', async (t) => {
     tls: false,
     secret: '',
     logger: silentLogger(),
-    mayGoOn: () => true,
+    isAuthorized: () => true,
   })
   await until('a problem', () => problems.length > 0)
   tail.close()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { ClusterState } from '../src/sampler/cluster-state.ts'
-import { NodeTopics } from '../src/sampler/node-answer.ts'
+import { NodeTopics } from '../src/sampler/node-topics.ts'
 import {
   partitionProblems,
   partitionsOf,

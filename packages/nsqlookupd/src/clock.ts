@@ -1,6 +1,6 @@
-/** The registry's clock; tests give one of their own. */
+/** The registry's clock; tests supply their own. */
 export interface Clock {
-  /** Milliseconds that only go forward. */
+  /** Monotonic milliseconds. */
   now(): number
   /** Converts a value of `now` to Unix time in milliseconds. */
   wallMs(moment: number): number

@@ -5,7 +5,7 @@ import { Nsqlookupd } from './nsqlookupd.ts'
 import { nsqlookupdOptions } from './options.ts'
 import { VERSION_TEXT } from './version.ts'
 
-/** Runs nsqlookupd for the life of the process, with the words that follow its name. */
+/** Runs nsqlookupd until the process exits. */
 export function main(argv: readonly string[]): Promise<void> {
   return runDaemon({
     program: 'nsqlookupd',

@@ -23,7 +23,7 @@ import { type NsqlookupdOptions, nsqlookupdOptions } from './options.ts'
 import { Registry } from './registry/registry.ts'
 import { Counters } from './stats/counters.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from './tcp/limits.ts'
-import type { Self } from './tcp/session.ts'
+import type { Self } from './tcp/commands/context.ts'
 import { TcpServer } from './tcp/tcp-server.ts'
 import { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 
@@ -105,7 +105,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     const { options, logger } = this
     const tls = this.#tls
     const tlsRequired = tlsRequiredBy(options)
-    // HTTP first, because the answer to IDENTIFY over TCP contains its ports.
+    // HTTP first, because the IDENTIFY response contains its ports.
     await this.#listenForHttp(tls, tlsRequired === 'true')
     await this.#startGossip()
     this.#tcp = await TcpServer.start(options.tcpAddress, {
@@ -129,7 +129,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
       startedAt: Date.now(),
       broadcastAddress: this.broadcastAddress,
       hostname: os.hostname(),
-      // It serves no clients, so nobody lists it.
+      // Port 0 keeps it out of lookup results.
       tcpPort: 0,
       httpPort: Math.max(this.httpPort, 0),
       version: NSQ_VERSION,
@@ -202,9 +202,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     return this.#tcp?.peerCount ?? 0
   }
 
-  /**
-   * Stops accepting, closes every connection, and answers HTTP requests under way. One promise for every caller.
-   */
+  /** Stops accepting, closes every connection and waits for HTTP requests in progress. Idempotent. */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
@@ -221,7 +219,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
       this.logger.info(`TCP: closing ${this.tcpAddress}`)
       await this.#tcp.close()
     }
-    // 2. HTTP answers from now on no longer show them.
+    // 2. HTTP responses no longer list them.
     if (this.#http !== undefined) this.logger.info(`HTTP: closing ${this.httpAddress}`)
     if (this.#https !== undefined) this.logger.info(`HTTPS: closing ${this.httpsAddress}`)
     await Promise.all([this.#http?.close(), this.#https?.close(), left])

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { isEphemeralName, parseChannelName, parseTopicName } from '@tsq/protocol'
 import * as fc from '@tsq/testing/fast-check'
 
-import type { RegisteredNode } from '../src/registry/registered-node.ts'
+import type { RegisteredNode } from '../src/registry/records.ts'
 import { Registry } from '../src/registry/registry.ts'
 import { channelNames, lookupJson, nodesJson, topicNames } from '../src/registry/views.ts'
 import { FakeClock } from './support/fake-clock.ts'

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { parseChannelName, parseTopicName } from '@tsq/protocol'
 
-import type { NodeIdentity, RegisteredNode } from '../src/registry/registered-node.ts'
+import type { NodeIdentity, RegisteredNode } from '../src/registry/records.ts'
 import { Registry, RegistryFullError, type RegistryOptions } from '../src/registry/registry.ts'
 import {
   channelNames,

@@ -1,4 +1,4 @@
-// Numbers and times as people read them. Durations come in nanoseconds, as everywhere in NSQ.
+// Formats numbers and times for display. Durations are in nanoseconds, as everywhere in NSQ.
 
 export { formatSize as formatBytes } from '@tsq/protocol/values'
 
@@ -15,7 +15,7 @@ export function formatCompact(value: number): string {
   return compact.format(value)
 }
 
-/** A rate per second with as many digits as help: `0`, `0.25`, `12.5`, `4,210`. */
+/** A rate per second, with fewer decimals as it grows: `0`, `0.25`, `12.5`, `4,210`. */
 export function formatRate(perSecond: number): string {
   if (perSecond <= 0) return '0'
   if (perSecond < 0.01) return '<0.01'
@@ -47,7 +47,7 @@ export function formatDuration(nanoseconds: number): string {
   return `${Math.floor(hours / 24)}d${hours % 24}h`
 }
 
-/** How long ago, or until, without more precision than a glance needs: `now`, `12s`, `5m`, `3h`, `2d`. */
+/** A coarse duration: `now`, `12s`, `5m`, `3h`, `2d`. */
 export function formatSpan(milliseconds: number): string {
   const seconds = Math.round(Math.abs(milliseconds) / 1000)
   if (seconds < 1) return 'now'
@@ -62,7 +62,7 @@ export function percentile(quantile: number): string {
   return trimmed(quantile * 100, 3)
 }
 
-/** Nanoseconds since 1970 as text, because a number can't hold them, to milliseconds since 1970. */
+/** Converts a string of Unix nanoseconds, which a number cannot hold exactly, to Unix milliseconds. */
 export function millisecondsOf(timestampNs: string): number {
   return /^\d+$/.test(timestampNs) ? Number(BigInt(timestampNs) / 1_000_000n) : 0
 }
@@ -71,7 +71,7 @@ function two(part: number): string {
   return String(part).padStart(2, '0')
 }
 
-/** `14:03:09.120`, in the zone of whoever looks. */
+/** `14:03:09.120`, in the browser's time zone. */
 export function formatClock(milliseconds: number): string {
   const time = new Date(milliseconds)
   const millis = String(time.getMilliseconds()).padStart(3, '0')
@@ -85,7 +85,7 @@ export function formatDate(milliseconds: number): string {
   return `${day} ${formatClock(milliseconds).slice(0, 8)}`
 }
 
-/** The time of day for what is of today, else the date too. */
+/** The time of day for today; otherwise the date too. */
 export function formatRecent(milliseconds: number, now = Date.now()): string {
   const isToday = new Date(milliseconds).toDateString() === new Date(now).toDateString()
   return isToday ? formatClock(milliseconds) : formatDate(milliseconds)

@@ -35,7 +35,7 @@ export async function connect(
   const api = new Api({
     nsqdSecret: authSecret,
     requestTimeoutMs,
-    quotesErrors: true,
+    repeatsReasons: true,
     ...(tls === undefined ? {} : { tls }),
   })
   try {

@@ -1,11 +1,10 @@
 import { randomUUID } from 'node:crypto'
 
-import type { Params } from '../api.ts'
+import { describeFailures, failureOf, type Params, type Transport } from './transport.ts'
 import { gather, type Gathered } from '../gather.ts'
 import { type Json, listIn, ShapeError } from '../shapes.ts'
 import { SourceError } from '../upstream-error.ts'
 import { AdminError, type AdminErrorCode } from './error.ts'
-import { describeFailures, failureOf, type Transport } from './transport.ts'
 import type { AdminResult, NodeFailure } from './types.ts'
 
 export type OnNode<T> = T & { readonly node: string }

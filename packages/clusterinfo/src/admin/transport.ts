@@ -1,4 +1,3 @@
-import type { Params } from '../api.ts'
 import type { Gathered } from '../gather.ts'
 import type { Json } from '../shapes.ts'
 import type { SourceError } from '../upstream-error.ts'
@@ -6,6 +5,8 @@ import type { NodeFailure } from './types.ts'
 
 /** The key of the internal option by which nsqadmin gives Admin its own transport. */
 export const TRANSPORT = Symbol('transport')
+
+export type Params = Readonly<Record<string, string>>
 
 export interface AdminRequest {
   readonly method: 'GET' | 'POST' | 'PUT'

@@ -8,12 +8,12 @@ import type { KnownNode } from './directory.ts'
 /** The suspected or dead members, except those that have restarted under a new name. */
 export function absentNodes(
   members: readonly Pick<Member, 'incarnation' | 'meta' | 'state'>[],
-  nodes: Iterable<Pick<KnownNode, 'about' | 'isHere'>>,
+  nodes: Iterable<Pick<KnownNode, 'about' | 'isAlive'>>,
 ): AbsentNode[] {
   const startedAt = new Map<string, number>()
-  for (const { isHere, about } of nodes) {
+  for (const { isAlive, about } of nodes) {
     const key = addressKey(about)
-    if (isHere) startedAt.set(key, Math.max(about.startedAt, startedAt.get(key) ?? 0))
+    if (isAlive) startedAt.set(key, Math.max(about.startedAt, startedAt.get(key) ?? 0))
   }
   return members.flatMap(({ state, incarnation, meta }) => {
     const about = decodeMeta(meta)

@@ -25,7 +25,7 @@ export class KnownNode {
   /** `host:port` of its TCP listener. */
   readonly address: string
   /** Alive or suspected. */
-  isHere = true
+  isAlive = true
   /** When its list was last requested, and when it was declared dead, in Unix milliseconds. */
   askedAt = 0
   goneAt = 0
@@ -99,7 +99,7 @@ export class Directory {
   listed(): KnownNode[] {
     const byAddress = new Map<string, KnownNode>()
     for (const node of this.nodes.values()) {
-      if (!node.isHere || node.about.tcpPort === 0) continue
+      if (!node.isAlive || node.about.tcpPort === 0) continue
       const other = byAddress.get(node.address)
       if (other === undefined || other.about.startedAt < node.about.startedAt) {
         byAddress.set(node.address, node)

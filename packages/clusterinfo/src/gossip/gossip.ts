@@ -123,13 +123,13 @@ export class Gossip {
     }
     this.directory.nodes.set(name, node)
     // The node replies with its own list.
-    if (before?.isHere !== true) this.#sendList(node)
+    if (before?.isAlive !== true) this.#sendList(node)
   }
 
   nodeDied(name: string): void {
     const node = this.directory.nodes.get(name)
     if (node === undefined) return
-    node.isHere = false
+    node.isAlive = false
     node.goneAt = this.#context.now()
   }
 
@@ -158,7 +158,7 @@ export class Gossip {
   state(join: boolean): Uint8Array {
     this.#sweep()
     const { names, nodes } = this.directory
-    const here = [...nodes.values()].filter(({ isHere, version }) => isHere && version > 0)
+    const here = [...nodes.values()].filter(({ isAlive, version }) => isAlive && version > 0)
     return encodeState({
       node: this.#self?.name ?? '',
       digest: names.digest,
@@ -241,7 +241,7 @@ export class Gossip {
 
   #askForList(node: KnownNode): void {
     const now = this.#context.now()
-    if (!node.isHere || now - node.askedAt < ASK_AGAIN_AFTER_MS) return
+    if (!node.isAlive || now - node.askedAt < ASK_AGAIN_AFTER_MS) return
     node.askedAt = now
     this.#ask(node.name, false)
   }
@@ -307,7 +307,7 @@ export class Gossip {
     const now = this.#context.now()
     names.sweep(now)
     for (const node of nodes.values()) {
-      if (!node.isHere && now - node.goneAt > KEEP_DEAD_MS) nodes.delete(node.name)
+      if (!node.isAlive && now - node.goneAt > KEEP_DEAD_MS) nodes.delete(node.name)
     }
   }
 }

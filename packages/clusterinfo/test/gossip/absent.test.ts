@@ -29,8 +29,8 @@ for (const [what, tcpPort] of [
     const before = aboutNode({ tcpPort, startedAt: 1 })
     const now = aboutNode({ tcpPort, startedAt: 2 })
     const members = [member('dead', before), member('alive', now)]
-    const old = { isHere: false, about: before }
-    assert.deepEqual(absentNodes(members, [old, { isHere: true, about: now }]), [])
-    assert.equal(absentNodes(members, [old, { isHere: false, about: now }]).length, 1)
+    const old = { isAlive: false, about: before }
+    assert.deepEqual(absentNodes(members, [old, { isAlive: true, about: now }]), [])
+    assert.equal(absentNodes(members, [old, { isAlive: false, about: now }]).length, 1)
   })
 }

@@ -1,8 +1,9 @@
-// Every change that somebody makes goes through here. It is carried out, written to the audit log, and notified.
+// Every change by a user goes through here: it is executed, written to the audit log and sent to the notification
+// endpoint.
 
 import os from 'node:os'
 
-import { type Answer, type NodeResult, UpstreamError, warningMessage } from '@tsq/clusterinfo'
+import { type PartialResult, type NodeResult, UpstreamError, warningMessage } from '@tsq/clusterinfo'
 import { AdminError } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
@@ -11,7 +12,7 @@ import type { Identity } from '../auth/gatekeeper.ts'
 import type { Audit } from './audit.ts'
 import type { Notifier } from './notifier.ts'
 
-/** What somebody does, in the words of nsqadmin's notifications. */
+/** A user's action, named as in nsqadmin's notifications. */
 export interface Action {
   readonly name: string
   readonly topic: string
@@ -21,23 +22,23 @@ export interface Action {
    * Whether the notification is sent even if the action fails, as nsqadmin 1.3.0 does for pausing, unpausing and
    * emptying.
    */
-  readonly isToldAnyway?: boolean
-  /** Notified before this one: the creation of the topic that a new channel needs. */
-  readonly toldBefore?: Action
-  /** What is done in particular, for the audit log. */
+  readonly notifiesOnFailure?: boolean
+  /** An action to notify first: the creation of the topic that a new channel needs. */
+  readonly notifyFirst?: Action
+  /** Details for the audit log. */
   readonly detail?: string
-  /** Whether it is one of our own actions, such as a publish: written to the audit log, but not notified. */
+  /** An action that NSQ's nsqadmin lacks, such as a publish. It is audited but not notified. */
   readonly isPrivate?: boolean
 }
 
-/** Who does it, and from where. */
-export interface Doer {
+/** The user who performs an action, and their request. */
+export interface Actor {
   readonly request: HttpRequest
   readonly identity: Identity
 }
 
-/** Carries out an action at every server that it concerns. */
-export type Work = () => Promise<Answer<readonly NodeResult[]>>
+/** Executes an action on every server concerned. */
+export type Work = () => Promise<PartialResult<readonly NodeResult[]>>
 
 export class Actions {
   readonly #audit: Audit
@@ -59,25 +60,25 @@ export class Actions {
   }
 
   /** @throws {HttpError} 404 `TOPIC_NOT_FOUND`, 502 `UPSTREAM_ERROR: …` */
-  async run(doer: Doer, action: Action, work: Work): Promise<ActionResult> {
+  async run(actor: Actor, action: Action, work: Work): Promise<ActionResult> {
     try {
       const { value, warnings } = await work()
       const message = warningMessage(warnings)
       const results = value.map(({ kind: _kind, ...result }) => result)
-      this.#note(doer, action, message === '', message)
-      this.#tell(doer, action)
+      this.#record(actor, action, message === '', message)
+      this.#notify(actor, action)
       return { message, results }
     } catch (error) {
       const failure = asHttpError(error)
-      this.#note(doer, action, false, failure.message)
-      if (action.isToldAnyway === true) this.#tell(doer, action)
+      this.#record(actor, action, false, failure.message)
+      if (action.notifiesOnFailure === true) this.#notify(actor, action)
       throw failure
     } finally {
       this.#onDone()
     }
   }
 
-  #note({ request, identity }: Doer, action: Action, ok: boolean, message: string): void {
+  #record({ request, identity }: Actor, action: Action, ok: boolean, message: string): void {
     if (ok) this.#done += 1
     else this.#failed += 1
     const { name, topic, channel, node, detail = '' } = action
@@ -94,10 +95,10 @@ export class Actions {
     })
   }
 
-  #tell(doer: Doer, { name, topic, channel, node, isPrivate, toldBefore }: Action): void {
+  #notify(actor: Actor, { name, topic, channel, node, isPrivate, notifyFirst }: Action): void {
     if (isPrivate === true) return
-    if (toldBefore !== undefined) this.#tell(doer, toldBefore)
-    const { request, identity } = doer
+    if (notifyFirst !== undefined) this.#notify(actor, notifyFirst)
+    const { request, identity } = actor
     const user = basicUser(request) || identity.user
     this.#notifier.send({
       action: name,
@@ -114,7 +115,7 @@ export class Actions {
   }
 }
 
-/** Turns an upstream failure into the answer for the user. */
+/** Converts an upstream failure to an HTTP error. */
 export function asHttpError(error: unknown): Error {
   if (error instanceof UpstreamError) {
     return error.isNotFound
@@ -132,11 +133,11 @@ export function asHttpError(error: unknown): Error {
   return error instanceof Error ? error : new Error(String(error))
 }
 
-/** Whether the request came by HTTPS, to us or to a proxy before us. */
+/** The scheme that the client used, directly or through a proxy. */
 export function schemeOf({ raw, headers }: HttpRequest): 'http' | 'https' {
   const isTls = 'encrypted' in raw.socket && raw.socket.encrypted === true
-  const told = headers['x-scheme'] ?? headers['x-forwarded-proto']
-  return isTls || told === 'https' ? 'https' : 'http'
+  const forwarded = headers['x-scheme'] ?? headers['x-forwarded-proto']
+  return isTls || forwarded === 'https' ? 'https' : 'http'
 }
 
 function basicUser({ headers }: HttpRequest): string {

@@ -4,8 +4,8 @@ import type { Logger } from '@tsq/daemon'
 
 import type { AuditEntry } from '../api.ts'
 
-/** How many entries are kept in memory, for the page. The file keeps all. */
-const KEPT = 1_000
+/** Entries kept in memory for the web UI. The file keeps all. */
+const MAX_ENTRIES = 1_000
 /** How many lines may wait to be written; more are dropped and counted. */
 const MAX_WAITING = 1_000
 
@@ -42,7 +42,7 @@ export class Audit {
 
   add(entry: AuditEntry): void {
     this.#entries.push(entry)
-    if (this.#entries.length > KEPT) this.#entries.shift()
+    if (this.#entries.length > MAX_ENTRIES) this.#entries.shift()
     const { action, user, ok } = entry
     const where = [entry.topic, entry.channel, entry.node].filter((one) => one !== undefined)
     const who = user === '' ? entry.remote : `${user} (${entry.remote})`
@@ -58,7 +58,7 @@ export class Audit {
     this.#writing ??= this.#write().finally(() => (this.#writing = undefined))
   }
 
-  /** Resolves when everything is in the file. */
+  /** Resolves when all entries are written. */
   async close(): Promise<void> {
     await this.#writing
   }

@@ -1,7 +1,7 @@
 // Connects nsqadmin to Admin, and converts Admin's results into the responses of nsqadmin's API.
 
 import {
-  type Answer,
+  type PartialResult,
   type ClusterInfo,
   httpAddressOf,
   type NodeResult,
@@ -51,7 +51,7 @@ export async function orAbsent<T>(work: Promise<AdminResult<T>>): Promise<AdminR
 export async function nodeResults<T extends object>(
   work: Promise<AdminResult<T>>,
   counts?: (node: T) => Pick<NodeResult, 'count' | 'skipped'>,
-): Promise<Answer<NodeResult[]>> {
+): Promise<PartialResult<NodeResult[]>> {
   const result = await orAbsent(work)
   const done = result.nodes.map((one): NodeResult => ({
     node: one.node,

@@ -54,7 +54,7 @@ export class Notifier {
     this.#sending ??= this.#sendAll(endpoint).finally(() => (this.#sending = undefined))
   }
 
-  /** Drops what is not sent yet. */
+  /** Drops unsent notifications. */
   async close(): Promise<void> {
     this.#closing.abort(new Error('nsqadmin stops'))
     await this.#sending

@@ -1,8 +1,8 @@
-// Who sends a request, and whether they may.
+// Authentication and authorization of requests.
 
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
-import type { Role, Session as SessionAnswer } from '../api.ts'
+import type { Role, Session as SessionResponse } from '../api.ts'
 import type { NsqadminOptions } from '../options.ts'
 import { isPassword } from './password.ts'
 import { LoginLimit } from './login-limit.ts'
@@ -33,7 +33,7 @@ type Options = Pick<
  * by its own login.
  */
 export class Gatekeeper {
-  readonly mode: SessionAnswer['mode']
+  readonly mode: SessionResponse['mode']
   readonly #options: Options
   readonly #users: ReadonlyMap<string, User>
   readonly #sessions: Sessions
@@ -107,8 +107,8 @@ export class Gatekeeper {
     }
     // An unknown name takes as long as a known one.
     const known = this.#users.get(name)
-    const [anybody] = this.#users.values()
-    const { hash } = known ?? anybody!
+    const [firstUser] = this.#users.values()
+    const { hash } = known ?? firstUser!
     this.#loginsNow += 1
     const isRight = await isPassword(password, hash).finally(() => (this.#loginsNow -= 1))
     if (known === undefined || !isRight) {

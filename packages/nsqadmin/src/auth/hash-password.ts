@@ -5,7 +5,7 @@ import { defineVerb, print } from '@tsq/daemon/command'
 
 import { hashPassword, MAX_PASSWORD_BYTES } from './password.ts'
 
-const SHORTEST = 8
+const MIN_LENGTH = 8
 
 /** The password is never an argument, because other users could see it. */
 export const hashPasswordCommand = defineVerb({
@@ -16,8 +16,8 @@ export const hashPasswordCommand = defineVerb({
   ],
   async run() {
     const password = await readPassword()
-    if (password.length < SHORTEST)
-      throw new Error(`the password must have at least ${SHORTEST} characters`)
+    if (password.length < MIN_LENGTH)
+      throw new Error(`the password must have at least ${MIN_LENGTH} characters`)
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
       throw new Error('the password is too long')
     print(await hashPassword(password))

@@ -21,7 +21,7 @@ export interface PasswordHash {
 
 const FORM = /^scrypt\$(\d{1,8})\$(\d{1,3})\$(\d{1,2})\$([\w-]{16,128})\$([\w-]{43})$/
 
-/** Undefined if the text is no such hash, or one that needs too much memory. */
+/** Undefined for an invalid hash, or one that needs too much memory. */
 export function parsePasswordHash(text: string): PasswordHash | undefined {
   const match = FORM.exec(text)
   if (match === null) return undefined

@@ -1,6 +1,5 @@
 // The newest points of a series. Memory is allocated page by page, as time goes on.
 
-/** Points a page. */
 const PAGE_POINTS = 60
 
 /**

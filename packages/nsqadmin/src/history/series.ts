@@ -1,4 +1,4 @@
-import type { Figures } from '../sampler/figures.ts'
+import type { QueueStats } from '../sampler/queue-stats.ts'
 import { Ring } from './ring.ts'
 
 const FIELDS = [
@@ -46,11 +46,11 @@ export class HistorySeries {
     return this.#hour.bytes + this.#day.bytes
   }
 
-  record(timeMs: number, figures: Figures): void {
-    const { depth, inFlight, deferred, publish, deliver, finish, requeue, timeout } = figures
+  record(timeMs: number, totals: QueueStats): void {
+    const { depth, inFlight, deferred, publish, deliver, finish, requeue, timeout } = totals
     const row = [depth, inFlight, deferred, publish, deliver, finish, requeue, timeout]
-    this.#hour.record(timeMs, row, figures.latency)
-    this.#day.record(timeMs, row, figures.latency)
+    this.#hour.record(timeMs, row, totals.latency)
+    this.#day.record(timeMs, row, totals.latency)
   }
 
   recorder(range: '1h' | '24h'): Recorder {

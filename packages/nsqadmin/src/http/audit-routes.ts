@@ -4,7 +4,7 @@ import type { Audit } from '../actions/audit.ts'
 import type { AuditLog } from '../api.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'
 
-/** `GET /api/audit`: the last actions. They name people, so viewers may not see them. */
+/** `GET /api/audit`: recent actions. They name users, so the viewer role may not see them. */
 export function auditRoutes(audit: Audit, gatekeeper: Gatekeeper): Route[] {
   return [
     {

@@ -1,9 +1,10 @@
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Doer } from '../actions/actions.ts'
+import type { Actor } from '../actions/actions.ts'
 import type { BulkRequest, BulkResult, Role } from '../api.ts'
 import { channelIn, onlyFields, strictBody, topicIn } from './params.ts'
-import { actOn, deleteOne, type Target, type WriteContext } from './write-routes.ts'
+import { actOn, deleteOne } from './write-routes.ts'
+import type { Target, WriteContext } from './context.ts'
 
 const MAX_TARGETS = 1_000
 const MAX_BODY_BYTES = 512 * 1024
@@ -58,7 +59,7 @@ function bulkIn(request: HttpRequest): {
 
 async function runAll(
   context: WriteContext,
-  doer: Doer,
+  actor: Actor,
   action: BulkRequest['action'],
   targets: readonly Target[],
 ): Promise<BulkResult['targets'][number][]> {
@@ -67,7 +68,7 @@ async function runAll(
   const work = async (): Promise<void> => {
     while (next < targets.length) {
       const at = next++
-      results[at] = await runOne(context, doer, action, targets[at]!)
+      results[at] = await runOne(context, actor, action, targets[at]!)
     }
   }
   await Promise.all(Array.from({ length: TARGETS_AT_A_TIME }, work))
@@ -76,7 +77,7 @@ async function runAll(
 
 async function runOne(
   context: WriteContext,
-  doer: Doer,
+  actor: Actor,
   action: BulkRequest['action'],
   target: Target,
 ): Promise<BulkResult['targets'][number]> {
@@ -85,8 +86,8 @@ async function runOne(
   try {
     const done =
       action === 'delete'
-        ? await deleteOne(context, doer, target)
-        : await actOn(context, doer, action, target)
+        ? await deleteOne(context, actor, target)
+        : await actOn(context, actor, action, target)
     return { ...where, ...done }
   } catch (error) {
     return {

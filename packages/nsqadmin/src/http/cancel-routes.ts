@@ -3,7 +3,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { nodeResults } from '../actions/cluster-admin.ts'
 import type { CancelResult } from '../api.ts'
 import { strictBody, topicIn } from './params.ts'
-import type { WriteContext } from './write-routes.ts'
+import type { WriteContext } from './context.ts'
 
 /** `POST /api/cancel`: removes a waiting or deferred message from every channel of its topic. */
 export function cancelRoutes(context: WriteContext): Route[] {
@@ -25,10 +25,10 @@ async function cancel(
   const topic = topicIn(name)
   if (typeof id !== 'string' || !/^[0-9a-f]{16}$/.test(id))
     throw new HttpError(400, 'INVALID_ARG_ID', {}, 'id must be 16 hexadecimal digits')
-  const doer = { request, identity: gatekeeper.identify(request) }
+  const actor = { request, identity: gatekeeper.identify(request) }
   const action = { name: 'cancel_message', topic, detail: id, isPrivate: true }
   let outcome: Pick<CancelResult, 'cancelled' | 'late'> = { cancelled: [], late: [] }
-  const result = await actions.run(doer, action, async () => {
+  const result = await actions.run(actor, action, async () => {
     const { cancelled, late, ...done } = await admin.cancel(topic, id)
     outcome = { cancelled, late }
     const warnings = late.map(

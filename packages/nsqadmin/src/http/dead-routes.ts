@@ -1,7 +1,7 @@
-// Dead letters of a channel: looked at, returned to it, or thrown away.
+// Lists, returns and drops the dead letters of a channel.
 
 import { deadTopicName, expectedWhere, parseFailure, parseWhere } from '@tsq/broker'
-import { type Answer, httpAddressOf, type NodeResult } from '@tsq/clusterinfo'
+import { type PartialResult, httpAddressOf, type NodeResult } from '@tsq/clusterinfo'
 import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
@@ -10,11 +10,11 @@ import { messageOf, nodeResults, orAbsent } from '../actions/cluster-admin.ts'
 import type { DeadChoice, DeadLetters, DeadRequest, DeadResult, PeekedMessage } from '../api.ts'
 import { channelIn, integerParam, strictBody, topicIn } from './params.ts'
 import { losslessReply } from './peek-routes.ts'
-import type { WriteContext } from './write-routes.ts'
+import type { WriteContext } from './context.ts'
 
 const BODY_BYTES = 16 * 1024
 const MAX_CHOSEN = 100
-/** The page waits 20 s for an answer. */
+/** The web UI waits 20 s for a response. */
 const MAX_MS = 10_000
 
 export function deadRoutes(context: WriteContext): Route[] {
@@ -105,7 +105,7 @@ async function settle(context: WriteContext, request: HttpRequest): Promise<Dead
   const filter = filterIn(json)
   const letters = lettersIn(json['letters'])
   const limit = limitIn(json)
-  const doer = { request, identity: gatekeeper.identify(request) }
+  const actor = { request, identity: gatekeeper.identify(request) }
   const chosen = [
     filter.why,
     filter.where,
@@ -115,14 +115,14 @@ async function settle(context: WriteContext, request: HttpRequest): Promise<Dead
   const detail = chosen.filter(Boolean).join(' ') || 'all'
   const action = { name: `${verb}_dead`, topic, channel, detail, isPrivate: true }
   let left = 0
-  const settlePart = (part: DeadLetterFilter): Promise<Answer<NodeResult[]>> => {
+  const settlePart = (part: DeadLetterFilter): Promise<PartialResult<NodeResult[]>> => {
     const options = { ...filter, ...part, limit, timeLimitMs: MAX_MS }
     return nodeResults(admin[`${verb}DeadLetters`](topic, channel, options), (done) => {
       left += done.left
       return { count: done.count }
     })
   }
-  const result = await actions.run(doer, action, async () => {
+  const result = await actions.run(actor, action, async () => {
     const parts = letters === undefined ? [{}] : await byNode(context, topic, letters)
     const answers = await Promise.all(parts.map(settlePart))
     return {

@@ -1,4 +1,4 @@
-// The last step for every answer: compression, and headers that restrict what browsers may do with it.
+// Post-processes every response: compression and security headers.
 
 import { promisify } from 'node:util'
 import { deflateRaw, gzip } from 'node:zlib'
@@ -7,17 +7,16 @@ import type { HttpReply, HttpRequest } from '@tsq/daemon'
 
 const gzipLater = promisify(gzip)
 const deflateLater = promisify(deflateRaw)
-/** Compressing less isn't worth it. */
-const SMALLEST_COMPRESSED = 512
+const MIN_COMPRESSED_BYTES = 512
 
-const CAREFUL = {
+const SECURITY_HEADERS = {
   'X-Content-Type-Options': 'nosniff',
   'X-Frame-Options': 'DENY',
   'Referrer-Policy': 'same-origin',
   'Cross-Origin-Opener-Policy': 'same-origin',
   'Cross-Origin-Resource-Policy': 'same-origin',
 }
-/** For answers other than pages: nothing in them may run or load. */
+/** For responses other than pages: nothing in them may run or load. */
 const NO_CONTENT_POLICY = "default-src 'none'; frame-ancestors 'none'"
 const STRICT_TRANSPORT = 'max-age=31536000'
 
@@ -27,18 +26,18 @@ export async function finishReply(
   reply: HttpReply,
   isTls: boolean,
 ): Promise<HttpReply> {
-  const careful = reply.with({
-    ...CAREFUL,
+  const secured = reply.with({
+    ...SECURITY_HEADERS,
     ...(reply.headers['Content-Security-Policy'] === undefined
       ? { 'Content-Security-Policy': NO_CONTENT_POLICY }
       : {}),
     ...(reply.headers['Cache-Control'] === undefined ? { 'Cache-Control': 'no-store' } : {}),
     ...(isTls ? { 'Strict-Transport-Security': STRICT_TRANSPORT } : {}),
   })
-  return compress(request, reply, careful)
+  return compress(request, reply, secured)
 }
 
-/** Compressed forms of answers that many clients get. Simultaneous requests share one compression. */
+/** Cache of compressed responses. Concurrent requests share one compression. */
 const compressedOf = {
   gzip: new WeakMap<HttpReply, Promise<Buffer>>(),
   deflate: new WeakMap<HttpReply, Promise<Buffer>>(),
@@ -51,7 +50,7 @@ async function compress(
   reply: HttpReply,
 ): Promise<HttpReply> {
   const { body, contentType = '' } = reply
-  const isWorthIt = Buffer.byteLength(body) >= SMALLEST_COMPRESSED
+  const isWorthIt = Buffer.byteLength(body) >= MIN_COMPRESSED_BYTES
   if (!isWorthIt || !/^text\/|json|javascript|svg/.test(contentType)) return reply
   const encoding = encodingFor(headers['accept-encoding'])
   const varying = { Vary: 'Accept-Encoding' }

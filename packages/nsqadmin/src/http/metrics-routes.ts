@@ -1,12 +1,12 @@
 import { Metrics, type Route } from '@tsq/daemon'
 
-import type { Nsqadmin } from '../nsqadmin.ts'
+import type { Services } from '../services.ts'
 import { NSQ_VERSION } from '../version.ts'
 
 const MS_PER_SECOND = 1_000
 
-/** `GET /metrics`: this nsqadmin, and sums over the cluster it watches. It names no topics. */
-export function metricsRoutes(admin: Nsqadmin): Route[] {
+/** `GET /metrics`: nsqadmin's own metrics and cluster totals. There are no per-topic metrics. */
+export function metricsRoutes(admin: Services): Route[] {
   const metrics = new Metrics()
   metrics.gauge({
     name: 'nsqadmin_info',
@@ -16,27 +16,27 @@ export function metricsRoutes(admin: Nsqadmin): Route[] {
   })
   clusterMetrics(metrics, admin)
   samplerMetrics(metrics, admin)
-  peopleMetrics(metrics, admin)
+  userMetrics(metrics, admin)
   metrics.addProcess()
   return [metrics.route()]
 }
 
-function clusterMetrics(metrics: Metrics, { sampler }: Nsqadmin): void {
+function clusterMetrics(metrics: Metrics, { sampler }: Services): void {
   const { state } = sampler
   metrics.gauge({
     name: 'nsqadmin_cluster_depth',
     help: 'waiting messages, counting each topic or its deepest channel',
-    read: () => state.figures.depth,
+    read: () => state.totals.depth,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_in_flight',
     help: 'messages in flight',
-    read: () => state.figures.inFlight,
+    read: () => state.totals.inFlight,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_deferred',
     help: 'deferred messages',
-    read: () => state.figures.deferred,
+    read: () => state.totals.deferred,
   })
   metrics.gauge({
     name: 'nsqadmin_cluster_topics',
@@ -57,7 +57,7 @@ function clusterMetrics(metrics: Metrics, { sampler }: Nsqadmin): void {
   })
 }
 
-function samplerMetrics(metrics: Metrics, { sampler, history }: Nsqadmin): void {
+function samplerMetrics(metrics: Metrics, { sampler, history }: Services): void {
   metrics.gauge({
     name: 'nsqadmin_sample_seconds',
     help: 'duration of the last poll of all nodes',
@@ -80,7 +80,7 @@ function samplerMetrics(metrics: Metrics, { sampler, history }: Nsqadmin): void 
   })
 }
 
-function peopleMetrics(metrics: Metrics, admin: Nsqadmin): void {
+function userMetrics(metrics: Metrics, admin: Services): void {
   metrics.gauge({
     name: 'nsqadmin_viewers',
     help: 'open event streams and live tails',

@@ -15,7 +15,7 @@ import {
 
 import { NSQ_VERSION } from '../version.ts'
 
-/** What the page is told, besides its base path. */
+/** Values passed to the web UI, besides its base path. */
 interface PageGlobals {
   readonly graphiteUrl: string
   readonly isGraphEnabled: boolean
@@ -31,7 +31,7 @@ interface PageContext {
   /** Read for each page, since they can change. */
   readonly lookupds: () => readonly string[]
   readonly isAdmin: (request: HttpRequest) => boolean
-  /** Users who may not read are told nothing about the cluster. */
+  /** Users without read access get no cluster addresses. */
   readonly mayRead: (request: HttpRequest) => boolean
   /** If not empty, assets are read from this folder at each request. */
   readonly devStaticDir: string
@@ -106,17 +106,17 @@ function globalsScript(
   { basePath, globals, lookupds, isAdmin, mayRead }: PageContext,
   request: HttpRequest,
 ): string {
-  const isTold = mayRead(request)
+  const isAllowed = mayRead(request)
   const values = {
     USER_AGENT: `nsqadmin/v${NSQ_VERSION}`,
     VERSION: NSQ_VERSION,
-    GRAPHITE_URL: isTold ? globals.graphiteUrl : '',
+    GRAPHITE_URL: isAllowed ? globals.graphiteUrl : '',
     GRAPH_ENABLED: globals.isGraphEnabled,
     STATSD_COUNTER_FORMAT: globals.statsdCounterFormat,
     STATSD_GAUGE_FORMAT: globals.statsdGaugeFormat,
     STATSD_INTERVAL: globals.statsdIntervalSeconds,
     STATSD_PREFIX: globals.statsdPrefix,
-    NSQLOOKUPD: isTold ? lookupds() : [],
+    NSQLOOKUPD: isAllowed ? lookupds() : [],
     IS_ADMIN: isAdmin(request),
     BASE_PATH: basePath === '' ? '/' : basePath,
   }

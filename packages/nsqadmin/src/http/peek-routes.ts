@@ -66,13 +66,13 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   }
   const gathered = await cluster.askAll(
     addresses,
-    (node, hurry) => {
+    (node, deadline) => {
       const read = (json: Json): { messages: PeekedMessage[]; isCutShort: boolean } => ({
         messages: messagesIn(json, node, state, maxBytes),
-        // An nsqd that doesn't report it has looked at all messages.
+        // An nsqd that omits the field has scanned all messages.
         isCutShort: json['complete'] === false,
       })
-      return cluster.api.get(node, '/peek', params, read, hurry)
+      return cluster.api.get(node, '/peek', params, read, deadline)
     },
     NODES_AT_A_TIME,
   )
@@ -98,7 +98,7 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   }
 }
 
-/** An nsqd without `/peek` doesn't know the path; NSQ has other words for that than for an unknown channel. */
+/** An nsqd without `/peek` responds with a plain `NOT_FOUND`, unlike for an unknown topic or channel. */
 function isUnsupported({ status, message }: SourceError): boolean {
   return (
     status === 404 && message.includes('NOT_FOUND') && !/(TOPIC|CHANNEL)_NOT_FOUND/.test(message)

@@ -10,7 +10,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { type MessageHeaders, messageHeadersIn } from './message-headers.ts'
 import { topicIn, jsonBody } from './params.ts'
-import type { WriteContext } from './write-routes.ts'
+import type { WriteContext } from './context.ts'
 
 /** The default limit of nsqd. A smaller limit of the nsqd still applies. */
 const MAX_MESSAGE_BYTES = 1024 * 1024
@@ -31,9 +31,9 @@ export function publishRoutes({ cluster, gatekeeper, actions }: WriteContext): R
       handle: async (request) => {
         const message = publishIn(request)
         const { topic, node, warnings } = message
-        const doer = { request, identity: gatekeeper.identify(request) }
+        const actor = { request, identity: gatekeeper.identify(request) }
         const action = { name: 'publish', topic, node, isPrivate: true }
-        const result = await actions.run(doer, action, async () => {
+        const result = await actions.run(actor, action, async () => {
           const nodes = await nodesFor(cluster, topic, node)
           return { value: [await publishTo(cluster, nodes, message)], warnings: [] }
         })

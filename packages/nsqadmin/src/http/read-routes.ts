@@ -1,7 +1,7 @@
-// The answers of nsqadmin 1.3.0 about a cluster. The cluster is asked each time.
+// The read API of nsqadmin 1.3.0. Each request queries the cluster.
 
 import {
-  type Answer,
+  type PartialResult,
   type ClusterInfo,
   compareText,
   gather,
@@ -183,24 +183,24 @@ function countsIn(json: Json, info: NodeInfo): Count[] {
   })
 }
 
-/** Simultaneous requests share one answer. */
+/** Concurrent requests share one result. */
 function shared<T>(make: () => Promise<T>): () => Promise<T> {
   let making: Promise<T> | undefined
   return () => (making ??= make().finally(() => (making = undefined)))
 }
 
 /** The nodes of a topic. @throws {HttpError} 404 if no nsqd has it and no nsqlookupd could know it. */
-async function nodesOf(cluster: ClusterInfo, name: string): Promise<Answer<NodeInfo[]>> {
+async function nodesOf(cluster: ClusterInfo, name: string): Promise<PartialResult<NodeInfo[]>> {
   const found = await cluster.topicNodes(name)
   if (found.value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
   return found
 }
 
-/** A topic without nodes is one that nobody carries at the moment, which is no failure. */
+/** A topic may currently be on no node, which is not an error. */
 async function statsOf(
   cluster: ClusterInfo,
   found: readonly NodeInfo[],
   filter: Parameters<ClusterInfo['stats']>[1],
-): Promise<Answer<TopicStats[]>> {
+): Promise<PartialResult<TopicStats[]>> {
   return found.length === 0 ? { value: [], warnings: [] } : cluster.stats(found, filter)
 }

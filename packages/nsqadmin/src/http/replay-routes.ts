@@ -1,4 +1,4 @@
-// Channels that go back in time, and new ones that begin there.
+// Seeks channels, and creates channels at a position.
 
 import { parsePlace } from '@tsq/broker'
 import type { NodeResult } from '@tsq/clusterinfo'
@@ -6,14 +6,14 @@ import type { Admin, ChannelStart } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { parseTime } from '@tsq/protocol'
 
-import { asHttpError, type Doer } from '../actions/actions.ts'
+import { asHttpError, type Actor } from '../actions/actions.ts'
 import { messageOf, nodeResults, orAbsent } from '../actions/cluster-admin.ts'
 import type { ActionResult, Start } from '../api.ts'
 import { channelIn, flagIn, optionalChannelIn, strictBody, topicIn } from './params.ts'
-import type { Target, WriteContext } from './write-routes.ts'
+import type { Target, WriteContext } from './context.ts'
 
-/** Stands for a new channel while a place is looked at. None is made. */
-const ANY_NEW_CHANNEL = 'nsqadmin-looks-at-a-place'
+/** The channel name in a dry run that previews a position. It is never created. */
+const PREVIEW_CHANNEL = 'nsqadmin-looks-at-a-place'
 
 export function replayRoutes(context: WriteContext): Route[] {
   const { admin, gatekeeper } = context
@@ -23,7 +23,7 @@ export function replayRoutes(context: WriteContext): Route[] {
       path: '/api/start',
       guard: (request) => void gatekeeper.mayRead(request),
       handle: (request) =>
-        look(admin, request).catch((error: unknown) => {
+        preview(admin, request).catch((error: unknown) => {
           throw asHttpError(error)
         }),
     },
@@ -36,13 +36,13 @@ export function replayRoutes(context: WriteContext): Route[] {
   ]
 }
 
-async function look(admin: Admin, { query }: HttpRequest): Promise<Start> {
+async function preview(admin: Admin, { query }: HttpRequest): Promise<Start> {
   const topic = topicIn(query.get('topic'))
-  const from = placeIn(query.get('at'))
+  const from = positionIn(query.get('at'))
   const channel = optionalChannelIn(query.get('channel'))
   const result = await orAbsent(
     channel === undefined
-      ? admin.createChannel(topic, ANY_NEW_CHANNEL, { from, dryRun: true })
+      ? admin.createChannel(topic, PREVIEW_CHANNEL, { from, dryRun: true })
       : admin.seek(topic, channel, from, { dryRun: true }),
   )
   return {
@@ -64,7 +64,7 @@ function seek(
   const body = strictBody(request, ['topic', 'channel', 'to', 'keep_unread', 'dry_run'])
   const topic = topicIn(body['topic'])
   const channel = channelIn(body['channel'])
-  const to = placeIn(body['to'])
+  const to = positionIn(body['to'])
   const keepUnread = flagIn(body, 'keep_unread')
   const dryRun = flagIn(body, 'dry_run')
   const detail = `to ${to}${keepUnread ? ', keeping unread messages' : ''}${dryRun ? ' (dry run)' : ''}`
@@ -77,13 +77,13 @@ function seek(
 /** Creates a channel at a position, on every node of the topic. On NSQ's nsqd it starts with new messages. */
 export function createAt(
   { admin, actions }: WriteContext,
-  doer: Doer,
+  actor: Actor,
   { topic, channel = '' }: Target,
-  place: unknown,
+  position: unknown,
 ): Promise<ActionResult> {
-  const from = placeIn(place)
+  const from = positionIn(position)
   const action = { name: 'create_channel', topic, channel, detail: `from ${from}` }
-  return actions.run(doer, action, () =>
+  return actions.run(actor, action, () =>
     nodeResults(admin.createChannel(topic, channel, { from }), countsOf),
   )
 }
@@ -92,9 +92,9 @@ function countsOf({ messages, skipped }: ChannelStart): Pick<NodeResult, 'count'
   return { count: messages, ...(skipped === null ? {} : { skipped }) }
 }
 
-/** Times in UTC, so that all nodes are told the same. @throws {HttpError} 400 `INVALID_PLACE` */
-function placeIn(text: unknown): string {
-  const place = typeof text === 'string' ? parsePlace(text, Date.now()) : undefined
-  if (typeof text !== 'string' || place === undefined) throw new HttpError(400, 'INVALID_PLACE')
-  return place.kind === 'time' ? new Date(place.ms).toISOString() : text
+/** Converts times to UTC, so that all nodes get the same instant. @throws {HttpError} 400 `INVALID_PLACE` */
+function positionIn(text: unknown): string {
+  const position = typeof text === 'string' ? parsePlace(text, Date.now()) : undefined
+  if (typeof text !== 'string' || position === undefined) throw new HttpError(400, 'INVALID_PLACE')
+  return position.kind === 'time' ? new Date(position.ms).toISOString() : text
 }

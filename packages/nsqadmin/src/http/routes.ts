@@ -1,7 +1,7 @@
 import { IgnoredInput, probeRoutes, type Route } from '@tsq/daemon'
 
 import { clusterAdmin } from '../actions/cluster-admin.ts'
-import type { Nsqadmin } from '../nsqadmin.ts'
+import type { Services } from '../services.ts'
 import { auditRoutes } from './audit-routes.ts'
 import { bulkRoutes } from './bulk-routes.ts'
 import { cancelRoutes } from './cancel-routes.ts'
@@ -22,7 +22,7 @@ import { tailRoutes } from './tail-routes.ts'
 import { writeRoutes } from './write-routes.ts'
 
 /** All HTTP endpoints of nsqadmin, each below the base path. */
-export function nsqadminRoutes(admin: Nsqadmin): Route[] {
+export function nsqadminRoutes(admin: Services): Route[] {
   const { options, settings, cluster, gatekeeper, actions, sampler, history, logger } = admin
   const { basePath, configFrom } = settings
   const writes = { cluster, admin: clusterAdmin(cluster), gatekeeper, actions }
@@ -80,7 +80,7 @@ export function nsqadminRoutes(admin: Nsqadmin): Route[] {
     .map((route) => ({ ...route, path: below(basePath, route.path) }))
 }
 
-/** For the page, where everyone could read a password or a key in the query. */
+/** Removes credentials and the query from a URL that every user of the web UI can see. */
 function withoutLogin(text: string): string {
   if (!URL.canParse(text)) return text
   const url = new URL(text)

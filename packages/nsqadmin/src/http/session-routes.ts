@@ -53,7 +53,7 @@ function sessionOf(
     read_only: gatekeeper.isReadOnly,
     csrf_token: csrfToken,
     version: NSQ_VERSION,
-    // Users who have not logged in are told nothing about the cluster.
+    // Users who have not logged in get no cluster addresses.
     lookupds: role === undefined ? [] : cluster.lookupds,
     nsqds: role === undefined ? [] : cluster.nsqds,
     graphite: options.graphiteUrl !== '',

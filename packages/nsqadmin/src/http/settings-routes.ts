@@ -13,7 +13,7 @@ import { asHttpError } from '../actions/actions.ts'
 import { messageOf, nodeResults } from '../actions/cluster-admin.ts'
 import type { ActionResult, Features, SettingRow, Settings } from '../api.ts'
 import { jsonBody, onlyFields, optionalChannelIn, queryFields, topicIn } from './params.ts'
-import type { Target, WriteContext } from './write-routes.ts'
+import type { Target, WriteContext } from './context.ts'
 
 /** `/api/settings` of a topic or a channel, on every node that has settings; and `/api/features`. */
 export function settingsRoutes(context: WriteContext): Route[] {
@@ -84,9 +84,9 @@ async function change(
     detail: words.join(' '),
     isPrivate: true,
   }
-  const doer = { request, identity: gatekeeper.identify(request) }
+  const actor = { request, identity: gatekeeper.identify(request) }
   const warnings = new Set<string>()
-  const result = await actions.run(doer, action, async () => {
+  const result = await actions.run(actor, action, async () => {
     const work =
       channel === undefined
         ? admin.setTopicSettings(topic, settings)

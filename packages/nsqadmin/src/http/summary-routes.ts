@@ -1,8 +1,8 @@
-// Answers from the last samples. They cost the nodes nothing, however many users are watching.
+// Routes served from the last samples. They put no load on the nodes, however many users are watching.
 
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
-import type { History as HistoryAnswer } from '../api.ts'
+import type { History as HistoryResponse } from '../api.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'
 import type { History } from '../history/history.ts'
 import type { Field, HistorySeries } from '../history/series.ts'
@@ -30,7 +30,7 @@ export function summaryRoutes({ sampler, history, gatekeeper }: SummaryContext):
       return answer(request)
     },
   })
-  const shared = new SharedAnswers(sampler)
+  const shared = new ResponseCache(sampler)
   return [
     get('overview', () => shared.get('overview', () => overview(sampler))),
     get('summary/topics', () => shared.get('topics', () => topicSummaries(sampler))),
@@ -43,19 +43,19 @@ export function summaryRoutes({ sampler, history, gatekeeper }: SummaryContext):
     get('history', ({ query }) => {
       const range = rangeIn(query.get('range'))
       const series = seriesFor(history, query.get('topic'), query.get('channel'), query.get('node'))
-      const make = (): HistoryAnswer => historyAnswer(history, sampler.sampledAt, range, series)
-      // Only these are asked for by many, or are the same for many questions.
+      const make = (): HistoryResponse => historyResponse(history, sampler.sampledAt, range, series)
+      // Cache only the responses that many requests share.
       if (series === undefined) return shared.get(`no history ${range}`, make)
       return series === history.cluster ? shared.get(`history ${range}`, make) : make()
     }),
   ]
 }
 
-/** Answers that many ask for. Each is made, and compressed, once a sample. */
-class SharedAnswers {
+/** Caches popular responses, so that each is built and compressed once per sample. */
+class ResponseCache {
   readonly #sampler: Sampler
   readonly #replies = new Map<string, HttpReply>()
-  #madeOf = -1
+  #sampledAt = -1
 
   constructor(sampler: Sampler) {
     this.#sampler = sampler
@@ -63,8 +63,8 @@ class SharedAnswers {
 
   get(name: string, make: () => object): HttpReply {
     const { sampledAt } = this.#sampler
-    if (this.#madeOf !== sampledAt) this.#replies.clear()
-    this.#madeOf = sampledAt
+    if (this.#sampledAt !== sampledAt) this.#replies.clear()
+    this.#sampledAt = sampledAt
     let reply = this.#replies.get(name)
     if (reply === undefined) {
       reply = new HttpReply({ contentType: JSON_TYPE, body: goJson(make()) })
@@ -79,12 +79,12 @@ function rangeIn(range = '1h'): '1h' | '24h' {
   return range
 }
 
-function historyAnswer(
+function historyResponse(
   history: History,
   sampledAt: number,
   range: '1h' | '24h',
   series: HistorySeries | undefined,
-): HistoryAnswer {
+): HistoryResponse {
   const { resolution, quantiles } = (series ?? history.cluster).recorder(range)
   const { stepMs, points } = resolution
   const recorder = series?.recorder(range)

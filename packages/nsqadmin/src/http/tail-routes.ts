@@ -1,4 +1,4 @@
-// Shows a topic's messages as they arrive: who may see them, and from which nodes they can be taken without loss.
+// Live tail of a topic: authorizes the viewer and selects the nodes that can be tailed without loss.
 
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
@@ -77,14 +77,14 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
   const { safe, unchecked } = tailableNodes(topic, nodes, stats.value)
   const addresses = safe.map(tcpAddressOf)
   const { user } = gatekeeper.identify(request)
-  const mayGoOn = (): boolean => gatekeeper.mayStillRead(request, 'operator')
+  const isAuthorized = (): boolean => gatekeeper.mayStillRead(request, 'operator')
   const stream = tails.stream((viewer) => {
     for (const node of unchecked) {
       const text = `${httpAddressOf(node)} is excluded from the tail: cannot confirm that ${topic} has a channel there`
       viewer.send('problem', { message: text })
     }
     const target = { topic, addresses, tls, secret }
-    const tail = new Tail(viewer, { ...target, filter, rate, logger, mayGoOn })
+    const tail = new Tail(viewer, { ...target, filter, rate, logger, isAuthorized })
     return () => tail.close()
   })
   audit.add({

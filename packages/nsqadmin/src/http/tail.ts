@@ -13,29 +13,29 @@ import type { Viewer } from './event-stream.ts'
 const BODY_BYTES = 16 * 1024
 const SECOND_MS = 1_000
 /**
- * Most messages read per second. Busier topics are read in bursts; nsqd drops the rest, as for any ephemeral
+ * Maximum messages read per second. Busier topics are read in bursts; nsqd drops the rest, as for any ephemeral
  * channel.
  */
-const MAX_LOOKED_AT = 5_000
-/** A tail ends after this time, in case somebody forgot it. */
+const MAX_READ_PER_SECOND = 5_000
+/** A tail ends after this time, in case it was left open. */
 const MAX_TAIL_MS = 60 * 60_000
-/** How often a lasting problem is reported. */
-const SAY_AGAIN_MS = 60_000
+/** Interval at which a persistent problem is reported again. */
+const REPORT_INTERVAL_MS = 60_000
 const MAX_PROBLEMS_KEPT = 100
 
 interface TailOptions {
   readonly topic: string
   readonly filter: string
-  /** Most messages per second that the viewer gets. */
+  /** Maximum messages per second sent to the viewer. */
   readonly rate: number
   readonly addresses: readonly string[]
   readonly logger: Logger
-  /** Offered to every nsqd; one without TLS is used without. */
+  /** Offered to every nsqd; those without TLS are used unencrypted. */
   readonly tls: TlsOptions | false
   /** For AUTH, if an nsqd asks for it; empty for none. */
   readonly secret: string
   /** Checked every second, since a login may have ended. */
-  readonly mayGoOn: () => boolean
+  readonly isAuthorized: () => boolean
 }
 
 export class Tail {
@@ -47,7 +47,7 @@ export class Tail {
   /** When each problem was last reported. */
   readonly #problems = new Map<string, number>()
   #isClosed = false
-  #lookedAt = 0
+  #readCount = 0
   #shown = 0
   #skipped = 0
 
@@ -69,13 +69,13 @@ export class Tail {
       maxBackoffMs: 0,
       closeTimeoutMs: 1_000,
     })
-    this.#consumer.on('error', (error) => this.#say(error))
-    // By the time it is back its topic may have lost its channel, and a tail would take messages. So it is left
-    // out.
+    this.#consumer.on('error', (error) => this.#report(error))
+    // Do not reconnect: by then the topic may have lost its channel on that node, and the tail would consume its
+    // backlog.
     this.#consumer.on('disconnect', (address) => {
       if (this.#isClosed) return
       this.#consumer.removeNsqd(address)
-      this.#say(new Error(`${address} closed the connection and is no longer tailed`))
+      this.#report(new Error(`${address} closed the connection and is no longer tailed`))
     })
     this.#consumer.run((message) => {
       this.#take(message)
@@ -89,12 +89,12 @@ export class Tail {
     this.#isClosed = true
     clearInterval(this.#tick)
     clearTimeout(this.#end)
-    this.#consumer.close().catch((error: unknown) => this.#say(error))
+    this.#consumer.close().catch((error: unknown) => this.#report(error))
   }
 
   #take(message: Message): void {
-    this.#lookedAt += 1
-    if (this.#lookedAt === MAX_LOOKED_AT) this.#consumer.pause()
+    this.#readCount += 1
+    if (this.#readCount === MAX_READ_PER_SECOND) this.#consumer.pause()
     const { body } = message
     const { filter, rate } = this.#options
     if (filter !== '' && !body.includes(filter)) return
@@ -104,7 +104,7 @@ export class Tail {
     }
     this.#shown += 1
     const shown = body.subarray(0, BODY_BYTES)
-    const told: TailedMessage = {
+    const event: TailedMessage = {
       node: message.address,
       id: message.id,
       timestamp_ns: String(message.timestampNs),
@@ -113,26 +113,26 @@ export class Tail {
       body_bytes: body.length,
       truncated: shown.length < body.length,
     }
-    this.#viewer.send('message', told)
+    this.#viewer.send('message', event)
   }
 
   #nextSecond(): void {
-    if (!this.#options.mayGoOn()) {
+    if (!this.#options.isAuthorized()) {
       this.#viewer.end()
       return
     }
     this.#shown = 0
-    if (this.#lookedAt >= MAX_LOOKED_AT) this.#consumer.resume()
-    this.#lookedAt = 0
+    if (this.#readCount >= MAX_READ_PER_SECOND) this.#consumer.resume()
+    this.#readCount = 0
     if (this.#skipped === 0) return
     this.#viewer.send('skipped', { count: this.#skipped })
     this.#skipped = 0
   }
 
-  #say(error: unknown): void {
-    const message = wordsFor(error)
+  #report(error: unknown): void {
+    const message = describeError(error)
     const now = performance.now()
-    if (now - (this.#problems.get(message) ?? -Infinity) < SAY_AGAIN_MS) return
+    if (now - (this.#problems.get(message) ?? -Infinity) < REPORT_INTERVAL_MS) return
     if (this.#problems.size >= MAX_PROBLEMS_KEPT) this.#problems.clear()
     this.#problems.set(message, now)
     const { logger, topic } = this.#options
@@ -150,8 +150,8 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SERVER: 'refused the subscription',
 }
 
-/** The problem as the viewer is told. Anyone can pose as an nsqd, so its own text is only logged. */
-function wordsFor(error: unknown): string {
+/** Describes an error for the viewer. Anyone can register as an nsqd, so the server's own text is only logged. */
+function describeError(error: unknown): string {
   if (!(error instanceof NsqError)) return error instanceof Error ? error.message : String(error)
   return `${error.address ?? 'an nsqd'} ${REASONS[error.code] ?? `fails (${error.code})`}`
 }

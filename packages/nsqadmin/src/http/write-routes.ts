@@ -1,26 +1,18 @@
 // The changes that nsqadmin 1.3.0 offers.
 
-import { type ClusterInfo, create, httpAddressOf, tombstone } from '@tsq/clusterinfo'
+import { create, httpAddressOf, tombstone } from '@tsq/clusterinfo'
 import type { Admin, AdminResult } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpMethod, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Action, Actions, Doer } from '../actions/actions.ts'
+import type { Action, Actor } from '../actions/actions.ts'
 import { nodeResults } from '../actions/cluster-admin.ts'
 import type { ActionResult, Role } from '../api.ts'
-import type { Gatekeeper } from '../auth/gatekeeper.ts'
 import { channelIn, jsonBody, optionalChannelIn, refuseSelectors, topicIn } from './params.ts'
 import { createAt } from './replay-routes.ts'
+import type { Target, WriteContext } from './context.ts'
 
 const ACTIONS = ['pause', 'unpause', 'empty'] as const
 type TopicAction = (typeof ACTIONS)[number]
-
-/** What routes that change something need. */
-export interface WriteContext {
-  readonly cluster: ClusterInfo
-  readonly admin: Admin
-  readonly gatekeeper: Gatekeeper
-  readonly actions: Actions
-}
 
 export function writeRoutes(context: WriteContext): Route[] {
   const { gatekeeper } = context
@@ -28,7 +20,7 @@ export function writeRoutes(context: WriteContext): Route[] {
     method: HttpMethod,
     path: string,
     role: Role,
-    change: (doer: Doer) => Promise<ActionResult>,
+    change: (actor: Actor) => Promise<ActionResult>,
   ): Route => ({
     method,
     path: `/api/${path}`,
@@ -36,28 +28,23 @@ export function writeRoutes(context: WriteContext): Route[] {
     handle: (request) => change({ request, identity: gatekeeper.identify(request) }),
   })
   return [
-    route('POST', 'topics', 'operator', (doer) => createIn(context, doer)),
-    route('POST', 'topics/:topic', 'operator', (doer) =>
-      actOn(context, doer, actionIn(doer.request), target(doer.request)),
+    route('POST', 'topics', 'operator', (actor) => createIn(context, actor)),
+    route('POST', 'topics/:topic', 'operator', (actor) =>
+      actOn(context, actor, actionIn(actor.request), target(actor.request)),
     ),
-    route('POST', 'topics/:topic/:channel', 'operator', (doer) =>
-      actOn(context, doer, actionIn(doer.request), target(doer.request)),
+    route('POST', 'topics/:topic/:channel', 'operator', (actor) =>
+      actOn(context, actor, actionIn(actor.request), target(actor.request)),
     ),
-    route('DELETE', 'topics/:topic', 'admin', (doer) =>
-      deleteOne(context, doer, target(doer.request)),
+    route('DELETE', 'topics/:topic', 'admin', (actor) =>
+      deleteOne(context, actor, target(actor.request)),
     ),
-    route('DELETE', 'topics/:topic/:channel', 'admin', (doer) =>
-      deleteOne(context, doer, target(doer.request)),
+    route('DELETE', 'topics/:topic/:channel', 'admin', (actor) =>
+      deleteOne(context, actor, target(actor.request)),
     ),
-    route('DELETE', 'nodes/:node', 'admin', (doer) => tombstoneOne(context, doer)),
+    route('DELETE', 'nodes/:node', 'admin', (actor) => tombstoneOne(context, actor)),
   ]
 }
 
-/** A topic, or a channel of it. */
-export interface Target {
-  readonly topic: string
-  readonly channel: string | undefined
-}
 
 function target(request: HttpRequest): Target {
   refuseSelectors(request, [])
@@ -68,21 +55,21 @@ function target(request: HttpRequest): Target {
   }
 }
 
-function createIn(context: WriteContext, doer: Doer): Promise<ActionResult> {
+function createIn(context: WriteContext, actor: Actor): Promise<ActionResult> {
   const { cluster, actions } = context
-  const body = jsonBody(doer.request.body)
-  refuseSelectors(doer.request, ['topic', 'channel', 'from'])
+  const body = jsonBody(actor.request.body)
+  refuseSelectors(actor.request, ['topic', 'channel', 'from'])
   const topic = topicIn(body['topic'])
   const channel = optionalChannelIn(body['channel'])
   if (channel !== undefined && body['from'] !== undefined) {
-    return createAt(context, doer, { topic, channel }, body['from'])
+    return createAt(context, actor, { topic, channel }, body['from'])
   }
   const creating: Action = { name: 'create_topic', topic }
   const action: Action =
     channel === undefined
       ? creating
-      : { name: 'create_channel', topic, channel, toldBefore: creating }
-  const creation = actions.run(doer, action, () => create(cluster, topic, channel))
+      : { name: 'create_channel', topic, channel, notifyFirst: creating }
+  const creation = actions.run(actor, action, () => create(cluster, topic, channel))
   if (body['from'] === undefined) return creation
   return creation.then((result) => ({ ...result, warnings: ['from is ignored without a channel'] }))
 }
@@ -97,23 +84,23 @@ function actionIn(request: HttpRequest): TopicAction {
 /** Pauses, unpauses or empties. */
 export function actOn(
   { admin, actions }: WriteContext,
-  doer: Doer,
+  actor: Actor,
   action: TopicAction,
   { topic, channel }: Target,
 ): Promise<ActionResult> {
   const name = `${action}_${channel === undefined ? 'topic' : 'channel'}`
-  return actions.run(doer, { name, topic, channel, isToldAnyway: true }, () =>
+  return actions.run(actor, { name, topic, channel, notifiesOnFailure: true }, () =>
     nodeResults(run(admin, action, { topic, channel })),
   )
 }
 
 export function deleteOne(
   { admin, cluster, actions }: WriteContext,
-  doer: Doer,
+  actor: Actor,
   { topic, channel }: Target,
 ): Promise<ActionResult> {
   const name = `delete_${channel === undefined ? 'topic' : 'channel'}`
-  return actions.run(doer, { name, topic, channel }, async () => {
+  return actions.run(actor, { name, topic, channel }, async () => {
     const { value, warnings } = await nodeResults(run(admin, 'delete', { topic, channel }))
     const lookupds = cluster.lookupds
       .filter(
@@ -134,15 +121,15 @@ function run(
     : admin[`${action}Channel`](topic, channel)
 }
 
-function tombstoneOne(context: WriteContext, doer: Doer): Promise<ActionResult> {
+function tombstoneOne(context: WriteContext, actor: Actor): Promise<ActionResult> {
   const { cluster, actions } = context
-  const { params, body } = doer.request
+  const { params, body } = actor.request
   const topic = topicIn(tombstoneBody(body)['topic'])
-  refuseSelectors(doer.request, ['topic'])
+  refuseSelectors(actor.request, ['topic'])
   const node = params['node'] ?? ''
   const action: Action = { name: 'tombstone_topic_producer', topic, node }
-  return actions.run(doer, action, async () => {
-    // Only nodes of the cluster: nobody may make nsqadmin connect to an address of their choice.
+  return actions.run(actor, action, async () => {
+    // Accept only nodes of the cluster, so that users cannot make nsqadmin connect to arbitrary addresses.
     const { value, warnings } = await cluster.nodes()
     if (!value.some((one) => httpAddressOf(one) === node))
       throw new HttpError(404, 'NODE_NOT_FOUND')

@@ -1,9 +1,8 @@
-// The sums over all nodes, from sample to sample.
+// Totals over all nodes, updated by each sample.
 
 import { DepthTrend } from '@tsq/daemon'
 
-import type { LatencyJson } from './node-answer.ts'
-import { Figures, LatencySum, NO_LATENCY } from './figures.ts'
+import { QueueStats, type LatencyJson, LatencySum, NO_LATENCY } from './queue-stats.ts'
 import { Spark } from './spark.ts'
 
 /** One pass over all nodes. */
@@ -15,13 +14,13 @@ interface Round {
 }
 
 /** The sums of the current round, and of the last complete one. */
-class Summed {
+class Aggregate {
   readonly name: string
   /** The result of the last complete round, which users see. */
-  shown = new Figures()
+  shown = new QueueStats()
   /** The sums of the current round. */
-  sums = new Figures()
-  /** The trend of the depth plus the messages in flight, since these go back and forth all the time. */
+  sums = new QueueStats()
+  /** The trend of depth plus in-flight messages, because messages constantly move between the two. */
   trend = new DepthTrend()
   /** Whether no node has it any more. */
   isGone = false
@@ -37,7 +36,7 @@ class Summed {
   touch(round: number): void {
     if (this.#round === round) return
     this.#round = round
-    this.sums = new Figures()
+    this.sums = new QueueStats()
     this.#latency = undefined
   }
 
@@ -73,9 +72,9 @@ class Summed {
   }
 }
 
-export class ChannelState extends Summed {
-  /** How many samples in a row had timeouts and no finished message. Stays 0 while no consumer is connected. */
-  samplesInVain = 0
+export class ChannelState extends Aggregate {
+  /** Consecutive samples with timeouts and no finished message. Stays 0 while no consumer is connected. */
+  stalledSamples = 0
   /** How long it has been growing without a pause. */
   growingMs = 0
 
@@ -85,19 +84,19 @@ export class ChannelState extends Summed {
     this.growingMs = round.endedAt - (this.trend.growingSinceMs ?? round.endedAt)
     if (round.isEarly) return true
     const { clients, finish, timeout } = this.shown
-    if (clients === 0 || finish > 0) this.samplesInVain = 0
-    else if (timeout > 0) this.samplesInVain += 1
+    if (clients === 0 || finish > 0) this.stalledSamples = 0
+    else if (timeout > 0) this.stalledSamples += 1
     return true
   }
 }
 
-export class TopicState extends Summed {
+export class TopicState extends Aggregate {
   readonly channels = new Map<string, ChannelState>()
   readonly spark = new Spark()
   /** The depth of the topic itself, without its channels. */
   ownDepth = 0
   /** The topic or channel whose depth is shown for the topic. */
-  fullest: Summed = this
+  fullest: Aggregate = this
 
   channel(name: string): ChannelState {
     let channel = this.channels.get(name)
@@ -141,7 +140,7 @@ export class TopicState extends Summed {
 export class ClusterState implements Round {
   readonly topics = new Map<string, TopicState>()
   /** The whole cluster at the last complete round. */
-  figures = new Figures()
+  totals = new QueueStats()
   round = 0
   isEarly = false
   endedAt = 0
@@ -164,7 +163,7 @@ export class ClusterState implements Round {
   /** Publishes what the nodes reported in this round. */
   endRound(now: number, nodeCount: number): void {
     this.endedAt = now
-    const all = new Figures()
+    const all = new QueueStats()
     const latency = new LatencySum()
     for (const [name, topic] of this.topics) {
       if (!topic.show(this)) {
@@ -183,6 +182,6 @@ export class ClusterState implements Round {
     }
     all.nodes = nodeCount
     all.latency = latency.means
-    this.figures = all
+    this.totals = all
   }
 }

@@ -1,4 +1,4 @@
-// Computes rates from counters that start again from zero when an nsqd does.
+// Computes rates from counters that reset when nsqd restarts.
 
 /** How much a counter has grown. If it is smaller than before, it has restarted from zero. */
 export function growth(now: number, before: number): number {
@@ -15,7 +15,7 @@ export interface ChannelCounts {
   readonly timedOut: number
 }
 
-/** The messages of a channel between two answers of a node. */
+/** A channel's counter deltas between two samples of a node. */
 interface ChannelGrowth {
   readonly deliver: number
   readonly finish: number
@@ -44,7 +44,7 @@ export function channelGrowth(
 
 const NO_GROWTH: ChannelGrowth = { deliver: 0, finish: 0, requeue: 0, timeout: 0 }
 
-/** Off by the messages that waited when nsqd started, so only its growth has a meaning. */
+/** Offset by the backlog at nsqd's start, so only its growth is meaningful. */
 function finished({ messages, depth, inFlight, deferred }: ChannelCounts): number {
   return messages - depth - inFlight - deferred
 }

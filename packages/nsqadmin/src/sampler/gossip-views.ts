@@ -1,4 +1,4 @@
-// What nodes that gossip think of each other, put together.
+// Combines the nodes' views of gossip membership.
 
 import type { GossipView } from '@tsq/clusterinfo'
 
@@ -12,23 +12,23 @@ export interface GossipingNode {
   readonly gossip: GossipView | undefined
 }
 
-/** A node as it sees itself, and the others that see it otherwise. Null if it doesn't gossip. */
+/** A node's own gossip state, and the nodes that suspect it. Null if it does not gossip. */
 export function nodeGossip(
   nodes: readonly GossipingNode[],
   { address, gossip }: GossipingNode,
 ): NodeGossip | null {
   if (gossip === undefined) return null
   const { incarnation, member_count: count } = gossip
-  return { incarnation, member_count: count, doubted_by: doubtsOf(nodes, address) }
+  return { incarnation, member_count: count, doubted_by: suspicionsOf(nodes, address) }
 }
 
-/** Names nodes that are dead to others, and says what it means when they answer all the same. */
+/** Warns about nodes that gossip reports as dead, with a hint if they still respond over HTTP. */
 export function gossipWarnings(nodes: readonly GossipingNode[]): Warning[] {
   const absent = new Set(
     nodes.flatMap(({ gossip }) => (gossip?.absent ?? []).map(({ node }) => node)),
   )
   return [...absent].toSorted().flatMap((address): Warning[] => {
-    const by = doubtsOf(nodes, address).filter(({ state }) => state === 'dead')
+    const by = suspicionsOf(nodes, address).filter(({ state }) => state === 'dead')
     if (by.length === 0) return []
     const witnesses = by.map(({ node }) => node).join(', ')
     if (!nodes.some((node) => node.address === address)) {
@@ -47,9 +47,9 @@ export function gossipWarnings(nodes: readonly GossipingNode[]): Warning[] {
   })
 }
 
-function doubtsOf(nodes: readonly GossipingNode[], address: string): NodeGossip['doubted_by'] {
+function suspicionsOf(nodes: readonly GossipingNode[], address: string): NodeGossip['doubted_by'] {
   return nodes.flatMap(({ address: node, gossip }) => {
-    const doubt = gossip?.absent.find((one) => one.node === address)
-    return doubt === undefined ? [] : [{ node, state: doubt.state, incarnation: doubt.incarnation }]
+    const suspicion = gossip?.absent.find((one) => one.node === address)
+    return suspicion === undefined ? [] : [{ node, state: suspicion.state, incarnation: suspicion.incarnation }]
   })
 }

@@ -1,4 +1,4 @@
-// What an operator should know of replicated topics, in words that need no knowledge of how copies are made.
+// Replication warnings for operators, worded to need no knowledge of the internals.
 
 import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 import { formatSize } from '@tsq/protocol'
@@ -16,7 +16,7 @@ const QUORUM = 2
 export interface ReplicatingNode {
   /** `broadcast_address:http_port` */
   readonly address: string
-  /** Undefined where it has no copies elsewhere. */
+  /** Undefined for a node that does not replicate. */
   readonly replication: Replication | undefined
   /** Milliseconds since its start. */
   readonly upMs: number
@@ -24,34 +24,34 @@ export interface ReplicatingNode {
 
 /** @param nodes those that answered at the last sample. */
 export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[] {
-  const told = nodes.flatMap(({ address, upMs, replication }): Told[] =>
+  const reports = nodes.flatMap(({ address, upMs, replication }): NodeReport[] =>
     replication === undefined ? [] : [{ address, upMs, ...replication }],
   )
-  if (told.length === 0) return []
+  if (reports.length === 0) return []
   const nameOf = shortNames([
     ...nodes.map(({ address }) => address),
-    ...told.flatMap(({ adopted, silent }) => [...adopted, ...silent].map(({ from }) => from)),
+    ...reports.flatMap(({ adopted, silent }) => [...adopted, ...silent].map(({ from }) => from)),
   ])
-  // It may have been paused, or cut off from NATS alone.
-  const isThere = (address: string): boolean => nodes.some((node) => node.address === address)
+  // A node that still responds was paused, or was cut off from NATS only.
+  const isResponding = (address: string): boolean => nodes.some((node) => node.address === address)
   const whatHappened = (address: string): string =>
-    isThere(address) ? `${nameOf(address)} was silent for a while.` : `${nameOf(address)} is gone.`
-  const degraded = told.filter(({ available_replicas: available }) => available === QUORUM)
-  const damaged = damagedWarnings(told, nameOf)
-  const isWhole =
-    told.every(({ state }) => state === 'open' || state === 'stating') &&
+    isResponding(address) ? `${nameOf(address)} was silent for a while.` : `${nameOf(address)} is gone.`
+  const degraded = reports.filter(({ available_replicas: available }) => available === QUORUM)
+  const damaged = damagedWarnings(reports, nameOf)
+  const isHealthy =
+    reports.every(({ state }) => state === 'open' || state === 'stating') &&
     degraded.length === 0 &&
     damaged.length === 0
   return [
-    ...quorumWarnings(told, nameOf),
+    ...quorumWarnings(reports, nameOf),
     ...replicaWarnings(degraded, nameOf),
     ...damaged,
-    ...silentWarnings(told, nameOf, whatHappened),
-    ...copyWarnings(told, nameOf),
-    ...told.flatMap(({ address, adopted }) =>
-      [...groupBy(adopted, ({ from }) => from)].map(([from, homes]): Warning => {
-        const { level, text } = takeOver(nameOf(address), homes)
-        const isOver = level === 'done' && !isThere(from) && isWhole
+    ...silentWarnings(reports, nameOf, whatHappened),
+    ...unreplicatedWarnings(reports, nameOf),
+    ...reports.flatMap(({ address, adopted }) =>
+      [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Warning => {
+        const { level, text } = adoptionWarning(nameOf(address), streams)
+        const isOver = level === 'done' && !isResponding(from) && isHealthy
         const next = isOver
           ? ` Nothing is left to do; ${nameOf(from)} may come back at any time, also with an empty disk.`
           : ''
@@ -61,7 +61,7 @@ export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[
   ]
 }
 
-interface Told extends Replication {
+interface NodeReport extends Replication {
   readonly address: string
   readonly upMs: number
 }
@@ -78,7 +78,7 @@ function hostOf(address: string): string {
   return address.replace(/:\d+$/, '')
 }
 
-function listed(nodes: readonly Told[], nameOf: NameOf): string {
+function listed(nodes: readonly NodeReport[], nameOf: NameOf): string {
   const names = nodes.slice(0, MAX_NAMED).map(({ address }) => nameOf(address))
   const more = nodes.length - names.length
   if (more > 0) names.push(`${more} more`)
@@ -89,12 +89,12 @@ function linkTo(address: string): string {
   return `/nodes/${encodeURIComponent(address)}`
 }
 
-function linkToAll(nodes: readonly Told[]): string {
+function linkToAll(nodes: readonly NodeReport[]): string {
   return nodes.length === 1 ? linkTo(nodes[0]!.address) : '/nodes'
 }
 
-/** One sentence for all nodes: it is NATS that is away, and mostly for all of them. */
-function quorumWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+/** One warning for all affected nodes, because a NATS outage usually affects all of them. */
+function quorumWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
   const cut = nodes.filter(({ state }) => state === 'no quorum')
   const closed = nodes.filter(({ state, upMs }) => state === 'connecting' && upMs >= STARTING_MS)
   const found: Warning[] = []
@@ -129,7 +129,7 @@ function quorumWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
 }
 
 /** @param nodes those with no replica to spare. */
-function replicaWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+function replicaWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
   if (nodes.length === 0) return []
   const names = [...new Set(nodes.flatMap((node) => node.unavailable_servers))].slice(0, MAX_NAMED)
   const servers = names.length === 0 ? 'the missing server' : names.join(', ')
@@ -139,13 +139,13 @@ function replicaWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
   return [{ level: 'warning', text, link: linkToAll(nodes) }]
 }
 
-function whatToDo(nodes: readonly Told[]): string {
+function whatToDo(nodes: readonly NodeReport[]): string {
   const error = nodes.map((node) => node.error).find((text) => text !== '')
   const words = error === undefined ? '' : ` The last error: ${error}`
   return `Check that two of the three NATS servers run and reach each other.${words}`
 }
 
-function copyWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+function unreplicatedWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
   return nodes
     .filter((node) => node.without_copy_bytes > 0)
     .map((node) => {
@@ -160,7 +160,7 @@ function copyWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
     })
 }
 
-function damagedWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
+function damagedWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
   const damaged = nodes.flatMap(({ silent }) => silent.filter(({ why }) => why === 'damaged'))
   return [...new Map(damaged.map(({ home, from }) => [home, from]))].map(([home, from]) => ({
     level: 'error',
@@ -170,9 +170,9 @@ function damagedWarnings(nodes: readonly Told[], nameOf: NameOf): Warning[] {
   }))
 }
 
-/** Silent nodes whose messages nobody delivers yet. Every other node tells of each, and why it has not taken them over. */
+/** Unresponsive nodes whose streams are not adopted yet. Every other node reports each, and why it has not adopted it. */
 function silentWarnings(
-  nodes: readonly Told[],
+  nodes: readonly NodeReport[],
   nameOf: NameOf,
   whatHappened: (address: string) => string,
 ): Warning[] {
@@ -180,19 +180,19 @@ function silentWarnings(
   const waiting = nodes.flatMap(({ address, silent }) =>
     silent
       .filter(({ home, why }) => !taken.has(home) && why !== 'damaged')
-      .map((home) => ({ ...home, teller: address })),
+      .map((home) => ({ ...home, reporter: address })),
   )
-  return [...groupBy(waiting, ({ from }) => from)].map(([from, homes]): Warning => {
+  return [...groupBy(waiting, ({ from }) => from)].map(([from, streams]): Warning => {
     const name = nameOf(from)
-    // It may have taken over others itself, and so have several.
-    const sizes = new Map(homes.map(({ home, bytes }) => [home, bytes]))
+    // A node has several streams if it had adopted others.
+    const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
     const messages = `messages (${formatSize(bytes)})`
     const soonest = (why: string): string | undefined => {
-      const due = homes.flatMap((home) => (home.why === why ? [home.due_ms ?? 0] : []))
+      const due = streams.flatMap((home) => (home.why === why ? [home.due_ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
     }
-    if (homes.some(({ why }) => why === 'due')) {
+    if (streams.some(({ why }) => why === 'due')) {
       const text = `${whatHappened(from)} Another node is about to take over its ${messages}.`
       return { level: 'warning', text }
     }
@@ -206,9 +206,9 @@ function silentWarnings(
       const text = `${name} has fallen silent. If it stays silent, another node takes over its ${messages} in about ${quiet}.`
       return { level: 'warning', text }
     }
-    const reasons = homes
+    const reasons = streams
       .slice(0, MAX_NAMED)
-      .map(({ teller, why }) => `${nameOf(teller)} ${REASONS[why] ?? `says "${why}"`}`)
+      .map(({ reporter, why }) => `${nameOf(reporter)} ${REASONS[why] ?? `says "${why}"`}`)
     return {
       level: 'error',
       text: `${whatHappened(from)} No other node can take over its ${messages}: ${reasons.join(', ')}. They wait until one can, or until ${name} is back.`,
@@ -221,26 +221,26 @@ const REASONS: Readonly<Record<string, string>> = {
   'needs a newer tsq': 'needs a newer tsq',
 }
 
-/** How far a node is with what another one left. It may be several homes: the other one had taken some over itself. */
-function takeOver(heir: string, homes: readonly AdoptedStream[]): Warning {
-  const open = homes.filter(({ state }) => state !== 'settled')
-  const shown = open.length > 0 ? open : homes
+/** The progress of an adoption. It covers several streams if the dead node had adopted some itself. */
+function adoptionWarning(adopter: string, streams: readonly AdoptedStream[]): Warning {
+  const open = streams.filter(({ state }) => state !== 'settled')
+  const shown = open.length > 0 ? open : streams
   const sum = (value: (home: AdoptedStream) => number | null): number =>
     shown.reduce((total, home) => total + (value(home) ?? 0), 0)
   if (shown.some(({ state }) => state === 'reading')) {
     const bytes = sum((home) => home.bytes)
     const percent = Math.floor((100 * sum((home) => home.read_bytes)) / Math.max(bytes, 1))
-    const text = `${heir} is taking over its messages: ${percent}% of ${formatSize(bytes)} are copied. Delivery begins when all are.`
+    const text = `${adopter} is taking over its messages: ${percent}% of ${formatSize(bytes)} are copied. Delivery begins when all are.`
     return { level: 'warning', text }
   }
   const count = sum((home) => home.message_count)
   const left = sum((home) => home.depth)
   if (left > 0) {
-    const text = `${heir} has taken over its messages and delivers them: ${countText(left)} of ${countText(count)} are left.`
+    const text = `${adopter} has taken over its messages and delivers them: ${countText(left)} of ${countText(count)} are left.`
     return { level: 'warning', text }
   }
   if (count === 0) return { level: 'done', text: 'It left no messages behind.' }
-  const text = `${heir} has delivered all ${countText(count)} messages that it left behind.`
+  const text = `${adopter} has delivered all ${countText(count)} messages that it left behind.`
   return { level: 'done', text }
 }
 

@@ -1,4 +1,4 @@
-// Asks every node for its statistics at an interval, once for all users who are watching.
+// Polls every node's statistics at an interval, once for all users.
 
 import { EventEmitter } from 'node:events'
 
@@ -15,24 +15,21 @@ import type { Logger } from '@tsq/daemon'
 import type { NodeProblem } from '../api.ts'
 import type { History, Subject } from '../history/history.ts'
 import { ClusterState } from './cluster-state.ts'
-import { NodeTopics } from './node-answer.ts'
+import { NodeTopics } from './node-topics.ts'
 
-/** Limits how many answers are in memory at a time: those of a big cluster are large. */
+/** Limits the responses in memory at a time, since those of a big cluster are large. */
 const NODES_AT_A_TIME = 8
 /** How often the nsqlookupds are asked for nodes and topics. */
 const DISCOVERY_MS = 30_000
 /**
- * A node that dies leaves the nsqlookupds at once. It is asked at least until they are asked again, so that people are told
- * rather than shown one node fewer.
+ * nsqlookupd drops a dead node at once. It is still polled until at least the next discovery, so that users see a
+ * failure rather than one node fewer.
  */
-const KEPT_MS = 1.5 * DISCOVERY_MS
+const MISSING_NODE_TTL_MS = 1.5 * DISCOVERY_MS
 /** The delay of the sample after an action. */
 const SOON_MS = 100
-/**
- * A node that doesn't answer is asked less and less often, up to this interval, so that it doesn't delay every
- * sample.
- */
-const MAX_PATIENCE_MS = 60_000
+/** A failing node is polled with exponential backoff up to this interval, so that it does not delay every sample. */
+const MAX_BACKOFF_MS = 60_000
 
 /** A node, from sample to sample. */
 interface SampledNode {
@@ -78,8 +75,8 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   #timer: NodeJS.Timeout | undefined
   #sampling: Promise<void> | undefined
   #endedAt = Number.NEGATIVE_INFINITY
-  /** Whether somebody waits for the next sample. */
-  #isHurried = false
+  /** Whether an early sample has been requested. */
+  #isRefreshRequested = false
   #isClosed = false
 
   constructor(options: SamplerOptions) {
@@ -122,11 +119,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     this.#schedule(0)
   }
 
-  /** Takes the next sample soon and asks the nsqlookupds too, because something was changed. */
-  hurry(): void {
+  /** Requests an early sample and node discovery, after a change. */
+  refreshSoon(): void {
     this.#discoveredAt = Number.NEGATIVE_INFINITY
-    if (this.#isHurried) return
-    this.#isHurried = true
+    if (this.#isRefreshRequested) return
+    this.#isRefreshRequested = true
     if (this.#sampling === undefined) this.#schedule(this.#soonMs)
   }
 
@@ -143,7 +140,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     })
   }
 
-  /** Ends with the sample under way. The owner closes the connections to the cluster. */
+  /** Waits for the sample in progress. The owner closes the connections to the cluster. */
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
@@ -155,12 +152,12 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     clearTimeout(this.#timer)
     this.#timer = setTimeout(() => {
       const started = performance.now()
-      this.#isHurried = false
+      this.#isRefreshRequested = false
       this.#sampling = this.#sample().finally(() => {
         this.#sampling = undefined
         this.#tookMs = performance.now() - started
         this.#endedAt = performance.now()
-        this.#schedule(this.#isHurried ? this.#soonMs : this.#pauseMs)
+        this.#schedule(this.#isRefreshRequested ? this.#soonMs : this.#pauseMs)
       })
     }, delayMs)
     this.#timer.unref()
@@ -172,9 +169,9 @@ export class Sampler extends EventEmitter<SamplerEvents> {
    */
   get #pauseMs(): number {
     const { intervalMs } = this.#options
-    const least = Math.max(SOON_MS, Math.min(this.#tookMs, intervalMs))
+    const minMs = Math.max(SOON_MS, Math.min(this.#tookMs, intervalMs))
     const toMiddle = intervalMs - ((Date.now() + intervalMs / 2) % intervalMs)
-    return toMiddle >= least ? toMiddle : toMiddle + intervalMs
+    return toMiddle >= minMs ? toMiddle : toMiddle + intervalMs
   }
 
   /** Even after many actions in a row there is a pause between samples. */
@@ -190,7 +187,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       if (performance.now() - this.#discoveredAt >= DISCOVERY_MS) await this.#discover()
       await this.#askNodes()
     } catch (error) {
-      // No answer of the cluster may end the process; the next sample may succeed.
+      // An unexpected response must not crash the process; the next sample may succeed.
       this.#options.logger.error('sampling the cluster failed', {
         err: error,
         stack: error instanceof Error ? error.stack : undefined,
@@ -203,14 +200,14 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     this.#discoveredAt = performance.now()
     const results = await Promise.allSettled([cluster.nodes(), cluster.topics()])
     const [nodes, topics] = results
-    if (nodes.status === 'fulfilled') this.#meet(nodes.value.value)
+    if (nodes.status === 'fulfilled') this.#updateNodes(nodes.value.value)
     // The last known nodes are better than none.
     else if (!(nodes.reason instanceof UpstreamError)) throw nodes.reason
     if (topics.status === 'fulfilled') this.#registered = topics.value.value
-    this.#noteLookups(results.flatMap(textsOf))
+    this.#recordLookupErrors(results.flatMap(textsOf))
   }
 
-  #meet(found: readonly NodeInfo[]): void {
+  #updateNodes(found: readonly NodeInfo[]): void {
     const foundAt = performance.now()
     const known = new Map(this.#nodes.map((node) => [node.address, node]))
     const nodes = found
@@ -223,7 +220,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       })
     // Without nsqlookupd the nodes describe themselves, and one that doesn't answer is still there.
     const missing = [...known.values()].filter(
-      (node) => !this.#options.cluster.hasLookupds || foundAt - node.foundAt < KEPT_MS,
+      (node) => !this.#options.cluster.hasLookupds || foundAt - node.foundAt < MISSING_NODE_TTL_MS,
     )
     this.#nodes = [...nodes, ...missing]
     const addresses = new Set(this.#nodes.map(({ address }) => address))
@@ -236,7 +233,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
    * Nodes are found through nsqlookupd, or else by asking the nsqds. Either way the texts name the servers that
    * failed.
    */
-  #noteLookups(texts: readonly string[]): void {
+  #recordLookupErrors(texts: readonly string[]): void {
     const { cluster } = this.#options
     const kind = cluster.hasLookupds ? 'nsqlookupd' : 'nsqd'
     const addresses = cluster.hasLookupds ? cluster.lookupds : cluster.nsqds
@@ -262,7 +259,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     if (this.#isClosed) return
     const sampledAt = Date.now()
     state.endRound(sampledAt, answers.length)
-    history.record(sampledAt, state.figures, this.#subjects(answers.map(({ source }) => source)))
+    history.record(sampledAt, state.totals, this.#subjects(answers.map(({ source }) => source)))
     this.#sampledAt = sampledAt
     this.emit('sample', sampledAt)
   }
@@ -274,28 +271,28 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       )
       this.#failing.delete(address)
     } catch (error) {
-      if (error instanceof SourceError) this.#noteFailure(address, error.message)
+      if (error instanceof SourceError) this.#recordFailure(address, error.message)
       throw error
     }
   }
 
-  #noteFailure(address: string, error: string): void {
+  #recordFailure(address: string, error: string): void {
     const before = this.#failing.get(address)
     const failures = (before?.failures ?? 0) + 1
     const now = Date.now()
-    const patience = Math.min(this.#options.intervalMs * 2 ** (failures - 1), MAX_PATIENCE_MS)
+    const backoffMs = Math.min(this.#options.intervalMs * 2 ** (failures - 1), MAX_BACKOFF_MS)
     const since = before?.since ?? now
-    this.#failing.set(address, { since, error, failures, retryAt: now + patience })
+    this.#failing.set(address, { since, error, failures, retryAt: now + backoffMs })
   }
 
   *#subjects(answered: readonly SampledNode[]): Generator<Subject> {
     for (const { address, topics } of answered) {
-      yield { kind: 'node', key: address, figures: topics.figures }
+      yield { kind: 'node', key: address, totals: topics.totals }
     }
     for (const topic of this.state.topics.values()) {
-      yield { kind: 'topic', key: topic.name, figures: topic.shown }
+      yield { kind: 'topic', key: topic.name, totals: topic.shown }
       for (const channel of topic.channels.values()) {
-        yield { kind: 'channel', key: `${topic.name}/${channel.name}`, figures: channel.shown }
+        yield { kind: 'channel', key: `${topic.name}/${channel.name}`, totals: channel.shown }
       }
     }
   }

@@ -1,9 +1,9 @@
-// What only the reports of all nodes together show of a topic: its partitions, and whether its settings agree.
+// Compares the nodes' reports of a topic: its partitions, and whether its settings agree.
 
 import { mergePartitions, type PartitionSummary, partitionWarnings } from '@tsq/clusterinfo'
 
 import type { Warning } from '../api.ts'
-import type { NodeTopics } from './node-answer.ts'
+import type { NodeTopics } from './node-topics.ts'
 
 export interface ReportingNode {
   readonly address: string

@@ -1,4 +1,4 @@
-// The last sample in the form that the page gets.
+// Converts the last sample to API responses.
 
 import { type DepthTrend, drainMs } from '@tsq/daemon'
 
@@ -12,12 +12,12 @@ import type {
   TopicSummaries,
   TopicSummary,
 } from '../api.ts'
-import type { Figures } from './figures.ts'
+import type { QueueStats } from './queue-stats.ts'
 import type { Sampler } from './sampler.ts'
 import { TopicState } from './cluster-state.ts'
 import { gossipWarnings, nodeGossip } from './gossip-views.ts'
 import { partitionsOf } from './topic-agreement.ts'
-import { answeringNodes, copyWarnings, gossipingNodes, warnings } from './warnings.ts'
+import { answeringNodes, clusterReplicationWarnings, gossipingNodes, warnings } from './warnings.ts'
 
 const TOP_TOPICS = 10
 
@@ -33,21 +33,21 @@ export function topicSummaries(sampler: Sampler): TopicSummaries {
 
 export function overview(sampler: Sampler): Overview {
   const { state, sampledAt, problems } = sampler
-  const { figures } = state
+  const { totals } = state
   const topics = [...state.topics.values()]
   const top = topics.toSorted(
     (a, b) => b.shown.depth - a.shown.depth || b.shown.publish - a.shown.publish,
   )
   return {
-    depth: figures.depth,
-    in_flight_count: figures.inFlight,
-    deferred_count: figures.deferred,
-    message_count: figures.messages,
+    depth: totals.depth,
+    in_flight_count: totals.inFlight,
+    deferred_count: totals.deferred,
+    message_count: totals.messages,
     topic_count: new Set([...state.topics.keys(), ...sampler.registeredTopics]).size,
-    channel_count: figures.channels,
-    client_count: figures.clients,
+    channel_count: totals.channels,
+    client_count: totals.clients,
     node_count: sampler.nodes.length,
-    rates: ratesOf(figures),
+    rates: ratesOf(totals),
     top_topics: top.slice(0, TOP_TOPICS).map(topicSummary),
     problems,
     warnings: warnings(sampler),
@@ -66,7 +66,7 @@ function topicSummary(topic: TopicState): TopicSummary {
   }
 }
 
-function queueSummary(shown: Figures, trend: DepthTrend): QueueSummary {
+function queueSummary(shown: QueueStats, trend: DepthTrend): QueueSummary {
   return {
     depth: shown.depth,
     backend_depth: shown.backendDepth,
@@ -83,7 +83,7 @@ function queueSummary(shown: Figures, trend: DepthTrend): QueueSummary {
 
 const NO_LAG: Lag = { oldest_ms: 0, depth_per_second: 0, drains_in_ms: 0 }
 
-function lagOf({ depth, oldestMs }: Figures, { perSecond }: DepthTrend): Lag {
+function lagOf({ depth, oldestMs }: QueueStats, { perSecond }: DepthTrend): Lag {
   if (depth === 0) return NO_LAG
   const drain = drainMs(depth, perSecond)
   return {
@@ -148,12 +148,12 @@ export function nodeSummaries(sampler: Sampler): NodeSummaries {
         gossip: gossip === undefined ? null : nodeGossip(gossiping, gossip),
       }
     }),
-    warnings: [...copyWarnings(sampler), ...gossipWarnings(gossiping)],
+    warnings: [...clusterReplicationWarnings(sampler), ...gossipWarnings(gossiping)],
     sampled_at: sampledAt,
   }
 }
 
-function ratesOf({ publish, deliver, finish, requeue, timeout }: Figures): Rates {
+function ratesOf({ publish, deliver, finish, requeue, timeout }: QueueStats): Rates {
   return {
     publish: rounded(publish),
     deliver: rounded(deliver),

@@ -1,4 +1,4 @@
-// What an operator should look at, according to the last samples.
+// Warnings for operators, derived from the last samples.
 
 import { deadTopicName, hasLetters, KEPT } from '@tsq/broker'
 
@@ -10,9 +10,9 @@ import { partitionProblems, settingsWarnings } from './topic-agreement.ts'
 
 const MAX_WARNINGS = 50
 /** How many channels with the same problem are named. */
-const MAX_ALIKE = 12
-/** How many samples with timeouts and nothing finished make a warning: one may be a single slow message. */
-const DEAD_SAMPLES = 2
+const MAX_PER_PROBLEM = 12
+/** Samples with timeouts and no finished message before a warning. One could be a single slow message. */
+const STALLED_SAMPLES = 2
 /** A channel that has grown for this long is more than a burst. */
 const STEADY_MS = 300_000
 
@@ -22,10 +22,10 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
     const link = kind === 'nsqd' ? { link: `/nodes/${encodeURIComponent(node)}` } : {}
     found.push({ level: 'error', text: `${kind} ${node} can't be read: ${error}`, ...link })
   }
-  found.push(...copyWarnings(sampler), ...gossipWarnings(gossipingNodes(sampler)))
+  found.push(...clusterReplicationWarnings(sampler), ...gossipWarnings(gossipingNodes(sampler)))
   const answering = answeringNodes(sampler)
-  found.push(...partitionProblems(answering).slice(0, MAX_ALIKE))
-  found.push(...settingsWarnings(answering).slice(0, MAX_ALIKE))
+  found.push(...partitionProblems(answering).slice(0, MAX_PER_PROBLEM))
+  found.push(...settingsWarnings(answering).slice(0, MAX_PER_PROBLEM))
   found.push(...nodeWarnings(sampler), ...queueWarnings(sampler))
   return found.slice(0, MAX_WARNINGS)
 }
@@ -39,8 +39,8 @@ export function answeringNodes({
   return nodes.filter(({ address }) => !silent.has(address))
 }
 
-/** What to know of replicated topics, and of dead nodes that had some. */
-export function copyWarnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
+/** Warnings about replicated topics and their dead nodes. */
+export function clusterReplicationWarnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
   const answering = answeringNodes(sampler).map(({ address, topics: { replication, vitals } }) => {
     const upMs = sampler.state.endedAt - (vitals.startTime ?? 0) * 1_000
     return { address, replication, upMs }
@@ -48,7 +48,7 @@ export function copyWarnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'stat
   return replicationWarnings(answering).slice(0, MAX_WARNINGS)
 }
 
-/** The nodes that answered the last sample, with what they think of the others. */
+/** The nodes that responded to the last sample, with their gossip views. */
 export function gossipingNodes(sampler: Pick<Sampler, 'nodes' | 'problems'>): GossipingNode[] {
   return answeringNodes(sampler).map(({ address, topics }) => ({ address, gossip: topics.gossip }))
 }
@@ -64,12 +64,12 @@ function nodeWarnings({ nodes }: Pick<Sampler, 'nodes'>): Warning[] {
 }
 
 function queueWarnings({ state }: Pick<Sampler, 'state'>): Warning[] {
-  const piles = pilesIn(state)
-  const buried: Deep[] = []
+  const owners = deadLetterOwners(state)
+  const withDeadLetters: ChannelWarning[] = []
   const paused: Warning[] = []
-  const dead: Deep[] = []
-  const behind: Deep[] = []
-  const lonely: Deep[] = []
+  const stalled: ChannelWarning[] = []
+  const behind: ChannelWarning[] = []
+  const unconsumed: ChannelWarning[] = []
   for (const topic of state.topics.values()) {
     const link = `/topics/${encodeURIComponent(topic.name)}`
     if (topic.shown.isPaused) {
@@ -77,9 +77,9 @@ function queueWarnings({ state }: Pick<Sampler, 'state'>): Warning[] {
     }
     for (const channel of topic.channels.values()) {
       const { depth, clients, isPaused } = channel.shown
-      const owner = channel.name === KEPT ? piles.get(topic.name) : undefined
+      const owner = channel.name === KEPT ? owners.get(topic.name) : undefined
       if (owner !== undefined) {
-        if (depth > 0) buried.push({ depth, warning: pileWarning(owner, depth) })
+        if (depth > 0) withDeadLetters.push({ depth, warning: deadLetterWarning(owner, depth) })
         continue
       }
       const name = `channel ${channel.name} of ${topic.name}`
@@ -91,11 +91,11 @@ function queueWarnings({ state }: Pick<Sampler, 'state'>): Warning[] {
       })
       if (isPaused) {
         paused.push(warning(`${name} is paused`))
-      } else if (channel.samplesInVain >= DEAD_SAMPLES) {
+      } else if (channel.stalledSamples >= STALLED_SAMPLES) {
         const text = `consumers of ${name} finish nothing: their messages time out`
-        dead.push({ depth, warning: warning(text) })
+        stalled.push({ depth, warning: warning(text) })
       } else if (depth > 0 && clients === 0) {
-        lonely.push({ depth, warning: warning(`${name} has ${waiting} and no consumer`) })
+        unconsumed.push({ depth, warning: warning(`${name} has ${waiting} and no consumer`) })
       } else if (channel.growingMs >= STEADY_MS) {
         const minutes = Math.floor(channel.growingMs / 60_000)
         const text = `${name} is falling behind: ${waiting} waiting, growing for ${minutes} minutes`
@@ -104,10 +104,10 @@ function queueWarnings({ state }: Pick<Sampler, 'state'>): Warning[] {
     }
   }
   return [
-    ...deepest(buried, 'have dead letters'),
-    ...deepest(dead, 'have consumers that finish nothing'),
+    ...deepest(withDeadLetters, 'have dead letters'),
+    ...deepest(stalled, 'have consumers that finish nothing'),
     ...deepest(behind, 'fall behind'),
-    ...deepest(lonely, 'have messages and no consumer'),
+    ...deepest(unconsumed, 'have messages and no consumer'),
     ...paused,
   ]
 }
@@ -117,20 +117,20 @@ interface Owner {
   readonly channel: string
 }
 
-/** The channels that have dead letters, by the topic where those lie. */
-function pilesIn({ topics }: Sampler['state']): ReadonlyMap<string, Owner> {
-  const piles = new Map<string, Owner>()
-  if (![...topics.keys()].some(hasLetters)) return piles
+/** Maps each dead-letter topic to the channel that it belongs to. */
+function deadLetterOwners({ topics }: Sampler['state']): ReadonlyMap<string, Owner> {
+  const owners = new Map<string, Owner>()
+  if (![...topics.keys()].some(hasLetters)) return owners
   for (const { name: topic, channels } of topics.values()) {
     for (const channel of channels.keys()) {
-      const pile = deadTopicName(topic, channel)
-      if (pile !== undefined && topics.has(pile)) piles.set(pile, { topic, channel })
+      const deadTopic = deadTopicName(topic, channel)
+      if (deadTopic !== undefined && topics.has(deadTopic)) owners.set(deadTopic, { topic, channel })
     }
   }
-  return piles
+  return owners
 }
 
-function pileWarning({ topic, channel }: Owner, depth: number): Warning {
+function deadLetterWarning({ topic, channel }: Owner, depth: number): Warning {
   const letters = depth === 1 ? '1 dead letter' : `${depth.toLocaleString('en-US')} dead letters`
   return {
     level: 'warning',
@@ -139,14 +139,14 @@ function pileWarning({ topic, channel }: Owner, depth: number): Warning {
   }
 }
 
-interface Deep {
+interface ChannelWarning {
   readonly depth: number
   readonly warning: Warning
 }
 
 /** Names the deepest channels with the same problem, and says how many more there are. */
-function deepest(channels: readonly Deep[], what: string): Warning[] {
-  const shown = channels.toSorted((a, b) => b.depth - a.depth).slice(0, MAX_ALIKE)
+function deepest(channels: readonly ChannelWarning[], what: string): Warning[] {
+  const shown = channels.toSorted((a, b) => b.depth - a.depth).slice(0, MAX_PER_PROBLEM)
   const more = channels.length - shown.length
   const named = shown.map(({ warning }) => warning)
   if (more > 0) named.push({ level: 'warning', text: `${more} more channels ${what}` })

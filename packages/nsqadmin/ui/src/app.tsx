@@ -17,7 +17,7 @@ import { NodesPage } from './pages/nodes.tsx'
 import { OverviewPage } from './pages/overview.tsx'
 import { TopicPage } from './pages/topic.tsx'
 import { TopicsPage } from './pages/topics.tsx'
-import { AskProvider } from './state/ask.tsx'
+import { ConfirmProvider } from './state/confirm.tsx'
 import { useRoute } from './state/location.ts'
 import { RefreshProvider } from './state/refresh.tsx'
 import { SessionContext } from './state/session.tsx'
@@ -36,17 +36,17 @@ export function App() {
   return (
     <SessionContext value={session.data}>
       <RefreshProvider>
-        <AskProvider>
+        <ConfirmProvider>
           <Shell>
             <CurrentPage />
           </Shell>
-        </AskProvider>
+        </ConfirmProvider>
       </RefreshProvider>
     </SessionContext>
   )
 }
 
-/** When an answer says that the login has run out, the session is asked for anew, and leads to the login page. */
+/** Refetches the session after a 401 response, which leads to the login page. */
 function useLoginAgain(): void {
   const queries = useQueryClient()
   useEffect(

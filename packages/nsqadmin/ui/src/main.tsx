@@ -10,7 +10,7 @@ import '@tsq/ui/design/base.css'
 const queries = new QueryClient({
   defaultOptions: {
     queries: {
-      // The server said what is wrong; only what never reached it is worth another try.
+      // Retry only requests that got no error response.
       retry: (failures, error) =>
         failures < 2 && !(error instanceof ApiFailure && error.status >= 400),
       refetchOnWindowFocus: false,
@@ -19,7 +19,7 @@ const queries = new QueryClient({
   },
 })
 
-// Whoever leaves the page while it still loads a part has met no error.
+// A chunk that fails to load because the user is leaving the page is not an error.
 let isLeaving = false
 addEventListener('beforeunload', () => {
   isLeaving = true

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import { deathOf, outcomeText, returnCommand } from '../src/lib/dead-letters.ts'
+import { causeOf, outcomeText, returnCommand } from '../src/lib/dead-letters.ts'
 
 describe('a dead letter', () => {
   it('says in words how it died', () => {
@@ -11,7 +11,7 @@ describe('a dead letter', () => {
       '##dead_by': 'worker-3 (10.0.0.7:50122)',
       '##dead_at': '2026-01-31T03:00:00.000Z',
     }
-    const { why, sentence, at } = deathOf({ headers })
+    const { why, sentence, at } = causeOf({ headers })
     assert.equal(why, 'timed out')
     assert.match(
       sentence,
@@ -22,10 +22,10 @@ describe('a dead letter', () => {
 
   it('may be something that somebody else put there', () => {
     const headers = { '##dead_why': 'toString', '##dead_at': 7 }
-    assert.deepEqual(deathOf({ headers }).sentence, 'It was put here.')
-    assert.deepEqual(deathOf({}), {
+    assert.deepEqual(causeOf({ headers }).sentence, 'It was dead-lettered.')
+    assert.deepEqual(causeOf({}), {
       why: 'unknown',
-      sentence: 'It was put here.',
+      sentence: 'It was dead-lettered.',
       attempts: '',
       at: undefined,
     })
@@ -48,7 +48,7 @@ describe('a dead letter', () => {
 
   it('is honest about what came of it', () => {
     assert.equal(outcomeText(12, 0), 'Returned 12.')
-    assert.equal(outcomeText(12, 3), 'Returned 12. 3 are left, or died again.')
-    assert.equal(outcomeText(0, 0), 'Returned none: somebody was faster.')
+    assert.equal(outcomeText(12, 3), 'Returned 12. 3 remain or have failed again.')
+    assert.equal(outcomeText(0, 0), 'Returned none: they were already returned or dropped.')
   })
 })

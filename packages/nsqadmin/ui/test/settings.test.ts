@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
 import type { NodeSettings, SettingRow } from '../../src/api.ts'
-import { placeOf } from '../src/lib/place.ts'
+import { positionOf } from '../src/lib/position.ts'
 import { changeOf, commandLine, mergeSettings, settingsCommands } from '../src/lib/settings.ts'
 
 const RATE: SettingRow = { name: 'rate', doc: '', allowed: 'a number', of_channels: true }
@@ -15,7 +15,7 @@ function node(name: string, said: Partial<NodeSettings>): NodeSettings {
 describe('settings of several nodes', () => {
   it('are one value where the nodes agree, with where it comes from', () => {
     const [rate] = mergeSettings([RATE], [node('a', {}), node('b', {})])
-    assert.deepEqual(rate!.counting, [{ value: '0', source: 'default', nodes: ['a', 'b'] }])
+    assert.deepEqual(rate!.effective, [{ value: '0', source: 'default', nodes: ['a', 'b'] }])
     assert.equal(rate!.own, '')
     const five = { settings: { rate: '5' }, own: { rate: '5' } }
     const [set] = mergeSettings([RATE], [node('a', five), node('b', five)])
@@ -32,7 +32,7 @@ describe('settings of several nodes', () => {
       ],
     )
     assert.deepEqual(
-      rate!.counting.map(({ value, source, nodes }) => `${value} ${source} ${nodes.join()}`),
+      rate!.effective.map(({ value, source, nodes }) => `${value} ${source} ${nodes.join()}`),
       ['5 set here a', '5 orders.* b', '0 default c'],
     )
     assert.equal(rate!.own, '', 'no single value to change')
@@ -57,11 +57,11 @@ describe('settings of several nodes', () => {
 describe('a place to begin', () => {
   it('is a span, a time in the zone of whoever looks, or the beginning', () => {
     const choice = { ago: ' 2h ', time: '2026-01-31T07:00' }
-    assert.equal(placeOf({ ...choice, kind: 'ago' }), '2h')
-    assert.equal(placeOf({ ...choice, kind: 'beginning' }), 'beginning')
-    const time = placeOf({ ...choice, kind: 'time' })
+    assert.equal(positionOf({ ...choice, kind: 'ago' }), '2h')
+    assert.equal(positionOf({ ...choice, kind: 'beginning' }), 'beginning')
+    const time = positionOf({ ...choice, kind: 'time' })
     assert.match(time, /Z$/)
     assert.equal(new Date(time).getTime(), new Date(2026, 0, 31, 7).getTime())
-    assert.equal(placeOf({ ...choice, kind: 'time', time: '' }), '')
+    assert.equal(positionOf({ ...choice, kind: 'time', time: '' }), '')
   })
 })

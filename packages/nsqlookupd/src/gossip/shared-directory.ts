@@ -1,14 +1,13 @@
 import { type GossipMember, nodeFields } from '@tsq/clusterinfo/gossip'
 import { goJson, hostPort } from '@tsq/daemon'
 
-import type { RegisteredNode } from '../registry/registered-node.ts'
+import type { RegisteredNode, TopicRecord } from '../registry/records.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { TopicRecord } from '../registry/topic-record.ts'
 import { registeredNodes } from '../registry/views.ts'
 
 /**
- * What an nsqlookupd that gossips answers: nodes that gossip, and beside them those that are registered here only. A name without a
- * registered node is known as long as the nodes that gossip know it, since one of them may have deleted it.
+ * The directory of an nsqlookupd that gossips: gossip members, plus nodes that are only registered here. A name without
+ * a registered node is listed only while gossip knows it, because a member may have deleted it.
  */
 export class SharedDirectory {
   readonly #registry: Registry
@@ -54,14 +53,14 @@ export class SharedDirectory {
     return `{"producers":[${[...members, ...others].join(',')}]}`
   }
 
-  /** Remembers a name everywhere. */
+  /** Registers a name throughout the cluster. */
   add(topic: string, channel = ''): void {
     if (!this.#gossip.directory.names.isKnown(topic, channel)) {
       this.#gossip.change('known', topic, channel)
     }
   }
 
-  /** Forgets a name everywhere. Returns whether it was listed. */
+  /** Deletes a name throughout the cluster. Returns whether it was listed. */
   delete(topic: string, channel = ''): boolean {
     const names = channel === '' ? this.topics() : this.channels(topic)
     if (this.#gossip.directory.names.isKnown(topic, channel)) {
@@ -70,7 +69,7 @@ export class SharedDirectory {
     return names.includes(channel || topic)
   }
 
-  /** Tells a node that gossips of its tombstone. */
+  /** Relays a tombstone to a gossip member. */
   tombstone(topic: string, node: string): Promise<void> {
     return this.#gossip.tombstones.add(topic, node)
   }
@@ -86,7 +85,7 @@ export class SharedDirectory {
     )
   }
 
-  /** Says of a registered node whether it gossips too. */
+  /** Returns a predicate: whether a registered node is also a gossip member. */
   #isMember(): (node: RegisteredNode) => boolean {
     const addresses = new Set(this.#gossip.directory.listed().map(({ address }) => address))
     return ({ identity }) => addresses.has(hostPort(identity.broadcastAddress, identity.tcpPort))

@@ -6,7 +6,7 @@ import { channelNames, debugJson, lookupJson, nodesJson, topicNames } from '../r
 import { NSQ_VERSION } from '../version.ts'
 import { anyParam } from './params.ts'
 
-/** With more than this, an answer of `/debug` would exceed some 100 MB. */
+/** Above this, the `/debug` response would exceed about 100 MB. */
 const MAX_DEBUG_REGISTRATIONS = 250_000
 
 /** Endpoints that only read. @param shared undefined without gossip */

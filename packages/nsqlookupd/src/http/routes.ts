@@ -31,8 +31,8 @@ export function nsqlookupdRoutes(
   shared?: SharedDirectory,
 ): Route[] {
   const { registry, counters } = source
-  const note = (text: string): void => logger.info(text)
-  const routes = [...queryRoutes(registry, shared), ...writeRoutes(registry, note, shared)]
+  const log = (text: string): void => logger.info(text)
+  const routes = [...queryRoutes(registry, shared), ...writeRoutes(registry, log, shared)]
   const ignored = new IgnoredInput(logger)
   return [
     ...routes.map((route) =>
@@ -43,7 +43,7 @@ export function nsqlookupdRoutes(
   ]
 }
 
-/** Counts a route's answers by status. */
+/** Counts a route's responses by status. */
 function counting(route: Route, { requests }: Counters): Route {
   const handle = (request: HttpRequest): ReturnType<Route['handle']> => {
     let status = 500

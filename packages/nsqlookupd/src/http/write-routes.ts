@@ -4,16 +4,16 @@ import type { SharedDirectory } from '../gossip/shared-directory.ts'
 import { type Registry, RegistryFullError } from '../registry/registry.ts'
 import { anyParam, refuseSelectors, topicChannelParams, topicParam } from './params.ts'
 
-/** Endpoints that change the registry. Registered nsqds are not told; those that gossip are. */
+/** Endpoints that change the registry. Only nsqds that gossip are notified. */
 export function writeRoutes(
   registry: Registry,
-  note: (text: string) => void,
+  log: (text: string) => void,
   shared?: SharedDirectory,
 ): Route[] {
   return [
     post('/topic/create', (request) => {
       const topicName = topicParam(request)
-      note(`DB: adding topic(${topicName})`)
+      log(`DB: adding topic(${topicName})`)
       ifRoom(() => registry.createTopic(topicName))
     }),
     post('/topic/delete', (request) => {
@@ -21,19 +21,19 @@ export function writeRoutes(
       refuseSelectors(request, ['topic'])
       const wasListed = shared?.delete(topicName)
       const wasHere = registry.deleteTopic(topicName)
-      if (wasListed ?? wasHere) note(`DB: removing topic(${topicName})`)
+      if (wasListed ?? wasHere) log(`DB: removing topic(${topicName})`)
     }),
     post('/topic/tombstone', (request) => {
       const topicName = anyParam(request, 'topic')
       const node = anyParam(request, 'node')
       refuseSelectors(request, ['topic', 'node'])
-      note(`DB: setting tombstone for producer@${node} of topic(${topicName})`)
+      log(`DB: setting tombstone for producer@${node} of topic(${topicName})`)
       registry.tombstone(topicName, node)
       return shared?.tombstone(topicName, node)
     }),
     post('/channel/create', (request) => {
       const { topicName, channelName } = topicChannelParams(request)
-      note(`DB: adding channel(${channelName}) in topic(${topicName})`)
+      log(`DB: adding channel(${channelName}) in topic(${topicName})`)
       ifRoom(() => registry.createChannel(topicName, channelName))
     }),
     post('/channel/delete', (request) => {
@@ -42,7 +42,7 @@ export function writeRoutes(
       const wasListed = shared?.delete(topicName, channelName)
       const wasHere = registry.deleteChannel(topicName, channelName)
       if (!(wasListed ?? wasHere)) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
-      note(`DB: removing channel(${channelName}) from topic(${topicName})`)
+      log(`DB: removing channel(${channelName}) from topic(${topicName})`)
     }),
   ]
 }

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Clock } from '../clock.ts'
-import { type NodeIdentity, RegisteredNode } from './registered-node.ts'
-import { NodeList, TopicRecord } from './topic-record.ts'
+import { type NodeIdentity, NodeList, RegisteredNode, TopicRecord } from './records.ts'
 
 export interface RegistryOptions {
   /** A node whose last ping is older is hidden. */
@@ -46,7 +45,7 @@ export class Registry {
   #channelCount = 0
   #registrationCount = 0
 
-  /** @param onName is told of each topic and channel that somebody registers or creates. */
+  /** @param onName called for each topic and channel that is registered or created. */
   constructor(
     options: RegistryOptions,
     clock: Clock,
@@ -78,7 +77,7 @@ export class Registry {
     return this.#registrationCount
   }
 
-  // ---- What nsqd says --------------------------------------------------------------------------
+  // ---- TCP commands ----
 
   addNode(identity: NodeIdentity): RegisteredNode {
     const node = new RegisteredNode(identity, this.#clock.now())
@@ -112,8 +111,8 @@ export class Registry {
     const added = Number(isNewToTopic) + Number(isNewToChannel)
     if (added === 0) return { topic: false, channels: 0 }
     const isNewChannel = channelName !== undefined && carriers === undefined
-    this.#checkNodeRoom(node, added)
-    this.#checkRoom(added + Number(known === undefined) + Number(isNewChannel))
+    this.#checkNodeCapacity(node, added)
+    this.#checkCapacity(added + Number(known === undefined) + Number(isNewChannel))
 
     const topic = known ?? this.#addTopic(topicName)
     if (isNewToChannel) (carriers ?? this.#addChannel(topic, channelName)).add(node)
@@ -166,12 +165,12 @@ export class Registry {
     return Number(wasCarried)
   }
 
-  // ---- What operators say ----------------------------------------------------------------------
+  // ---- HTTP writes ----
 
   /** @throws {RegistryFullError} */
   createTopic(name: TopicName): void {
     if (!this.#topics.has(name)) {
-      this.#checkRoom(1)
+      this.#checkCapacity(1)
       this.#addTopic(name)
     }
     this.#onName(name)
@@ -181,13 +180,13 @@ export class Registry {
   createChannel(topicName: TopicName, channelName: ChannelName): void {
     const known = this.#topics.get(topicName)
     if (known?.channels.has(channelName) !== true) {
-      this.#checkRoom(known === undefined ? 2 : 1)
+      this.#checkCapacity(known === undefined ? 2 : 1)
       this.#addChannel(known ?? this.#addTopic(topicName), channelName)
     }
     this.#onName(topicName, channelName)
   }
 
-  /** Forgets a topic, its channels and who carries them. The nodes aren't told. */
+  /** Removes a topic, its channels and their registrations. The nodes are not notified. */
   deleteTopic(name: string): boolean {
     const topic = this.#topics.get(name)
     if (topic === undefined) return false
@@ -220,7 +219,7 @@ export class Registry {
     return count
   }
 
-  // ---- Questions -------------------------------------------------------------------------------
+  // ---- Queries ----
 
   topic(name: string): TopicRecord | undefined {
     return this.#topics.get(name)
@@ -242,7 +241,7 @@ export class Registry {
     return this.#clock.now() - tombstonedAt < this.#options.tombstoneLifetimeMs
   }
 
-  // ---- Bookkeeping -----------------------------------------------------------------------------
+  // ---- Bookkeeping ----
 
   #addTopic(name: string): TopicRecord {
     const topic = new TopicRecord(name)
@@ -280,7 +279,7 @@ export class Registry {
     this.#registrationCount += change
   }
 
-  #checkNodeRoom(node: RegisteredNode, more: number): void {
+  #checkNodeCapacity(node: RegisteredNode, more: number): void {
     const { maxRegistrationsPerPeer } = this.#options
     if (node.registrations + more <= maxRegistrationsPerPeer) return
     throw new RegistryFullError(
@@ -288,7 +287,7 @@ export class Registry {
     )
   }
 
-  #checkRoom(more: number): void {
+  #checkCapacity(more: number): void {
     const { maxRegistrations } = this.#options
     const used = this.#topics.size + this.#channelCount + this.#registrationCount
     if (used + more <= maxRegistrations) return

@@ -3,13 +3,10 @@
 
 import { goJson } from '@tsq/daemon'
 
-import type { RegisteredNode } from './registered-node.ts'
+import { NO_TOMBSTONE, type RegisteredNode, type TopicRecord } from './records.ts'
 import type { Registry } from './registry.ts'
-import { NO_TOMBSTONE, type TopicRecord } from './topic-record.ts'
 
-/**
- * Every consumer asks for this all the time, so it only works on the nodes shown. Undefined for an unknown topic.
- */
+/** Hot: every consumer polls it, so it touches only the topic's nodes. Undefined for an unknown topic. */
 export function lookupJson(registry: Registry, topicName: string): string | undefined {
   const topic = registry.topic(topicName)
   if (topic === undefined) return undefined
@@ -34,23 +31,23 @@ export function nodesJson(registry: Registry): string {
   return `{"producers":[${registeredNodes(registry).join(',')}]}`
 }
 
-/** The same as a list. @param isLeftOut says which nodes the caller doesn't want */
+/** The entries of `/nodes` as JSON texts. @param isLeftOut selects nodes to omit. */
 export function registeredNodes(
   registry: Registry,
   isLeftOut?: (node: RegisteredNode) => boolean,
 ): string[] {
   const topics = registry.topics()
   const names = topics.map(({ name }) => goJson(name))
-  const places = new Map(topics.map((topic, place) => [topic, place]))
+  const indexes = new Map(topics.map((topic, index) => [topic, index]))
   const producers: string[] = []
   // Node by node: building the lists of all nodes at once would take most of the time (bench/lookup.ts).
   for (const node of registry.nodes) {
     if (!registry.isActive(node) || isLeftOut?.(node) === true) continue
-    const own = Uint32Array.from(node.topics(), (topic) => places.get(topic)!).toSorted()
-    const tombstones = Array.from(own, (place) =>
-      registry.isTombstoned(topics[place]!.tombstonedAt(node)),
+    const own = Uint32Array.from(node.topics(), (topic) => indexes.get(topic)!).toSorted()
+    const tombstones = Array.from(own, (index) =>
+      registry.isTombstoned(topics[index]!.tombstonedAt(node)),
     )
-    const ownNames = Array.from(own, (place) => names[place]!)
+    const ownNames = Array.from(own, (index) => names[index]!)
     producers.push(
       `{${node.jsonFields},"tombstones":[${tombstones.join(',')}],"topics":[${ownNames.join(',')}]}`,
     )

@@ -1,12 +1,10 @@
-import type { CommandName } from '../tcp/commands.ts'
-
 /** Counts events since the start in plain numbers. `/metrics` reads them. */
 export class Counters {
   connections = 0
   refusedConnections = 0
   /** Connections ended because the peer took too long. */
   timeouts = 0
-  readonly commands: Record<CommandName, number> = {
+  readonly commands = {
     PING: 0,
     IDENTIFY: 0,
     REGISTER: 0,

@@ -7,17 +7,17 @@ import { ping } from './commands/ping.ts'
 import { register } from './commands/register.ts'
 import { unregister } from './commands/unregister.ts'
 import type { Input } from './input.ts'
-import type { Session } from './session.ts'
+import type { CommandContext } from './commands/context.ts'
 
 /**
  * Handles a command whose line has been read from `input`.
  *
- * @returns the answer, or undefined while the body is incomplete. The command is then started again when more bytes
- * have come, so it must not have changed anything yet.
- * @throws {ProtocolError} which the session answers before it closes the connection.
+ * @returns the reply, or undefined while the body is incomplete. The handler then runs again when more bytes arrive, so
+ * it must not have changed anything yet.
+ * @throws {ProtocolError} which the session sends before it closes the connection.
  */
 type CommandHandler = (
-  session: Session,
+  session: CommandContext,
   params: readonly string[],
   input: Input,
 ) => Buffer | undefined
@@ -29,10 +29,10 @@ const handlers = {
   UNREGISTER: unregister,
 } as const satisfies Readonly<Record<string, CommandHandler>>
 
-export type CommandName = keyof typeof handlers
+type CommandName = keyof typeof handlers
 
 /** Runs one command, given as its line. See {@link CommandHandler}. */
-export function obey(session: Session, line: string, input: Input): Buffer | undefined {
+export function execute(session: CommandContext, line: string, input: Input): Buffer | undefined {
   const [name = '', ...params] = line.split(' ')
   if (!isCommandName(name)) throw new ProtocolError('E_INVALID', `invalid command ${name}`)
   const reply = handlers[name](session, params, input)

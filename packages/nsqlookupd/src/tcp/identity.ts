@@ -1,9 +1,9 @@
 import { ProtocolError } from '@tsq/protocol'
 
-import type { NodeIdentity } from '../registry/registered-node.ts'
+import type { NodeIdentity } from '../registry/records.ts'
 
 const MAX_PORT = 65_535
-/** A DNS name has at most 253 characters. What a peer says about itself is stored and sent to everyone who asks. */
+/** A DNS name has at most 253 characters. These fields are stored and sent in every lookup response. */
 const MAX_TEXT_LENGTH = 1_024
 
 /**

@@ -1,6 +1,6 @@
 const LF = 10
 const INT32_BYTES = 4
-const SMALLEST_BYTES = 256
+const MIN_BYTES = 256
 const NO_BYTES = Buffer.alloc(0)
 /** Spaces, tabs and the like around a line. Inside a line only a space separates words. */
 const OUTER_SPACE = /^[\t-\r ]+|[\t-\r ]+$/g
@@ -59,7 +59,7 @@ export class Input {
   compact(): void {
     if (this.heldBytes === 0) {
       this.clear()
-    } else if (this.#bytes.length > 4 * Math.max(this.heldBytes, SMALLEST_BYTES)) {
+    } else if (this.#bytes.length > 4 * Math.max(this.heldBytes, MIN_BYTES)) {
       this.#makeRoom(0)
     }
   }
@@ -101,7 +101,7 @@ export class Input {
     const held = this.heldBytes
     const at = this.#at - this.#start
     // Doubles, so that a body that arrives byte by byte isn't copied for each byte.
-    const capacity = Math.max(SMALLEST_BYTES, 2 ** Math.ceil(Math.log2(held + more)))
+    const capacity = Math.max(MIN_BYTES, 2 ** Math.ceil(Math.log2(held + more)))
     const isRoomy = this.#end + more <= this.#bytes.length && this.#start === 0
     if (isRoomy && capacity >= this.#bytes.length) return
     const moved = Buffer.allocUnsafeSlow(capacity)

@@ -10,7 +10,7 @@ export interface SessionLimits {
   readonly commandTimeoutMs: number
   /** Longest silence of a peer that hasn't sent IDENTIFY. An identified one that doesn't ping is only hidden. */
   readonly unidentifiedTimeoutMs: number
-  /** How long a peer may take to read its answers. */
+  /** How long a peer may take to read its replies. */
   readonly sendTimeoutMs: number
   /** How long a peer has after an error to read it and close. */
   readonly lingerMs: number

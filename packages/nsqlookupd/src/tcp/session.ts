@@ -3,25 +3,17 @@ import type { Socket } from 'node:net'
 import { type ConnectionMemory, hostPort, type Logger, type MemoryHolder } from '@tsq/daemon'
 import { MAGIC_V1, ProtocolError } from '@tsq/protocol'
 
-import type { NodeIdentity, RegisteredNode } from '../registry/registered-node.ts'
+import type { NodeIdentity, RegisteredNode } from '../registry/records.ts'
 import type { Registry } from '../registry/registry.ts'
 import { bump, type Counters } from '../stats/counters.ts'
-import { obey } from './commands.ts'
+import { execute } from './commands.ts'
 import { beginsTls } from './first-byte.ts'
 import { Input } from './input.ts'
 import type { SessionLimits } from './limits.ts'
 import { encodeReply } from './reply.ts'
+import type { CommandContext, Self } from './commands/context.ts'
 
 const MAGIC_BYTES = 4
-
-/** What nsqlookupd tells an nsqd about itself. */
-export interface Self {
-  readonly broadcastAddress: string
-  readonly tcpPort: number
-  readonly httpPort: number
-  /** 0 where there is no HTTPS. */
-  readonly httpsPort: number
-}
 
 /** What a session needs from its nsqlookupd. */
 export interface SessionHost {
@@ -34,8 +26,8 @@ export interface SessionHost {
   sessionClosed(session: Session): void
 }
 
-/** One connection of an nsqd: reads bytes, runs the commands in them, and sends the answers in order. */
-export class Session implements MemoryHolder {
+/** One connection from an nsqd: parses its commands, runs them and sends the replies in order. */
+export class Session implements CommandContext, MemoryHolder {
   /** `ip:port`; `@` over a Unix socket. */
   readonly peer: string
   /** Undefined until IDENTIFY, and again once the connection is lost. */
@@ -44,13 +36,13 @@ export class Session implements MemoryHolder {
   readonly #socket: Socket
   readonly #host: SessionHost
   readonly #input = new Input()
-  /** Why this peer is refused. It is sent instead of the first answer. */
+  /** Why this peer is refused. It is sent instead of the first reply. */
   readonly #problem: string | undefined
   #hasMagic = false
-  /** After an error was answered, or at the end of the connection: further input is dropped. */
-  #isDoomed = false
+  /** Set after an error or a disconnect. Further input is dropped. */
+  #isClosing = false
   #isClosed = false
-  /** Reading is paused until the peer has read its answers. */
+  /** Reading is paused until the peer has read its replies. */
   #isStalled = false
   #timer: NodeJS.Timeout | undefined
   /** What the timer waits for. A command that arrives in pieces doesn't restart it. */
@@ -93,7 +85,7 @@ export class Session implements MemoryHolder {
     return this.#host.self
   }
 
-  // ---- What commands do ------------------------------------------------------------------------
+  // ---- Called by commands ----
 
   identified(identity: NodeIdentity): void {
     this.node = this.registry.addNode(identity)
@@ -111,24 +103,24 @@ export class Session implements MemoryHolder {
     )
   }
 
-  // ---- Coming in -------------------------------------------------------------------------------
+  // ---- Input ----
 
   #read(chunk: Buffer): void {
-    if (this.#isDoomed) return
+    if (this.#isClosing) return
     this.#input.push(chunk)
-    this.#obeyAll()
+    this.#executeAll()
     this.#countHeld()
   }
 
   #ended(): void {
-    if (this.#isDoomed) return
+    if (this.#isClosing) return
     this.#input.isEnded = true
-    this.#obeyAll()
+    this.#executeAll()
     if (!this.#isStalled) this.close()
   }
 
-  #obeyAll(): void {
-    if (this.#isDoomed || this.#isStalled) return
+  #executeAll(): void {
+    if (this.#isClosing || this.#isStalled) return
     const replies: Buffer[] = []
     try {
       let reply = this.#next()
@@ -145,7 +137,7 @@ export class Session implements MemoryHolder {
     if (!this.#isStalled) this.#awaitMore()
   }
 
-  /** Runs the next command and returns its answer; undefined when there is no complete one. */
+  /** Runs the next command and returns its reply; undefined if there is no complete command. */
   #next(): Buffer | undefined {
     const input = this.#input
     if (!this.#hasMagic && !this.#readMagic()) return undefined
@@ -157,7 +149,7 @@ export class Session implements MemoryHolder {
         `line too long, the limit is ${this.limits.maxLineBytes} bytes`,
       )
     }
-    const reply = obey(this, line.text, input)
+    const reply = execute(this, line.text, input)
     if (reply === undefined) input.rewind()
     else input.commit()
     return reply
@@ -177,7 +169,7 @@ export class Session implements MemoryHolder {
     return true
   }
 
-  // ---- Going out -------------------------------------------------------------------------------
+  // ---- Output ----
 
   #send(replies: readonly Buffer[]): void {
     if (replies.length === 0) return
@@ -192,22 +184,22 @@ export class Session implements MemoryHolder {
     if (!this.#isStalled) return
     this.#isStalled = false
     this.#socket.resume()
-    this.#obeyAll()
+    this.#executeAll()
     this.#countHeld()
     if (this.#input.isEnded && !this.#isStalled) this.close()
   }
 
-  /** Sends the answers so far and the error, then closes. The peer gets a moment to read them. */
+  /** Sends the pending replies and the error, then closes after giving the peer time to read them. */
   #refuse(error: unknown, replies: readonly Buffer[]): void {
-    const answer = this.#answerTo(error)
+    const answer = this.#toProtocolError(error)
     bump(this.counters.errors, answer.code)
-    this.#depart()
+    this.#release()
     this.#await('the peer to close', this.limits.lingerMs)
     this.#socket.end(Buffer.concat([...replies, encodeReply(answer.message)]))
     this.#socket.resume()
   }
 
-  #answerTo(error: unknown): ProtocolError {
+  #toProtocolError(error: unknown): ProtocolError {
     if (error instanceof ProtocolError) {
       // One character for each byte; the log shows it as UTF-8.
       const text = Buffer.from(error.message, 'latin1').toString()
@@ -223,17 +215,17 @@ export class Session implements MemoryHolder {
   }
 
   #countHeld(): void {
-    if (this.#isDoomed) return
+    if (this.#isClosing) return
     this.#host.memory.set(this, this.#input.heldBytes + this.#socket.writableLength)
   }
 
   closeForMemory(): void {
     this.logger.warn(`[${this.peer}] - closing, connection memory limit exceeded`)
-    this.#depart()
+    this.#release()
     this.#socket.destroy()
   }
 
-  // ---- Time ------------------------------------------------------------------------------------
+  // ---- Timeouts ----
 
   #awaitMore(): void {
     if (!this.#hasMagic) return
@@ -261,24 +253,24 @@ export class Session implements MemoryHolder {
   }
 
   #timedOut(what: string): void {
-    if (!this.#isDoomed) {
+    if (!this.#isClosing) {
       this.counters.timeouts += 1
       this.logger.info(`[${this.peer}] - closing, timed out waiting for ${what}`)
     }
     this.#socket.destroy()
   }
 
-  // ---- The end ---------------------------------------------------------------------------------
+  // ---- Closing ----
 
-  /** Sends the answers so far and closes. */
+  /** Flushes the replies and closes. */
   close(): void {
-    this.#depart()
+    this.#release()
     this.#await('responses to be sent', this.limits.lingerMs)
     this.#socket.destroySoon()
   }
 
-  #depart(): void {
-    this.#isDoomed = true
+  #release(): void {
+    this.#isClosing = true
     this.#input.clear()
     this.#host.memory.set(this, 0)
     if (this.node === undefined) return
@@ -290,7 +282,7 @@ export class Session implements MemoryHolder {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#stopWaiting()
-    this.#depart()
+    this.#release()
     this.logger.info(`PROTOCOL(V1): [${this.peer}] exiting ioloop`)
     this.#host.sessionClosed(this)
   }

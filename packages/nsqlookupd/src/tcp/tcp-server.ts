@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 
 import { formatListenAddress, listen, type ListenAddress, type TlsAcceptor } from '@tsq/daemon'
 
-import { Arrivals } from './arrivals.ts'
+import { ProtocolDetector } from './protocol-detector.ts'
 import { encodeReply } from './reply.ts'
 import { Session, type SessionHost } from './session.ts'
 
@@ -19,7 +19,7 @@ interface TcpServerOptions extends Omit<SessionHost, 'sessionClosed'> {
 /** Listens for nsqds and keeps their sessions. */
 export class TcpServer {
   readonly #sessions = new Set<Session>()
-  readonly #arrivals: Arrivals | undefined
+  readonly #detector: ProtocolDetector | undefined
   readonly #server: Server
   readonly #options: TcpServerOptions
   readonly #sessionHost: SessionHost
@@ -36,7 +36,7 @@ export class TcpServer {
       self: options.self,
       sessionClosed: (session) => this.#sessions.delete(session),
     }
-    this.#arrivals = this.#makeArrivals()
+    this.#detector = this.#createDetector()
     // Keep-alive finds peers that have vanished without closing.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS }
     this.#server = createServer({ ...keepAlive, noDelay: true, allowHalfOpen: true }, (socket) =>
@@ -64,10 +64,10 @@ export class TcpServer {
     return this.#bound?.kind === 'tcp' ? this.#bound.port : -1
   }
 
-  #makeArrivals(): Arrivals | undefined {
+  #createDetector(): ProtocolDetector | undefined {
     const { tls, isTlsRequired, limits, logger } = this.#options
     if (tls === undefined) return undefined
-    return new Arrivals(
+    return new ProtocolDetector(
       { tls, isTlsRequired, timeoutMs: limits.magicTimeoutMs, logger },
       (socket, problem) => this.#begin(socket, problem),
     )
@@ -75,7 +75,7 @@ export class TcpServer {
 
   /** Open connections, identified or not. */
   get peerCount(): number {
-    return this.#sessions.size + (this.#arrivals?.size ?? 0)
+    return this.#sessions.size + (this.#detector?.size ?? 0)
   }
 
   #begin(socket: Socket, problem?: string): void {
@@ -93,14 +93,14 @@ export class TcpServer {
       return
     }
     counters.connections += 1
-    if (this.#arrivals === undefined) this.#begin(socket)
-    else this.#arrivals.add(socket)
+    if (this.#detector === undefined) this.#begin(socket)
+    else this.#detector.add(socket)
   }
 
   /** Stops accepting and closes every connection. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#arrivals?.close()
+    this.#detector?.close()
     for (const session of this.#sessions) session.close()
     await closed
   }

@@ -1,4 +1,4 @@
-// A chart of some lines over time, drawn by uPlot. Its legend says the newest values, or those under the pointer.
+// A time series chart, drawn by uPlot. The legend shows the newest values, or those under the pointer.
 
 import { useEffect, useEffectEvent, useRef, useState } from 'react'
 import uPlot from 'uplot'
@@ -9,9 +9,9 @@ import { useThemeChanges } from '../state/theme.ts'
 import styles from './chart.module.css'
 
 const HEIGHT = 180
-/** Between two times on the axis: whole minutes and hours. */
+/** Tick intervals of the time axis: whole minutes and hours. */
 const TIME_STEPS_S = [60, 300, 600, 900, 1800, 3600, 7200, 10_800, 14_400, 21_600]
-/** Between two numbers beside a chart of counts: 1, 2, 5, 10 … */
+/** Tick intervals for integer values: 1, 2, 5, 10 … */
 const WHOLE_STEPS = Array.from({ length: 13 }, (_, i) =>
   [1, 2, 5].map((step) => step * 10 ** i),
 ).flat()
@@ -22,13 +22,13 @@ export interface ChartProps {
   readonly times: readonly number[]
   readonly lines: readonly ChartLine[]
   readonly format: (value: number) => string
-  /** Short, for the few numbers beside the chart. */
+  /** A short format for the axis labels. */
   readonly formatAxis: (value: number) => string
-  /** There are no halves of what is drawn. */
+  /** Whether the values are integers. */
   readonly isWhole?: boolean
 }
 
-/** A colour of the design as the canvas takes it: resolved for the theme that is on. */
+/** Resolves a CSS colour variable for the current theme, because a canvas cannot use variables. */
 function color(name: string): string {
   const probe = document.createElement('span')
   probe.style.color = `var(${name})`
@@ -80,7 +80,7 @@ interface CanvasProps extends ChartProps {
   readonly onPoint: (i: number | undefined) => void
 }
 
-/** New values flow into it; for other lines or colours it is made anew, by its key. */
+/** Updates its data in place. Other lines or colours need a remount, through its key. */
 function Canvas(props: CanvasProps) {
   const { times, lines, hidden } = props
   const box = useRef<HTMLDivElement>(null)

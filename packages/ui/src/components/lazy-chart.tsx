@@ -1,4 +1,4 @@
-// Charts come after the numbers: the first paint does not wait for the library that draws them.
+// Loads the chart library lazily, so that it does not delay the first paint.
 
 import { lazy } from 'react'
 
@@ -9,7 +9,7 @@ export const Chart = lazy(async () => {
   try {
     return { default: (await import('./chart.tsx')).Chart }
   } catch {
-    // The server may be away, or of another version by now. The rest of the page stays.
+    // The server may be down or upgraded by now. The rest of the page keeps working.
     return { default: NotLoaded }
   }
 })

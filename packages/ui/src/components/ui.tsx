@@ -59,7 +59,7 @@ interface FieldProps {
   readonly className?: string | undefined
 }
 
-/** A label with its control inside, so that they belong together without ids. */
+/** A label that wraps its control, which associates them without ids. */
 export function Field({ label, hint, children, className }: FieldProps) {
   return (
     <label className={classes(styles['field'], className)}>
@@ -136,7 +136,7 @@ interface SegmentsProps<Value extends string> {
   readonly onChoose: (value: Value) => void
 }
 
-/** A few choices side by side, one of them taken. */
+/** A segmented control: a row of mutually exclusive buttons. */
 export function Segments<Value extends string>(props: SegmentsProps<Value>) {
   return (
     <div role="group" aria-label={props.label} className={styles['segments']}>

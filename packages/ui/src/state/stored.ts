@@ -1,4 +1,4 @@
-// Choices that outlive a visit. Where storage is forbidden they last as long as the page.
+// Persistent preferences. If storage is blocked, they last until the page is closed.
 
 export function stored(key: string): string | null {
   try {
@@ -12,6 +12,6 @@ export function store(key: string, value: string): void {
   try {
     localStorage.setItem(key, value)
   } catch {
-    // Nothing to be done; the choice still holds until the page is left.
+    // Storage is blocked.
   }
 }

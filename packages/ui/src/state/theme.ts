@@ -24,7 +24,7 @@ export function useTheme(): [Theme, (theme: Theme) => void] {
   return [theme, choose]
 }
 
-/** Grows when the colours changed, for what reads them itself: charts. */
+/** A counter that increases on each theme change, for components that resolve colours themselves, such as charts. */
 export function useThemeChanges(): number {
   const [changes, setChanges] = useState(0)
   useEffect(() => {

@@ -1,6 +1,6 @@
 // Dead letters and cancellation.
 
-import type { Params } from '../../api.ts'
+import { type Params, statsParams } from '../transport.ts'
 import { mergePartitions } from '../../partitions.ts'
 import {
   type Json,
@@ -14,7 +14,6 @@ import {
 import { SourceError } from '../../upstream-error.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
-import { statsParams } from '../transport.ts'
 import type {
   Cancellation,
   DeadLetter,

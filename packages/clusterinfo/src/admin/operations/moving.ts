@@ -1,10 +1,9 @@
 // Sends a change of a channel's position to the nodes, so that each message is replayed and counted once.
 
-import type { Params } from '../../api.ts'
+import { type Params, statsParams } from '../transport.ts'
 import { countWarnings, partitionsIn } from '../../partitions.ts'
 import { flagIn, type Json, listIn, objectIn, textLike } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
-import { statsParams } from '../transport.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'
 
 const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/

@@ -1,11 +1,10 @@
 // Creating, seeking and copying channels.
 
-import type { Params } from '../../api.ts'
+import { type Params, statsParams } from '../transport.ts'
 import { type Json, numberIn, textLike } from '../../shapes.ts'
 import { formatPosition, invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, refusal, sum } from '../operation.ts'
-import { statsParams } from '../transport.ts'
 import type {
   ChannelStart,
   CopyOptions,

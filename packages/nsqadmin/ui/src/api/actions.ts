@@ -1,4 +1,4 @@
-// What the page can have done. Each answers what happened on each node.
+// API calls that change the cluster. Each returns the result per node.
 
 import type {
   ActionResult,
@@ -30,12 +30,12 @@ export function act(action: QueueAction, queue: Queue): Promise<ActionResult> {
   return action === 'delete' ? remove(queuePath(queue)) : post(queuePath(queue), { action })
 }
 
-/** @param from where a channel begins; with the next message if left out. */
+/** @param from the channel's start position; new messages only by default. */
 export function createQueue({ topic, channel = '' }: Queue, from?: string): Promise<ActionResult> {
   return post('/topics', { topic, channel, from })
 }
 
-/** @param change new values by name; null takes one back. */
+/** @param change new values by name; null removes an override. */
 export function changeSettings(
   { topic, channel }: Queue,
   change: Readonly<Record<string, string | null>>,

@@ -1,4 +1,4 @@
-/** Where the server put the page: empty, or `/admin`. */
+/** The server's `--base-path`: empty, or a prefix such as `/admin`. */
 export const basePath: string = (
   document.querySelector<HTMLMetaElement>('meta[name="base-path"]')?.content ?? ''
 ).replace(/\/$/, '')

@@ -1,4 +1,4 @@
-// The one place that talks to the server.
+// The HTTP client for nsqadmin's API.
 
 import { parseJson } from '@tsq/daemon/json'
 
@@ -7,7 +7,7 @@ import { basePath } from './base-path.ts'
 
 const TIMEOUT_MS = 20_000
 
-/** The server said no, or could not be asked; `status` is 0 then. `message` is for people. */
+/** A failed request. `status` is 0 if the server was unreachable. `message` is for display. */
 export class ApiFailure extends Error {
   override readonly name = 'ApiFailure'
   readonly status: number
@@ -34,9 +34,9 @@ export function apiUrl(
   return `${basePath}/api${path}${search === '' ? '' : `?${search}`}`
 }
 
-async function request<Answer>(method: string, url: string, body?: unknown): Promise<Answer> {
+async function request<Result>(method: string, url: string, body?: unknown): Promise<Result> {
   const isWrite = method !== 'GET'
-  const response = await answerOf(url, {
+  const response = await send(url, {
     method,
     headers: {
       accept: 'application/json',
@@ -56,7 +56,7 @@ async function request<Answer>(method: string, url: string, body?: unknown): Pro
     }
     throw new ApiFailure(response.status, `${response.status} ${response.statusText}`)
   }
-  if (response.ok) return answer as Answer
+  if (response.ok) return answer as Result
   throw new ApiFailure(response.status, errorTextOf(response, answer))
 }
 
@@ -65,11 +65,11 @@ function errorTextOf({ statusText }: Response, answer: unknown): string {
   return detail === undefined ? message : `${message}: ${detail}`
 }
 
-/** Why the server refused a stream; browsers keep that from those who listen to events. */
+/** Fetches the error for a refused event stream, which EventSource does not expose. */
 export async function refusalOf(url: string): Promise<string> {
   const cancel = new AbortController()
   try {
-    const response = await answerOf(url, { signal: cancel.signal })
+    const response = await send(url, { signal: cancel.signal })
     if (response.ok) return 'The connection was lost.'
     return errorTextOf(response, await response.json())
   } catch (error) {
@@ -79,7 +79,7 @@ export async function refusalOf(url: string): Promise<string> {
   }
 }
 
-async function answerOf(url: string, init: RequestInit): Promise<Response> {
+async function send(url: string, init: RequestInit): Promise<Response> {
   try {
     return await fetch(url, init)
   } catch {
@@ -87,25 +87,25 @@ async function answerOf(url: string, init: RequestInit): Promise<Response> {
   }
 }
 
-export function get<Answer>(
+export function get<Result>(
   path: string,
   params?: Readonly<Record<string, string | undefined>>,
-): Promise<Answer> {
+): Promise<Result> {
   return request('GET', apiUrl(path, params))
 }
 
-export function post<Answer>(path: string, body: unknown): Promise<Answer> {
+export function post<Result>(path: string, body: unknown): Promise<Result> {
   return request('POST', apiUrl(path), body)
 }
 
-export function put<Answer>(
+export function put<Result>(
   path: string,
   params: Readonly<Record<string, string | undefined>>,
   body: unknown,
-): Promise<Answer> {
+): Promise<Result> {
   return request('PUT', apiUrl(path, params), body)
 }
 
-export function remove<Answer>(path: string, body?: unknown): Promise<Answer> {
+export function remove<Result>(path: string, body?: unknown): Promise<Result> {
   return request('DELETE', apiUrl(path), body)
 }

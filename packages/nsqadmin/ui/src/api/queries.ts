@@ -1,4 +1,4 @@
-// What the page asks, by name. Those that are `live` are asked again at each refresh.
+// Query definitions. Those marked `live` are refetched on every refresh.
 
 import { queryOptions } from '@tanstack/react-query'
 
@@ -22,12 +22,12 @@ import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import type { Queue } from './actions.ts'
 import { get, setCsrfToken } from './client.ts'
 import type {
-  ChannelAnswer,
-  InactiveAnswer,
-  NodeAnswer,
-  NodesAnswer,
-  TopicAnswer,
-} from './answers.ts'
+  ChannelResponse,
+  InactiveResponse,
+  NodeResponse,
+  NodesResponse,
+  TopicResponse,
+} from './responses.ts'
 
 const live = { meta: { live: true } }
 
@@ -56,7 +56,7 @@ export const topicsQuery = queryOptions({
 export function topicQuery(topic: string) {
   return queryOptions({
     queryKey: ['topic', topic],
-    queryFn: () => get<TopicAnswer>(topicPath(topic)),
+    queryFn: () => get<TopicResponse>(topicPath(topic)),
     ...live,
   })
 }
@@ -72,12 +72,12 @@ export function topicDetailQuery(topic: string) {
 export function channelQuery(topic: string, channel: string) {
   return queryOptions({
     queryKey: ['channel', topic, channel],
-    queryFn: () => get<ChannelAnswer>(channelPath(topic, channel)),
+    queryFn: () => get<ChannelResponse>(channelPath(topic, channel)),
     ...live,
   })
 }
 
-/** Asked once a visit: it changes with an nsqd's version only. */
+/** Fetched once per visit, because it changes only with nsqd's version. */
 export function featuresQuery(topic: string) {
   return queryOptions({
     queryKey: ['features', topic],
@@ -94,17 +94,17 @@ export function settingsQuery({ topic, channel }: Queue) {
   })
 }
 
-/** Dead letters, only those that are meant. */
+/** The dead letters that match a filter. */
 export function deadQuery(topic: string, channel: string, choice: DeadChoice = {}) {
   return queryOptions({
     queryKey: ['dead', topic, channel, choice],
     queryFn: () => get<DeadLetters>('/dead', { topic, channel, ...choice }),
-    // nsqd reads the whole pile to find some of it, which is not for every few seconds.
+    // A filter makes nsqd scan all dead letters, which is too expensive to repeat every few seconds.
     ...(Object.keys(choice).length === 0 ? live : {}),
   })
 }
 
-/** What a channel, or a new one, would get from a place on. */
+/** Previews the backlog of an existing or new channel at a position. */
 export function startQuery({ topic, channel }: Queue, at: string) {
   return queryOptions({
     queryKey: ['start', topic, channel, at],
@@ -115,7 +115,7 @@ export function startQuery({ topic, channel }: Queue, at: string) {
 
 export const nodesQuery = queryOptions({
   queryKey: ['nodes'],
-  queryFn: () => get<NodesAnswer>('/nodes'),
+  queryFn: () => get<NodesResponse>('/nodes'),
   ...live,
 })
 
@@ -128,14 +128,14 @@ export const nodeSummariesQuery = queryOptions({
 export function nodeQuery(node: string) {
   return queryOptions({
     queryKey: ['node', node],
-    queryFn: () => get<NodeAnswer>(nodePath(node)),
+    queryFn: () => get<NodeResponse>(nodePath(node)),
     ...live,
   })
 }
 
 export const inactiveQuery = queryOptions({
   queryKey: ['inactive'],
-  queryFn: () => get<InactiveAnswer>('/topics', { inactive: 'true' }),
+  queryFn: () => get<InactiveResponse>('/topics', { inactive: 'true' }),
   ...live,
 })
 
@@ -147,7 +147,7 @@ export const auditQuery = queryOptions({
 
 export type HistoryRange = '1h' | '24h'
 
-/** Of the cluster when nothing is named. */
+/** The subject of a history; the whole cluster if empty. */
 export interface HistoryOf {
   readonly topic?: string
   readonly channel?: string

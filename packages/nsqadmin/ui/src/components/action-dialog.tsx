@@ -1,4 +1,4 @@
-// Asks before something is done, has it done, and says what came of it on each node.
+// Confirms an action, runs it and shows the result on each node.
 
 import { useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent, type ReactNode } from 'react'
@@ -13,16 +13,16 @@ import { errorText } from './ui.tsx'
 export interface Action {
   readonly title: string
   readonly text: ReactNode
-  /** On the button. */
+  /** The label of the confirm button. */
   readonly verb: string
-  /** What must be typed first, for what can't be undone. */
+  /** Text that the user must type to confirm an irreversible action. */
   readonly typed?: string
-  /** Set for what can't be undone but needs no typing. */
+  /** Marks an irreversible action that needs no typed confirmation. */
   readonly isDestructive?: boolean
-  /** On the button that closes the dialog, where "Cancel" would be ambiguous. */
+  /** The label of the dismiss button, where "Cancel" would be ambiguous. */
   readonly dismiss?: string
   readonly run: () => Promise<ActionResult | BulkResult>
-  /** After it worked and the result was seen. */
+  /** Called when the user closes the result. */
   readonly onDone?: (() => void) | undefined
 }
 
@@ -36,14 +36,14 @@ type State =
   | { readonly kind: 'running' }
   | { readonly kind: 'done'; readonly outcome: Outcome }
 
-/** Of a bulk action, the name of each target stands before the node. */
+/** For a bulk action, prefixes each node with the name of its target. */
 function outcomeOf(result: ActionResult | BulkResult): Outcome {
   if (!('targets' in result)) return result
   const results = result.targets.flatMap(({ topic, channel, message, results: nodes }) => {
     const name = channel === undefined ? topic : `${topic}/${channel}`
     const named = nodes.map((one) => ({ ...one, node: `${name} on ${one.node}` }))
-    const isSaid = message === '' || named.some(({ ok }) => !ok)
-    return isSaid ? named : [...named, { node: name, ok: false, error: message }]
+    const isReported = message === '' || named.some(({ ok }) => !ok)
+    return isReported ? named : [...named, { node: name, ok: false, error: message }]
   })
   return { results, message: result.message }
 }
@@ -80,20 +80,20 @@ export function ActionDialog({ action, onClose }: ActionDialogProps) {
       {state.kind === 'done' ? (
         <Results outcome={state.outcome} onClose={close} />
       ) : (
-        <Question action={action} state={state} onRun={() => void run()} onClose={close} />
+        <Confirmation action={action} state={state} onRun={() => void run()} onClose={close} />
       )}
     </Dialog>
   )
 }
 
-interface QuestionProps {
+interface ConfirmationProps {
   readonly action: Action
   readonly state: Exclude<State, { kind: 'done' }>
   readonly onRun: () => void
   readonly onClose: () => void
 }
 
-function Question({ action, state, onRun, onClose }: QuestionProps) {
+function Confirmation({ action, state, onRun, onClose }: ConfirmationProps) {
   const [typed, setTyped] = useState('')
   const isRunning = state.kind === 'running'
   const isTyped = action.typed === undefined || typed === action.typed

@@ -1,15 +1,15 @@
-// The buttons that act on many topics, or many channels of one, at once.
+// Buttons that act on several topics or channels at once.
 
 import { Button, Row } from '@tsq/ui'
 import { formatCount, plural } from '@tsq/ui/format'
 
 import type { BulkRequest } from '../../../src/api.ts'
 import { actOnMany, type Queue } from '../api/actions.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { useMay } from '../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
 
-/** As many as one bulk request takes. */
+/** Maximum number of targets in a bulk request. */
 const BULK_LIMIT = 1000
 
 interface BulkActionsProps {
@@ -19,7 +19,7 @@ interface BulkActionsProps {
 }
 
 export function BulkActions({ kind, targets, onDone }: BulkActionsProps) {
-  const ask = useAsk()
+  const ask = useConfirm()
   const mayDelete = useMay('admin')
   const isTooMany = targets.length > BULK_LIMIT
   const button = (action: BulkRequest['action'], isLoss: boolean) => (
@@ -45,7 +45,7 @@ export function BulkActions({ kind, targets, onDone }: BulkActionsProps) {
 }
 
 const VERBS = { pause: 'Pause', unpause: 'UnPause', empty: 'Empty', delete: 'Delete' } as const
-/** As many names as the question lists. */
+/** Maximum number of names listed in the confirmation. */
 const NAMED = 5
 
 function bulkAction(

@@ -40,12 +40,12 @@ export function Charts({ of }: { readonly of: HistoryOf }) {
     >
       {error === null ? undefined : <Notice tone="bad">{errorText(error)}</Notice>}
       <Warnings message={data?.message} />
-      {data === undefined ? <div className={styles['canvas']} /> : <Drawn history={data} />}
+      {data === undefined ? <div className={styles['canvas']} /> : <HistoryCharts history={data} />}
     </Panel>
   )
 }
 
-function Drawn({ history }: { readonly history: History }) {
+function HistoryCharts({ history }: { readonly history: History }) {
   const charts = useMemo(() => {
     const first = firstShown(history)
     const times = timesOf(history, history.depth.length).slice(first)

@@ -54,13 +54,13 @@ export function rateText(rate: number | undefined): string {
 
 type Depths = Pick<TopicStats, 'depth' | 'memory_depth' | 'backend_depth'>
 
-/** What waits of a topic: at the topic itself or in its fullest channel, whichever is more. */
+/** The deepest queue among a topic and its channels. */
 export function fullestOf(topic: TopicStats): Depths {
   const queues: readonly Depths[] = [topic, ...(topic.channels ?? [])]
   return queues.reduce((fullest, queue) => (queue.depth > fullest.depth ? queue : fullest))
 }
 
-/** A column of what waits, and one of where that is. */
+/** Columns for the depth and for its split between memory and disk. */
 export function depthColumns<Row>(
   depthsOf: (row: Row) => Depths,
   total?: Depths,
@@ -91,12 +91,12 @@ export function memoryAndDisk({ memory_depth, backend_depth }: Depths): string {
 
 const TREND_TONES = { growing: 'warn', draining: 'good', steady: 'plain' } as const
 
-/** How long the oldest message has waited, and whether the queue grows or when it is drained. */
+/** The age of the oldest message, and the queue's trend or time to drain. */
 export function lagColumn<Row>(lagOf: (row: Row) => Lag | undefined): Column<Row> {
   return {
     id: 'lag',
     label: 'Lag',
-    title: 'How long the oldest message has waited, and whether there are more and more',
+    title: 'How long the oldest message has waited, and whether the backlog is growing',
     sortBy: (row) => lagOf(row)?.oldest_ms ?? -1,
     cell: (row) => <LagText lag={lagOf(row)} />,
   }
@@ -113,7 +113,7 @@ function LagText({ lag }: { readonly lag: Lag | undefined }) {
   )
 }
 
-/** One column a percentile that any row measures, under one band. `total` is that of all rows together. */
+/** One column per percentile that any row has, under a common header. `total` covers all rows. */
 export function latencyColumns<Row>(
   rows: readonly Row[],
   latencyOf: (row: Row) => Latency | null | undefined,
@@ -154,7 +154,7 @@ const DELIVERY_COLORS = {
   global: styles['global'],
 } as const
 
-/** How near its consumers a channel delivered, as a bar; the shares in its tooltip and to readers. */
+/** A bar of zone-local, region-local and global deliveries, with the percentages as its tooltip and label. */
 export function DeliveryBar({ channel }: { readonly channel: ChannelStats }) {
   const shares = deliveryShares(channel)
   if (shares.length === 0) return '–'
@@ -178,7 +178,7 @@ export function clientKey(client: ClientStats): string {
   return `${client.node} ${client.remote_address} ${client.client_id}`
 }
 
-/** @param withNode whether the clients may be of several nodes */
+/** @param withNode whether to show each client's node. */
 export function clientColumns(withNode: boolean): Column<ClientStats>[] {
   const node: Column<ClientStats> = {
     id: 'node',

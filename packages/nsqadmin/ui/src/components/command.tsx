@@ -1,11 +1,10 @@
 import styles from './command.module.css'
 
 interface CommandProps {
-  /** Each a line. */
   readonly lines: readonly string[]
 }
 
-/** What does the same in a terminal. */
+/** Shows the equivalent CLI commands. */
 export function Command({ lines }: CommandProps) {
   if (lines.length === 0) return undefined
   return (

@@ -1,4 +1,4 @@
-// Messages of a channel that failed too often: why, and what becomes of them.
+// Lists, filters, returns and drops a channel's dead letters.
 
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
@@ -8,19 +8,19 @@ import { formatCount, formatDate, plural } from '@tsq/ui/format'
 import type { DeadChoice, DeadLetters, DeadRequest, PeekedMessage } from '../../../src/api.ts'
 import { settleDead } from '../api/actions.ts'
 import { deadQuery } from '../api/queries.ts'
-import { deathOf, outcomeText, returnCommand } from '../lib/dead-letters.ts'
+import { causeOf, outcomeText, returnCommand } from '../lib/dead-letters.ts'
 import { channelPath } from '../lib/routes.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { useMay } from '../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
 import { Command } from './command.tsx'
 import styles from './dead-letters.module.css'
-import { NotEverywhere } from './features.tsx'
+import { UnsupportedNodes } from './features.tsx'
 import { MessageDetails, MessageList } from './message.tsx'
 import { Outcome } from './outcome.tsx'
-import { Asked, Link, Warnings } from './ui.tsx'
+import { QueryResult, Link, Warnings } from './ui.tsx'
 
-/** Returns some letters, or all that match the filter. */
+/** Returns the given dead letters, or all that match the filter. */
 type Return = (letters?: readonly PeekedMessage[]) => void
 
 const NONE: ReadonlySet<string> = new Set()
@@ -55,14 +55,14 @@ export function DeadLettersView({ topic, channel }: DeadLettersProps) {
     })
   return (
     <>
-      <NotEverywhere topic={topic} feature="dead" />
+      <UnsupportedNodes topic={topic} feature="dead" />
       {isFiltered || letters.data?.count ? (
         <Filter choice={choice} onChange={setChoice} />
       ) : undefined}
       <Outcome of={settling} done={(count) => outcomeText(count, settling.data?.left ?? 0)} />
-      <Asked query={letters}>
+      <QueryResult query={letters}>
         {(data) => (
-          <Letters
+          <DeadLetterList
             topic={topic}
             channel={channel}
             choice={choice}
@@ -70,7 +70,7 @@ export function DeadLettersView({ topic, channel }: DeadLettersProps) {
             onReturn={settling.isPending ? undefined : returnLetters}
           />
         )}
-      </Asked>
+      </QueryResult>
     </>
   )
 }
@@ -88,7 +88,7 @@ function Filter({ choice: { why = '', where = '' }, onChange }: FilterProps) {
   }
   return (
     <form onSubmit={submit} className={styles['filter']}>
-      <Field label="Why they died">
+      <Field label="Failure reason">
         <select
           className={inputClass}
           value={why}
@@ -120,20 +120,20 @@ function choiceOf(why: string, where: string): DeadChoice {
   return { ...(why !== '' && { why }), ...(value !== '' && { where: value }) }
 }
 
-interface LettersProps extends DeadLettersProps {
+interface DeadLetterListProps extends DeadLettersProps {
   readonly choice: DeadChoice
   readonly letters: DeadLetters
-  /** Undefined while it is at work. */
+  /** Undefined while a request is pending. */
   readonly onReturn: Return | undefined
 }
 
-function Letters({ topic, channel, choice, letters, onReturn }: LettersProps) {
-  const { count, messages, message, topic: pile } = letters
+function DeadLetterList({ topic, channel, choice, letters, onReturn }: DeadLetterListProps) {
+  const { count, messages, message, topic: deadTopic } = letters
   const [chosen, setChosen] = useState(NONE)
   const mayAct = useMay('operator')
   const some = messages.filter((one) => chosen.has(keyOf(one)))
   const what = some.length > 0 ? `${some.length} chosen` : `all ${formatCount(count)}`
-  const ask = useAsk()
+  const ask = useConfirm()
   const drop = (): void =>
     ask(
       some.length > 0
@@ -175,7 +175,7 @@ function Letters({ topic, channel, choice, letters, onReturn }: LettersProps) {
       ) : undefined}
       <MessageList>
         {messages.map((letter) => (
-          <Letter
+          <DeadLetterItem
             key={keyOf(letter)}
             topic={topic}
             channel={channel}
@@ -192,8 +192,8 @@ function Letters({ topic, channel, choice, letters, onReturn }: LettersProps) {
             Drop {what}
           </Button>
         ) : undefined}
-        {pile === null ? undefined : (
-          <Link to={channelPath(pile, 'kept')}>The same as a topic: {pile}</Link>
+        {deadTopic === null ? undefined : (
+          <Link to={channelPath(deadTopic, 'kept')}>Dead-letter topic: {deadTopic}</Link>
         )}
       </div>
     </>
@@ -205,7 +205,7 @@ interface NothingProps extends DeadLettersProps {
 }
 
 function Nothing({ topic, channel, choice }: NothingProps) {
-  if (Object.keys(choice).length > 0) return <Notice>No such dead letter.</Notice>
+  if (Object.keys(choice).length > 0) return <Notice>No dead letter matches the filter.</Notice>
   return (
     <Notice tone="good">
       No dead letters. Messages come here after as many failed deliveries as{' '}
@@ -244,17 +244,17 @@ function dropAllAction(topic: string, channel: string, choice: DeadChoice, count
   }
 }
 
-interface LetterProps extends DeadLettersProps {
+interface DeadLetterItemProps extends DeadLettersProps {
   readonly letter: PeekedMessage
   readonly isChosen: boolean
   readonly onChoose: () => void
   readonly onReturn: Return | undefined
 }
 
-function Letter({ topic, channel, letter, isChosen, onChoose, onReturn }: LetterProps) {
+function DeadLetterItem({ topic, channel, letter, isChosen, onChoose, onReturn }: DeadLetterItemProps) {
   const mayAct = useMay('operator')
-  const ask = useAsk()
-  const { why, sentence, attempts, at } = deathOf(letter)
+  const ask = useConfirm()
+  const { why, sentence, attempts, at } = causeOf(letter)
   return (
     <li className={styles['letter']}>
       {mayAct ? (
@@ -273,10 +273,10 @@ function Letter({ topic, channel, letter, isChosen, onChoose, onReturn }: Letter
             <span>{attempts} attempts</span>
           </>
         }
-        story={
+        details={
           <div className={styles['actions']}>
             <p>
-              {sentence} {at === undefined ? '' : `It died ${formatDate(at)}.`}
+              {sentence} {at === undefined ? '' : `Dead-lettered at ${formatDate(at)}.`}
             </p>
             {mayAct ? (
               <Button

@@ -6,21 +6,21 @@ import styles from './filter-box.module.css'
 
 interface FilterBoxProps {
   readonly label: string
-  /** Of the address, where the text is kept. */
+  /** The URL parameter that stores the text. */
   readonly param?: string
   readonly error?: string | undefined
 }
 
-/** Typing settles for this long before the address changes. */
+/** Debounce delay before the URL is updated. */
 const SETTLE_MS = 120
 
-/** A filter kept in the address. `/` leads to it. */
+/** A filter stored in the URL. The `/` key focuses it. */
 export function FilterBox({ label, param = 'q', error }: FilterBoxProps) {
   const [params, change] = useParams()
   const kept = params.get(param) ?? ''
   const [typed, setTyped] = useState(kept)
   const [seen, setSeen] = useState(kept)
-  // The address changed by itself: a link, or back and forward.
+  // The URL changed through a link or the browser's history.
   if (kept !== seen) {
     setSeen(kept)
     setTyped(kept)

@@ -1,4 +1,4 @@
-// What the nodes of a cluster without nsqlookupd think of each other.
+// Gossip membership in the list of nodes.
 
 import type { NodeInfo } from '@tsq/clusterinfo'
 import { Badge } from '@tsq/ui'
@@ -7,7 +7,7 @@ import { plural } from '@tsq/ui/format'
 import type { NodeGossip, NodeSummary } from '../../../src/api.ts'
 import type { Column } from './table.tsx'
 
-/** Whether a node is there to the others, and its incarnation. */
+/** A node's state as the others see it, and its incarnation. */
 export function gossipColumn(
   summaryOf: (node: NodeInfo) => NodeSummary | undefined,
 ): Column<NodeInfo> {
@@ -16,7 +16,7 @@ export function gossipColumn(
     id: 'gossip',
     label: 'Gossip',
     title:
-      'How the other nodes see it, and its incarnation, which grows whenever it has to say that it is alive',
+      'How the other nodes see it, and its incarnation, which increases whenever it refutes a suspicion',
     sortBy: (node) => -(gossipOf(node)?.doubted_by.length ?? 0),
     cell: (node) => {
       const gossip = gossipOf(node)
@@ -26,15 +26,15 @@ export function gossipColumn(
 }
 
 function GossipState({ gossip }: { readonly gossip: NodeGossip }) {
-  const { incarnation, member_count: count, doubted_by: doubts } = gossip
+  const { incarnation, member_count: count, doubted_by: suspicions } = gossip
   return (
     <>
-      {doubts.length === 0 ? (
+      {suspicions.length === 0 ? (
         <Badge tone="good" title={`It sees ${plural(count, 'node')}, itself included`}>
           alive
         </Badge>
       ) : undefined}
-      {doubts.map(({ node, state, incarnation: known }) => (
+      {suspicions.map(({ node, state, incarnation: known }) => (
         <Badge
           key={node}
           tone={state === 'dead' ? 'bad' : 'warn'}

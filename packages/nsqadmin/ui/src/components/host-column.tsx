@@ -10,7 +10,7 @@ interface NodeLinkProps {
   readonly node: string
 }
 
-/** `hostname:port` leading to the node; where the hostname is not the address, both are said. */
+/** A link to the node as `hostname:port`, with its address too if that differs. */
 function NodeLink({ hostname, node }: NodeLinkProps) {
   const colon = node.lastIndexOf(':')
   const address = node.slice(0, colon)

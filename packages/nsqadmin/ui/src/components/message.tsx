@@ -1,4 +1,4 @@
-// One message: what is known of it, and its body as JSON, text or bytes. Always text, whatever is in it.
+// One message: its metadata, and its body as JSON, text or hex. The body is never rendered as HTML.
 
 import { useMemo, useState, type ReactNode } from 'react'
 import { Button, classes, Segments } from '@tsq/ui'
@@ -14,8 +14,8 @@ const LABELS = { json: 'JSON', text: 'Text', hex: 'Hex' } as const
 interface MessageProps {
   readonly message: TailedMessage & Pick<PeekedMessage, 'headers'>
   readonly labels?: ReactNode
-  /** What else is to be said when it is open. */
-  readonly story?: ReactNode
+  /** Extra content for the expanded view. */
+  readonly details?: ReactNode
 }
 
 /** @param props.action a button at the end of the line. */
@@ -28,8 +28,8 @@ export function Message({ action, ...props }: MessageProps & { readonly action?:
   )
 }
 
-/** One line; pressed it opens. */
-export function MessageDetails({ message, labels, story }: MessageProps) {
+/** A one-line summary that expands on click. */
+export function MessageDetails({ message, labels, details }: MessageProps) {
   const { body_base64: base64, truncated } = message
   const body = useMemo(() => readBody(base64, truncated), [base64, truncated])
   const [isOpen, setIsOpen] = useState(false)
@@ -41,7 +41,7 @@ export function MessageDetails({ message, labels, story }: MessageProps) {
         <code className={styles['preview']}>{previewOf(body)}</code>
         <span>{formatBytes(message.body_bytes)}</span>
       </summary>
-      {isOpen ? <Opened message={message} body={body} story={story} /> : undefined}
+      {isOpen ? <Opened message={message} body={body} details={details} /> : undefined}
     </details>
   )
 }
@@ -50,7 +50,7 @@ interface OpenedProps extends Omit<MessageProps, 'labels'> {
   readonly body: Body
 }
 
-function Opened({ message, body, story }: OpenedProps) {
+function Opened({ message, body, details }: OpenedProps) {
   const [chosen, setChosen] = useState<BodyFormat>()
   const format = body.formats.find((one) => one === chosen) ?? body.formats[0]!
   const shown = useMemo(() => showBody(body, format), [body, format])
@@ -59,7 +59,7 @@ function Opened({ message, body, story }: OpenedProps) {
       <div className={styles['head']}>
         <code>{message.id}</code>
         <span>{formatDate(millisecondsOf(message.timestamp_ns))}</span>
-        {story === undefined ? <span>attempts {message.attempts}</span> : undefined}
+        {details === undefined ? <span>attempts {message.attempts}</span> : undefined}
         <span>{message.node}</span>
         <span className={styles['formats']}>
           <Segments
@@ -76,7 +76,7 @@ function Opened({ message, body, story }: OpenedProps) {
           ) : undefined}
         </span>
       </div>
-      {story === undefined ? undefined : <div className={styles['story']}>{story}</div>}
+      {details === undefined ? undefined : <div className={styles['story']}>{details}</div>}
       <Headers headers={message.headers ?? {}} />
       {/* Scrolled by keyboard as well, hence the tab stop. */}
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex */}

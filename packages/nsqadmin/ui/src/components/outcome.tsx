@@ -11,11 +11,11 @@ interface OutcomeProps {
     readonly data: ActionResult | undefined
     readonly error: unknown
   }
-  /** What was done, given the messages on all nodes. */
+  /** The success text, given the message count over all nodes. */
   readonly done: (messages: number) => string
 }
 
-/** What came of an action that was not asked about in a dialog. */
+/** The result of an action that ran without a dialog. */
 export function Outcome({ of: { data, error }, done }: OutcomeProps) {
   const worked = data?.results.filter(({ ok }) => ok) ?? []
   const failed = data?.results.filter(({ ok }) => !ok) ?? []

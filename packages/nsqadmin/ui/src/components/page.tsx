@@ -8,15 +8,15 @@ interface PageProps {
   /** Beside the title: labels such as `paused`. */
   readonly labels?: ReactNode
   readonly actions?: ReactNode
-  /** The way here, outermost first; the page itself is its last. */
+  /** Breadcrumbs, outermost first, without the page itself. */
   readonly trail?: readonly { readonly label: string; readonly to: string }[]
   readonly children: ReactNode
 }
 
-/** The first page's start the browser announces itself. */
+/** The browser announces the first page to screen readers itself. */
 let isFirstPage = true
 
-/** A page's title, the way to it and what can be done. A reader lands on the title when a page opens. */
+/** A page's title, breadcrumbs and actions. Navigation moves the focus to the title, for screen readers. */
 export function Page({ title, labels, actions, trail, children }: PageProps) {
   const heading = useRef<HTMLHeadingElement>(null)
   useEffect(() => {

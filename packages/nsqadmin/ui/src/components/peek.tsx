@@ -1,4 +1,4 @@
-// Messages seen without being taken: waiting, in flight, deferred.
+// Shows waiting, in-flight and deferred messages without consuming them.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
@@ -9,12 +9,12 @@ import type { CancelRequest, MessageState, PeekedMessage, PeekResult } from '../
 import { cancelMessage } from '../api/actions.ts'
 import { peekQuery } from '../api/queries.ts'
 import { maySee } from '../lib/roles.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { useParams } from '../state/location.ts'
 import { useMay, useSession } from '../state/session.tsx'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
-import { Asked, Warnings } from './ui.tsx'
+import { QueryResult, Warnings } from './ui.tsx'
 
 const STATES = [
   { value: 'waiting', label: 'Waiting' },
@@ -25,12 +25,12 @@ const LIMITS = [10, 50, 100]
 
 interface PeekProps {
   readonly topic: string
-  /** To choose from; without any, messages wait at the topic itself. */
+  /** The selectable channels. Without any, messages wait in the topic itself. */
   readonly channels: readonly string[]
   readonly nodes: readonly string[]
 }
 
-/** Whether these people may see messages, and any of the nodes can show them: nsqd 1.3.0 can't. Asked once a visit. */
+/** Whether the user may see messages and any node supports `/peek`, which nsqd 1.3.0 lacks. Fetched once per visit. */
 export function useHasPeek({ topic, channels, nodes }: PeekProps): boolean {
   const isAllowed = maySee(useSession(), 'operator')
   const { data } = useQuery({
@@ -98,12 +98,12 @@ export function Peek({ topic, channels, nodes }: PeekProps) {
           </select>
         </Field>
         <Button onClick={() => void peek.refetch()} disabled={peek.isFetching}>
-          Look again
+          Refresh list
         </Button>
       </div>
-      <Asked query={peek}>
+      <QueryResult query={peek}>
         {(data) => <Peeked topic={topic} result={data} at={peek.dataUpdatedAt} />}
-      </Asked>
+      </QueryResult>
     </>
   )
 }
@@ -111,7 +111,7 @@ export function Peek({ topic, channels, nodes }: PeekProps) {
 interface PeekedProps {
   readonly topic: string
   readonly result: PeekResult
-  /** When it was asked, in milliseconds. */
+  /** When the result was fetched, in milliseconds. */
   readonly at: number
 }
 
@@ -122,13 +122,13 @@ function Peeked({ topic, result, at }: PeekedProps) {
     <>
       <Warnings message={message} />
       {unsupported.length === 0 ? undefined : (
-        <Notice>Can't be looked into: {unsupported.join(', ')}</Notice>
+        <Notice>These nodes cannot show messages: {unsupported.join(', ')}</Notice>
       )}
       {messages.length === 0 ? (
         <Notice>No such message.</Notice>
       ) : (
         <>
-          <p role="status">{plural(messages.length, 'message')}, seen without being taken.</p>
+          <p role="status">{plural(messages.length, 'message')}, shown without being consumed.</p>
           <MessageList>
             {messages.map((one) => (
               <Message
@@ -150,7 +150,7 @@ function Peeked({ topic, result, at }: PeekedProps) {
 }
 
 function CancelButton({ topic, id }: CancelRequest) {
-  const ask = useAsk()
+  const ask = useConfirm()
   const confirm = (): void =>
     ask({
       title: `Cancel message ${id}?`,

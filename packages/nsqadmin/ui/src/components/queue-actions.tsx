@@ -1,9 +1,9 @@
-// The buttons that act on a topic or a channel, for those who may.
+// Buttons that act on a topic or channel, shown according to the user's role.
 
 import { Button } from '@tsq/ui'
 
 import { act, type Queue, type QueueAction } from '../api/actions.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { useMay } from '../state/session.tsx'
 import type { Action } from './action-dialog.tsx'
 
@@ -17,7 +17,7 @@ export function QueueActions({ queue, isPaused, onDeleted }: QueueActionsProps) 
   const mayAct = useMay('operator')
   const mayDelete = useMay('admin')
   const kind = queue.channel === undefined ? 'Topic' : 'Channel'
-  const ask = useAsk()
+  const ask = useConfirm()
   if (!mayAct) return undefined
   const askFor = (action: QueueAction): void => ask(queueAction(action, queue, onDeleted))
   return (
@@ -37,7 +37,7 @@ export function QueueActions({ queue, isPaused, onDeleted }: QueueActionsProps) 
   )
 }
 
-/** What is asked before a topic or channel is acted upon. */
+/** The confirmation dialog for an action on a topic or channel. */
 export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () => void): Action {
   const { topic, channel } = queue
   const name = channel === undefined ? topic : `${topic}/${channel}`
@@ -49,7 +49,7 @@ export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () =>
         title: `Pause ${name}?`,
         text:
           channel === undefined
-            ? 'Messages are still taken in, and wait at the topic: no channel gets more until it is unpaused.'
+            ? 'Publishing continues, and messages wait in the topic: no channel gets more until it is unpaused.'
             : 'Consumers of this channel get no more messages until it is unpaused. Messages wait.',
         verb: 'Pause',
         run,
@@ -59,7 +59,7 @@ export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () =>
     case 'empty':
       return {
         title: `Empty ${name}?`,
-        text: `Every message that waits in this ${kind} is thrown away, on every node. This can't be undone.`,
+        text: `Every message that waits in this ${kind} is discarded, on every node. This can't be undone.`,
         verb: 'Empty Queue',
         typed: channel ?? topic,
         run,
@@ -67,7 +67,7 @@ export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () =>
     case 'delete':
       return {
         title: `Delete ${name}?`,
-        text: `The ${kind} and all its messages go, on every node. This can't be undone.`,
+        text: `The ${kind} and all its messages are deleted, on every node. This can't be undone.`,
         verb: `Delete ${kind}`,
         typed: channel ?? topic,
         run,

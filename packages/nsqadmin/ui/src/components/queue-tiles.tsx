@@ -1,4 +1,4 @@
-// The figures at the top of a topic's or a channel's page.
+// The metrics at the top of a topic or channel page.
 
 import { Tile, Tiles } from '@tsq/ui'
 import { formatCount, formatRate } from '@tsq/ui/format'
@@ -9,7 +9,7 @@ import { formatWait, trendText } from '../lib/lag.ts'
 interface QueueTilesProps {
   readonly depth: number
   readonly clients: number
-  /** What only samples tell; undefined before there is one. */
+  /** Rates and lag from the sampler; undefined before the first sample. */
   readonly summary: QueueSummary | undefined
 }
 
@@ -21,7 +21,7 @@ export function QueueTiles({ depth, clients, summary }: QueueTilesProps) {
     <Tiles>
       <Tile label="Depth" value={formatCount(depth)} />
       <Tile
-        label="Oldest message waits"
+        label="Oldest message age"
         value={oldest === undefined || oldest === 0 ? '–' : formatWait(oldest)}
       />
       <Tile label="Trend" value={trend} />

@@ -1,4 +1,4 @@
-// A channel gets messages again, or a new one begins in the past.
+// Forms that seek a channel, or create one at an earlier position.
 
 import { useMutation, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
@@ -10,9 +10,9 @@ import { createQueue, seek } from '../api/actions.ts'
 import { channelPath } from '../lib/routes.ts'
 import { commandLine } from '../lib/settings.ts'
 import { Command } from './command.tsx'
-import { NotEverywhere } from './features.tsx'
+import { UnsupportedNodes } from './features.tsx'
 import { Outcome } from './outcome.tsx'
-import { type Found, PlaceForm } from './place-form.tsx'
+import { type PositionPreview, PositionForm } from './position-form.tsx'
 import { Link } from './ui.tsx'
 
 interface ReplayProps {
@@ -22,19 +22,19 @@ interface ReplayProps {
 
 export function Replay({ topic, channel }: ReplayProps) {
   const queries = useQueryClient()
-  const going = useMutation({
+  const seeking = useMutation({
     mutationFn: (request: SeekRequest) => seek(request),
     onSettled: () =>
       queries.invalidateQueries({ predicate: (query) => query.meta?.['live'] === true }),
   })
   return (
     <Panel title={`Deliver to ${channel} again`}>
-      <NotEverywhere topic={topic} feature="replay" />
+      <UnsupportedNodes topic={topic} feature="replay" />
       <p>
         The channel receives every message from this position on again. Other channels are not
         affected. The topic's <code>retain_for</code> sets how much history there is.
       </p>
-      <PlaceForm queue={{ topic, channel }}>
+      <PositionForm queue={{ topic, channel }}>
         {(found) =>
           found === undefined ? (
             <Row>
@@ -47,14 +47,14 @@ export function Replay({ topic, channel }: ReplayProps) {
               topic={topic}
               channel={channel}
               found={found}
-              isBusy={going.isPending}
-              onSeek={going.mutate}
+              isBusy={seeking.isPending}
+              onSeek={seeking.mutate}
             />
           )
         }
-      </PlaceForm>
+      </PositionForm>
       <Outcome
-        of={going}
+        of={seeking}
         done={(messages) => `Done. ${plural(messages, 'message')} on the way to ${channel}.`}
       />
     </Panel>
@@ -62,7 +62,7 @@ export function Replay({ topic, channel }: ReplayProps) {
 }
 
 interface ReplayButtonProps extends ReplayProps {
-  readonly found: Found
+  readonly found: PositionPreview
   readonly isBusy: boolean
   readonly onSeek: (request: SeekRequest) => void
 }
@@ -70,9 +70,9 @@ interface ReplayButtonProps extends ReplayProps {
 /** Keeps unread messages unless the user chooses to skip them, even if the count shown is out of date. */
 function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonProps) {
   const [skipsAt, setSkipsAt] = useState<string>()
-  const { place, messages, skipped } = found
+  const { position, messages, skipped } = found
   const keepsUnread =
-    skipped !== null && place !== 'beginning' && !(skipped > 0 && skipsAt === place)
+    skipped !== null && position !== 'beginning' && !(skipped > 0 && skipsAt === position)
   const flags = keepsUnread ? ['--keep-unread'] : []
   return (
     <>
@@ -82,7 +82,7 @@ function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonPro
             <input
               type="checkbox"
               checked={!keepsUnread}
-              onChange={() => setSkipsAt(keepsUnread ? place : undefined)}
+              onChange={() => setSkipsAt(keepsUnread ? position : undefined)}
             />{' '}
             Skip {plural(skipped, 'older unread message')}
           </label>
@@ -93,20 +93,20 @@ function ReplayButton({ topic, channel, found, isBusy, onSeek }: ReplayButtonPro
         <Button
           kind="primary"
           disabled={isBusy}
-          onClick={() => onSeek({ topic, channel, to: place, keep_unread: keepsUnread })}
+          onClick={() => onSeek({ topic, channel, to: position, keep_unread: keepsUnread })}
         >
           Replay {plural(messages, 'message')}
         </Button>
         <Command
-          lines={[commandLine(['tsq', 'channel', 'seek', topic, channel, place, ...flags])]}
+          lines={[commandLine(['tsq', 'channel', 'seek', topic, channel, position, ...flags])]}
         />
       </Row>
     </>
   )
 }
 
-function Skipped({ found }: { readonly found: Found | undefined }) {
-  if (found === undefined || found.skipped === 0 || found.place === 'beginning') return undefined
+function Skipped({ found }: { readonly found: PositionPreview | undefined }) {
+  if (found === undefined || found.skipped === 0 || found.position === 'beginning') return undefined
   return (
     <Notice tone="warn">
       {found.skipped === null
@@ -131,8 +131,8 @@ export function NewChannel({ topic }: NewChannelProps) {
   })
   const channel = name.trim()
   return (
-    <Panel title="New channel that begins in the past">
-      <NotEverywhere topic={topic} feature="replay" />
+    <Panel title="New channel from an earlier position">
+      <UnsupportedNodes topic={topic} feature="replay" />
       <Field label="Name of the channel">
         <input
           className={inputClass}
@@ -142,7 +142,7 @@ export function NewChannel({ topic }: NewChannelProps) {
           spellCheck={false}
         />
       </Field>
-      <PlaceForm queue={{ topic }}>
+      <PositionForm queue={{ topic }}>
         {(found) => (
           <>
             <Skipped found={found} />
@@ -150,7 +150,7 @@ export function NewChannel({ topic }: NewChannelProps) {
               <Button
                 kind="primary"
                 disabled={found === undefined || channel === '' || creating.isPending}
-                onClick={() => creating.mutate({ channel, from: found!.place })}
+                onClick={() => creating.mutate({ channel, from: found!.position })}
               >
                 {found === undefined
                   ? 'Create channel'
@@ -158,13 +158,13 @@ export function NewChannel({ topic }: NewChannelProps) {
               </Button>
               {found === undefined || channel === '' ? undefined : (
                 <Command
-                  lines={[commandLine(['tsq', 'channel', 'create', topic, channel, found.place])]}
+                  lines={[commandLine(['tsq', 'channel', 'create', topic, channel, found.position])]}
                 />
               )}
             </Row>
           </>
         )}
-      </PlaceForm>
+      </PositionForm>
       <Outcome
         of={creating}
         done={(messages) => `Created, with ${plural(messages, 'message')} to deliver.`}

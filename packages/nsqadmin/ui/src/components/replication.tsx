@@ -1,4 +1,4 @@
-// What is seen of replicated topics: a mark on each, and on a node's page its copies and what it took over.
+// The icon of replicated topics, and the replication section of a node's page.
 
 import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 import { Badge, Notice, Tile, Tiles, VisuallyHidden } from '@tsq/ui'
@@ -6,7 +6,7 @@ import { formatBytes, formatCount } from '@tsq/ui/format'
 
 import type { TopicSummary } from '../../../src/api.ts'
 import { formatWait } from '../lib/lag.ts'
-import { copyState, takeOverState } from '../lib/replication.ts'
+import { replicationStatus, adoptionStatus } from '../lib/replication.ts'
 import { countColumn } from './columns.tsx'
 import { Section } from './page.tsx'
 import styles from './replication.module.css'
@@ -14,7 +14,7 @@ import { Table, type Column } from './table.tsx'
 
 const MEANING = 'Replicated: its messages survive the loss of a node'
 
-/** Two sheets, one behind the other: small, since it may stand on every row of a list. */
+/** An icon of two stacked sheets, small enough for every row of a list. */
 export function ReplicatedMark() {
   return (
     <span className={styles['mark']} title={MEANING}>
@@ -26,7 +26,7 @@ export function ReplicatedMark() {
   )
 }
 
-/** The mark of a topic; words where only some of its nodes replicate it. */
+/** The icon, or a warning if only some of the topic's nodes replicate it. */
 export function ReplicatedLabel({ topic }: { readonly topic: TopicSummary | undefined }) {
   if (topic === undefined || topic.replicated_node_count === 0) return undefined
   const { replicated_node_count: replicated, node_count: nodes } = topic
@@ -38,15 +38,15 @@ export function ReplicatedLabel({ topic }: { readonly topic: TopicSummary | unde
   )
 }
 
-const HOME = 'The stream in NATS is called TSQ_ and this'
+const STREAM_HINT = 'In NATS, the name of the stream has the prefix TSQ_'
 
-const TAKEN_OVER_COLUMNS: readonly Column<AdoptedStream>[] = [
+const ADOPTED_COLUMNS: readonly Column<AdoptedStream>[] = [
   { id: 'from', label: 'From', cell: ({ from }) => from },
   {
     id: 'state',
     label: 'State',
     cell: (home) => {
-      const { tone, label } = takeOverState(home)
+      const { tone, label } = adoptionStatus(home)
       return <Badge tone={tone}>{label}</Badge>
     },
   },
@@ -58,43 +58,43 @@ const TAKEN_OVER_COLUMNS: readonly Column<AdoptedStream>[] = [
   },
   {
     id: 'all',
-    label: 'Taken over',
+    label: 'Adopted',
     isNumber: true,
     cell: ({ message_count: count }) => (count === null ? '–' : formatCount(count)),
   },
   countColumn('bytes', 'Size', ({ bytes }) => bytes, { cell: ({ bytes }) => formatBytes(bytes) }),
-  { id: 'home', label: 'Home', title: HOME, cell: ({ home }) => home },
+  { id: 'home', label: 'Replica stream', title: STREAM_HINT, cell: ({ home }) => home },
 ]
 
 export function NodeReplication({ replication }: { readonly replication: Replication }) {
-  const { tone, label, sentence } = copyState(replication)
+  const { tone, label, sentence } = replicationStatus(replication)
   const { adopted, last_ok_ms: lastOk, synced } = replication
   return (
     <>
-      <Section title="Copies in NATS" aside={<Badge tone={tone}>{label}</Badge>}>
+      <Section title="Replication" aside={<Badge tone={tone}>{label}</Badge>}>
         <Notice tone={tone === 'good' ? 'plain' : tone}>{sentence}</Notice>
         {synced === false ? <Notice tone="warn">{NOT_SYNCED}</Notice> : undefined}
         <Tiles>
           <Tile
-            label="Last confirmed"
+            label="Last acknowledged"
             value={lastOk === null ? 'never' : `${formatWait(lastOk)} ago`}
           />
-          <Tile label="To be confirmed" value={formatBytes(replication.waiting_bytes)} />
-          <Tile label="Without a copy" value={formatBytes(replication.without_copy_bytes)} />
-          <Tile label="Size of the copy" value={formatBytes(replication.bytes)} />
+          <Tile label="Unacknowledged" value={formatBytes(replication.waiting_bytes)} />
+          <Tile label="Not replicated" value={formatBytes(replication.without_copy_bytes)} />
+          <Tile label="Stream size" value={formatBytes(replication.bytes)} />
           <Tile
             label="NATS syncs"
             value={synced === null ? 'unknown' : synced ? 'at once' : 'later'}
           />
-          <Tile label="Home" value={replication.home || '–'} />
+          <Tile label="Replica stream" value={replication.home || '–'} />
         </Tiles>
       </Section>
       {adopted.length === 0 ? undefined : (
-        <Section title="Taken over from other nodes">
+        <Section title="Adopted from other nodes">
           <Table
-            label="Messages taken over from other nodes"
+            label="Messages adopted from other nodes"
             prefix="adopted."
-            columns={TAKEN_OVER_COLUMNS}
+            columns={ADOPTED_COLUMNS}
             rows={adopted}
             keyOf={({ home }) => home}
           />
@@ -105,5 +105,5 @@ export function NodeReplication({ replication }: { readonly replication: Replica
 }
 
 const NOT_SYNCED =
-  'NATS does not write to disk at once: should two of its machines lose power together, the last two minutes may be lost. ' +
+  'NATS does not fsync every write: if two of its machines lose power together, the last two minutes may be lost. ' +
   'Its setting sync_interval: always prevents that.'

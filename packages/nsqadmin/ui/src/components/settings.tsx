@@ -1,4 +1,4 @@
-// What is set for a topic or a channel, where each value comes from, and a form to change it on every node.
+// Shows a topic's or channel's settings with the source of each value, and changes them on every node.
 
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState, type FormEvent } from 'react'
@@ -19,10 +19,10 @@ import {
 } from '../lib/settings.ts'
 import { useMay } from '../state/session.tsx'
 import { Command } from './command.tsx'
-import { NotEverywhere } from './features.tsx'
+import { UnsupportedNodes } from './features.tsx'
 import { Outcome } from './outcome.tsx'
 import styles from './settings.module.css'
-import { Asked, Link, Warnings } from './ui.tsx'
+import { QueryResult, Link, Warnings } from './ui.tsx'
 
 const NO_EDITS: Edits = {}
 
@@ -30,8 +30,8 @@ export function SettingsView({ queue }: { readonly queue: Queue }) {
   const settings = useQuery(settingsQuery(queue))
   return (
     <>
-      <NotEverywhere topic={queue.topic} feature="settings" />
-      <Asked query={settings}>{(data) => <SettingsForm queue={queue} settings={data} />}</Asked>
+      <UnsupportedNodes topic={queue.topic} feature="settings" />
+      <QueryResult query={settings}>{(data) => <SettingsForm queue={queue} settings={data} />}</QueryResult>
     </>
   )
 }
@@ -59,15 +59,15 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
   }
   const merged = mergeSettings(settings.rows, settings.nodes)
   const groups = [
-    { title: 'Of the topic', rows: merged.filter((row) => !row.of_channels) },
+    { title: 'Topic settings', rows: merged.filter((row) => !row.of_channels) },
     {
-      title: queue.channel === undefined ? 'Of each of its channels' : 'Of this channel',
+      title: queue.channel === undefined ? 'Defaults for its channels' : 'Channel settings',
       rows: merged.filter((row) => row.of_channels),
     },
   ].filter(({ rows }) => rows.length > 0)
   const edit = (row: MergedSetting, text: string | undefined): void => {
     const { [row.name]: _old, ...rest } = edits
-    const isAsBefore = text === undefined || (text === row.own && row.counting.length === 1)
+    const isAsBefore = text === undefined || (text === row.own && row.effective.length === 1)
     setEdits(isAsBefore ? rest : { ...rest, [row.name]: text })
   }
   const damaged = settings.nodes.filter((node) => node.damaged).map(({ node }) => node)
@@ -107,7 +107,7 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
           </div>
         )}
       </form>
-      <Outcome of={saving} done={() => 'Saved. It counts at once, for what waits already too.'} />
+      <Outcome of={saving} done={() => 'Saved. The change applies at once, also to waiting messages.'} />
     </>
   )
 }
@@ -115,15 +115,15 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
 interface SettingProps {
   readonly topic: string
   readonly row: MergedSetting
-  /** What was typed; undefined for nothing. */
+  /** The edited value; undefined if unchanged. */
   readonly text: string | undefined
-  /** Undefined for who may not. */
+  /** Undefined if the user may not edit. */
   readonly onEdit: ((text: string | undefined) => void) | undefined
 }
 
 function Setting({ topic, row, text, onEdit }: SettingProps) {
-  const { name, doc, allowed, counting, ofChannels } = row
-  const isSet = counting.some(({ source }) => source === SET_HERE)
+  const { name, doc, allowed, effective, ofChannels } = row
+  const isSet = effective.some(({ source }) => source === SET_HERE)
   return (
     <li className={styles['setting']} data-changed={text !== undefined || undefined}>
       <div>
@@ -136,11 +136,11 @@ function Setting({ topic, row, text, onEdit }: SettingProps) {
         ))}
       </div>
       <div className={styles['values']}>
-        {counting.map(({ value, source, nodes }) => (
+        {effective.map(({ value, source, nodes }) => (
           <div key={`${source} ${value}`} className={styles['value']}>
             <code>{value || '–'}</code>
             <Badge tone={source === SET_HERE ? 'good' : 'plain'}>{source}</Badge>
-            {counting.length === 1 ? undefined : (
+            {effective.length === 1 ? undefined : (
               <Badge tone="warn">only on {nodes.join(', ')}</Badge>
             )}
           </div>
@@ -150,12 +150,12 @@ function Setting({ topic, row, text, onEdit }: SettingProps) {
         <div className={styles['edit']}>
           <Control row={row} text={text} onEdit={onEdit} />
           {isSet && text !== '' ? (
-            <Button kind="quiet" aria-label={`Take back ${name}`} onClick={() => onEdit('')}>
-              Take back
+            <Button kind="quiet" aria-label={`Reset ${name}`} onClick={() => onEdit('')}>
+              Reset
             </Button>
           ) : undefined}
           <p className={styles['doc']}>
-            {text === '' ? 'What was set here is taken back.' : allowed}
+            {text === '' ? 'The override will be removed.' : allowed}
           </p>
         </div>
       )}

@@ -1,4 +1,4 @@
-// What stands around every page: the way to the others, how often it asks again, the colours, and the keys.
+// The frame of every page: navigation, refresh interval, theme and keyboard shortcuts.
 
 import { useQueryClient } from '@tanstack/react-query'
 import { useEffect, useEffectEvent, useRef, useState, type ReactNode } from 'react'
@@ -21,9 +21,9 @@ import { Link } from './ui.tsx'
 interface PageLink {
   readonly to: string
   readonly label: string
-  /** The pages that belong to it. */
+  /** The pages on which the link is highlighted. */
   readonly pages: readonly Route['page'][]
-  /** Who sees it; everybody when left out. */
+  /** The role needed to see the link; `viewer` by default. */
   readonly role?: Role
 }
 
@@ -111,7 +111,7 @@ function User() {
   const leave = async (): Promise<void> => {
     await logOut().catch(() => undefined)
     await queries.invalidateQueries(sessionQuery)
-    // The next one to log in may not see what this one saw.
+    // The next user must not see this user's cached data.
     queries.removeQueries({ predicate: ({ queryKey: [name] }) => name !== 'session' })
   }
   return (

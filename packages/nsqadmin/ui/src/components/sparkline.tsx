@@ -3,7 +3,7 @@ import { sparkPoints } from '../lib/chart-data.ts'
 const WIDTH = 90
 const HEIGHT = 20
 
-/** The course of a number beside the number itself; says nothing that the number does not, so it is hidden from readers. */
+/** A small trend line next to a number. It is decorative, so it is hidden from screen readers. */
 export function Sparkline({ values }: { readonly values: readonly number[] }) {
   return (
     <svg width={WIDTH} height={HEIGHT} viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">

@@ -1,4 +1,4 @@
-// Every table of the page: sorted by a click on a head, in pages, with rows that can be chosen, and a total.
+// A table with sorting, pagination, row selection and a totals row.
 
 import type { ReactNode } from 'react'
 import { Button, classes, type Tone, VisuallyHidden } from '@tsq/ui'
@@ -12,17 +12,17 @@ import styles from './table.module.css'
 export interface Column<Row> {
   readonly id: string
   readonly label: string
-  /** In place of the label, where it is not plain text. */
+  /** Replaces the label in the header, for markup. */
   readonly head?: ReactNode
   readonly cell: (row: Row) => ReactNode
-  /** What the column is sorted by; without it, it is not. */
+  /** The sort key; the column is not sortable without it. */
   readonly sortBy?: (row: Row) => number | string
   readonly isNumber?: boolean
   /** Long text that may run over several lines. */
   readonly isWide?: boolean
   /** The cell in the row of totals. */
   readonly total?: ReactNode
-  /** Neighbouring columns with the same band stand under one head. */
+  /** Adjacent columns with the same band share a header. */
   readonly band?: string | undefined
   readonly title?: string
 }
@@ -33,16 +33,16 @@ export interface Selection {
 }
 
 interface TableProps<Row> {
-  /** Says what the table holds, to those who can't see where it stands. */
+  /** The accessible name. */
   readonly label: string
-  /** The first names the row. */
+  /** The first is the row header. */
   readonly columns: readonly Column<Row>[]
   readonly rows: readonly Row[]
   readonly keyOf: (row: Row) => string
   readonly toneOf?: (row: Row) => Tone
   readonly selection?: Selection | undefined
   readonly defaultSort?: Sort
-  /** Set before the names of the address's parameters, where a page has several tables. */
+  /** Prefix of the URL parameters, for pages with several tables. */
   readonly prefix?: string
   readonly hasTotal?: boolean
 }

@@ -1,4 +1,4 @@
-// Messages as they come, through a channel that lives only as long as somebody looks.
+// Live messages, through an ephemeral channel that exists only while the tail is open.
 
 import { useEffect, useState, type FormEvent } from 'react'
 import { Badge, Button, Field, inputClass, Notice } from '@tsq/ui'
@@ -10,10 +10,10 @@ import { formText } from '../lib/form-text.ts'
 import { Message, MessageList } from './message.tsx'
 import styles from './messages.module.css'
 
-/** As many messages as are kept on the page. */
-const KEPT = 100
+/** Maximum number of messages shown. */
+const MAX_SHOWN = 100
 const RATES = [1, 5, 10, 50]
-/** How often what came is shown: a burst costs one drawing, not one a message. */
+/** Interval between renders, so that a burst causes one render rather than one per message. */
 const DRAW_MS = 200
 
 interface TailOf {
@@ -27,26 +27,26 @@ interface Tailed {
   readonly total: number
   readonly skipped: number
   readonly state: 'connecting' | 'open' | 'ended'
-  /** What kept it from a node. */
+  /** The latest error from a node. */
   readonly problem?: string
-  /** Why it never began. */
+  /** Why the server refused the tail. */
   readonly refusal?: string
 }
 
 const NOTHING: Tailed = { messages: [], total: 0, skipped: 0, state: 'connecting' }
 
-/** What came on a tail since it was started. A new start is a new component. */
+/** The messages received since the tail started. A restart mounts a new component. */
 function useTail({ topic, filter, rate }: TailOf): Tailed {
   const [tailed, setTailed] = useState(NOTHING)
   useEffect(() => {
-    let came: TailedMessage[] = []
+    let received: TailedMessage[] = []
     let skipped = 0
     let total = 0
     let isOpen = false
     const url = apiUrl('/tail', { topic, filter, rate: String(rate) })
     const events = new EventSource(url)
     events.addEventListener('message', (event: MessageEvent) => {
-      came.push(JSON.parse(String(event.data)) as TailedMessage)
+      received.push(JSON.parse(String(event.data)) as TailedMessage)
     })
     events.addEventListener('skipped', (event: MessageEvent) => {
       skipped += (JSON.parse(String(event.data)) as { count: number }).count
@@ -60,7 +60,7 @@ function useTail({ topic, filter, rate }: TailOf): Tailed {
       setTailed((was) => ({ ...was, state: 'open' }))
     })
     events.addEventListener('error', () => {
-      // Not again by itself: the server ends tails that somebody forgot.
+      // Do not reconnect automatically: the server ends tails that were left open.
       events.close()
       setTailed((was) => ({ ...was, state: 'ended' }))
       if (isOpen) return
@@ -68,14 +68,14 @@ function useTail({ topic, filter, rate }: TailOf): Tailed {
     })
     const timer = setInterval(() => {
       const first = total
-      const fresh = came.map((one, i) => ({ ...one, key: first + i })).toReversed()
-      total += came.length
-      came = []
+      const fresh = received.map((one, i) => ({ ...one, key: first + i })).toReversed()
+      total += received.length
+      received = []
       const now = { total, skipped }
       setTailed((was) =>
         fresh.length === 0 && was.skipped === now.skipped
           ? was
-          : { ...was, ...now, messages: [...fresh, ...was.messages].slice(0, KEPT) },
+          : { ...was, ...now, messages: [...fresh, ...was.messages].slice(0, MAX_SHOWN) },
       )
     }, DRAW_MS)
     return () => {
@@ -104,7 +104,7 @@ export function Tail({ topic }: { readonly topic: string }) {
         <Field label="Only bodies with this text">
           <input className={inputClass} name="filter" data-search="" autoComplete="off" />
         </Field>
-        <Field label="Messages a second, at most">
+        <Field label="Maximum messages per second">
           <select className={inputClass} name="rate" defaultValue={10}>
             {RATES.map((rate) => (
               <option key={rate}>{rate}</option>
@@ -112,7 +112,7 @@ export function Tail({ topic }: { readonly topic: string }) {
           </select>
         </Field>
         <Button type="submit" kind="primary">
-          {started === undefined ? 'Start' : 'Start anew'}
+          {started === undefined ? 'Start' : 'Restart'}
         </Button>
         <Button disabled={started === undefined} onClick={() => setStarted(undefined)}>
           Stop
@@ -154,7 +154,7 @@ function RunningTail({ of }: { readonly of: TailOf }) {
 const STATE_TEXTS = {
   connecting: 'connecting',
   open: 'live',
-  ended: 'ended; start it anew',
+  ended: 'ended',
 } as const
 
 function TailState({ tailed: { state, total, skipped } }: { readonly tailed: Tailed }) {

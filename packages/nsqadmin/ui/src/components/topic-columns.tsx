@@ -1,4 +1,4 @@
-// The columns of a list of topics, all nodes together.
+// The columns of a list of topics, summed over all nodes.
 
 import type { TopicSummary } from '../../../src/api.ts'
 import { topicPath } from '../lib/routes.ts'
@@ -23,7 +23,7 @@ export const TOPIC_COLUMNS: readonly Column<TopicSummary>[] = [
   countColumn('depth', 'Depth', ({ depth }) => depth, {
     title: 'Of the topic itself or of its fullest channel, whichever is more',
   }),
-  { id: 'spark', label: 'Lately', cell: ({ spark }) => <Sparkline values={spark} /> },
+  { id: 'spark', label: 'Last 10 min', cell: ({ spark }) => <Sparkline values={spark} /> },
   lagColumn(({ lag }) => lag),
   countColumn('in-flight', 'In flight', (topic) => topic.in_flight_count),
   countColumn('deferred', 'Deferred', (topic) => topic.deferred_count),

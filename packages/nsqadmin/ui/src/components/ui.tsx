@@ -19,7 +19,7 @@ interface LinkProps {
   readonly title?: string | undefined
 }
 
-/** Goes in place; a click that asks for a new tab or window is left to the browser. */
+/** Navigates without a page load. Clicks that open a new tab or window are left to the browser. */
 export function Link({ to, children, className, isCurrent = false, title }: LinkProps) {
   const follow = (event: MouseEvent): void => {
     if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey || event.button !== 0)
@@ -46,16 +46,16 @@ export function PausedLabel({ isPaused }: { readonly isPaused: boolean }) {
 
 const TONES = { error: 'bad', warning: 'warn', done: 'good' } as const
 
-/** What an operator should look at, a notice each. */
+/** Shows each warning as a notice. */
 export function Notices({ warnings }: { readonly warnings: readonly Warning[] }) {
   return warnings.map(({ level, text, link }) => (
     <Notice key={text} tone={TONES[level]}>
-      {text} {link === undefined ? undefined : <Link to={link}>Look</Link>}
+      {text} {link === undefined ? undefined : <Link to={link}>View</Link>}
     </Notice>
   ))
 }
 
-/** The server's warning, when it has one: some did not answer, and what is shown lacks what they have. */
+/** Shows the server's warning, if any, such as that the data of an unreachable node is missing. */
 export function Warnings({ message }: { readonly message: string | undefined }) {
   if (!message) return undefined
   const text = explain(message)
@@ -63,7 +63,7 @@ export function Warnings({ message }: { readonly message: string | undefined }) 
   return (
     <Notice tone="warn">
       {text}
-      {isPart ? ' What is shown here is without it.' : ''}
+      {isPart ? ' Its data is missing from this page.' : ''}
     </Notice>
   )
 }
@@ -72,19 +72,19 @@ export function errorText(error: unknown): string {
   return explain(error instanceof Error ? error.message : String(error))
 }
 
-interface AskedProps<Data> {
+interface QueryResultProps<Data> {
   readonly query: {
     readonly data: Data | undefined
     readonly error: unknown
     readonly isPending: boolean
   }
   readonly children: (data: Data) => ReactNode
-  /** What to say instead of the server's words when there is no such thing. */
+  /** Shown instead of the error for a 404 response. */
   readonly missing?: ReactNode
 }
 
-/** What a query answered; an error beside what was known before, or in place of it. */
-export function Asked<Data>({ query, children, missing }: AskedProps<Data>) {
+/** Renders a query's data, with its error or loading state. */
+export function QueryResult<Data>({ query, children, missing }: QueryResultProps<Data>) {
   const { data, error } = query
   const isMissing = error instanceof ApiFailure && error.status === 404
   if (isMissing && missing !== undefined) return missing
@@ -110,7 +110,7 @@ interface TabsProps {
   }[]
 }
 
-/** Views of one thing, each with an address of its own; nothing where there is but one. */
+/** Tabs, each with its own URL. Renders nothing for a single tab. */
 export function Tabs({ label, tabs }: TabsProps) {
   if (tabs.length < 2) return undefined
   return (

@@ -10,7 +10,7 @@ export function decodeBase64(text: string): Uint8Array {
   return Uint8Array.from(binary, (character) => character.codePointAt(0)!)
 }
 
-/** The bytes as text, or undefined when they are not UTF-8 or hold control characters. A cut last character is left out. */
+/** Decodes UTF-8; undefined if it is invalid or has control characters. A truncated last character is dropped. */
 export function decodeText(bytes: Uint8Array, isTruncated: boolean): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated })
@@ -59,10 +59,9 @@ export function showBody(body: Body, format: BodyFormat): string {
   return hexDump(body.bytes)
 }
 
-/** As much as the line of a message has room for. */
 const PREVIEW_LENGTH = 300
 
-/** The beginning of a body in one line: its text, or its bytes. */
+/** A one-line preview of a body, as text or hex. */
 export function previewOf({ text, bytes }: Body): string {
   if (text !== undefined) return text.slice(0, PREVIEW_LENGTH).replaceAll(/\s+/g, ' ')
   const first = [...bytes.subarray(0, PREVIEW_LENGTH / 3)]

@@ -1,16 +1,16 @@
-// From what the server remembers to what a chart draws.
+// Converts the server's history to chart lines.
 
 import type { ChartLine } from '@tsq/ui/series'
 
 import type { History } from '../../../src/api.ts'
 
-/** How much a chart shows at least, however young the history is. */
-const LEAST_SHOWN_MS = 300_000
+/** Minimum time range of a chart. */
+const MIN_SHOWN_MS = 300_000
 
-/** Index of the first point worth showing: what lies before the first sample is left out. */
+/** Index of the first point to show, skipping the time before the first sample. */
 export function firstShown(history: Pick<History, 'depth' | 'step'>): number {
   const first = history.depth.findIndex((value) => value !== null)
-  const latest = Math.max(0, history.depth.length - Math.ceil(LEAST_SHOWN_MS / history.step))
+  const latest = Math.max(0, history.depth.length - Math.ceil(MIN_SHOWN_MS / history.step))
   return first === -1 ? latest : Math.min(first, latest)
 }
 

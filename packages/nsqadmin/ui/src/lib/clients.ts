@@ -1,8 +1,8 @@
-// A consumer's connection as the page describes it.
+// Formats a consumer's connection for display.
 
 import type { ClientStats } from '@tsq/clusterinfo'
 
-/** `host:port`, and the client id where it says more than the host does. */
+/** `host:port`, and the client id if it differs from the host name. */
 export function clientName(client: ClientStats): string {
   const port = client.remote_address.slice(client.remote_address.lastIndexOf(':') + 1)
   const isId = client.client_id === client.hostname
@@ -13,7 +13,7 @@ export function clientName(client: ClientStats): string {
 
 export type Locality = 'zone' | 'region' | 'global'
 
-/** How near a client is to its nsqd; `global` also where one of the two does not say. */
+/** A client's locality relative to its nsqd; `global` if either reports no topology. */
 export function locality(client: ClientStats): Locality {
   const { node_topology_region: nodeRegion, node_topology_zone: nodeZone } = client
   const isRegion = (nodeRegion ?? '') !== '' && nodeRegion === client.topology_region
@@ -53,7 +53,7 @@ function tlsTitle(client: ClientStats): string {
 function authAttribute(client: ClientStats): Attribute {
   const title = `Authed Identity: ${client.auth_identity}`
   const text = client.auth_identity === '' ? 'Authed' : client.auth_identity
-  // The address comes from an auth server by way of a node: no javascript: links.
+  // The URL comes from an auth server through a node, so `javascript:` links must be excluded.
   return /^https?:\/\//i.test(client.auth_identity_url)
     ? { text, title, link: client.auth_identity_url }
     : { text, title }

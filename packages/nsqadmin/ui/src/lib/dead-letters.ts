@@ -1,29 +1,29 @@
-// What a dead letter says of its end, in words.
+// Describes why a message was dead-lettered.
 
 import type { DeadChoice, PeekedMessage } from '../../../src/api.ts'
 import { commandLine } from './settings.ts'
 
-export interface Death {
-  /** Short, as the header has it. */
+export interface DeadLetterCause {
+  /** The value of the `##dead_why` header. */
   readonly why: string
   readonly sentence: string
   readonly attempts: string
-  /** Milliseconds since 1970; undefined if it does not say. */
+  /** Unix milliseconds; undefined if the header is missing. */
   readonly at: number | undefined
 }
 
 const SENTENCES: Readonly<Record<string, string>> = {
-  requeued: 'Its consumer gave it back',
+  requeued: 'Its consumer requeued it',
   'timed out': 'Its consumer did not answer in time',
   'connection lost': 'Its consumer lost the connection',
 }
 
-export function deathOf({ headers = {} }: Pick<PeekedMessage, 'headers'>): Death {
+export function causeOf({ headers = {} }: Pick<PeekedMessage, 'headers'>): DeadLetterCause {
   const why = textOf(headers['##dead_why'])
   const attempts = textOf(headers['##dead_attempts'])
   const at = Date.parse(textOf(headers['##dead_at']))
   const by = textOf(headers['##dead_by'])
-  const end = Object.hasOwn(SENTENCES, why) ? SENTENCES[why]! : 'It was put here'
+  const end = Object.hasOwn(SENTENCES, why) ? SENTENCES[why]! : 'It was dead-lettered'
   const what = by === '' ? end : end.replace('Its consumer', () => `Its consumer ${by}`)
   return {
     why: why || 'unknown',
@@ -40,11 +40,11 @@ function textOf(value: unknown): string {
 
 /** The result of returning dead letters. */
 export function outcomeText(count: number, left: number): string {
-  if (count === 0) return 'Returned none: somebody was faster.'
-  return left === 0 ? `Returned ${count}.` : `Returned ${count}. ${left} are left, or died again.`
+  if (count === 0) return 'Returned none: they were already returned or dropped.'
+  return left === 0 ? `Returned ${count}.` : `Returned ${count}. ${left} remain or have failed again.`
 }
 
-/** @param some the chosen ones; none for all that are meant. */
+/** @param some the selected dead letters; empty for all that match the filter. */
 export function returnCommand(
   topic: string,
   channel: string,

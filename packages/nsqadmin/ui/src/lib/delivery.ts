@@ -7,9 +7,9 @@ export interface DeliveryShare {
   readonly percent: number
 }
 
-/** How near its consumers a channel delivered; empty where nobody says where they are. */
+/** A channel's deliveries by locality; empty if no topology is configured. */
 export function deliveryShares(channel: ChannelStats): DeliveryShare[] {
-  if (!hasPlaces(channel)) return []
+  if (!hasTopology(channel)) return []
   const counts = [
     { kind: 'zone', label: 'Zone local', count: channel.zone_local_msg_count ?? 0 },
     { kind: 'region', label: 'Region local', count: channel.region_local_msg_count ?? 0 },
@@ -21,7 +21,7 @@ export function deliveryShares(channel: ChannelStats): DeliveryShare[] {
 }
 
 /** Without zones and regions every delivery counts as global. */
-function hasPlaces(channel: ChannelStats): boolean {
+function hasTopology(channel: ChannelStats): boolean {
   if (channel.zone_local_msg_count || channel.region_local_msg_count) return true
   return (channel.clients ?? []).some(
     (client) => client.node_topology_zone || client.node_topology_region,

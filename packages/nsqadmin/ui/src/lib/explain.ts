@@ -1,15 +1,15 @@
-// The server's words for people. Its answers keep the codes and texts that NSQ's nsqadmin has.
+// Turns API errors into readable sentences. The API itself keeps the codes and texts of NSQ's nsqadmin.
 
 const NAMES =
-  'Names have up to 64 letters, digits, dots, underscores and hyphens, and #ephemeral at the end if they like.'
+  'Names have up to 64 letters, digits, dots, underscores and hyphens, and may end in #ephemeral.'
 
 const SENTENCES: Readonly<Record<string, string>> = {
-  INVALID_TOPIC: `That can't be the name of a topic. ${NAMES}`,
-  INVALID_CHANNEL: `That can't be the name of a channel. ${NAMES}`,
+  INVALID_TOPIC: `Invalid topic name. ${NAMES}`,
+  INVALID_CHANNEL: `Invalid channel name. ${NAMES}`,
   TOPIC_NOT_FOUND: 'There is no such topic.',
   CHANNEL_NOT_FOUND: 'There is no such channel.',
   NODE_NOT_FOUND: 'There is no such node.',
-  NOT_SUPPORTED: "No nsqd of this topic can do that: they are NSQ's own.",
+  NOT_SUPPORTED: "This topic is only on NSQ's nsqd, which does not support that.",
   INVALID_PLACE: 'Invalid position. Write a duration such as 90m, 2h or 7d.',
   INVALID_SETTING: 'It refuses the value: perhaps retry waits longer than its --max-req-timeout.',
   CHANNEL_FULL: "That is more than the channel's max_depth allows. Set max_depth=0 for it first.",
@@ -18,22 +18,22 @@ const SENTENCES: Readonly<Record<string, string>> = {
   MESSAGE_EMPTY: 'A message must have a body.',
 }
 
-/** Followed by what is wrong, in words. */
+/** Followed by a description of the problem. */
 const INVALID_SETTING = 'INVALID_SETTING '
 
-/** `Get "http://10.0.0.1:4151/stats?…": no answer within 5s`, and what else means that there was none. */
+/** Matches connection errors and timeouts, such as `Get "http://10.0.0.1:4151/stats?…": no answer within 5s`. */
 const UNANSWERED =
   /(?:Get|Post) "https?:\/\/([^/"]+)[^"]*": (no answer .*|no connection .*|socket hang up|.*\((?:connection|no) .*\))$/
 
 /** `got response 400 Bad Request "{\"message\":\"CHANNEL_FULL\"}" from http://10.0.0.1:4151/channel/seek?…` */
 const REFUSED = /^got response \d+ .*\\"message\\":\\"([A-Z_]+)\\".* from https?:\/\/([^/"]+)/
 
-/** Why a server did not answer, where its name is told beside it. */
+/** The reason in a connection error, without the URL. */
 export function reasonOf(error: string): string {
   return UNANSWERED.exec(error)?.[2] ?? error
 }
 
-/** A code as a sentence, and who did not answer by name; anything else as it is. */
+/** Expands error codes to sentences and names unreachable servers. Other text is unchanged. */
 export function explain(message: string): string {
   const sentence = Object.hasOwn(SENTENCES, message) ? SENTENCES[message] : undefined
   if (sentence !== undefined) return sentence

@@ -1,6 +1,6 @@
 export interface TextFilter {
   readonly matches: (text: string) => boolean
-  /** Why what was typed is no filter yet; everything matches then. */
+  /** Why the query is invalid. Everything matches in that case. */
   readonly error?: string
 }
 

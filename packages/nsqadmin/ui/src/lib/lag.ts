@@ -1,4 +1,4 @@
-// How far behind a queue is, in words.
+// Formats a queue's lag.
 
 import type { Lag } from '../../../src/api.ts'
 
@@ -15,15 +15,15 @@ export function formatWait(milliseconds: number): string {
   return `${Math.round(milliseconds / DAY)} days`
 }
 
-/** Where the depth goes. `steady` also stands for what is not known yet. */
+/** The direction of the depth. `steady` also covers an unknown trend. */
 export type Trend = 'growing' | 'draining' | 'steady'
 
-export function trendOf({ depth_per_second: pace, drains_in_ms: drain }: Lag): Trend {
-  if (pace !== null && pace > 0) return 'growing'
+export function trendOf({ depth_per_second: rate, drains_in_ms: drain }: Lag): Trend {
+  if (rate !== null && rate > 0) return 'growing'
   return drain !== null && drain > 0 ? 'draining' : 'steady'
 }
 
-/** `growing`, `drains in 40 min`; empty where there is nothing to say. */
+/** `growing` or `drains in 40 min`; empty if steady. */
 export function trendText(lag: Lag): string {
   const trend = trendOf(lag)
   if (trend === 'draining') return `drains in ${formatWait(lag.drains_in_ms ?? 0)}`

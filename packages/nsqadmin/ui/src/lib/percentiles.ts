@@ -1,6 +1,6 @@
 import type { Latency, Percentile } from '@tsq/clusterinfo'
 
-/** Every quantile that any of these measures, greatest first: one column each, so that rows never shift. */
+/** All quantiles in these latencies, highest first. Each gets a column, so that rows stay aligned. */
 export function quantilesOf(latencies: readonly (Latency | null | undefined)[]): number[] {
   const seen = new Set(latencies.flatMap((one) => (one?.percentiles ?? []).map((p) => p.quantile)))
   return [...seen].toSorted((a, b) => b - a)

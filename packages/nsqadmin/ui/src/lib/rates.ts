@@ -1,4 +1,4 @@
-// Rates from counters that are read now and then, and that begin anew when nsqd restarts.
+// Computes rates from polled counters, which reset when nsqd restarts.
 
 export interface Reading {
   readonly value: number
@@ -6,7 +6,7 @@ export interface Reading {
   readonly at: number
 }
 
-/** Per second between two readings; undefined when the counter began anew or no time went by. */
+/** The rate per second between two readings; undefined if the counter was reset or no time passed. */
 export function rateBetween(before: Reading, after: Reading): number | undefined {
   const elapsed = (after.at - before.at) / 1000
   const grown = after.value - before.value
@@ -38,7 +38,7 @@ export function nextRates(
   return { readings, rates }
 }
 
-/** When the counter page asks again: after 1.1 s, 2.1 s … 10.1 s, then steadily. */
+/** The counter page's poll delay: 1.1 s, 2.1 s and so on up to 10.1 s. */
 export function counterDelayMs(polls: number): number {
   return Math.min(polls, 10) * 1000 + 100
 }

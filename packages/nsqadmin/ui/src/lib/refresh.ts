@@ -1,5 +1,5 @@
-// When the page asks again. The server says when it has a new sample; a timer stands in where it can't, and
-// where somebody wants to see more often than it samples.
+// Refresh timing. The server announces each new sample. A timer is the fallback, and also serves intervals shorter than
+// the sample interval.
 
 export const REFRESH_CHOICES = [0, 1, 5, 10, 30] as const
 export type RefreshSeconds = (typeof REFRESH_CHOICES)[number]
@@ -10,17 +10,17 @@ export function parseRefresh(text: string | null): RefreshSeconds {
   return REFRESH_CHOICES.find((choice) => choice === seconds) ?? DEFAULT_REFRESH
 }
 
-/** Samples come a little early or late; within this they count as on time. */
+/** Tolerance for jitter in the sample times. */
 const SLACK_MS = 300
 
-/** Whether a new sample is reason to ask now. */
+/** Whether a new sample should trigger a refresh. */
 export function isDueOnSample(chosen: RefreshSeconds, sinceLastMs: number): boolean {
   return chosen > 0 && sinceLastMs >= chosen * 1000 - SLACK_MS
 }
 
 /**
- * How long to wait for a sample before asking without one; undefined when nothing is to be asked.
- * With a live connection the timer gives the sample a second's grace, except where it must be faster than samples come.
+ * How long to wait for a sample before refreshing anyway; undefined if refresh is off. With a live connection,
+ * intervals of 5 s or more give the sample an extra second.
  */
 export function timerMs(chosen: RefreshSeconds, isConnected: boolean): number | undefined {
   if (chosen === 0) return undefined

@@ -1,17 +1,17 @@
-// Replicated topics in words.
+// Labels for replication states.
 
 import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 
 import { formatWait } from './lag.ts'
 
-interface Told {
+interface StatusLabel {
   readonly tone: 'plain' | 'good' | 'warn' | 'bad'
   readonly label: string
   readonly sentence: string
 }
 
-/** How a node's copies are, as a label and a sentence. */
-export function copyState(replication: Replication): Told {
+/** A node's replication state, as a label and a sentence. */
+export function replicationStatus(replication: Replication): StatusLabel {
   const { state, error, last_ok_ms: lastOk, unavailable_servers: unavailable } = replication
   if (state === 'open' && replication.available_replicas === 2) {
     return {
@@ -61,12 +61,12 @@ export function copyState(replication: Replication): Told {
   }
 }
 
-/** How far the take-over of a dead node's messages is. */
-export function takeOverState({
+/** The progress of adopting a dead node's messages. */
+export function adoptionStatus({
   state,
   bytes,
   read_bytes: read,
-}: AdoptedStream): Omit<Told, 'sentence'> {
+}: AdoptedStream): Omit<StatusLabel, 'sentence'> {
   switch (state) {
     case 'reading':
       return { tone: 'warn', label: `copying, ${Math.floor((100 * read) / Math.max(bytes, 1))}%` }

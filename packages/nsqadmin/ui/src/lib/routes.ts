@@ -1,4 +1,4 @@
-// The page's addresses: read and written here only, and always encoded, because names hold # and hosts hold anything.
+// Parses and builds the UI's paths. Segments are always encoded, because names may contain `#` and hosts anything.
 
 export type Route =
   | { readonly page: 'overview' | 'topics' | 'nodes' | 'counter' | 'lookup' | 'audit' }

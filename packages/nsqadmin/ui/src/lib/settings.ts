@@ -2,20 +2,20 @@
 
 import type { NodeSettings, SettingRow } from '../../../src/api.ts'
 
-/** A value, with the nodes where it counts. */
-export interface Counting {
+/** An effective value, and the nodes that use it. */
+export interface EffectiveValue {
   readonly value: string
-  /** Who says so: `set here`, `the topic`, a pattern of the configuration file, or `default`. */
+  /** `set here`, `the topic`, a pattern in the configuration file, or `default`. */
   readonly source: string
   readonly nodes: readonly string[]
 }
 
 export interface MergedSetting extends SettingRow {
   /** One value where the nodes agree. */
-  readonly counting: readonly Counting[]
-  /** What is said here: empty if nothing is, or if the nodes differ. */
+  readonly effective: readonly EffectiveValue[]
+  /** The override on this topic or channel; empty if there is none or the nodes differ. */
   readonly own: string
-  /** What single channels say instead. */
+  /** The overrides on individual channels. */
   readonly ofChannels: readonly { readonly channel: string; readonly value: string }[]
 }
 
@@ -26,19 +26,19 @@ export function mergeSettings(
   nodes: readonly NodeSettings[],
 ): MergedSetting[] {
   return rows.map((row) => {
-    const counting = countingOf(row.name, nodes)
-    const [first] = counting
-    const isOwn = counting.length === 1 && first?.source === SET_HERE
+    const effective = effectiveValues(row.name, nodes)
+    const [first] = effective
+    const isOwn = effective.length === 1 && first?.source === SET_HERE
     return {
       ...row,
-      counting,
+      effective,
       own: isOwn ? first.value : '',
-      ofChannels: channelsSaying(row.name, nodes),
+      ofChannels: channelOverrides(row.name, nodes),
     }
   })
 }
 
-function countingOf(name: string, nodes: readonly NodeSettings[]): Counting[] {
+function effectiveValues(name: string, nodes: readonly NodeSettings[]): EffectiveValue[] {
   const found: { value: string; source: string; nodes: string[] }[] = []
   for (const node of nodes) {
     const value = node.settings[name] ?? ''
@@ -50,31 +50,31 @@ function countingOf(name: string, nodes: readonly NodeSettings[]): Counting[] {
   return found
 }
 
-function channelsSaying(
+function channelOverrides(
   name: string,
   nodes: readonly NodeSettings[],
 ): MergedSetting['ofChannels'][number][] {
   const found = new Map<string, string>()
   for (const { channels } of nodes) {
-    for (const [channel, said] of Object.entries(channels)) {
-      const value = said[name]
+    for (const [channel, overrides] of Object.entries(channels)) {
+      const value = overrides[name]
       if (value !== undefined) found.set(channel, value)
     }
   }
   return [...found].map(([channel, value]) => ({ channel, value }))
 }
 
-/** What was typed, by name: empty to take back what is said. */
+/** Edited values by name; an empty one removes the override. */
 export type Edits = Readonly<Record<string, string>>
 
-/** What is to be changed. */
+/** Converts edits to the body of the API request. */
 export function changeOf(edits: Edits): Readonly<Record<string, string | null>> {
   return Object.fromEntries(
     Object.entries(edits).map(([name, text]) => [name, text.trim() === '' ? null : text.trim()]),
   )
 }
 
-/** The commands that do the same. */
+/** The equivalent CLI commands. */
 export function settingsCommands(
   { topic, channel }: { readonly topic: string; readonly channel?: string | undefined },
   edits: Edits,
@@ -92,7 +92,7 @@ export function settingsCommands(
   ]
 }
 
-/** Words as a shell takes them. */
+/** Quotes and joins words for a shell. */
 export function commandLine(words: readonly string[]): string {
   return words
     .map((word) => (/^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))

@@ -1,4 +1,4 @@
-// Keys that do something wherever one is: `/`, `?`, and `g` followed by a letter.
+// Global keyboard shortcuts: `/`, `?`, `r`, and `g` followed by a letter.
 
 export type Shortcut =
   { readonly kind: 'go'; readonly path: string } | { readonly kind: 'search' | 'help' | 'refresh' }

@@ -1,12 +1,12 @@
 const collator = new Intl.Collator('en', { numeric: true })
 
-/** Text by its words and numbers (`nsqd-2` before `nsqd-10`), numbers by size. */
+/** Natural order for text (`nsqd-2` before `nsqd-10`), numeric order for numbers. */
 export function compareValues(a: string | number, b: string | number): number {
   if (typeof a === 'number' && typeof b === 'number') return a - b
   return collator.compare(String(a), String(b))
 }
 
-/** A sorted copy. Equals keep their order, also when descending. */
+/** A sorted copy. The sort is stable, also when descending. */
 export function sortRows<Row>(
   rows: readonly Row[],
   valueOf: (row: Row) => string | number,

@@ -1,4 +1,4 @@
-// What a table shows, as kept in the address: `?q=text&sort=-depth&page=2`, so that a view can be sent to somebody.
+// A table's state is stored in the URL, as in `?q=text&sort=-depth&page=2`, so that a view can be shared.
 
 export interface Sort {
   readonly column: string
@@ -16,19 +16,19 @@ export function sortText({ column, descending }: Sort): string {
   return `${descending ? '-' : ''}${column}`
 }
 
-/** The sort after a click on a column's head. Numbers begin with the greatest: that is what one looks for. */
+/** The sort after a click on a column header. Numeric columns start descending. */
 export function nextSort(current: Sort | undefined, column: string, isNumeric: boolean): Sort {
   if (current?.column === column) return { column, descending: !current.descending }
   return { column, descending: isNumeric }
 }
 
-/** A page number within what there is, counted from 1. */
+/** Parses a 1-based page number and clamps it to the available pages. */
 export function parsePage(text: string | null, pages: number): number {
   const page = text !== null && /^\d{1,6}$/.test(text) ? Number(text) : 1
   return Math.max(1, Math.min(page, pages))
 }
 
-/** The search part of an address with some parameters changed; undefined takes one away. */
+/** Applies changes to a query string; undefined removes a parameter. */
 export function changedSearch(
   search: string,
   changes: Readonly<Record<string, string | undefined>>,

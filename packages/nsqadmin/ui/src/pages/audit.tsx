@@ -8,7 +8,7 @@ import { auditQuery } from '../api/queries.ts'
 import { FilterBox } from '../components/filter-box.tsx'
 import { Page } from '../components/page.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Link, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import { useParams } from '../state/location.ts'
@@ -70,18 +70,18 @@ export function AuditPage() {
   const audit = useQuery(auditQuery)
   return (
     <Page title="Audit log">
-      <Asked query={audit}>
+      <QueryResult query={audit}>
         {({ entries, message }) => (
           <>
             <Warnings message={message} />
             {entries.length === 0 ? (
-              <Notice>Nothing was done yet.</Notice>
+              <Notice>No actions yet.</Notice>
             ) : (
               <Entries entries={entries} />
             )}
           </>
         )}
-      </Asked>
+      </QueryResult>
     </Page>
   )
 }
@@ -90,7 +90,7 @@ function Entries({ entries }: { readonly entries: readonly AuditEntry[] }) {
   const [params] = useParams()
   const query = params.get('q') ?? ''
   const filter = useMemo(() => textFilter(query), [query])
-  // Entries have no id: two alike within a millisecond are told apart by their place.
+  // Entries have no id, so the index distinguishes those from the same millisecond.
   const rows = useMemo(
     () =>
       entries

@@ -4,7 +4,7 @@ import { Notice } from '@tsq/ui'
 import { formatCount } from '@tsq/ui/format'
 
 import { channelQuery, deadQuery, topicDetailQuery } from '../api/queries.ts'
-import type { ChannelAnswer } from '../api/answers.ts'
+import type { ChannelResponse } from '../api/responses.ts'
 import { Charts } from '../components/charts.tsx'
 import {
   clientColumns,
@@ -26,7 +26,7 @@ import { QueueTiles } from '../components/queue-tiles.tsx'
 import { Replay } from '../components/replay.tsx'
 import { SettingsView } from '../components/settings.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Link, PausedLabel, Tabs, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, PausedLabel, Tabs, Warnings } from '../components/ui.tsx'
 import { deliveryShares } from '../lib/delivery.ts'
 import { maySee } from '../lib/roles.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
@@ -54,12 +54,12 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
     ? `Dead letters (${formatCount(dead.data.count)})`
     : 'Dead letters'
   const views = [
-    { view: 'overview', label: 'Overview', isThere: true },
-    { view: 'messages', label: 'Messages', isThere: hasPeek },
-    { view: 'dead', label: deadLabel, isThere: hasDead },
-    { view: 'replay', label: 'Replay', isThere: mayAct && features.has('replay') },
-    { view: 'settings', label: 'Settings', isThere: features.has('settings') },
-  ].filter(({ isThere }) => isThere)
+    { view: 'overview', label: 'Overview', isAvailable: true },
+    { view: 'messages', label: 'Messages', isAvailable: hasPeek },
+    { view: 'dead', label: deadLabel, isAvailable: hasDead },
+    { view: 'replay', label: 'Replay', isAvailable: mayAct && features.has('replay') },
+    { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
+  ].filter(({ isAvailable }) => isAvailable)
   const asked = params.get('view')
   const { view } = views.find((one) => one.view === asked) ?? views[0]!
   return (
@@ -93,7 +93,7 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
       {view === 'replay' ? <Replay topic={topic} channel={channel} /> : undefined}
       {view === 'settings' ? <SettingsView queue={{ topic, channel }} /> : undefined}
       {view === 'overview' ? (
-        <Asked
+        <QueryResult
           query={answer}
           missing={
             <Notice>
@@ -103,14 +103,14 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
           }
         >
           {(data) => <ChannelTables answer={data} at={answer.dataUpdatedAt} />}
-        </Asked>
+        </QueryResult>
       ) : undefined}
     </Page>
   )
 }
 
 interface ChannelTablesProps {
-  readonly answer: ChannelAnswer
+  readonly answer: ChannelResponse
   readonly at: number
 }
 

@@ -3,31 +3,30 @@ import { Notice } from '@tsq/ui'
 import { formatCount, formatRate } from '@tsq/ui/format'
 
 import { get } from '../api/client.ts'
-import type { CounterAnswer } from '../api/answers.ts'
+import type { CounterResponse } from '../api/responses.ts'
 import { Page } from '../components/page.tsx'
 import { Warnings, errorText } from '../components/ui.tsx'
 import { animatedCount, counterDelayMs, rateBetween } from '../lib/rates.ts'
 import styles from './counter.module.css'
 
-/** How long after an error it asks again. */
 const RETRY_MS = 10_000
-/** How often the number moves between two answers. */
+/** Animation interval between polls. */
 const STEP_MS = 100
 
 interface Count {
   readonly value: number
   readonly at: number
-  /** What was shown when the answer came. */
+  /** The value at which the animation starts. */
   readonly from: number
   readonly perSecond: number
   readonly message: string
 }
 
-function totalOf({ stats }: CounterAnswer): number {
+function totalOf({ stats }: CounterResponse): number {
   return Object.values(stats).reduce((sum, { message_count }) => sum + message_count, 0)
 }
 
-/** The count as it was last answered, asked ever less often: after 1.1 s, 2.1 s … and from then every 10.1 s. */
+/** Polls the message count at increasing intervals: 1.1 s, 2.1 s and so on up to 10.1 s. */
 function useCount(): { readonly count: Count | undefined; readonly error: string | undefined } {
   const [count, setCount] = useState<Count>()
   const [error, setError] = useState<string>()
@@ -39,10 +38,10 @@ function useCount(): { readonly count: Count | undefined; readonly error: string
       if (!isOver) timer = setTimeout(() => void poll(), delayMs)
     }
     const poll = async (): Promise<void> => {
-      // Nobody looks: ask again when somebody does.
+      // Skip the request while the tab is hidden.
       if (document.hidden) return again(counterDelayMs(polls))
       try {
-        const answer = await get<CounterAnswer>('/counter')
+        const answer = await get<CounterResponse>('/counter')
         const after = { value: totalOf(answer), at: Date.now() }
         setError(undefined)
         setCount((before) => nextCount(before, after, answer.message))

@@ -7,10 +7,10 @@ import { inactiveQuery, overviewQuery } from '../api/queries.ts'
 import { Page, Section } from '../components/page.tsx'
 import { queueAction } from '../components/queue-actions.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Link, Warnings, errorText } from '../components/ui.tsx'
+import { QueryResult, Link, Warnings, errorText } from '../components/ui.tsx'
 import { formText } from '../lib/form-text.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { useMay, useSession } from '../state/session.tsx'
 import styles from './lookup.module.css'
 
@@ -41,7 +41,7 @@ const LOOKUPD_COLUMNS: readonly Column<LookupdRow>[] = [
     id: 'state',
     label: 'State',
     isWide: true,
-    cell: ({ error }) => (error === undefined ? <Badge tone="good">answers</Badge> : <>{error}</>),
+    cell: ({ error }) => (error === undefined ? <Badge tone="good">reachable</Badge> : <>{error}</>),
   },
 ]
 
@@ -65,7 +65,7 @@ function Lookupds({ lookupds }: { readonly lookupds: readonly string[] }) {
 
 function CreateForm() {
   const queries = useQueryClient()
-  const [said, setSaid] = useState<{
+  const [notice, setNotice] = useState<{
     readonly isGood: boolean
     readonly text: string
     readonly topic: string
@@ -78,14 +78,14 @@ function CreateForm() {
     try {
       const { message } = await createQueue({ topic, channel })
       const name = channel === '' ? topic : `${topic}/${channel}`
-      setSaid({
+      setNotice({
         isGood: message === '',
-        text: message || `${name} is created. The first message brings it to an nsqd.`,
+        text: message || `${name} is created. It appears on an nsqd with its first message.`,
         topic,
       })
       form.reset()
     } catch (error) {
-      setSaid({ isGood: false, text: errorText(error), topic: '' })
+      setNotice({ isGood: false, text: errorText(error), topic: '' })
     }
     void queries.invalidateQueries({ predicate: (query) => query.meta?.['live'] === true })
   }
@@ -113,10 +113,10 @@ function CreateForm() {
         </Button>
       </form>
       <div role="status">
-        {said === undefined ? undefined : (
-          <Notice tone={said.isGood ? 'good' : 'bad'}>
-            {said.text}{' '}
-            {said.topic === '' ? undefined : <Link to={topicPath(said.topic)}>Look</Link>}
+        {notice === undefined ? undefined : (
+          <Notice tone={notice.isGood ? 'good' : 'bad'}>
+            {notice.text}{' '}
+            {notice.topic === '' ? undefined : <Link to={topicPath(notice.topic)}>View</Link>}
           </Notice>
         )}
       </div>
@@ -128,7 +128,7 @@ function Inactive() {
   const inactive = useQuery(inactiveQuery)
   return (
     <Section title="Topics that no nsqd has">
-      <Asked query={inactive}>
+      <QueryResult query={inactive}>
         {({ topics, message }) => (
           <>
             <Warnings message={message} />
@@ -139,7 +139,7 @@ function Inactive() {
             )}
           </>
         )}
-      </Asked>
+      </QueryResult>
     </Section>
   )
 }
@@ -148,14 +148,14 @@ interface InactiveTopicsProps {
   readonly topics: Readonly<Record<string, readonly string[] | null>>
 }
 
-/** As many as the tree shows; what is left comes up as these are deleted. */
+/** Maximum number of topics shown. The others appear as these are deleted. */
 const SHOWN = 200
 
 function InactiveTopics({ topics }: InactiveTopicsProps) {
   const names = Object.keys(topics).toSorted()
   return (
     <Panel>
-      <p>A new topic gets to an nsqd with its first message. What was left over can be deleted.</p>
+      <p>A new topic appears on an nsqd with its first message. Unused ones can be deleted.</p>
       <ul className={styles['tree']}>
         {names.slice(0, SHOWN).map((topic) => (
           <li key={topic}>
@@ -181,7 +181,7 @@ interface DeleteButtonProps {
 }
 
 function DeleteButton({ queue }: DeleteButtonProps) {
-  const ask = useAsk()
+  const ask = useConfirm()
   const mayDelete = useMay('admin')
   if (!mayDelete) return undefined
   const name = queue.channel === undefined ? queue.topic : `${queue.topic}/${queue.channel}`

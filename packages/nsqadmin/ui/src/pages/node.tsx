@@ -5,7 +5,7 @@ import { Button, Notice, Row, Tile, Tiles } from '@tsq/ui'
 import { formatBytes, formatCount, plural } from '@tsq/ui/format'
 
 import { nodeQuery, nodeSummariesQuery } from '../api/queries.ts'
-import type { NodeAnswer } from '../api/answers.ts'
+import type { NodeResponse } from '../api/responses.ts'
 import { Charts } from '../components/charts.tsx'
 import {
   clientColumns,
@@ -19,7 +19,7 @@ import { FilterBox } from '../components/filter-box.tsx'
 import { Page, Section } from '../components/page.tsx'
 import { NodeReplication, ReplicatedMark } from '../components/replication.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Link, PausedLabel, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, PausedLabel, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
 import { formatWait } from '../lib/lag.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
@@ -32,7 +32,7 @@ export function NodePage({ node }: { readonly node: string }) {
   const answer = useQuery(nodeQuery(node))
   return (
     <Page title={node} trail={[{ label: 'Nodes', to: '/nodes' }]}>
-      <Asked
+      <QueryResult
         query={answer}
         missing={
           <Notice>
@@ -41,12 +41,12 @@ export function NodePage({ node }: { readonly node: string }) {
         }
       >
         {(data) => <NodeTables answer={data} />}
-      </Asked>
+      </QueryResult>
     </Page>
   )
 }
 
-function NodeTables({ answer }: { readonly answer: NodeAnswer }) {
+function NodeTables({ answer }: { readonly answer: NodeResponse }) {
   const topics = answer.topics ?? []
   const depth = topics.reduce((sum, topic) => sum + fullestOf(topic).depth, 0)
   const summaries = useQuery(nodeSummariesQuery).data
@@ -58,12 +58,12 @@ function NodeTables({ answer }: { readonly answer: NodeAnswer }) {
         <Tile label="Depth" value={formatCount(depth)} />
         <Tile label="Messages" value={formatCount(answer.total_messages)} />
         <Tile label="Clients" value={formatCount(answer.total_clients)} />
-        <Tile label="Up for" value={told(summary?.up_ms, formatWait)} />
-        <Tile label="Memory" value={told(summary?.memory_bytes, formatBytes)} />
+        <Tile label="Up for" value={formatOptional(summary?.up_ms, formatWait)} />
+        <Tile label="Memory" value={formatOptional(summary?.memory_bytes, formatBytes)} />
         <Tile
           label="On disk"
-          value={told(summary?.disk_bytes, formatBytes)}
-          unit={told(summary?.disk_free_bytes, (bytes) => `${formatBytes(bytes)} free`)}
+          value={formatOptional(summary?.disk_bytes, formatBytes)}
+          unit={formatOptional(summary?.disk_free_bytes, (bytes) => `${formatBytes(bytes)} free`)}
         />
       </Tiles>
       {summary?.replication ? <NodeReplication replication={summary.replication} /> : undefined}
@@ -79,12 +79,12 @@ function NodeTables({ answer }: { readonly answer: NodeAnswer }) {
   )
 }
 
-/** What a node may not tell: NSQ's nsqd says nothing of its disk. */
-function told(value: number | null | undefined, format: (value: number) => string): string {
+/** Formats a value that a node may not report: NSQ's nsqd has no disk statistics. */
+function formatOptional(value: number | null | undefined, format: (value: number) => string): string {
   return value === null || value === undefined ? '–' : format(value)
 }
 
-/** As many topics as are spread out at once; the filter finds the others. */
+/** Number of topics shown at a time. */
 const TOPICS_SHOWN = 25
 
 function TopicList({
@@ -131,9 +131,9 @@ function Topic({ node, topic }: { readonly node: string; readonly topic: TopicSt
           <PausedLabel isPaused={topic.paused} />
         </h3>
         <dl className={styles['numbers']}>
-          <Figure label="Depth" value={formatCount(fullestOf(topic).depth)} />
-          <Figure label="Messages" value={formatCount(topic.message_count)} />
-          <Figure label="Channels" value={formatCount(channels.length)} />
+          <Stat label="Depth" value={formatCount(fullestOf(topic).depth)} />
+          <Stat label="Messages" value={formatCount(topic.message_count)} />
+          <Stat label="Channels" value={formatCount(channels.length)} />
         </dl>
         {mayTombstone ? <TombstoneButton topic={topic.topic_name} node={node} /> : undefined}
       </div>
@@ -146,7 +146,7 @@ function Topic({ node, topic }: { readonly node: string; readonly topic: TopicSt
   )
 }
 
-function Figure({ label, value }: { readonly label: string; readonly value: string }) {
+function Stat({ label, value }: { readonly label: string; readonly value: string }) {
   return (
     <div>
       <dt>{label}</dt>

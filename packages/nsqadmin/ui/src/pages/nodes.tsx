@@ -10,10 +10,10 @@ import { gossipColumn } from '../components/gossip.tsx'
 import { FilterBox } from '../components/filter-box.tsx'
 import { Page } from '../components/page.tsx'
 import { Table, type Column } from '../components/table.tsx'
-import { Asked, Link, Notices, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, Notices, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
 import { formatWait } from '../lib/lag.ts'
-import { copyState } from '../lib/replication.ts'
+import { replicationStatus } from '../lib/replication.ts'
 import { nodePath, topicPath } from '../lib/routes.ts'
 import { useParams } from '../state/location.ts'
 import { useSession } from '../state/session.tsx'
@@ -40,18 +40,18 @@ export function NodesPage() {
   const count = nodes.data?.nodes?.length
   return (
     <Page title={count === undefined ? 'Nodes' : `Nodes (${formatCount(count)})`}>
-      <Asked query={nodes}>
+      <QueryResult query={nodes}>
         {(data) => (
           <>
             <Warnings message={data.message} />
             {(data.nodes ?? []).length === 0 ? (
-              <Notice>No node is known. Does nsqd know where nsqlookupd is?</Notice>
+              <Notice>No nodes found. Check --lookupd-tcp-address on each nsqd.</Notice>
             ) : (
               <NodeList nodes={data.nodes ?? []} />
             )}
           </>
         )}
-      </Asked>
+      </QueryResult>
     </Page>
   )
 }
@@ -65,7 +65,7 @@ function NodeList({ nodes }: { readonly nodes: readonly NodeInfo[] }) {
   const { data } = useQuery(nodeSummariesQuery)
   const summaries = new Map((data?.nodes ?? []).map((summary) => [summary.node, summary]))
   const summaryOf = (node: NodeInfo): NodeSummary | undefined => summaries.get(addressOf(node))
-  const hasPlaces = nodes.some((node) => node.topology_region || node.topology_zone)
+  const hasTopology = nodes.some((node) => node.topology_region || node.topology_zone)
   const gossips = (data?.nodes ?? []).some(({ gossip }) => gossip !== null)
   const toneOf = (node: NodeInfo): Tone => {
     if ((summaryOf(node)?.silent_since ?? null) !== null) return 'bad'
@@ -83,7 +83,7 @@ function NodeList({ nodes }: { readonly nodes: readonly NodeInfo[] }) {
       ) : (
         <Table
           label="Nodes"
-          columns={nodeColumns({ lookupds: lookupds.length, hasPlaces, gossips, summaryOf })}
+          columns={nodeColumns({ lookupds: lookupds.length, hasTopology, gossips, summaryOf })}
           rows={shown}
           keyOf={(node) => `${node.broadcast_address}:${node.tcp_port}`}
           toneOf={toneOf}
@@ -96,8 +96,8 @@ function NodeList({ nodes }: { readonly nodes: readonly NodeInfo[] }) {
 
 interface NodeColumnsOptions {
   readonly lookupds: number
-  /** Whether any node says where it is. */
-  readonly hasPlaces: boolean
+  /** Whether any node reports a region or zone. */
+  readonly hasTopology: boolean
   /** Whether any node gossips. */
   readonly gossips: boolean
   readonly summaryOf: (node: NodeInfo) => NodeSummary | undefined
@@ -105,7 +105,7 @@ interface NodeColumnsOptions {
 
 function nodeColumns({
   lookupds,
-  hasPlaces,
+  hasTopology,
   gossips,
   summaryOf,
 }: NodeColumnsOptions): Column<NodeInfo>[] {
@@ -116,7 +116,7 @@ function nodeColumns({
     sortBy: (node) => (node.remote_addresses ?? []).length,
     cell: (node) => <LookupdConnections node={node} lookupds={lookupds} />,
   }
-  const places: Column<NodeInfo>[] = [
+  const topology: Column<NodeInfo>[] = [
     {
       id: 'region',
       label: 'Region',
@@ -138,7 +138,7 @@ function nodeColumns({
       cell: (node) => (
         <>
           {node.hostname} <SilentLabel summary={summaryOf(node)} />{' '}
-          <CopiesLabel summary={summaryOf(node)} />
+          <ReplicationLabel summary={summaryOf(node)} />
         </>
       ),
     },
@@ -174,7 +174,7 @@ function nodeColumns({
     },
     ...vitalColumns(summaryOf),
     ...(gossips ? [gossipColumn(summaryOf)] : []),
-    ...(hasPlaces ? places : []),
+    ...(hasTopology ? topology : []),
     ...(lookupds > 0 ? [connections] : []),
     {
       id: 'topics',
@@ -196,10 +196,10 @@ function SilentLabel({ summary }: { readonly summary: NodeSummary | undefined })
   )
 }
 
-/** Only where something is wrong with the copies. */
-function CopiesLabel({ summary }: { readonly summary: NodeSummary | undefined }) {
+/** Shown only if replication is unhealthy. */
+function ReplicationLabel({ summary }: { readonly summary: NodeSummary | undefined }) {
   if (!summary?.replication) return undefined
-  const { tone, label, sentence } = copyState(summary.replication)
+  const { tone, label, sentence } = replicationStatus(summary.replication)
   if (tone !== 'bad' && tone !== 'warn') return undefined
   return (
     <Badge tone={tone} title={sentence}>
@@ -238,7 +238,7 @@ function vitalColumns(summaryOf: (node: NodeInfo) => NodeSummary | undefined): C
   ]
 }
 
-/** The addresses stand behind a click; a count that differs from that of the nsqlookupds stands out. */
+/** An expandable list of connections. The count is highlighted if it differs from the number of nsqlookupds. */
 function LookupdConnections({
   node,
   lookupds,
@@ -261,12 +261,12 @@ function LookupdConnections({
   )
 }
 
-/** As many names of topics as one node's row shows. */
+/** Maximum number of topic names in a node's row. */
 const TOPICS_SHOWN = 8
 
 function Topics({ node }: { readonly node: NodeInfo }) {
   const all = node.topics ?? []
-  // The tombstoned ones first: they must not hide among those left out.
+  // Tombstoned topics come first, so that they are not cut off.
   const topics = all.toSorted((a, b) => Number(b.tombstoned) - Number(a.tombstoned))
   return (
     <span className={styles['topics']}>

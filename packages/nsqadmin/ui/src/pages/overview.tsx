@@ -8,7 +8,7 @@ import { Charts } from '../components/charts.tsx'
 import { Page, Section } from '../components/page.tsx'
 import { Table, type Column } from '../components/table.tsx'
 import { TOPIC_COLUMNS } from '../components/topic-columns.tsx'
-import { Asked, Link, Notices, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, Notices, Warnings } from '../components/ui.tsx'
 import { reasonOf } from '../lib/explain.ts'
 import { nodePath } from '../lib/routes.ts'
 
@@ -16,7 +16,7 @@ export function OverviewPage() {
   const overview = useQuery(overviewQuery)
   return (
     <Page title="Overview">
-      <Asked query={overview}>{(data) => <Cluster overview={data} />}</Asked>
+      <QueryResult query={overview}>{(data) => <Cluster overview={data} />}</QueryResult>
     </Page>
   )
 }
@@ -34,7 +34,7 @@ const PROBLEM_COLUMNS: readonly Column<NodeProblem>[] = [
 
 function Cluster({ overview }: { readonly overview: Overview }) {
   const { rates, problems } = overview
-  // What the table of problems says need not be said twice.
+  // Omit warnings that the table of problems already shows.
   const warnings = overview.warnings.filter(
     ({ text }) => !problems.some(({ error }) => text.includes(error)),
   )
@@ -87,7 +87,7 @@ function Cluster({ overview }: { readonly overview: Overview }) {
 export function NoTopics() {
   return (
     <Notice>
-      No Topics Found. A topic comes into being when something is published to it, or on the{' '}
+      No Topics Found. A topic is created when something is published to it, or on the{' '}
       <Link to="/lookup">Lookup</Link> page.
     </Notice>
   )

@@ -7,7 +7,7 @@ import { formatCount } from '@tsq/ui/format'
 import type { Lag } from '../../../src/api.ts'
 import { tombstone } from '../api/actions.ts'
 import { topicDetailQuery, topicQuery } from '../api/queries.ts'
-import type { TopicAnswer } from '../api/answers.ts'
+import type { TopicResponse } from '../api/responses.ts'
 import { BulkActions } from '../components/bulk-actions.tsx'
 import { Charts } from '../components/charts.tsx'
 import {
@@ -32,9 +32,9 @@ import { ReplicatedLabel } from '../components/replication.tsx'
 import { SettingsView } from '../components/settings.tsx'
 import { Table, type Column } from '../components/table.tsx'
 import { Tail } from '../components/tail.tsx'
-import { Asked, Link, PausedLabel, Tabs, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, PausedLabel, Tabs, Warnings } from '../components/ui.tsx'
 import { channelPath, topicPath } from '../lib/routes.ts'
-import { useAsk } from '../state/ask.tsx'
+import { useConfirm } from '../state/confirm.tsx'
 import { navigate, useParams } from '../state/location.ts'
 import { useMay, useMayTombstone } from '../state/session.tsx'
 import { useRates } from '../state/use-rates.ts'
@@ -52,13 +52,13 @@ export function TopicPage({ topic }: { readonly topic: string }) {
   const hasPeek = useHasPeek({ topic, channels, nodes })
   const features = useFeatures(topic)
   const views = [
-    { view: 'overview', label: 'Overview', isThere: true },
-    { view: 'messages', label: 'Messages', isThere: hasPeek },
-    { view: 'tail', label: 'Live tail', isThere: mayAct },
-    { view: 'publish', label: 'Publish', isThere: mayAct },
-    { view: 'settings', label: 'Settings', isThere: features.has('settings') },
-    { view: 'new-channel', label: 'New channel', isThere: mayAct && features.has('replay') },
-  ].filter(({ isThere }) => isThere)
+    { view: 'overview', label: 'Overview', isAvailable: true },
+    { view: 'messages', label: 'Messages', isAvailable: hasPeek },
+    { view: 'tail', label: 'Live tail', isAvailable: mayAct },
+    { view: 'publish', label: 'Publish', isAvailable: mayAct },
+    { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
+    { view: 'new-channel', label: 'New channel', isAvailable: mayAct && features.has('replay') },
+  ].filter(({ isAvailable }) => isAvailable)
   const asked = params.get('view')
   const { view } = views.find((one) => one.view === asked) ?? views[0]!
   return (
@@ -95,7 +95,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
       {view === 'settings' ? <SettingsView queue={{ topic }} /> : undefined}
       {view === 'new-channel' ? <NewChannel topic={topic} /> : undefined}
       {view === 'overview' ? (
-        <Asked
+        <QueryResult
           query={answer}
           missing={
             <Notice>
@@ -105,7 +105,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
           }
         >
           {(data) => <TopicTables topic={topic} answer={data} at={answer.dataUpdatedAt} />}
-        </Asked>
+        </QueryResult>
       ) : undefined}
     </Page>
   )
@@ -113,7 +113,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
 
 interface TopicTablesProps {
   readonly topic: string
-  readonly answer: TopicAnswer
+  readonly answer: TopicResponse
   readonly at: number
 }
 
@@ -214,10 +214,10 @@ interface TombstoneButtonProps {
 }
 
 export function TombstoneButton({ topic, node }: TombstoneButtonProps) {
-  const ask = useAsk()
+  const ask = useConfirm()
   const text =
     `Consumers stop finding ${topic} on ${node}, and ${node} deletes it with the messages it still holds. ` +
-    'Stop those who publish to it there first: else it is back at once.'
+    'Stop its producers on that node first, or they will create it again.'
   return (
     <Button
       kind="quiet"
@@ -294,7 +294,7 @@ function sum(count: number | undefined): string | undefined {
 /** @param total the channel on all nodes together, for a row of totals */
 export function channelCountColumns(total?: ChannelStats, band?: string): Column<ChannelStats>[] {
   return [
-    // Where that is, is told on the channel's own page.
+    // The split between memory and disk appears only on the channel's own page.
     ...depthColumns((channel: ChannelStats) => channel, total, band).slice(0, total ? 2 : 1),
     countColumn('in-flight', 'In-Flight', (row) => row.in_flight_count, {
       total: sum(total?.in_flight_count),

@@ -10,7 +10,7 @@ import { FilterBox } from '../components/filter-box.tsx'
 import { Page } from '../components/page.tsx'
 import { Table } from '../components/table.tsx'
 import { TOPIC_COLUMNS } from '../components/topic-columns.tsx'
-import { Asked, Warnings } from '../components/ui.tsx'
+import { QueryResult, Warnings } from '../components/ui.tsx'
 import { textFilter } from '../lib/filter.ts'
 import { useParams } from '../state/location.ts'
 import { useMay } from '../state/session.tsx'
@@ -22,14 +22,14 @@ export function TopicsPage() {
   const topics = useQuery(topicsQuery)
   return (
     <Page title="Topics">
-      <Asked query={topics}>
+      <QueryResult query={topics}>
         {(data) => (
           <>
             <Warnings message={data.message} />
             {data.topics.length === 0 ? <NoTopics /> : <TopicList topics={data.topics} />}
           </>
         )}
-      </Asked>
+      </QueryResult>
     </Page>
   )
 }
@@ -41,7 +41,7 @@ function TopicList({ topics }: { readonly topics: readonly TopicSummary[] }) {
   const query = params.get('q') ?? ''
   const filter = useMemo(() => textFilter(query), [query])
   const shown = useMemo(() => topics.filter(({ topic }) => filter.matches(topic)), [topics, filter])
-  // What is no longer shown is not acted upon.
+  // Actions skip selected topics that the filter hides.
   const names = shown.map(({ topic }) => topic).filter((topic) => chosen.has(topic))
   return (
     <>

@@ -1,4 +1,4 @@
-// Where one is, and going elsewhere, below the base path.
+// The current route and navigation, relative to the base path.
 
 import { useCallback } from 'react'
 import { navigate as navigateTo, usePathname, useSearch } from 'wouter/use-browser-location'
@@ -17,7 +17,7 @@ export function navigate(path: string): void {
 
 export type ParamChanges = Readonly<Record<string, string | undefined>>
 
-/** The address's parameters, and a way to change some of them without a new entry in the history. */
+/** The URL's parameters, and a function that changes them without adding a history entry. */
 export function useParams(): [URLSearchParams, (changes: ParamChanges) => void] {
   const search = useSearch()
   const change = useCallback((changes: ParamChanges) => {

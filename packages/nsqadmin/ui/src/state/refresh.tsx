@@ -1,4 +1,4 @@
-// The page's pulse: at each one the live queries are asked again. Nothing is asked while nobody looks.
+// Refetches the live queries at the chosen interval, except while the tab is hidden.
 
 import { useQueryClient } from '@tanstack/react-query'
 import {
@@ -22,7 +22,7 @@ interface Refresh {
   readonly seconds: RefreshSeconds
   readonly choose: (seconds: RefreshSeconds) => void
   readonly now: () => void
-  /** Whether the server tells us of new samples. */
+  /** Whether the event stream of new samples is connected. */
   readonly isConnected: boolean
 }
 
@@ -44,7 +44,7 @@ function useIsVisible(): boolean {
   return isVisible
 }
 
-/** Calls back at each new sample while it is on; says whether the connection stands. */
+/** Calls `onSample` for each new sample while enabled. Returns whether the stream is connected. */
 function useSamples(isOn: boolean, onSample: () => void): boolean {
   const [isConnected, setIsConnected] = useState(false)
   const sampled = useEffectEvent(onSample)
@@ -52,7 +52,7 @@ function useSamples(isOn: boolean, onSample: () => void): boolean {
     if (!isOn) return
     const events = new EventSource(apiUrl('/events'))
     events.addEventListener('open', () => setIsConnected(true))
-    // The browser connects again by itself.
+    // EventSource reconnects automatically.
     events.addEventListener('error', () => setIsConnected(false))
     events.addEventListener('sample', () => sampled())
     return () => {
@@ -66,13 +66,13 @@ function useSamples(isOn: boolean, onSample: () => void): boolean {
 export function RefreshProvider({ children }: { readonly children: ReactNode }) {
   const queries = useQueryClient()
   const [seconds, setSeconds] = useState(() => parseRefresh(stored(KEY)))
-  const [lastPulse, setLastPulse] = useState(() => Date.now())
+  const [lastRefresh, setLastRefresh] = useState(() => Date.now())
   const isVisible = useIsVisible()
   const isOn = seconds > 0 && isVisible
 
   const now = useCallback(() => {
-    setLastPulse(Date.now())
-    // What is still under way is let finish: a slow node must not be asked ever again.
+    setLastRefresh(Date.now())
+    // Let running requests finish: restarting them on every refresh would never get a result from a slow node.
     void queries.invalidateQueries(
       { predicate: (query) => query.meta?.['live'] === true, refetchType: 'active' },
       { cancelRefetch: false },
@@ -80,15 +80,15 @@ export function RefreshProvider({ children }: { readonly children: ReactNode }) 
   }, [queries])
 
   const isConnected = useSamples(isOn, () => {
-    if (isDueOnSample(seconds, Date.now() - lastPulse)) now()
+    if (isDueOnSample(seconds, Date.now() - lastRefresh)) now()
   })
 
   useEffect(() => {
     const delay = timerMs(seconds, isConnected)
     if (!isOn || delay === undefined) return
-    const timer = setTimeout(now, Math.max(0, delay - (Date.now() - lastPulse)))
+    const timer = setTimeout(now, Math.max(0, delay - (Date.now() - lastRefresh)))
     return () => clearTimeout(timer)
-  }, [isOn, seconds, isConnected, lastPulse, now])
+  }, [isOn, seconds, isConnected, lastRefresh, now])
 
   const value = useMemo(() => {
     const choose = (next: RefreshSeconds): void => {

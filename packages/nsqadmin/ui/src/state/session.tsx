@@ -15,7 +15,7 @@ export function useMay(role: Role): boolean {
   return may(useSession(), role)
 }
 
-/** Tombstones are nsqlookupd's; without one there is nothing to tombstone at. */
+/** Tombstones need an nsqlookupd. */
 export function useMayTombstone(): boolean {
   const session = useSession()
   return may(session, 'admin') && session.lookupds.length > 0

@@ -3,9 +3,9 @@ import { useState } from 'react'
 import { NO_RATES, nextRates } from '../lib/rates.ts'
 
 /**
- * Rates per second of counters that a query reads again and again, by key.
+ * Rates per second of polled counters, by key.
  *
- * @param at when they were read, in milliseconds; the same moment again changes nothing
+ * @param at when they were read, in milliseconds; a repeated time is ignored.
  */
 export function useRates(
   values: ReadonlyMap<string, number>,

@@ -7,11 +7,11 @@ import { NSQ_VERSION } from '../../version.ts'
 import { readIdentity } from '../identity.ts'
 import type { Input } from '../input.ts'
 import { encodeTextReply } from '../reply.ts'
-import type { Session } from '../session.ts'
+import type { CommandContext } from './context.ts'
 
 /** IDENTIFY LF size(int32) json: the node introduces itself. The answer introduces nsqlookupd. */
 export function identify(
-  session: Session,
+  session: CommandContext,
   _params: readonly string[],
   input: Input,
 ): Buffer | undefined {

@@ -6,11 +6,11 @@ import {
   type TopicName,
 } from '@tsq/protocol'
 
-import type { RegisteredNode } from '../../registry/registered-node.ts'
-import type { Session } from '../session.ts'
+import type { RegisteredNode } from '../../registry/records.ts'
+import type { CommandContext } from './context.ts'
 
 /** @throws {ProtocolError} `E_INVALID` before IDENTIFY */
-export function identifiedNode(session: Session): RegisteredNode {
+export function identifiedNode(session: CommandContext): RegisteredNode {
   if (session.node === undefined) throw new ProtocolError('E_INVALID', 'client must IDENTIFY')
   return session.node
 }

@@ -2,11 +2,11 @@ import { ProtocolError } from '@tsq/protocol'
 
 import { RegistryFullError } from '../../registry/registry.ts'
 import { OK_REPLY } from '../reply.ts'
-import type { Session } from '../session.ts'
+import type { CommandContext } from './context.ts'
 import { identifiedNode, readNames } from './names.ts'
 
 /** REGISTER SP topic[ SP channel] LF: the node carries this topic, and this channel of it. */
-export function register(session: Session, params: readonly string[]): Buffer {
+export function register(session: CommandContext, params: readonly string[]): Buffer {
   const node = identifiedNode(session)
   const { topicName, channelName } = readNames('REGISTER', params)
   try {

@@ -1,4 +1,4 @@
-// Where a channel is to begin, and how many messages that will be.
+// Selects a channel's position and previews its backlog there.
 
 import { useQuery } from '@tanstack/react-query'
 import { useState, type ReactNode } from 'react'
@@ -7,35 +7,35 @@ import { formatCount, formatDate, plural } from '@tsq/ui/format'
 
 import type { Queue } from '../api/actions.ts'
 import { startQuery } from '../api/queries.ts'
-import { type Choice, placeOf } from '../lib/place.ts'
+import { type Choice, positionOf } from '../lib/position.ts'
 import styles from './messages.module.css'
 import { Warnings, errorText } from './ui.tsx'
 
 const KINDS = [
   { value: 'ago', label: 'Time ago' },
   { value: 'time', label: 'Since' },
-  { value: 'beginning', label: 'Oldest there is' },
+  { value: 'beginning', label: 'Oldest message' },
 ] as const
 
-/** A place that was looked at. */
-export interface Found {
-  readonly place: string
+/** The preview of a position. */
+export interface PositionPreview {
+  readonly position: string
   readonly messages: number
   /** Unread messages before it; null if a node is too old to report them. */
   readonly skipped: number | null
 }
 
-interface PlaceFormProps {
-  /** A topic stands for a new channel of it. */
+interface PositionFormProps {
+  /** Without a channel, previews a new channel of the topic. */
   readonly queue: Queue
-  /** The button, and what is to be said of this place. Undefined while there is none. */
-  readonly children: (found: Found | undefined) => ReactNode
+  /** Renders the submit button and any warnings. The argument is undefined until there is a preview. */
+  readonly children: (found: PositionPreview | undefined) => ReactNode
 }
 
-export function PlaceForm({ queue, children }: PlaceFormProps) {
+export function PositionForm({ queue, children }: PositionFormProps) {
   const [choice, setChoice] = useState<Choice>({ kind: 'ago', ago: '2h', time: '' })
-  const place = placeOf(choice)
-  const { data, error } = useQuery({ ...startQuery(queue, place), enabled: place !== '' })
+  const position = positionOf(choice)
+  const { data, error } = useQuery({ ...startQuery(queue, position), enabled: position !== '' })
   const messages = (data?.nodes ?? []).reduce((sum, one) => sum + one.messages, 0)
   const skipped = (data?.nodes ?? []).reduce<number | null>(
     (sum, one) => (sum === null || one.skipped === null ? null : sum + one.skipped),
@@ -46,7 +46,7 @@ export function PlaceForm({ queue, children }: PlaceFormProps) {
     <>
       <div className={styles['tools']}>
         <Segments
-          label="Where to begin"
+          label="Start position"
           value={choice.kind}
           choices={KINDS}
           onChoose={(kind) => setChoice({ ...choice, kind })}
@@ -89,7 +89,7 @@ export function PlaceForm({ queue, children }: PlaceFormProps) {
           </>
         )}
       </div>
-      {children(data?.nodes.length ? { place, messages, skipped } : undefined)}
+      {children(data?.nodes.length ? { position, messages, skipped } : undefined)}
     </>
   )
 }

@@ -1,5 +1,5 @@
-/** The figures of a topic, channel, node or the cluster at one time. Rates are per second. */
-export class Figures {
+/** The metrics of a topic, channel, node or the cluster at one time. Rates are per second. */
+export class QueueStats {
   depth = 0
   backendDepth = 0
   inFlight = 0
@@ -8,7 +8,7 @@ export class Figures {
   channels = 0
   clients = 0
   nodes = 0
-  /** On how many of them it has copies elsewhere. */
+  /** Number of nodes on which it is replicated. */
   replicatedNodes = 0
   isPaused = false
   /** Age of the oldest waiting message; -1 if no node reports it. */
@@ -22,7 +22,7 @@ export class Figures {
   latency: ReadonlyMap<number, number> = NO_LATENCY
 
   /** Adds the rates of a part. The caller adds up depths. */
-  addTraffic(part: Figures): void {
+  addTraffic(part: QueueStats): void {
     this.inFlight += part.inFlight
     this.deferred += part.deferred
     this.clients += part.clients
@@ -33,7 +33,7 @@ export class Figures {
   }
 
   /** Keeps the rates of an earlier sample, because too little time has passed for new ones. */
-  keepRates(earlier: Figures): void {
+  keepRates(earlier: QueueStats): void {
     this.publish = earlier.publish
     this.deliver = earlier.deliver
     this.finish = earlier.finish
@@ -69,4 +69,10 @@ export class LatencySum {
     }
     return means
   }
+}
+
+/** nsqd's `e2e_processing_latency`. It is rarely present, so it is validated on use. */
+export interface LatencyJson {
+  readonly count?: unknown
+  readonly percentiles?: unknown
 }

@@ -4,7 +4,7 @@ import { hostPort, type Logger, type TlsAcceptor } from '@tsq/daemon'
 
 import { beginsTls } from './first-byte.ts'
 
-interface ArrivalsOptions {
+interface DetectorOptions {
   readonly tls: TlsAcceptor
   /** Whether peers without TLS are refused. */
   readonly isTlsRequired: boolean
@@ -14,17 +14,17 @@ interface ArrivalsOptions {
 }
 
 /**
- * New connections on a port that accepts both plain and TLS. They are here until the first byte has shown which it
- * is, and the TLS handshake is over. A handshake begins with the byte 22, NSQ's magic with a space.
+ * Holds new connections on a port that accepts both plaintext and TLS, until the first byte has identified the protocol
+ * and any handshake is complete. A TLS handshake begins with the byte 22, NSQ's magic with a space.
  */
-export class Arrivals {
-  readonly #options: ArrivalsOptions
+export class ProtocolDetector {
+  readonly #options: DetectorOptions
   readonly #sockets = new Set<Socket>()
   readonly #onArrived: (socket: Socket, problem: string | undefined) => void
 
   /** @param onArrived gets the connection to use, and a problem if the peer must be refused. */
   constructor(
-    options: ArrivalsOptions,
+    options: DetectorOptions,
     onArrived: (socket: Socket, problem: string | undefined) => void,
   ) {
     this.#options = options
@@ -50,11 +50,11 @@ export class Arrivals {
       socket.pause()
       socket.unshift(bytes)
       if (beginsTls(bytes)) this.#secure(socket)
-      else this.#goOnPlain(socket)
+      else this.#continuePlain(socket)
     })
   }
 
-  #goOnPlain(socket: Socket): void {
+  #continuePlain(socket: Socket): void {
     const { isTlsRequired } = this.#options
     this.#arrived(socket, isTlsRequired ? 'TLS is required here' : undefined)
     socket.resume()

@@ -1,31 +1,31 @@
-// What the reference's part of the API answers. A list that is empty may come as null.
+// Response types of the API inherited from NSQ's nsqadmin. An empty list may be null.
 
 import type { ChannelStats, NodeInfo, TopicStats } from '@tsq/clusterinfo'
 
 interface WithMessage {
-  /** Empty, or a warning: some nodes did not answer. */
+  /** Empty, or a warning that some nodes did not respond. */
   readonly message: string
 }
 
-export type TopicAnswer = TopicStats & WithMessage
-export type ChannelAnswer = ChannelStats & WithMessage
+export type TopicResponse = TopicStats & WithMessage
+export type ChannelResponse = ChannelStats & WithMessage
 
-export interface NodesAnswer extends WithMessage {
+export interface NodesResponse extends WithMessage {
   readonly nodes: readonly NodeInfo[] | null
 }
 
-export interface NodeAnswer extends WithMessage {
+export interface NodeResponse extends WithMessage {
   readonly node: string
   readonly topics: readonly TopicStats[] | null
   readonly total_messages: number
   readonly total_clients: number
 }
 
-export interface CounterAnswer extends WithMessage {
+export interface CounterResponse extends WithMessage {
   readonly stats: Readonly<Record<string, { readonly message_count: number }>>
 }
 
 /** Topics without a producer, and their channels. */
-export interface InactiveAnswer extends WithMessage {
+export interface InactiveResponse extends WithMessage {
   readonly topics: Readonly<Record<string, readonly string[] | null>>
 }

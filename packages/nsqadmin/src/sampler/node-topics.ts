@@ -15,10 +15,10 @@ import { isValidName } from '@tsq/protocol'
 
 import { type Vitals, vitalsIn } from './vitals.ts'
 import { type ChannelCounts, channelGrowth, growth } from './counters.ts'
-import { Figures } from './figures.ts'
+import { QueueStats, type LatencyJson } from './queue-stats.ts'
 import type { ChannelState, ClusterState, TopicState } from './cluster-state.ts'
 
-/** The last answer of a node about a channel. */
+/** A node's last reported counters for a channel. */
 class NodeChannel implements ChannelCounts {
   /** Replaced if no node had the channel for a while. */
   state: ChannelState
@@ -35,7 +35,7 @@ class NodeChannel implements ChannelCounts {
   }
 }
 
-/** The last answer of a node about a topic. */
+/** A node's last reported counters for a topic. */
 class NodeTopic {
   /** Replaced if no node had the topic for a while. */
   state: TopicState
@@ -55,10 +55,10 @@ export class NodeTopics {
   #startTime: number | undefined
   /** When counters were last read, by the clock of `take`. */
   #answeredAt: number | undefined
-  /** Whether the next answer's counters are compared with those of this one. */
+  /** Whether this sample's counters become the baseline for the next rates. */
   #isCounting = false
-  /** The figures of this node alone, from its last answer. */
-  figures = new Figures()
+  /** This node's totals in its last sample. */
+  totals = new QueueStats()
   vitals: Vitals = {}
   /** Undefined where nothing is replicated. */
   replication: Replication | undefined
@@ -78,9 +78,9 @@ export class NodeTopics {
   }
 
   /**
-   * Adds an answer to `/stats?format=json` to the current round.
+   * Adds a `/stats?format=json` response to the current round.
    *
-   * @param now milliseconds that only go forward.
+   * @param now monotonic milliseconds.
    * @throws {ShapeError} before anything was added.
    */
   take(json: Json, now: number): void {
@@ -101,16 +101,16 @@ export class NodeTopics {
     const perMessage = isFirst || !this.#isCounting ? 0 : 1 / Math.max(seconds, 0.001)
     this.#startTime = startTime
     if (this.#isCounting) this.#answeredAt = now
-    const figures = new Figures()
+    const totals = new QueueStats()
     this.fingerprints.clear()
-    for (const topic of topics) this.#takeTopic(topic as TopicJson, perMessage, figures)
+    for (const topic of topics) this.#takeTopic(topic as TopicJson, perMessage, totals)
     this.#forgetGone()
-    if (!this.#isCounting) figures.keepRates(this.figures)
-    this.figures = figures
+    if (!this.#isCounting) totals.keepRates(this.totals)
+    this.totals = totals
     this.vitals = vitalsIn(json)
   }
 
-  #takeTopic(json: TopicJson, perMessage: number, node: Figures): void {
+  #takeTopic(json: TopicJson, perMessage: number, node: QueueStats): void {
     const { round } = this.#cluster
     const name = json.topic_name
     let topic = this.#topics.get(name)
@@ -154,7 +154,7 @@ export class NodeTopics {
     node.nodes = 1
   }
 
-  #takeChannel(topic: NodeTopic, json: ChannelJson, perMessage: number, node: Figures): void {
+  #takeChannel(topic: NodeTopic, json: ChannelJson, perMessage: number, node: QueueStats): void {
     const { round } = this.#cluster
     const name = json.channel_name
     let channel = topic.channels.get(name)
@@ -225,7 +225,7 @@ export class NodeTopics {
   }
 }
 
-/** A topic in an answer, after it was checked. */
+/** A validated topic in `/stats`. */
 interface TopicJson {
   readonly topic_name: string
   readonly depth: number
@@ -254,7 +254,7 @@ interface ChannelJson {
   readonly lag?: LagJson | null
 }
 
-/** Only our nsqd reports these. */
+/** Only tsq's nsqd reports this. */
 interface LagJson {
   readonly oldest_ms?: unknown
 }
@@ -262,12 +262,6 @@ interface LagJson {
 function oldestIn(lag: LagJson | null | undefined): number {
   const oldest = lag?.oldest_ms
   return typeof oldest === 'number' ? oldest : -1
-}
-
-/** Checked where it is used, which is rarely. */
-export interface LatencyJson {
-  readonly count?: unknown
-  readonly percentiles?: unknown
 }
 
 const TOPIC_NUMBERS = ['depth', 'backend_depth', 'message_count'] as const

@@ -1,0 +1,19 @@
+import type { ClusterInfo } from '@tsq/clusterinfo'
+import type { Admin } from '@tsq/clusterinfo/admin'
+
+import type { Actions } from '../actions/actions.ts'
+import type { Gatekeeper } from '../auth/gatekeeper.ts'
+
+/** The dependencies of routes that change the cluster. */
+export interface WriteContext {
+  readonly cluster: ClusterInfo
+  readonly admin: Admin
+  readonly gatekeeper: Gatekeeper
+  readonly actions: Actions
+}
+
+/** A topic, or a channel of it. */
+export interface Target {
+  readonly topic: string
+  readonly channel: string | undefined
+}

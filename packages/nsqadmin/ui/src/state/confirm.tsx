@@ -1,0 +1,28 @@
+// The confirmation dialog lives at the root, because the button that opened it may unmount before the result arrives.
+
+import { createContext, useContext, useState, type ReactNode } from 'react'
+
+import { ActionDialog, type Action } from '../components/action-dialog.tsx'
+
+type Confirm = (action: Action) => void
+
+const Context = createContext<Confirm | undefined>(undefined)
+
+/** Returns a function that opens the confirmation dialog for an action. */
+export function useConfirm(): Confirm {
+  const ask = useContext(Context)
+  if (ask === undefined) throw new Error('useConfirm is used outside ConfirmProvider')
+  return ask
+}
+
+export function ConfirmProvider({ children }: { readonly children: ReactNode }) {
+  const [asked, setAsked] = useState<Action>()
+  return (
+    <Context value={setAsked}>
+      {children}
+      {asked === undefined ? undefined : (
+        <ActionDialog action={asked} onClose={() => setAsked(undefined)} />
+      )}
+    </Context>
+  )
+}
