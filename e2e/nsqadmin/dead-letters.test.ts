@@ -76,14 +76,14 @@ describe('dead letters in a browser', () => {
   it('are told of on the first page', async () => {
     await view.open('/')
     const warning = page.getByText('channel billing of orders has 4 dead letters')
-    await warning.getByRole('link', { name: 'Look' }).click()
+    await warning.getByRole('link', { name: 'View', exact: true }).click()
     await page.getByText('4 dead letters').waitFor()
   })
 
   it('say why they died', async () => {
     await letter('"order":2').getByText('requeued').click()
     await page
-      .getByText(/Its consumer worker-3 \(.*\) gave it back at delivery 2, the last/)
+      .getByText(/Its consumer worker-3 \(.*\) requeued it at delivery 2, the last/)
       .waitFor()
     await letter('"order": 2').getByText('##dead_from').waitFor()
     await letter('"order": 2').getByText('orders/billing').waitFor()
@@ -116,7 +116,7 @@ describe('dead letters in a browser', () => {
     await view.button('Return all 1').click()
     await until('the other one is delivered', () => delivered.length === 2)
     assert.equal(delivered[1], ORDERS[0])
-    await page.getByText('No such dead letter.').waitFor()
+    await page.getByText('No dead letter matches the filter.').waitFor()
     await page.getByLabel('Value in the body').fill('customer=c7')
     await view.button('Filter').click()
     await page.getByText('json:/customer/id=c7').waitFor()

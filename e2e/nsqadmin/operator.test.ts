@@ -93,7 +93,7 @@ describe('an operator in a browser', () => {
     assert.match((await row('Choose growing').textContent())!, /\d+ s/)
     await view.open(`/topics/${LONG}`)
     await until('the oldest has an age', async () =>
-      /^\d+ (s|min)$/.test((await tile('Oldest message waits').textContent())!),
+      /^\d+ (s|min)$/.test((await tile('Oldest message age').textContent())!),
     )
     assert.match((await tile('Trend').textContent())!, /^drains in \d+ (s|min)$/)
     await row('mailer')
@@ -101,7 +101,7 @@ describe('an operator in a browser', () => {
       .waitFor()
     await view.open(`/topics/${LONG}/mailer`)
     await until('the channel has an age too', async () =>
-      /^\d+ (s|min)$/.test((await tile('Oldest message waits').textContent())!),
+      /^\d+ (s|min)$/.test((await tile('Oldest message age').textContent())!),
     )
   })
 
@@ -131,7 +131,7 @@ describe('an operator in a browser', () => {
     await view.open('/lookup')
     await page.getByLabel('Topic Name').fill('bad name!')
     await view.button('Create').click()
-    await page.getByText("That can't be the name of a topic.").waitFor()
+    await page.getByText('Invalid topic name.').waitFor()
     await page.getByLabel('Topic Name').fill('brand-new')
     await view.button('Create').click()
     await page.getByText('brand-new is created.').waitFor()
@@ -141,7 +141,7 @@ describe('an operator in a browser', () => {
 
   it('tails in a line a message, and opens one by a press', async () => {
     await view.open('/topics/growing?view=tail')
-    await page.getByLabel('Messages a second, at most').selectOption('50')
+    await page.getByLabel('Maximum messages per second').selectOption('50')
     await view.button('Start').click()
     const shown = page.locator('main li summary')
     await until('thirty messages', async () => (await shown.count()) >= 30)

@@ -102,7 +102,7 @@ describe('replicated topics in nsqadmin', () => {
     await page.locator('h1 + *', { hasText: 'replicated' }).waitFor()
     await view.open(nodePage(nodes[0]!))
     await page.getByText('It survives the loss of this node').waitFor()
-    assert.equal(await page.getByText('Taken over from other nodes').count(), 0)
+    assert.equal(await page.getByText('Adopted from other nodes').count(), 0)
   })
 
   it('tells how the messages of a dead node are taken over, until it is over', async () => {
@@ -114,7 +114,7 @@ describe('replicated topics in nsqadmin', () => {
     heir!.replication = { ...WELL, adopted: [TAKEN] }
     await page.getByText('120,431 of 120,431 are left').waitFor()
     assert.deepEqual(await look('taken-over'), [])
-    await page.getByRole('link', { name: 'Look', exact: true }).click()
+    await page.getByRole('link', { name: 'View', exact: true }).click()
     const row = page.getByRole('row', { name: /127\.0\.0\.9:4151/ })
     await row.getByText('delivering').waitFor()
     await row.getByText('120,431').first().waitFor()
@@ -154,7 +154,7 @@ describe('replicated topics in nsqadmin', () => {
     await page.getByText('replicated on').waitFor({ state: 'detached' })
     await view.open(nodePage(nodes[0]!))
     await page.getByRole('heading', { name: /^Topics/ }).waitFor()
-    assert.equal(await page.getByText('Copies in NATS').count(), 0)
+    assert.equal(await page.getByRole('heading', { name: 'Replication' }).count(), 0)
     assert.deepEqual(errors, [])
   })
 })

@@ -94,7 +94,7 @@ describe('settings and replay in a browser', () => {
     await attempts.getByText('the topic').waitFor()
     await attempts.getByText(`only on ${first.http}`).waitFor()
     await view.shoot('nodes-differ')
-    await view.button('Take back max_attempts').click()
+    await view.button('Reset max_attempts').click()
     await view.button('Save 1 change').click()
     await attempts.getByText('only on').first().waitFor({ state: 'detached' })
     assert.equal(await attempts.getByText('the topic').count(), 1)
@@ -119,7 +119,7 @@ describe('settings and replay in a browser', () => {
     }
     assert.equal(await depth('reports'), 0)
     await view.open('/topics/orders/reports?view=replay')
-    await view.button('Oldest there is').click()
+    await view.button('Oldest message').click()
     await view.button('Replay 6 messages').waitFor()
     await page.getByText('tsq channel seek orders reports beginning').waitFor()
     await view.inspect('replay')
@@ -155,7 +155,7 @@ describe('settings and replay in a browser', () => {
     await using admin = await startAdmin(theirs.address, cluster.nsqds[0].http)
     await page.goto(`http://${admin.http}/topics/orders`)
     await link.click()
-    await page.getByText(`Not on ${theirs.address}: NSQ's own nsqd can't do this.`).waitFor()
+    await page.getByText(`Not on ${theirs.address}: NSQ's nsqd does not support this.`).waitFor()
     assert.equal(await page.getByText('only on').count(), 0)
   })
 

@@ -66,7 +66,7 @@ describe('the walk of somebody new', () => {
     await view.button('Create').click()
     await page.getByText('walk/first is created').waitFor()
     await view.shoot('lookup')
-    await page.getByRole('link', { name: 'Look', exact: true }).click()
+    await page.getByRole('link', { name: 'View', exact: true }).click()
     await page.getByRole('heading', { name: 'walk', level: 1 }).waitFor()
     assert.equal(new URL(page.url()).pathname, topicPage)
   })

@@ -121,7 +121,10 @@ export class ClusterInfo {
    *
    * @throws {UpstreamError} also when there are no nodes.
    */
-  async stats(nodes: readonly NodeInfo[], filter: StatsFilter = {}): Promise<PartialResult<TopicStats[]>> {
+  async stats(
+    nodes: readonly NodeInfo[],
+    filter: StatsFilter = {},
+  ): Promise<PartialResult<TopicStats[]>> {
     const { value, warnings } = await this.askForStats(nodes, filter, (json, node) =>
       topicStatsIn(json, node, this.#now()),
     )
@@ -226,7 +229,11 @@ export class ClusterInfo {
   }
 }
 
-function registrationErrors(lookupd: string, path: string, { leftOut }: RegisteredNodes): SourceError[] {
+function registrationErrors(
+  lookupd: string,
+  path: string,
+  { leftOut }: RegisteredNodes,
+): SourceError[] {
   if (leftOut === 0) return []
   const text = `Get "http://${lookupd}${path}": ${leftOut} invalid nsqd registrations ignored`
   return [new SourceError(text, lookupd, 200)]

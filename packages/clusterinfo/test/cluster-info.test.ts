@@ -13,15 +13,15 @@ function clusterOf(t: TestContext, options: ClusterInfoOptions): ClusterInfo {
   return cluster
 }
 
-void suite('questions to several nsqlookupd', () => {
-  void test('topics are the union of what all know, by the order of bytes', async (t) => {
+void suite('queries to several nsqlookupds', () => {
+  void test('topics are the union of all responses, in byte order', async (t) => {
     const a = await upstream(t, { '/topics': { topics: ['b', 'a', 'Z'] } })
     const b = await upstream(t, { '/topics': { topics: ['c', 'a'] } })
     const cluster = clusterOf(t, { lookupds: [a.address, b.address] })
     assert.deepEqual(await cluster.topics(), { value: ['Z', 'a', 'b', 'c'], warnings: [] })
   })
 
-  void test('no topics at all is an empty list, as null too', async (t) => {
+  void test('an empty or null list of topics is an empty list', async (t) => {
     const a = await upstream(t, { '/topics': { topics: null } })
     assert.deepEqual((await clusterOf(t, { lookupds: [a.address] }).topics()).value, [])
   })
@@ -39,7 +39,7 @@ void suite('questions to several nsqlookupd', () => {
     })
   })
 
-  void test('one that answers nonsense, too slowly or too much is named as well', async (t) => {
+  void test('an invalid, slow or oversized response is named in a warning', async (t) => {
     const good = await upstream(t, { '/topics': { topics: ['a'] } })
     const bad: [ReturnType<typeof upstream>, RegExp][] = [
       [
@@ -70,7 +70,7 @@ void suite('questions to several nsqlookupd', () => {
     }
   })
 
-  void test('nodes are one each, with every connection that was seen of them', async (t) => {
+  void test('each node is listed once, with all its connections', async (t) => {
     const a = await upstream(t, {
       '/nodes': oneNode('127.0.0.1:1', { topics: ['b', 'a'], tombstones: [true, false] }),
     })
@@ -96,7 +96,7 @@ void suite('questions to several nsqlookupd', () => {
     ])
   })
 
-  void test('nodes that run less than the newest version are out of date', async (t) => {
+  void test('nodes below the newest version are out of date', async (t) => {
     const versions = ['1.3.0', '1.10.0', 'nonsense', '1.10.0-beta', '1.10.0']
     const producers = versions.map((version, i) =>
       producer(`127.0.0.1:${4151 + 2 * i}`, { version, hostname: `h${i}` }),
@@ -109,7 +109,7 @@ void suite('questions to several nsqlookupd', () => {
     )
   })
 
-  void test('a node whose address is none is left out', async (t) => {
+  void test('a node with an invalid address is omitted', async (t) => {
     for (const broadcast of ['a/b', 'x@y', '', 'a b', '<b>']) {
       const a = await upstream(t, {
         '/nodes': { producers: [producer('127.0.0.1:4151', { broadcast_address: broadcast })] },
@@ -119,7 +119,7 @@ void suite('questions to several nsqlookupd', () => {
     }
   })
 
-  void test('a topic that only some know is no warning; one nobody knows is not found', async (t) => {
+  void test('a topic that only some know causes no warning; one that none knows is not found', async (t) => {
     const unknown = { status: 404, json: { message: 'TOPIC_NOT_FOUND' } }
     const a = await upstream(t, { '/lookup': unknown })
     const b = await upstream(t, { '/lookup': { channels: [], producers: [producer('x:4151')] } })
@@ -142,8 +142,8 @@ void suite('questions to several nsqlookupd', () => {
   })
 })
 
-void suite('questions to nsqd', () => {
-  void test('without nsqlookupd they are asked for what they have and who they are', async (t) => {
+void suite('queries to nsqd', () => {
+  void test('without nsqlookupd, each node is queried for its topics and identity', async (t) => {
     const a = await upstream(t, { '/stats': statsOf('a'), '/info': infoOf(1_001) })
     const b = await upstream(t, { '/stats': statsOf('b'), '/info': infoOf(1_003) })
     const cluster = clusterOf(t, { lookupds: [], nsqds: [b.address, a.address] })
@@ -167,7 +167,7 @@ void suite('questions to nsqd', () => {
     )
   })
 
-  void test('clients are asked for only where they are wanted', async (t) => {
+  void test('clients are requested only when needed', async (t) => {
     const nsqd = await upstream(t, { '/stats': { topics: [] } })
     const cluster = clusterOf(t, { lookupds: [], nsqds: [] })
     const node = { ...NODE, http_port: Number(nsqd.address.split(':')[1]) }
@@ -179,14 +179,14 @@ void suite('questions to nsqd', () => {
     ])
   })
 
-  void test('to none at all is an error', async (t) => {
+  void test('an empty list of nodes is an error', async (t) => {
     await assert.rejects(
       clusterOf(t, { lookupds: [], nsqds: [] }).stats([]),
       /^UpstreamError: failed to query any nsqd: $/,
     )
   })
 
-  void test('connections are kept for the next question', async (t) => {
+  void test('connections are reused', async (t) => {
     const ports = new Set<number | undefined>()
     const nsqd = await upstream(t, {
       '/topics': (request, response) => {
@@ -234,8 +234,8 @@ function statsOf(topic: string): object {
 
 const silent = (): void => undefined
 
-void suite('a server that takes connections and says nothing', () => {
-  void test('holds up nobody for long who has an answer of others', async (t) => {
+void suite('a server that accepts connections but does not respond', () => {
+  void test('is given up soon after another has responded', async (t) => {
     const frozen = await upstream(t, { '/topics': silent })
     const well = await upstream(t, { '/topics': { topics: ['a'] } })
     const lookupds = [frozen.address, well.address]
@@ -245,15 +245,18 @@ void suite('a server that takes connections and says nothing', () => {
     assert.match(warnings.join(), /^Get "http:.*\/topics": no answer within 50ms$/)
   })
 
-  void test('has all its time while nobody else answers', async (t) => {
+  void test('gets the full timeout while no other has responded', async (t) => {
     const slow = await upstream(t, {
       '/topics': (_, response) => void setTimeout(() => response.end('{"topics":["a"]}'), 100),
     })
-    const cluster = clusterOf(t, { lookupds: [slow.address, await nobody()], stragglerTimeoutMs: 10 })
+    const cluster = clusterOf(t, {
+      lookupds: [slow.address, await nobody()],
+      stragglerTimeoutMs: 10,
+    })
     assert.deepEqual((await cluster.topics()).value, ['a'])
   })
 
-  void test('is not waited for again until it answers', async (t) => {
+  void test('is skipped until it responds again', async (t) => {
     let isFrozen = true
     const thaw: (() => void)[] = []
     const answer = (_: unknown, response: ServerResponse): void => {

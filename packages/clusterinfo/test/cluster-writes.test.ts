@@ -156,7 +156,7 @@ void suite('writes', () => {
     )
   })
 
-  void test('one nsqlookupd that is down does not keep the others from being told', async (t) => {
+  void test('one nsqlookupd that is down does not stop the write to the others', async (t) => {
     const lookupd = await upstream(t, WRITES)
     const down = await nobody()
     const cluster = new ClusterInfo({ lookupds: [down, lookupd.address] })

@@ -46,7 +46,7 @@ const CHANNEL = {
 }
 
 void suite('the statistics of several nodes', () => {
-  void test('are added up, and each node is still there as it was', () => {
+  void test('are summed, and the per-node values are kept', () => {
     const nodes = [
       ...statsOf(nodeAt(2), { depth: 3, backend_depth: 1, message_count: 7, channels: [CHANNEL] }),
       ...statsOf(nodeAt(1), { depth: 1, message_count: 2, paused: true, channels: [CHANNEL] }),
@@ -80,7 +80,7 @@ void suite('the statistics of several nodes', () => {
     assert.deepEqual([node, nodes, channels, latency], ['', null, null, null])
   })
 
-  void test('percentiles have the least, the greatest and the weighted mean', () => {
+  void test('percentiles have the minimum, maximum and weighted mean', () => {
     const merged = mergeTopic('t', [
       ...statsOf(nodeAt(1), latencyOf(1, 100)),
       ...statsOf(nodeAt(2), latencyOf(3, 20)),
@@ -99,7 +99,7 @@ void suite('the statistics of several nodes', () => {
     )
   })
 
-  void test('clients come by node, those of its zone first, then of its region', () => {
+  void test('clients are sorted by node, then zone-local, then region-local', () => {
     const clients = [
       clientOf('far', 'r2', 'z1'),
       clientOf('region', 'r1', 'z2'),

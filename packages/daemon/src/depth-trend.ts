@@ -28,7 +28,8 @@ export class DepthTrend {
     this.#next ??= look
     this.#minute ??= look
     const elapsedMs = nowMs - this.#from.atMs
-    if (elapsedMs >= MIN_INTERVAL_MS) this.perSecond = ((depth - this.#from.depth) * 1_000) / elapsedMs
+    if (elapsedMs >= MIN_INTERVAL_MS)
+      this.perSecond = ((depth - this.#from.depth) * 1_000) / elapsedMs
     if (nowMs - this.#next.atMs >= RATE_WINDOW_MS) {
       this.#from = this.#next
       this.#next = look

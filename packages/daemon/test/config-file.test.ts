@@ -26,7 +26,7 @@ function problem(toml: string): string {
   return resolution.message
 }
 
-test('the command line goes before the file, the file before the default', () => {
+test('flags override the file, which overrides the defaults', () => {
   const toml = 'mem_queue_size = 5\nmax_deflate_level = 2'
   const found = values(toml, '--mem-queue-size=6')
   assert.equal(found.memQueueSize, 6)
@@ -45,7 +45,7 @@ test('a duration is text with a unit, or an integer of milliseconds', () => {
   assert.equal(values('msg_timeout = 1500').msgTimeoutMs, 1_500)
 })
 
-test('numbers may stand in quotes, lists in one text with commas', () => {
+test('numbers may be quoted, and lists may be comma-separated strings', () => {
   assert.equal(values('mem_queue_size = "0x10"').memQueueSize, 16)
   assert.equal(values('sample = "0.5"').sample, 0.5)
   assert.deepEqual(values('nsqlookupd_tcp_addresses = "a,b"').lookupdTcpAddresses, ['a', 'b'])
@@ -65,12 +65,12 @@ test('a boolean is a boolean or its word; an integer, which nsqd inverts, is ref
   )
 })
 
-test('a word-like option takes a boolean too', () => {
+test('an option that takes words also accepts a boolean', () => {
   assert.equal(values('tls_required = true').tlsRequired, 'true')
   assert.equal(values('tls_required = "tcp-https"').tlsRequired, 'tcp-https')
 })
 
-test('a key of its own replaces the one made from the flag', () => {
+test('an explicit key replaces the one derived from the flag', () => {
   assert.equal(values('id = 9').nodeId, 9)
 })
 
@@ -131,7 +131,7 @@ test('data-path warns that the data may be in the working directory', () => {
   assert.match(resolution.warnings.join(), /data-path is read as data_path.*working directory/)
 })
 
-test('a file that is missing or no TOML is named with the reason', () => {
+test('a missing or invalid file is reported with the reason', () => {
   assert.match(problem('x = = 1'), /^failed to load config file nsqd\.toml - \S/)
   const missing = resolveOptions(options, { program: 'nsqd', argv: ['--config=/does/not/exist'] })
   assert.equal(

@@ -20,27 +20,27 @@ function holders(memory: ConnectionMemory, ...bytes: number[]): Holder[] {
   })
 }
 
-test('nobody is closed up to the limit', () => {
+test('no connection is closed up to the limit', () => {
   const memory = new ConnectionMemory(100)
   const all = holders(memory, 40, 60)
   assert.equal(memory.heldBytes, 100)
   assert.ok(all.every(({ isClosed }) => !isClosed))
 })
 
-test('past the limit the one that holds most is closed, not the one that came last', () => {
+test('above the limit the largest holder is closed, not the newest', () => {
   const memory = new ConnectionMemory(100)
   const [small, large, last] = holders(memory, 10, 80, 20)
   assert.deepEqual([small!.isClosed, large!.isClosed, last!.isClosed], [false, true, false])
   assert.equal(memory.heldBytes, 30)
 })
 
-test('of equals the one that began first is closed', () => {
+test('on a tie the oldest holder is closed', () => {
   const memory = new ConnectionMemory(100)
   const [first, second, third] = holders(memory, 40, 40, 40)
   assert.deepEqual([first!.isClosed, second!.isClosed, third!.isClosed], [true, false, false])
 })
 
-test('what is held no longer does not count', () => {
+test('released bytes no longer count', () => {
   const memory = new ConnectionMemory(100)
   const [first] = holders(memory, 90)
   memory.set(first!, 0)

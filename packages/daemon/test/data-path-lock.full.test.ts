@@ -17,7 +17,7 @@ function folder(t: TestContext): string {
 
 let places = 0
 
-/** The files as a container with a network of its own sees them: of other processes only the lock file tells. */
+/** Simulates a container with its own network namespace, where only the lock file reveals other processes. */
 function elsewhere(): LockFs {
   const folderThere = { dev: BigInt(process.pid), ino: BigInt(++places) }
   const statSync = (path: fs.PathLike, options?: fs.StatSyncOptions) =>
@@ -130,7 +130,7 @@ test('a path too long for a socket is locked all the same', { skip: LINUX_ONLY }
   assert.deepEqual(fs.readdirSync(dir), [])
 })
 
-test('a folder that is missing, a file, or closed to writing is refused in a sentence', async (t) => {
+test('a missing, non-directory or read-only path is refused with a clear error', async (t) => {
   const dir = folder(t)
   const missing = join(dir, 'missing')
   const file = join(dir, 'file')
@@ -158,14 +158,14 @@ test('a folder where no file can be created is refused', { skip: LINUX_ONLY }, a
   )
 })
 
-test('a living lock that replaces the stale one at the last moment is put back', async (t) => {
+test('a live lock that replaces the stale one at the last moment is restored', async (t) => {
   const dir = folder(t)
   const dead = new Child(t, 'hold-lock', [dir])
   await dead.says('locked')
   await dead.kill('SIGKILL').ends()
   const name = join(dir, '.tsq-lock')
 
-  // Another process takes over between our look at the stale name and our renaming of it.
+  // Another process takes over between the probe of the stale name and its renaming.
   const rival = createServer((socket) => socket.end('4242'))
   const rivalName = join(dir, 'rival')
   await new Promise<void>((resolve) => rival.listen({ path: rivalName }, resolve))
@@ -250,7 +250,7 @@ test(
   },
 )
 
-test('Windows is refused in one sentence', async (t) => {
+test('Windows is refused with a clear error', async (t) => {
   const { platform } = process
   Object.defineProperty(process, 'platform', { value: 'win32' })
   t.after(() => Object.defineProperty(process, 'platform', { value: platform }))

@@ -3,14 +3,14 @@ import { test } from 'node:test'
 
 import { DepthTrend, drainMs } from '../src/index.ts'
 
-/** Looks every 5 seconds at what `depthAt` says. */
+/** Samples `depthAt` every 5 seconds. */
 function watch(seconds: number, depthAt: (second: number) => number): DepthTrend {
   const trend = new DepthTrend()
   for (let second = 0; second <= seconds; second += 5) trend.look(second * 1_000, depthAt(second))
   return trend
 }
 
-void test('a queue drains in as long as its pace says', () => {
+void test('the time to drain follows from the rate', () => {
   const trend = watch(600, (second) => 10_000 - second * 5)
   assert.equal(trend.perSecond, -5)
   assert.equal(drainMs(7_000, trend.perSecond), 1_400_000)
@@ -18,7 +18,7 @@ void test('a queue drains in as long as its pace says', () => {
   assert.equal(drainMs(0, undefined), 0)
 })
 
-void test('one that grows, or stands still, never does', () => {
+void test('a growing or steady queue never drains', () => {
   const growing = watch(300, (second) => second)
   assert.equal(growing.perSecond, 1)
   assert.equal(drainMs(300, growing.perSecond), Infinity)
@@ -26,13 +26,13 @@ void test('one that grows, or stands still, never does', () => {
   assert.equal(drainMs(7, watch(300, () => 7).perSecond), Infinity)
 })
 
-void test('a turn shows within a minute, and ends a growth', () => {
+void test('a reversal shows within a minute and ends the growth', () => {
   const trend = watch(660, (second) => (second < 600 ? second * 10 : 12_000 - second * 10))
   assert.equal(trend.perSecond, -10)
   assert.equal(trend.growingSinceMs, undefined)
 })
 
-void test('one look says nothing, nor do two at almost the same time', () => {
+void test('one sample gives no rate, nor do two close together', () => {
   const trend = new DepthTrend()
   trend.look(0, 0)
   assert.equal(trend.perSecond, undefined)

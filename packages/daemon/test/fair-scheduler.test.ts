@@ -20,7 +20,7 @@ async function start(t: TestContext, route: Route): Promise<HttpServer> {
   return server
 }
 
-test('a burst of requests is answered in stretches, between which others are heard', async (t) => {
+test('a burst of requests is handled in slices, with other connections served in between', async (t) => {
   const requests = 10_000
   const perTurn: number[] = []
   let inThisTurn = 0
@@ -70,7 +70,7 @@ test('a body in chunks of all sizes arrives as it was sent', async (t) => {
   assert.ok(received.equals(sent))
 })
 
-test('a connection is read in small pieces, which grow while they cost little', async () => {
+test('a connection is read in small slices, which grow while they parse quickly', async () => {
   const [client, accepted] = duplexPair()
   const pieces: number[] = []
   let nowMs = 0

@@ -59,7 +59,7 @@ test('a boolean-like option knows words beyond true and false', () => {
   assert.equal(values('--tls-required=tcp-https').tlsRequired, 'tcp-https')
 })
 
-test('-- and the first word that is no flag end the flags', () => {
+test('-- and the first non-flag word end the flags', () => {
   for (const argv of [
     ['--', '--nope'],
     ['-', '--nope'],
@@ -116,7 +116,7 @@ test('flag errors begin with the line Go prints, and end with code 2', () => {
   )
 })
 
-test('a mistyped flag is answered with the one that was meant', () => {
+test('a mistyped flag gets a suggestion', () => {
   const resolution = resolve('--mem-queue-sise=1')
   assert.equal(resolution.kind, 'error')
   assert.match(resolution.message, /did you mean mem-queue-size\?/)
@@ -140,7 +140,7 @@ function rules(found: OptionsOf<typeof options>): readonly string[] {
   return found.sample === 0 && found.deflate ? ['--sample=0 needs --deflate=false'] : []
 }
 
-test('rules across options are checked once each option is sound', () => {
+test('rules across options are checked only if each option is valid', () => {
   const bad = resolveOptions(options, { program: 'nsqd', argv: ['--sample=0'], rules })
   assert.equal(bad.kind === 'error' && bad.message, '--sample=0 needs --deflate=false')
   const argv = ['--sample=0', '--deflate=false']

@@ -179,7 +179,7 @@ test('a body in chunks of one byte costs about its bytes', async (t) => {
   assert.ok(used < 40 * bytes, `${used} bytes for ${bytes}`)
 })
 
-/** What is left when garbage has been collected. */
+/** Memory in use after a garbage collection. */
 function usedBytes(): number {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
@@ -188,7 +188,7 @@ function usedBytes(): number {
   return heapUsed + external
 }
 
-test('past what bodies may hold together the connection with the largest is closed', async (t) => {
+test('above the total memory limit, the connection with the largest body is closed', async (t) => {
   const memory = new ConnectionMemory(100_000)
   const seen: string[] = []
   const put: Route = {

@@ -21,8 +21,8 @@ async function start(t: TestContext, onRequest: RequestListener): Promise<URL> {
 const client = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 20_000 })
 const impatient = new HttpClient({ connectTimeoutMs: 20_000, requestTimeoutMs: 300 })
 
-void suite('what nsqd asks of others by HTTP', () => {
-  void test('is asked again by HTTPS where the server says so', async (t) => {
+void suite('an HTTP request', () => {
+  void test('is repeated over HTTPS if the server requires it', async (t) => {
     let firstBytes = Buffer.alloc(0)
     const tcp = createTcpServer((socket) => {
       socket.on('error', () => undefined)
@@ -39,28 +39,28 @@ void suite('what nsqd asks of others by HTTP', () => {
     assert.equal(firstBytes[0], 22, 'a TLS handshake')
   })
 
-  void test('is answered 403 where no other port is named', async (t) => {
+  void test('returns a 403 that names no HTTPS port', async (t) => {
     for (const body of ['', '{}', '[]', 'null', '{"https_port":0}', '{"https_port":"1"}']) {
       const url = await start(t, (_, response) => response.writeHead(403).end(body))
       assert.deepEqual(await client.ask(url, { method: 'GET' }), { status: 403, text: body })
     }
   })
 
-  void test('ends when its time is over, also in the middle of the answer', async (t) => {
+  void test('times out, even in the middle of the response', async (t) => {
     const silent = await start(t, () => undefined)
     await assert.rejects(impatient.ask(silent, { method: 'GET' }), { name: 'TimeoutError' })
     const half = await start(t, (_, response) => response.write('half'))
     await assert.rejects(impatient.ask(half, { method: 'GET' }), { name: 'TimeoutError' })
   })
 
-  void test('ends when nobody wants to know any more', async (t) => {
+  void test('ends when it is aborted', async (t) => {
     const aborter = new AbortController()
     const url = await start(t, () => aborter.abort(new Error('enough')))
     const asking = client.ask(url, { method: 'GET', signal: aborter.signal })
     await assert.rejects(asking, /enough/)
   })
 
-  void test('does not go on for ever', async (t) => {
+  void test('fails on an endless response', async (t) => {
     const url = await start(t, (_, response) => response.end(Buffer.alloc(1024 * 1024 + 1)))
     await assert.rejects(client.ask(url, { method: 'GET' }), /response larger than 1048576 bytes/)
   })

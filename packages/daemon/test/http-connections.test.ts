@@ -48,7 +48,7 @@ const PING = 'GET /ping HTTP/1.1\r\nHost: x\r\n\r\n'
 const LONG = 'GET /long HTTP/1.1\r\nHost: x\r\n\r\n'
 const HALF = 'POST /pub HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nx'
 
-test('however many connections are held, whoever comes is answered', async (t) => {
+test('a new connection is served however many are open', async (t) => {
   const lines: string[] = []
   const logger = createLogger({ destination: { write: (line: string) => void lines.push(line) } })
   const server = await start(t, { logger })
@@ -59,7 +59,7 @@ test('however many connections are held, whoever comes is answered', async (t) =
   assert.equal(lines.filter((line) => line.includes('closing connections at the limit')).length, 1)
 })
 
-test('the oldest goes first, and none whose request is being answered', async (t) => {
+test('the oldest connection is evicted first, but none with a request in progress', async (t) => {
   const server = await start(t)
   const answering = await hold(server, LONG)
   const arriving = await hold(server, HALF)
@@ -83,7 +83,7 @@ test(
   },
 )
 
-test('over TLS, those that never finish the handshake go before a request in hand', async (t) => {
+test('over TLS, stalled handshakes are evicted before requests in progress', async (t) => {
   const server = await start(t, { tls: { cert: TEST_CERT, key: TEST_KEY } })
   const askOverTls = (path: string): ClientRequest =>
     get({ port: server.port, host: '127.0.0.1', path, rejectUnauthorized: false, agent: false })

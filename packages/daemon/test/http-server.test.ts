@@ -128,7 +128,7 @@ test('an error is its text in a JSON object', async (t) => {
   assert.equal(answer.headers.get('Content-Type'), 'application/json; charset=utf-8')
 })
 
-test('a handler that crashes answers 500, is logged, and hurts nobody else', async (t) => {
+test('a handler that throws gives 500, is logged, and does not affect other requests', async (t) => {
   const { lines, logger } = recorder()
   const server = await start(t, { logger })
   for (const path of ['/crash', '/throw']) {
@@ -200,7 +200,7 @@ test('OPTIONS lists the methods of a known path', async (t) => {
   assert.equal((await ask(server, 'OPTIONS *')).status, 200)
 })
 
-test('a path in other letters or with stray slashes is redirected, query and all', async (t) => {
+test('a path with another case or stray slashes is redirected, keeping its query', async (t) => {
   const server = await start(t)
   const cases = [
     ['GET /ping/?x=1&y=2', 301, '/ping?x=1&y=2'],
@@ -289,7 +289,7 @@ test('the gate answers before any routing', async (t) => {
   assert.equal((await ask(server, 'GET /ping')).status, 200)
 })
 
-test('a gate that crashes answers 500, and hurts nobody else', async (t) => {
+test('a gate that throws gives 500 and does not affect other requests', async (t) => {
   const server = await start(t, { gate: ({ url }) => (url === '/config/x' ? crash() : undefined) })
   assert.equal((await ask(server, 'GET /config/x')).status, 500)
   assert.equal((await ask(server, 'GET /ping')).status, 200)
@@ -334,7 +334,7 @@ test(
   },
 )
 
-test('closing lets a request in hand finish, then closes its connection', async (t) => {
+test('closing lets a request in progress finish, then closes its connection', async (t) => {
   const { route, signals } = heldRoute()
   const server = await start(t, { routes: [route] })
   const asked = once(signals, 'asked')
@@ -358,7 +358,7 @@ test('closing gives up on a request that never ends', async (t) => {
   await Promise.all([server.close(), once(socket.resume(), 'close')])
 })
 
-/** A route that says when it is asked and answers when it is told to. */
+/** A route that signals each request and responds on demand. */
 function heldRoute(): { route: Route; signals: EventEmitter } {
   const signals = new EventEmitter()
   const handle = async (): Promise<string> => {
@@ -387,7 +387,7 @@ test('a guard refuses before the body is read', async (t) => {
   assert.deepEqual([answer.status, answer.body, read], [403, '{"message":"FORBIDDEN"}', 0])
 })
 
-test('every answer passes by who has the last word', async (t) => {
+test('every response passes through the finish hook', async (t) => {
   const server = await start(t, { finish: markSeen })
   assert.equal((await ask(server, 'GET /ping')).headers.get('X-Seen'), '/ping')
   assert.equal((await ask(server, 'GET /nowhere')).headers.get('X-Seen'), '/nowhere')
@@ -395,7 +395,7 @@ test('every answer passes by who has the last word', async (t) => {
   assert.equal((await ask(failing, 'GET /ping')).body, 'OK')
 })
 
-test('an answer may go on for as long as its handler likes', async (t) => {
+test('a streaming response lasts until its handler ends it', async (t) => {
   const stream = new HttpStream({
     contentType: 'text/event-stream',
     begin: (response) => {

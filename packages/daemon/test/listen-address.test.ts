@@ -45,7 +45,7 @@ test('addresses are written as they are read', () => {
   }
 })
 
-test('listening tells the real port, and a taken one is named with the reason', async () => {
+test('listen returns the bound port, and reports a port in use', async () => {
   const server = createServer()
   const bound = await listen(server, '127.0.0.1:0')
   assert.ok(bound.kind === 'tcp' && bound.port > 0)

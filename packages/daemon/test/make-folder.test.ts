@@ -6,7 +6,7 @@ import { LINUX_ONLY, TempFolder } from '@tsq/testing'
 
 import { makeFolder } from '../src/make-folder.ts'
 
-test('a folder is made with those above it', () => {
+test('a folder is created with its parents', () => {
   using temp = new TempFolder('made')
   const folder = temp.at('a/b/c')
   makeFolder(folder)
@@ -14,7 +14,7 @@ test('a folder is made with those above it', () => {
   assert.ok(existsSync(folder))
 })
 
-test('what stands in the way is said', () => {
+test('a file in the way is reported', () => {
   using temp = new TempFolder('made')
   writeFileSync(temp.at('file'), '')
   assert.throws(
@@ -24,6 +24,6 @@ test('what stands in the way is said', () => {
   assert.throws(() => makeFolder(temp.at('file/under')), /cannot create directory .* ENOTDIR/)
 })
 
-test('where no folder can be made this is said, too', { skip: LINUX_ONLY }, () => {
+test('a location where folders cannot be created is reported', { skip: LINUX_ONLY }, () => {
   assert.throws(() => makeFolder('/proc/none/at/all'), /cannot create directory .* ENOENT/)
 })

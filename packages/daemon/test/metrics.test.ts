@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Metrics } from '../src/index.ts'
 
-test("metrics are told in Prometheus' text format", () => {
+test("metrics are written in Prometheus' text format", () => {
   const metrics = new Metrics()
   metrics.gauge({ name: 'depth', help: 'messages that wait', read: () => 3 })
   metrics.counter({

@@ -4,7 +4,7 @@ import { nearest, suggestion } from '../src/options/nearest.ts'
 
 const NAMES = ['mem-queue-size', 'max-msg-size', 'data-path']
 
-test('a slip of the finger finds the name that was meant', () => {
+test('a typo finds the intended name', () => {
   assert.equal(nearest('mem-queue-sise', NAMES), 'mem-queue-size')
   assert.equal(nearest('memqueuesize', NAMES), 'mem-queue-size')
   assert.equal(nearest('DATA-PATH', NAMES), 'data-path')

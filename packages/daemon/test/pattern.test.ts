@@ -111,7 +111,7 @@ void suite('an expression of an auth server', () => {
     })
   }
 
-  void test('is refused when all of an answer together come to too much', () => {
+  void test('is refused when the expressions of one response exceed the budget', () => {
     const budget = new PatternBudget()
     assert.throws(() => {
       for (let i = 0; i < 200; i++) assert.ok(new Pattern('a{1000}', budget))
@@ -181,7 +181,7 @@ void suite('an expression of an auth server', () => {
     assert.ok(!new Pattern('^b').occursIn('ab'))
   })
 
-  void test('never does anything but compile or be refused', () => {
+  void test('either compiles or is refused, for any input', () => {
     const text = fc.string({
       unit: fc.constantFrom(...String.raw`ab(){}[]|*+?^$.\-:,<>P=!idsw09xz#_`.split('')),
       maxLength: 30,

@@ -5,7 +5,7 @@ import { HeldBytes } from '../src/read-buffer.ts'
 
 const MEGABYTE = Buffer.alloc(1024 * 1024, 'x')
 
-void test('a large buffer is used again, but never by two at once', () => {
+void test('a large buffer is reused, but never shared', () => {
   const first = new HeldBytes()
   first.append(MEGABYTE)
   const { bytes } = first
@@ -21,7 +21,7 @@ void test('a large buffer is used again, but never by two at once', () => {
   assert.notEqual(third.bytes, bytes)
 })
 
-void test('bytes that outgrow their buffer stay as they were', () => {
+void test('bytes are preserved when the buffer grows', () => {
   const held = new HeldBytes()
   const rounds = 12
   for (let i = 0; i < rounds; i++) held.append(Buffer.alloc(MEGABYTE.length, i))

@@ -9,7 +9,7 @@ import { ConnectionMemory, HttpServer, silentLogger } from '../src/index.ts'
 const ANSWER_BYTES = 4 * 1024 * 1024
 const REQUESTS = 5
 
-test('answers that wait behind others are not held any longer than their connection', async (t) => {
+test('the memory of pipelined responses is released when their connection closes', async (t) => {
   const memory = new ConnectionMemory(Number.POSITIVE_INFINITY)
   const long = 'x'.repeat(ANSWER_BYTES)
   const server = await HttpServer.start({

@@ -86,7 +86,7 @@ test('a daemon whose parent is gone before it has started stops', async (t) => {
   assert.equal(child.exitCode, 0)
 })
 
-test('a daemon that does not close is ended with 1 and a sentence', async (t) => {
+test('a daemon that does not close in time exits with 1 and an error', async (t) => {
   const child = new Child(t, 'daemon', ['--deed=stuck'])
   await child.says('started')
   assert.equal(await child.kill('SIGTERM').ends(), 1)

@@ -14,7 +14,7 @@ test('the lines of a turn of the event loop are written together, in order', asy
   assert.deepEqual(written, ['a\nb\n', 'c\n'])
 })
 
-test('what was gathered can be written at once', async () => {
+test('flush writes the batched lines at once', async () => {
   const written: string[] = []
   const lines = new BatchedLines({ write: (text) => void written.push(text) })
   lines.write('a\n')

@@ -33,8 +33,8 @@ async function endpoint(t: TestContext): Promise<{ url: string; told: Record<str
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`, told }
 }
 
-void suite('what is done', () => {
-  void test('is told to the endpoint, each action in its words and in order', async (t) => {
+void suite('actions', () => {
+  void test('are sent to the notification endpoint by name and in order', async (t) => {
     const { url, told } = await endpoint(t)
     const { cluster, admin } = await watched(t, { notificationHttpEndpoint: url })
     const [node = ''] = cluster.nodeAddresses
@@ -93,7 +93,7 @@ void suite('what is done', () => {
     assert.equal(told[11]?.['node'], node)
   })
 
-  void test('does not wait for an endpoint that is down, nor suffer from it', async (t) => {
+  void test('are not delayed or failed by an endpoint that is down', async (t) => {
     const { admin } = await watched(t, { notificationHttpEndpoint: 'http://127.0.0.1:1/' })
     for (let i = 0; i < 5; i++) {
       assert.equal((await admin.ask(`POST /api/topics/${TOPIC}`, { action: 'pause' })).status, 200)
@@ -103,7 +103,7 @@ void suite('what is done', () => {
     assert.equal((await admin.ask('GET /ping')).text, 'OK')
   })
 
-  void test('is written down, with who and what came of it, in memory and in the file', async (t) => {
+  void test('are audited with user and result, in memory and in the file', async (t) => {
     const folder = await mkdtemp(path.join(tmpdir(), 'tsq-nsqadmin-'))
     t.after(() => rm(folder, { recursive: true, force: true }))
     const auditLog = path.join(folder, 'audit.log')
@@ -128,7 +128,7 @@ void suite('what is done', () => {
     )
   })
 
-  void test('is answered node by node', async (t) => {
+  void test('report a result per node', async (t) => {
     const { cluster, admin } = await watched(t)
     cluster.setMood(0, 'refusing')
     const { status, json } = await admin.ask(`POST /api/topics/${TOPIC}`, { action: 'pause' })
@@ -140,7 +140,7 @@ void suite('what is done', () => {
     assert.equal([...byNode.values()].filter(Boolean).length, 1)
   })
 
-  void test('to many at once is told for each', async (t) => {
+  void test('in bulk report a result per target', async (t) => {
     const { admin } = await watched(t)
     const { json } = await admin.ask('POST /api/bulk', {
       action: 'empty',
@@ -164,7 +164,7 @@ void suite('what is done', () => {
     )
   })
 
-  void test('waits for nobody who looks on: streams end when it stops', async (t) => {
+  void test('open event streams do not delay shutdown', async (t) => {
     const { admin } = await watched(t)
     const response = await fetch(`${admin.url}/api/events`)
     const reader = response.body!.getReader()
@@ -176,7 +176,7 @@ void suite('what is done', () => {
     assert.ok(isDone)
   })
 
-  void test('events say when there is a new sample', async (t) => {
+  void test('events announce each new sample', async (t) => {
     const { admin } = await watched(t, { sampleIntervalMs: 1_000 })
     const response = await fetch(`${admin.url}/api/events`)
     assert.equal(response.headers.get('content-type'), 'text/event-stream')

@@ -58,7 +58,7 @@ void suite('dead letters', () => {
     assert.equal(asked('/dead/return').length, 2)
   })
 
-  void test('are chosen node by node, and written down', async (t) => {
+  void test('are selected per node, and audited', async (t) => {
     const { admin, cluster, asked } = await withLetters(t)
     const { nodes } = (await admin.ask(`GET /api/features?topic=${TARGET.topic}`)).json as {
       nodes: { node: string }[]
@@ -79,7 +79,7 @@ void suite('dead letters', () => {
     assert.equal(cluster.requests.length, before)
   })
 
-  void test('are never looked for at an address that is no node of the topic', async (t) => {
+  void test('are never requested from an address that is not a node of the topic', async (t) => {
     const { admin, asked } = await withLetters(t)
     const letters = [{ node: '127.0.0.1:1', id: ID }]
     const request = { ...TARGET, action: 'return', letters }

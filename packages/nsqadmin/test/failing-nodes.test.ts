@@ -17,9 +17,9 @@ const MOODS: readonly (readonly [Mood, RegExp])[] = [
   ['huge', /no answer within 1s|response larger than/],
 ]
 
-void suite('a cluster of which not all answers', () => {
+void suite('a cluster with failing servers', () => {
   for (const [mood, expected] of MOODS) {
-    void test(`one node is ${mood}: a warning with its name, and what the others say`, async (t) => {
+    void test(`one node is ${mood}: a warning names it, and the other nodes are shown`, async (t) => {
       const { cluster, admin } = await watched(t, IMPATIENT)
       const [bad = ''] = cluster.nodeAddresses
       cluster.setMood(0, mood)
@@ -36,7 +36,7 @@ void suite('a cluster of which not all answers', () => {
     })
   }
 
-  void test('what a made-up node says is shown to nobody', async (t) => {
+  void test('text from a fake node is never shown', async (t) => {
     const { cluster, admin } = await watched(t)
     cluster.setMood(0, 'luring')
     await admin.ask('POST /api/topics', { topic: 'x' })
@@ -79,7 +79,7 @@ void suite('a cluster of which not all answers', () => {
     assert.equal((overview.json['problems'] as unknown[]).length, 1)
   })
 
-  void test('one frozen node delays a page by little', async (t) => {
+  void test('one frozen node delays a page only briefly', async (t) => {
     const { cluster, admin } = await watched(t, { httpClientRequestTimeoutMs: 10_000 })
     await admin.ask('GET /api/overview')
     cluster.setMood(0, 'silent')
@@ -88,7 +88,7 @@ void suite('a cluster of which not all answers', () => {
     assert.equal((json['nodes'] as unknown[]).length, 1)
   })
 
-  void test('the sampler tells of a node that fails, asks it less often, and takes it back', async (t) => {
+  void test('the sampler reports a failing node, backs off and recovers', async (t) => {
     const { cluster, admin } = await watched(t, { sampleIntervalMs: 1_000 })
     const { sampler } = admin.admin
     cluster.setMood(1, 'refusing')
@@ -111,7 +111,7 @@ void suite('a cluster of which not all answers', () => {
     await until('the end of it', () => sampler.problems.length === 0)
   })
 
-  void test('a node that has died is told of for a while, though nsqlookupd has forgotten it', async (t) => {
+  void test('a dead node is reported for a while after nsqlookupd drops it', async (t) => {
     const { cluster, admin } = await watched(t, { sampleIntervalMs: 1_000 })
     const { sampler } = admin.admin
     await sampler.first(5_000)
@@ -127,7 +127,7 @@ void suite('a cluster of which not all answers', () => {
   })
 })
 
-void suite('what is not there', () => {
+void suite('a missing resource', () => {
   void test('is 404, not a failure of the cluster', async (t) => {
     const { admin } = await watched(t)
     assert.deepEqual(await admin.outcome('GET /api/topics/nope'), [404, 'TOPIC_NOT_FOUND'])
@@ -141,7 +141,7 @@ void suite('what is not there', () => {
     assert.deepEqual(tombstone, [404, 'NODE_NOT_FOUND'])
   })
 
-  void test('names that are none are refused before anybody is asked', async (t) => {
+  void test('invalid names are refused before any upstream request', async (t) => {
     const { cluster, admin } = await watched(t)
     for (const line of [
       'DELETE /api/topics/*',

@@ -71,7 +71,7 @@ class Watched {
 }
 
 void suite('lag', () => {
-  void test('is the age that nsqd tells, and when the channel is drained at its pace', () => {
+  void test('is the age that nsqd reports, and the time to drain at the current rate', () => {
     const watched = new Watched()
     watched.sample(drain(0))
     const unknown = { oldest_ms: 7_000, depth_per_second: null, drains_in_ms: null }
@@ -81,14 +81,14 @@ void suite('lag', () => {
     assert.deepEqual(watched.lags, [lag, lag])
   })
 
-  void test("has no age where NSQ's nsqd is asked, but a pace", () => {
+  void test("has a rate but no age for NSQ's nsqd", () => {
     const watched = new Watched()
     for (let i = 0; i < 20; i++) watched.sample({ depth: i * 5, published: i * 5 })
     const lag = { oldest_ms: null, depth_per_second: 1, drains_in_ms: null }
     assert.deepEqual(watched.lags, [lag, lag])
   })
 
-  void test('is none where nothing waits', () => {
+  void test('is zero for an empty queue', () => {
     const watched = new Watched()
     watched.sample({ depth: 0, published: 9, oldestMs: 0 })
     assert.deepEqual(watched.lags[0], { oldest_ms: 0, depth_per_second: 0, drains_in_ms: 0 })
@@ -96,7 +96,7 @@ void suite('lag', () => {
 })
 
 void suite('the overview warns', () => {
-  void test('of dead letters, where they are looked after', () => {
+  void test('of dead letters, with a link to them', () => {
     const watched = new Watched()
     watched.sample({ depth: 0, published: 9, dead: 1_200 })
     const { state } = watched

@@ -25,7 +25,7 @@ async function outcome(t: TestContext, args: readonly string[], input = '') {
   return { code, out: await out, err: await err }
 }
 
-test('version, help, and why it does not start', async (t) => {
+test('version, help and startup errors', async (t) => {
   const [version, help, nobody, both] = await Promise.all([
     outcome(t, ['-version']),
     outcome(t, ['--help']),
@@ -43,7 +43,7 @@ test('version, help, and why it does not start', async (t) => {
   assert.equal(both.code, 1)
 })
 
-test('it stops in order when told to, with pages that listen', async (t) => {
+test('it shuts down gracefully with open event streams', async (t) => {
   const child = start(t, ['--lookupd-http-address=127.0.0.1:1', '--http-address=127.0.0.1:0'])
   let log = ''
   let address = ''
@@ -60,7 +60,7 @@ test('it stops in order when told to, with pages that listen', async (t) => {
   await response.text()
 })
 
-test('hash-password makes a hash of what it is given, and of no argument', async (t) => {
+test('hash-password hashes standard input and takes no argument', async (t) => {
   const [made, short, argument] = await Promise.all([
     outcome(t, ['hash-password'], 'correct horse\n'),
     outcome(t, ['hash-password'], 'short\n'),

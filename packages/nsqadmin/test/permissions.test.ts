@@ -31,8 +31,8 @@ const MORE_WRITES: typeof WRITES = [
   ['PUT /config/log_level', 'info', 'admin'],
 ]
 
-void suite('who may do what', () => {
-  void test('by the header, as in nsqadmin 1.3.0: name for name, letter for letter', async (t) => {
+void suite('authorization', () => {
+  void test('by header matches names exactly, as in nsqadmin 1.3.0', async (t) => {
     const { admin } = await watched(t, { adminUsers: ['bob'] })
     const forbidden = [403, 'FORBIDDEN']
     for (const [line, body] of WRITES) {
@@ -47,7 +47,7 @@ void suite('who may do what', () => {
     assert.equal((await admin.ask('GET /api/topics')).status, 200, 'everybody may look')
   })
 
-  void test('an operator may all but delete and configure', async (t) => {
+  void test('an operator may do everything except delete and configure', async (t) => {
     const { admin } = await watched(t, { adminUsers: ['bob'], operatorUsers: ['oscar'] })
     const headers = { 'x-forwarded-user': 'oscar' }
     for (const [line, body, role] of [...WRITES, ...MORE_WRITES]) {
@@ -67,7 +67,7 @@ void suite('who may do what', () => {
     assert.equal((await admin.ask(`GET /api/tail?topic=${TOPIC}`)).status, 403)
   })
 
-  void test('where nobody is named it warns, if other machines reach it', async (t) => {
+  void test('without users, a warning is logged if the address is not local', async (t) => {
     const warnings = async (httpAddress: string) => {
       const { lines } = await TestAdmin.start(t, {
         nsqdHttpAddresses: ['127.0.0.1:1'],
@@ -79,7 +79,7 @@ void suite('who may do what', () => {
     assert.equal(await warnings('0.0.0.0:0'), 1)
   })
 
-  void test('where nobody is named everybody may do everything, but no other site', async (t) => {
+  void test('without users, everything is allowed except cross-site requests', async (t) => {
     const { admin } = await watched(t)
     const line = `POST /api/topics/${TOPIC}`
     const body = { action: 'pause' }
@@ -98,7 +98,7 @@ void suite('who may do what', () => {
     }
   })
 
-  void test('nobody may change anything where it is read-only', async (t) => {
+  void test('read-only mode refuses all changes', async (t) => {
     const { admin } = await watched(t, { readOnly: true })
     for (const [line, body] of [...WRITES, ...MORE_WRITES]) {
       assert.deepEqual(await admin.outcome(line, body), [403, 'READ_ONLY'], line)
@@ -107,7 +107,7 @@ void suite('who may do what', () => {
     assert.match((await admin.ask('GET /')).text, /var IS_ADMIN = false;/)
   })
 
-  void test('who configures is written down', async (t) => {
+  void test('configuration changes are audited', async (t) => {
     const { admin } = await watched(t)
     assert.equal((await admin.ask('PUT /config/log_level', 'info')).status, 200)
     const { entries } = (await admin.ask('GET /api/audit')).json as {
@@ -116,7 +116,7 @@ void suite('who may do what', () => {
     assert.deepEqual([entries[0]?.action, entries[0]?.message], ['config', 'log_level=info'])
   })
 
-  void test('permission is looked at before the body', async (t) => {
+  void test('permission is checked before the body is read', async (t) => {
     const { admin } = await watched(t, { adminUsers: ['bob'] })
     assert.deepEqual(await admin.outcome('POST /api/topics', 'x'.repeat(1_000_000)), [
       403,
@@ -126,7 +126,7 @@ void suite('who may do what', () => {
 })
 
 void suite('logging in', () => {
-  void test('nothing is shown before, the page excepted', async (t) => {
+  void test('only the page is served before login', async (t) => {
     const admin = await withUsers(t)
     for (const path of [
       'topics',
@@ -184,7 +184,7 @@ void suite('logging in', () => {
     assert.equal((await admin.ask('GET /api/topics', undefined, session)).status, 401)
   })
 
-  void test('a wrong password is refused, and soon not even looked at', async (t) => {
+  void test('a wrong password is refused, and repeated attempts are rate limited', async (t) => {
     const admin = await withUsers(t)
     for (let i = 0; i < 5; i++) {
       const wrong = { user: 'ann', password: `guess ${i}` }
@@ -207,8 +207,8 @@ void suite('logging in', () => {
   })
 })
 
-void suite('the parts of a login', () => {
-  void test('a hash is of one password, and costs no more than it may', async () => {
+void suite('login components', () => {
+  void test('a hash matches one password, and its cost is limited', async () => {
     const text = await hashPassword('päss')
     const hash = parsePasswordHash(text)
     assert.ok(hash)
@@ -230,7 +230,7 @@ void suite('the parts of a login', () => {
     }
   })
 
-  void test('what is wrong with a user is said without the hash', async () => {
+  void test('an invalid user entry is reported without its hash', async () => {
     const hash = await hashPassword('12345678')
     assert.equal(typeof parseUser(`a:admin:${hash}`), 'object')
     for (const entry of [
@@ -246,7 +246,7 @@ void suite('the parts of a login', () => {
     }
   })
 
-  void test('sessions end, and the oldest go when there are too many', () => {
+  void test('sessions expire, and the oldest are evicted at the limit', () => {
     let now = 0
     const sessions = new Sessions(1_000, () => now)
     const user = { name: 'a', role: 'viewer', hash: {} as never } as const
@@ -260,7 +260,7 @@ void suite('the parts of a login', () => {
     assert.ok(sessions.find(kept.at(-1)!))
   })
 
-  void test('guessing is possible again after five minutes', () => {
+  void test('the login limit resets after five minutes', () => {
     let now = 0
     const limit = new LoginLimit(() => now)
     for (let i = 0; i < 5; i++) limit.failed('1.2.3.4', 'ann')
@@ -273,7 +273,7 @@ void suite('the parts of a login', () => {
     assert.ok(limit.waitMs('1.2.3.4', 'fresh name') > 0, 'one address, many names')
   })
 
-  void test('the way people are told apart follows from the options', () => {
+  void test('the authentication mode follows from the options', () => {
     const options = {
       adminUsers: [],
       operatorUsers: [],

@@ -6,8 +6,8 @@ import { topicName } from './support/fake-cluster.ts'
 
 const PEEK = `GET /api/peek?topic=${topicName(0)}&channel=channel-0`
 
-void suite('what is read of a cluster', () => {
-  void test('a look at messages that ended early says so', async (t) => {
+void suite('read routes', () => {
+  void test('a peek that reached its search limit gives a warning', async (t) => {
     const { cluster, admin } = await watched(t)
     assert.equal((await admin.ask(PEEK)).json['message'], '')
     cluster.peeked = { messages: [], complete: false }
@@ -16,7 +16,7 @@ void suite('what is read of a cluster', () => {
     assert.match(String(message), /^WARNING: the search on 127\.0\.0\.1:\d+ reached its limit/)
   })
 
-  void test('every topic without a node is told, whatever it is called', async (t) => {
+  void test('every inactive topic is listed, whatever its name', async (t) => {
     const { cluster, admin } = await watched(t)
     cluster.leftOver = ['ghost', '__proto__']
     const { text } = await admin.ask('GET /api/topics?inactive=true')

@@ -24,13 +24,13 @@ function told(...nodes: readonly ReplicatingNode[]): string[] {
   return replicationWarnings(nodes).map(({ level, text }) => `${level}: ${text}`)
 }
 
-describe('the overview says of replicated topics', () => {
-  it('nothing while all is well, or where nothing is replicated', () => {
+describe('replication warnings', () => {
+  it('are absent while healthy, or without replication', () => {
     assert.deepEqual(told(node('b1:4151'), node('b2:4151')), [])
     assert.deepEqual(told({ address: 'b1:4151', replication: undefined, upMs: 60_000 }), [])
   })
 
-  it('in one sentence that NATS has no quorum, for all nodes, with its own words', () => {
+  it('report a lost quorum once for all nodes, with the last error', () => {
     const cut = { state: 'no quorum', last_ok_ms: 41_000 }
     const [only, ...others] = told(
       node('b1:4151', cut),
@@ -45,32 +45,32 @@ describe('the overview says of replicated topics', () => {
     assert.match(only!, /The last error: insufficient storage$/)
   })
 
-  it('that a node has not reached NATS since its start', () => {
+  it('report a node that has not reached NATS since its start', () => {
     const connecting = node('b1:4151', { state: 'connecting', last_ok_ms: null })
     assert.deepEqual(told({ ...connecting, upMs: 3_000 }), [], 'it may take a moment')
     const [text] = told(connecting)
     assert.match(text!, /^error: Replicated topics are closed on b1, to publishers and consumers/)
   })
 
-  it('how much has no copy, and which node must be kept', () => {
+  it('report unreplicated bytes and the node that must be kept', () => {
     const [text] = told(node('b1:4151', { state: 'stating', without_copy_bytes: 1.5 * MIB }))
     assert.match(text!, /^warning: 1\.5 MiB of older messages are on the disk of b1 alone/)
   })
 
-  it('step by step how the messages of a dead node are taken over, and when it is over', () => {
+  it("follow the adoption of a dead node's messages to its end", () => {
     const home = { home: '17_b1', from: 'b1:4151', bytes: 40 * MIB }
     const quiet = [{ ...home, why: 'quiet', due_ms: 9_000 }]
     const silent = [{ ...home, why: 'due', due_ms: 0 }]
     const reading = { state: 'reading', message_count: null, depth: null, read_bytes: 18 * MIB }
     const steps = [
       { silent },
-      // The other node has not looked again yet.
+      // The other node has not polled again yet.
       { adopted: [adopted(reading)] },
       { adopted: [adopted()] },
       { adopted: [adopted({ depth: 7 })] },
       { adopted: [adopted({ state: 'settled', depth: 0 })] },
     ].map((given) => told(node('b2:4151', given), node('b3:4151', { silent })))
-    // Nodes look at different times.
+    // Nodes poll at different times.
     assert.deepEqual(
       told(
         node('b2:4151', { silent: quiet }),
@@ -93,7 +93,7 @@ describe('the overview says of replicated topics', () => {
     }
   })
 
-  it('that the next failure stops publishing, instead of that nothing is left to do', () => {
+  it('report a missing replica instead of that nothing is left to do', () => {
     const degraded = { available_replicas: 2, unavailable_servers: ['nats-a'] }
     const over = [adopted({ state: 'settled', depth: 0 })]
     assert.deepEqual(
@@ -106,7 +106,7 @@ describe('the overview says of replicated topics', () => {
     assert.deepEqual(told(node('b2:4151', { available_replicas: 3 })), [])
   })
 
-  it('that a node is there again, though another took over what it had', () => {
+  it('report a node that has returned after its stream was adopted', () => {
     const [text] = told(node('b1:4151'), node('b2:4151', { adopted: [adopted()] }))
     assert.match(text!, /^warning: b1 was silent for a while\. b2 has taken over/)
     const over = adopted({ state: 'settled', depth: 0 })
@@ -115,12 +115,12 @@ describe('the overview says of replicated topics', () => {
     ])
   })
 
-  it('one sentence for a node that had taken over others itself', () => {
+  it('combine the streams of a node that had adopted others', () => {
     const both = [adopted(), adopted({ home: '18_b0', message_count: 9, depth: 0 })]
     const texts = told(node('b2:4151', { adopted: both }))
     assert.equal(texts.length, 1)
     assert.match(texts[0]!, /120,431 of 120,440 are left/)
-    // What was over earlier does not count again.
+    // A completed adoption is not counted again.
     const earlier = adopted({ home: '16_b1', state: 'settled', depth: 0 })
     const [again] = told(node('b2:4151', { adopted: [adopted({ depth: 7 }), earlier] }))
     assert.match(again!, /7 of 120,431 are left/)
@@ -132,14 +132,14 @@ describe('the overview says of replicated topics', () => {
     ])
   })
 
-  it('a stream with lost records, once', () => {
+  it('report a stream with lost records once', () => {
     const silent = [{ home: '17_b1', from: 'b1:4151', bytes: MIB, why: 'damaged' }]
     const [warning, ...others] = told(node('b2:4151', { silent }), node('b3:4151', { silent }))
     assert.match(warning!, /^error: No NATS server can read some records of replica stream 17_b1/)
     assert.deepEqual(others, [])
   })
 
-  it('why nobody takes over a dead node, and that a stopped one is waited for', () => {
+  it('explain why a dead or stopped node is not adopted', () => {
     const home = { home: '17_b1', from: 'b1:4151', bytes: 40 * MIB }
     const full = node('b2:4151', { silent: [{ ...home, why: 'no room' }] })
     const old = node('b3:4151', { silent: [{ ...home, why: 'needs a newer tsq' }] })
@@ -158,14 +158,14 @@ describe('the overview says of replicated topics', () => {
     )
   })
 
-  it('nodes by their ports where they share a host', () => {
+  it('include ports if nodes share a host', () => {
     const [text] = told(node('a:4151', { state: 'no quorum' }), node('a:4161'))
     assert.match(text!, /on a:4151: /)
   })
 })
 
-describe('what the page is told of replicated topics', () => {
-  it('is what nsqd says, on how many nodes a topic is replicated, and null for others', async (t) => {
+describe('the replication summary', () => {
+  it("has nsqd's state, the replicated node count, and null for other nodes", async (t) => {
     const { cluster, admin } = await watched(t, { sampleIntervalMs: 1_000 })
     cluster.replication.set(0, { ...WELL, state: 'no quorum', adopted: [adopted()] })
     const { sampler } = admin.admin
@@ -189,7 +189,7 @@ describe('what the page is told of replicated topics', () => {
     const { json: detail } = await admin.ask(`GET /api/summary/topics/${topic}`)
     const summary = detail['topic'] as Readonly<Record<string, number>>
     assert.deepEqual([summary['replicated_node_count'], summary['node_count']], [1, 2])
-    // What a node said before it went silent is no longer so.
+    // The last report of an unresponsive node is dropped.
     cluster.setMood(0, 'refusing')
     while (sampler.problems.length === 0) {
       await new Promise((resolve) => sampler.once('sample', resolve))

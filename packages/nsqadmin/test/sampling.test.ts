@@ -48,7 +48,7 @@ function answerOf(counts: Record<string, number>, startTime = 1): Record<string,
   }
 }
 
-/** Feeds answers of one node, `stepMs` apart. Returns the topic's figures after each. */
+/** Feeds one node's responses, `stepMs` apart. Returns the topic's statistics after each. */
 function play(answers: readonly Record<string, unknown>[], stepMs = 1_000): QueueStats[] {
   const state = new ClusterState()
   const node = new NodeTopics(state)
@@ -78,7 +78,7 @@ void suite('rates', () => {
     assert.equal(second?.depth, 20)
   })
 
-  void test('survive an nsqd that begins anew with its backlog', () => {
+  void test('survive an nsqd that restarts with its backlog', () => {
     const totals = play([
       answerOf({ published: 1_000, depth: 500 }),
       answerOf({ published: 3, depth: 503 }, 2),
@@ -99,7 +99,7 @@ void suite('rates', () => {
     assert.deepEqual([second?.publish, second?.finish], [7, 0])
   })
 
-  void test('are those of before when a sample comes too soon', () => {
+  void test('are carried over when a sample comes too soon', () => {
     const state = new ClusterState()
     const node = new NodeTopics(state)
     const samples: [number, boolean, number][] = [
@@ -112,12 +112,7 @@ void suite('rates', () => {
       state.beginRound(isEarly)
       node.take(answerOf({ published }), now)
       state.endRound(now, 1)
-      return [
-        state.totals.publish,
-        state.totals.finish,
-        node.totals.publish,
-        state.totals.messages,
-      ]
+      return [state.totals.publish, state.totals.finish, node.totals.publish, state.totals.messages]
     })
     assert.deepEqual(rates, [
       [0, 0, 0, 0],
@@ -134,7 +129,7 @@ void suite('rates', () => {
     assert.deepEqual(grown, { deliver: 0, finish: 0, requeue: 0, timeout: 0 })
   })
 
-  void test('an answer of the wrong shape adds nothing', () => {
+  void test('a malformed response adds nothing', () => {
     const state = new ClusterState()
     const node = new NodeTopics(state)
     for (const topics of [
@@ -156,7 +151,7 @@ void suite('rates', () => {
 const goodTopic = { topic_name: 't', depth: 0, backend_depth: 0, message_count: 0, paused: false }
 
 void suite('history', () => {
-  void test('a ring forgets what is old and knows gaps', () => {
+  void test('a ring drops old points and keeps gaps', () => {
     const ring = new Ring(100, 2)
     assert.ok(Number.isNaN(ring.value(5, 0)))
     ring.write(1_000, [1, 2])
@@ -173,7 +168,7 @@ void suite('history', () => {
     assert.ok(ring.bytes <= 120 * 2 * 4)
   })
 
-  void test('an hour has a point a sample, a day one a minute, as the mean of it', () => {
+  void test('an hour has one point per sample, and a day one mean per minute', () => {
     const series = new HistorySeries(hourOf(5_000))
     for (let i = 0; i < 24; i++) {
       const totals = new QueueStats()
@@ -194,7 +189,7 @@ void suite('history', () => {
     assert.deepEqual(day.slice(-3), [null, 5.5, 17.5])
   })
 
-  void test('has room for so many: the busy take the place of the idle', () => {
+  void test('is limited in size, and busy series evict idle ones', () => {
     const history = new History(1_000, 3)
     const idle = ['a', 'b', 'c'].map((key) => topicAt(key, 0))
     history.record(1_000, new QueueStats(), idle)
@@ -216,7 +211,7 @@ void suite('history', () => {
   })
 })
 
-void suite('what the page is told', () => {
+void suite('summary routes', () => {
   void test('overview, topics and charts come from the samples', async (t) => {
     const { cluster, admin } = await watched(t, { sampleIntervalMs: 1_000 })
     const { json: overview } = await admin.ask('GET /api/overview')
@@ -266,7 +261,7 @@ void suite('what the page is told', () => {
     assert.equal((await admin.ask('GET /api/history?range=1y')).status, 400)
   })
 
-  void test('of every node its start, memory and disk, where it tells them', async (t) => {
+  void test('each node has its uptime, memory and disk, if it reports them', async (t) => {
     const { cluster, admin } = await watched(t)
     await admin.ask('GET /api/overview')
     const { json } = await admin.ask('GET /api/summary/nodes')

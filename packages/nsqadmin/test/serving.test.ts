@@ -24,7 +24,7 @@ async function tempFolder(t: TestContext): Promise<string> {
 }
 
 void suite('the base path', () => {
-  void test('is brought to one form', () => {
+  void test('is normalized', () => {
     for (const [given, normal] of [
       ['', ''],
       ['/', ''],
@@ -36,7 +36,7 @@ void suite('the base path', () => {
     }
   })
 
-  void test('stands before everything, and outside of it there is nothing', async (t) => {
+  void test('prefixes every route, and nothing is served outside it', async (t) => {
     const folder = await tempFolder(t)
     await writeFile(path.join(folder, 'x.js'), 'let x')
     const admin = await TestAdmin.start(t, { ...NOBODY, basePath: 'adm/', devStaticDir: folder })
@@ -62,7 +62,7 @@ void suite('the base path', () => {
     }
   })
 
-  void test('takes no host along: no redirect leads away', async (t) => {
+  void test('never causes a redirect to another host', async (t) => {
     const admin = await TestAdmin.start(t, NOBODY)
     for (const target of ['//evil.example/', '//evil.example/..', '/%2F%2Fevil.example/ping/']) {
       const { status, headers } = await admin.ask(`GET ${target}`)
@@ -76,7 +76,7 @@ void suite('the base path', () => {
 })
 
 void suite('assets and the page', () => {
-  void test('types, and what is not there', async (t) => {
+  void test('content types, and 404 for missing files', async (t) => {
     const folder = await tempFolder(t)
     for (const name of [
       'a.js',
@@ -141,13 +141,13 @@ void suite('assets and the page', () => {
     assert.ok(!text.includes('secret'))
   })
 
-  void test('what the page is told can not become markup', async (t) => {
+  void test('values in the page cannot inject markup', async (t) => {
     const evil = '</script><script>alert(1)</script>%s'
     const admin = await TestAdmin.start(t, { ...NOBODY, statsdPrefix: evil })
     assert.ok(!(await admin.ask('GET /')).text.includes('<script>alert'))
   })
 
-  void test('answers are compressed for who wants it, the first of gzip and deflate', async (t) => {
+  void test('responses are compressed with the first accepted of gzip and deflate', async (t) => {
     const admin = await TestAdmin.start(t, NOBODY)
     const raw = async (accepted: string) => {
       const asking = request(`${admin.url}/api/history`, {
@@ -193,7 +193,7 @@ void suite('/config', () => {
     assert.match(String((await admin.outcome('GET /api/topics'))[1]), /127\.0\.0\.1:3/)
   })
 
-  void test('refuses what is wrong', async (t) => {
+  void test('refuses invalid requests', async (t) => {
     const admin = await TestAdmin.start(t, NOBODY)
     const cases: [string, string | undefined, number, string][] = [
       ['GET /config/nope', undefined, 400, 'INVALID_OPTION'],
@@ -213,7 +213,7 @@ void suite('/config', () => {
     assert.deepEqual([other.status, other.headers.get('allow')], [405, 'GET, OPTIONS, PUT'])
   })
 
-  void test('is for the addresses that are named', async (t) => {
+  void test('is restricted to the allowed addresses', async (t) => {
     const admin = await TestAdmin.start(t, { ...NOBODY, allowConfigFromCidr: '10.0.0.0/8' })
     const headers = { 'x-forwarded-for': '10.1.1.1' }
     for (const line of ['GET /config/log_level', 'PUT /config/log_level']) {
@@ -224,7 +224,7 @@ void suite('/config', () => {
 })
 
 void suite('graphite', () => {
-  void test('is asked for the browser, always the same one, below the base path too', async (t) => {
+  void test('is proxied to the configured server only, also below the base path', async (t) => {
     const { url, asked } = await graphite(t, '<script>')
     const options = { ...NOBODY, graphiteUrl: url, proxyGraphite: true, basePath: '/adm' }
     const admin = await TestAdmin.start(t, options)
@@ -305,7 +305,7 @@ void suite('starting', () => {
     [{ ...NOBODY, httpAddress: '127.0.0.1:x' }, /^listen \(127\.0\.0\.1:x\) failed - /],
   ]
   for (const [options, expected] of cases) {
-    void test(`is refused with a sentence: ${expected.source.slice(1, 60)}`, async () => {
+    void test(`is refused with a clear error: ${expected.source.slice(1, 60)}`, async () => {
       await assert.rejects(Nsqadmin.start({ httpAddress: '127.0.0.1:0', ...options }), (error) => {
         assert.match((error as Error).message, expected)
         return true

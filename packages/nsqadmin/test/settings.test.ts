@@ -24,7 +24,7 @@ async function ours(t: TestContext, answers: Readonly<Record<string, object>> = 
 }
 
 void suite('settings', () => {
-  void test('are shown with what may be written, node by node', async (t) => {
+  void test('are shown per node, with their allowed values', async (t) => {
     const { admin } = await ours(t, {
       '/topic/settings': {
         settings: { max_attempts: 5, ttl: null },
@@ -47,7 +47,7 @@ void suite('settings', () => {
     assert.ok(ofChannel.rows.every((row) => row.of_channels))
   })
 
-  void test('are checked as nsqd checks them, before any node is told', async (t) => {
+  void test('are validated as by nsqd, before any node is contacted', async (t) => {
     const { admin, writes } = await ours(t)
     const wrong: [object, RegExp][] = [
       [
@@ -85,7 +85,7 @@ void suite('settings', () => {
     )
   })
 
-  void test("are not there where all nsqd are NSQ's own", async (t) => {
+  void test("are unavailable if all nodes run NSQ's nsqd", async (t) => {
     const { admin, cluster } = await watched(t)
     const { nodes } = (await admin.ask(`GET /api/features?topic=${NAME}`))
       .json as unknown as Features
@@ -105,7 +105,7 @@ void suite('settings', () => {
 void suite('replay', () => {
   const place = { from: '0140010000000007', time: '2026-01-31T07:00:00.000Z', messages: 12 }
 
-  void test('is looked at without a change', async (t) => {
+  void test('is previewed without a change', async (t) => {
     const { admin, writes } = await ours(t, { '/channel/create': place, '/channel/seek': place })
     const { json } = await admin.ask(`GET /api/start?topic=${NAME}&at=beginning`)
     const { at, nodes } = json as unknown as Start
@@ -118,7 +118,7 @@ void suite('replay', () => {
     assert.deepEqual(writes().slice(2), [ofChannel, ofChannel])
   })
 
-  void test('goes to the same time on every node, and is written down', async (t) => {
+  void test('seeks to the same time on every node, and is audited', async (t) => {
     const { admin, writes, audit } = await ours(t, { '/channel/seek': place })
     const to = '2026-01-31T08:00+01:00'
     const { json } = await admin.ask('POST /api/seek', { topic: TOPIC, channel: 'channel-0', to })
@@ -142,7 +142,7 @@ void suite('replay', () => {
     )
   })
 
-  void test('makes a new channel, but leaves one that is there where it is', async (t) => {
+  void test('creates a new channel, but does not move an existing one', async (t) => {
     const { admin, writes } = await ours(t, { '/channel/create': place })
     const body = { topic: TOPIC, channel: 'reports', from: 'beginning' }
     const made = (await admin.ask('POST /api/topics', body)).json as {

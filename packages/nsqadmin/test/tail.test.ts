@@ -30,7 +30,7 @@ function stats(host: string, channels: number): TopicStats {
 }
 
 void suite('a tail', () => {
-  void test('is taken only where a channel was seen', () => {
+  void test('uses only nodes on which the topic has a channel', () => {
     const nodes = [node('a'), node('b')]
     const chosen = tailableNodes('t', nodes, [stats('b', 1)])
     assert.deepEqual(chosen, { safe: [nodes[1]], unchecked: [nodes[0]] })
@@ -39,7 +39,7 @@ void suite('a tail', () => {
     assert.throws(() => tailableNodes('t', nodes, []), refused, 'no node has it any more')
   })
 
-  void test('leaves out a node whose statistics failed, says so, and is written down', async (t) => {
+  void test('skips and reports a node whose statistics failed, and is audited', async (t) => {
     const { cluster, admin } = await watched(t)
     const bad = cluster.nodeAddresses[0]!
     cluster.setMood(0, 'refusing')
@@ -82,7 +82,7 @@ void suite('a tail', () => {
   })
 })
 
-void test('what a made-up nsqd says in a tail stays in the log', async (t) => {
+void test('error text from a fake nsqd in a tail appears only in the log', async (t) => {
   const text = 'E_INVALID log in at evil.example'
   const server = createTcpServer((socket) => {
     socket.on('error', () => undefined)
@@ -121,7 +121,7 @@ void test('what a made-up nsqd says in a tail stays in the log', async (t) => {
 })
 
 void suite('a stream of events', () => {
-  void test('says that its viewer is busy, but what was taken was sent', async (t) => {
+  void test('reports a busy viewer, but sends every accepted event', async (t) => {
     const streams = new EventStreams(1)
     t.after(() => streams.close())
     let viewer: Viewer | undefined

@@ -98,7 +98,7 @@ test('names that outlive their peers are limited too', TIMEOUT, async () => {
   await assertUnmoved(lookupd, good)
 })
 
-test('peers over the limit are told so', TIMEOUT, async () => {
+test('peers over the limit get an error', TIMEOUT, async () => {
   await using lookupd = await startLookupd({ maxPeers: 2 })
   using good = await bystander(lookupd)
   using second = await Peer.connect(lookupd.tcpAddress)
@@ -111,7 +111,7 @@ test('peers over the limit are told so', TIMEOUT, async () => {
   await assertUnmoved(lookupd, good)
 })
 
-test('a peer that says nothing, or only half, is cut off', TIMEOUT, async () => {
+test('a silent peer, or one with an incomplete command, is disconnected', TIMEOUT, async () => {
   const limits = { magicTimeoutMs: 50, commandTimeoutMs: 50, unidentifiedTimeoutMs: 50 }
   await using lookupd = await startLookupd({}, { limits })
   using good = await bystander(lookupd)
@@ -124,7 +124,7 @@ test('a peer that says nothing, or only half, is cut off', TIMEOUT, async () => 
   await assertUnmoved(lookupd, good)
 })
 
-test('a peer that dribbles gains no time by it', TIMEOUT, async () => {
+test('sending a command byte by byte does not extend its timeout', TIMEOUT, async () => {
   await using lookupd = await startLookupd({}, { limits: { commandTimeoutMs: 100 } })
   using peer = await Peer.identified(lookupd.tcpAddress)
   const dribble = setInterval(() => peer.send('x'), 10)
@@ -146,7 +146,7 @@ test('a peer whose commands always straddle two packets is not cut off', TIMEOUT
   }
 })
 
-test('a peer that does not take its answers is not read, and then cut off', TIMEOUT, async () => {
+test('a peer that does not read its replies is paused, then disconnected', TIMEOUT, async () => {
   await using lookupd = await startLookupd({}, { limits: { sendTimeoutMs: 300 } })
   using good = await bystander(lookupd)
   using peer = await Peer.identified(lookupd.tcpAddress)
@@ -194,7 +194,7 @@ test('a peer that is reset is forgotten', TIMEOUT, async () => {
   await assertUnmoved(lookupd, good)
 })
 
-test('a big body that never comes is not made room for', TIMEOUT, async () => {
+test('no memory is allocated for an announced body that never arrives', TIMEOUT, async () => {
   await using lookupd = await startLookupd()
   const before = process.memoryUsage().arrayBuffers
   const peers: Peer[] = []

@@ -6,7 +6,7 @@ import { IDENTITY, Peer } from './support/peer.ts'
 
 const NSQ_HEADER = 'x-nsq-content-type'
 
-test('each question and each refusal has its status and text', async () => {
+test('each query and each error has its status and text', async () => {
   await using lookupd = await startLookupd()
   const table: readonly [request: string, status: number, body: string][] = [
     ['GET /ping', 200, 'OK'],
@@ -83,7 +83,7 @@ test('stray slashes and letter case are redirected', async () => {
   assert.equal((await ask(lookupd, '/lookup', 'OPTIONS')).headers.get('allow'), 'GET, OPTIONS')
 })
 
-test('lookup and nodes show what an nsqd said of itself', async () => {
+test('/lookup and /nodes show the fields of IDENTIFY', async () => {
   await using lookupd = await startLookupd()
   const identity = { ...IDENTITY, topology_zone: 'z1', topology_region: 'r1', remote_address: 'x' }
   using peer = await Peer.identified(lookupd.tcpAddress, identity)

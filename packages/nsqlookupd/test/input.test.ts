@@ -28,7 +28,7 @@ function readAll(chunks: readonly Buffer[]): string[] {
   return seen
 }
 
-test('however the bytes are cut, the same is read', () => {
+test('the result does not depend on how the input is fragmented', () => {
   const item = fc.record({
     line: fc.stringMatching(/^[A-Z]{0,20}$/),
     body: fc.uint8Array({ maxLength: 700 }),

@@ -27,7 +27,7 @@ test('an nsqd that stops pinging is hidden, and shown after its next ping', asyn
   }
 })
 
-test('a tombstone passes', async () => {
+test('a tombstone expires', async () => {
   const clock = new FakeClock()
   await using lookupd = await startLookupd({ tombstoneLifetimeMs: 50 }, { clock })
   using peer = await Peer.identified(lookupd.tcpAddress)
@@ -50,7 +50,7 @@ test('names stay when an nsqd leaves, ephemeral ones do not', async () => {
   assert.equal((await ask(lookupd, '/lookup?topic=t')).body, '{"channels":["c"],"producers":[]}')
 })
 
-test('closing ends every connection without a word, and may be done twice', async () => {
+test('close ends every connection without a reply, and is idempotent', async () => {
   const lookupd = await startLookupd()
   using silent = await Peer.connect(lookupd.tcpAddress)
   using peer = await Peer.identified(lookupd.tcpAddress)
@@ -63,7 +63,7 @@ test('closing ends every connection without a word, and may be done twice', asyn
   await assert.rejects(ask(lookupd, '/ping'))
 })
 
-test('an address in use is a sentence for the operator, and nothing stays open', async () => {
+test('an address in use gives a clear error, and nothing stays open', async () => {
   await using lookupd = await startLookupd()
   await assert.rejects(startLookupd({ httpAddress: lookupd.httpAddress }), StartupError)
   await assert.rejects(startLookupd({ tcpAddress: lookupd.tcpAddress }), /address already in use/)
@@ -84,7 +84,7 @@ test('it listens on IPv6 too, and shows such peers in brackets', async (t) => {
   assert.ok(body.includes(`"remote_address":"[::1]:${peer.socket.localPort}"`), body)
 })
 
-test('the log says who came, what changed and who left, and peers cannot forge lines', async () => {
+test('connections, changes and disconnects are logged, and peers cannot forge lines', async () => {
   const lines: string[] = []
   const destination = { write: (line: string) => void lines.push(line) }
   const addresses = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }

@@ -148,7 +148,7 @@ test('unregistering a topic takes its channels along', () => {
   assert.deepEqual(fixture.counts(), [1, 2, 2])
 })
 
-test('an ephemeral channel goes with its last node, whichever way that leaves', () => {
+test('an ephemeral channel is removed with its last node, however that node leaves', () => {
   for (const leave of ['unregister', 'unregister topic', 'disconnect'] as const) {
     const fixture = new Fixture()
     const [left, right] = [fixture.add('n1'), fixture.add('n2')]
@@ -238,7 +238,7 @@ test('a tombstone hides a node from one topic, for its lifetime', () => {
   assert.deepEqual(fixture.nodes()[0]?.tombstones, [false, false])
 })
 
-test('a second tombstone begins the time anew', () => {
+test('a second tombstone restarts the lifetime', () => {
   const fixture = new Fixture()
   fixture.register(fixture.add('n1'), 'orders')
   fixture.registry.tombstone('orders', 'n1:4151')
@@ -277,7 +277,7 @@ test('a tombstone fits every node with the address, IPv6 with brackets or withou
   assert.equal(registry.tombstone('*', 'n1:4151'), 0)
 })
 
-test('deleting forgets who was there, and the nodes may come back', () => {
+test('deleting removes the registrations, and nodes may register again', () => {
   const fixture = new Fixture()
   const node = fixture.add('n1')
   fixture.register(node, 'orders', 'ship')
@@ -312,7 +312,7 @@ test('one peer has a limited number of registrations', () => {
   fixture.register(greedy, 'd')
 })
 
-test('all together have a limited number of registrations', () => {
+test('the total number of registrations is limited', () => {
   const fixture = new Fixture({ maxRegistrations: 4 })
   fixture.register(fixture.add('n1'), 'a', 'c')
   assert.deepEqual(fixture.counts(), [1, 1, 2])

@@ -46,7 +46,7 @@ class QuietSocket extends EventEmitter {
   resume(): void {}
 }
 
-test('broken commands in broken pieces end a connection, and leave nothing of it', () => {
+test('malformed, fragmented commands close the connection and leave no state', () => {
   const limits = {
     inactiveProducerTimeoutMs: 1_000,
     tombstoneLifetimeMs: 1_000,

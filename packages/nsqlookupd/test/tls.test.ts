@@ -151,7 +151,7 @@ void suite('nsqlookupd with a certificate', () => {
     assert.match(await getSecure(lookupd, '/ping'), /^403 .*didn't provide a certificate/)
   })
 
-  void test('closes on somebody who begins a handshake and goes silent, or says nothing at all', async () => {
+  void test('closes a connection that stalls before or during the handshake', async () => {
     await using lookupd = await startLookupd(
       { httpsAddress: '', tlsCert: files.cert, tlsKey: files.key },
       { limits: { magicTimeoutMs: 50 } },
@@ -172,7 +172,7 @@ void suite('nsqlookupd with a certificate', () => {
   })
 })
 
-void test('nsqlookupd without a certificate answers a TLS client in plain words', async () => {
+void test('nsqlookupd without a certificate answers a TLS client in plaintext', async () => {
   await using lookupd = await startLookupd()
   const socket = connect({ host: '127.0.0.1', port: portOf(lookupd.tcpAddress) })
   const [error] = (await once(socket, 'error')) as [NodeJS.ErrnoException]

@@ -23,7 +23,7 @@ describe('formatting', () => {
     assert.equal(plural(2000, 'topic'), '2,000 topics')
   })
 
-  it('writes rates with the digits that help', () => {
+  it('writes rates with fewer decimals as they grow', () => {
     const texts = [0, -1, 0.004, 0.256, 12.34, 421.7, 12_345.6].map(formatRate)
     assert.deepEqual(texts, ['0', '0', '<0.01', '0.26', '12.3', '422', '12,346'])
   })
@@ -35,7 +35,7 @@ describe('formatting', () => {
     assert.equal(formatDuration(59.999e9), '1m0s')
   })
 
-  it('writes spans for a glance', () => {
+  it('writes coarse durations', () => {
     const texts = [200, 12_000, -90_000, 7_200_000, 864e5 * 3].map(formatSpan)
     assert.deepEqual(texts, ['now', '12s', '1m', '2h', '3d'])
   })
@@ -50,12 +50,12 @@ describe('formatting', () => {
     assert.deepEqual([0.99, 0.999, 0.5, 1].map(percentile), ['99', '99.9', '50', '100'])
   })
 
-  it('reads nanoseconds beyond what a number holds', () => {
+  it('converts nanosecond timestamps beyond 2^53', () => {
     assert.equal(millisecondsOf('1795333870123456789'), 1_795_333_870_123)
     assert.equal(millisecondsOf('never'), 0)
   })
 
-  it('writes the date only of what is not of today', () => {
+  it('omits the date for today', () => {
     const night = new Date(2026, 0, 31, 3, 5, 7, 120).getTime()
     assert.equal(formatRecent(night, new Date(2026, 0, 31, 23).getTime()), '03:05:07.120')
     assert.equal(formatRecent(night, new Date(2026, 1, 1, 1).getTime()), '2026-01-31 03:05:07')

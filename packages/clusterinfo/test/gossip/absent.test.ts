@@ -11,7 +11,7 @@ function member(state: MemberState, about: NodeAbout): Parameters<typeof absentN
   return { state, incarnation: 3, meta: Buffer.from(encodeMeta(about)) }
 }
 
-void test('who is suspected or dead is absent', () => {
+void test('suspected and dead members are absent', () => {
   const members = (['alive', 'left', 'suspect', 'dead'] as const).map((state, i) =>
     member(state, aboutNode({ httpPort: i + 1 })),
   )
@@ -25,7 +25,7 @@ for (const [what, tcpPort] of [
   ['nsqd', 4150],
   ['nsqlookupd, which is never listed', 0],
 ] as const) {
-  void test(`who was killed and started again is not absent: an ${what}`, () => {
+  void test(`a killed and restarted member is not absent: an ${what}`, () => {
     const before = aboutNode({ tcpPort, startedAt: 1 })
     const now = aboutNode({ tcpPort, startedAt: 2 })
     const members = [member('dead', before), member('alive', now)]

@@ -7,7 +7,7 @@ import type { Directory } from '../../src/gossip/directory.ts'
 import { encodeMessage } from '../../src/gossip/messages.ts'
 import { GossipingCluster } from '../support/gossiping-cluster.ts'
 
-/** Everything a directory answers. */
+/** All query results of a directory. */
 function seen(directory: Directory): unknown {
   return {
     topics: directory.topics().map((name) => [name, directory.channels(name)]),
@@ -19,7 +19,7 @@ function seen(directory: Directory): unknown {
 }
 
 void suite('nodes that gossip', () => {
-  void test('know the topics and channels of all, whoever they joined', () => {
+  void test('learn all topics and channels, whichever node they joined', () => {
     const cluster = new GossipingCluster()
     cluster.start('a', { orders: ['billing'] })
     cluster.start('b', { orders: ['archive'], mail: [] })
@@ -40,7 +40,7 @@ void suite('nodes that gossip', () => {
     assert.deepEqual(cluster.directory('b').lastingChannels('orders'), ['billing'])
   })
 
-  void test('hear of a new channel with one message', () => {
+  void test('learn of a new channel from one message', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a')
     cluster.start('b')
@@ -51,7 +51,7 @@ void suite('nodes that gossip', () => {
     assert.deepEqual(cluster.directory('b').lastingChannels('orders'), ['billing'])
   })
 
-  void test('know a list again at once, though changes of it get lost time and again', () => {
+  void test('recover a list at once when its changes are repeatedly lost', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a')
     cluster.start('b')
@@ -67,7 +67,7 @@ void suite('nodes that gossip', () => {
     }
   })
 
-  void test('know a list again that changes have overtaken', () => {
+  void test('recover a list that was overtaken by changes', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a')
     const b = cluster.start('b')
@@ -85,7 +85,7 @@ void suite('nodes that gossip', () => {
     assert.deepEqual([...known.topics.keys()], ['t2', 't3', 't4', 't5'])
   })
 
-  void test('hear of ten thousand new topics at once', () => {
+  void test('learn of ten thousand new topics at once', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a')
     cluster.start('b')
@@ -95,7 +95,7 @@ void suite('nodes that gossip', () => {
     assert.equal(cluster.directory('b').topics().length, 10_000)
   })
 
-  void test('remember the names of a dead node, but no ephemeral ones, and send nobody there', () => {
+  void test('keep the durable names of a dead node, but do not list the node', () => {
     const cluster = new GossipingCluster()
     cluster.start('a')
     cluster.start('b', { orders: ['billing', 'tail#ephemeral'], 'debug#ephemeral': ['x'] })
@@ -111,7 +111,7 @@ void suite('nodes that gossip', () => {
     assert.equal(directory.listed().length, 2)
   })
 
-  void test('tell a newcomer the names of nodes that died before it came', () => {
+  void test('give a new node the names of nodes that died before it joined', () => {
     const cluster = new GossipingCluster()
     cluster.start('a')
     cluster.start('b', { orders: ['billing'] })
@@ -134,7 +134,7 @@ void suite('nodes that gossip', () => {
     cluster.settle()
     assert.deepEqual(cluster.directory('c').topics(), ['mail'])
     assert.deepEqual(cluster.directory('c').channels('mail'), [])
-    // Made anew, it doesn't get its old channels back.
+    // A recreated topic does not get its old channels back.
     a.change('had', 'orders')
     cluster.settle()
     assert.deepEqual(cluster.directory('c').channels('orders'), [])
@@ -161,7 +161,7 @@ void suite('nodes that gossip', () => {
     for (const name of cluster.names) assert.deepEqual(cluster.directory(name).topics(), [])
   })
 
-  void test('are one again after a cut, with what either side did meanwhile', () => {
+  void test('converge after a partition, with the changes of both sides', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a', { orders: ['billing'] })
     const b = cluster.start('b')
@@ -178,7 +178,7 @@ void suite('nodes that gossip', () => {
     for (const name of cluster.names) assert.deepEqual(cluster.directory(name).topics(), ['mail'])
   })
 
-  void test('list one address once: a node started again replaces the one not yet known to be dead', () => {
+  void test('list an address once: a restarted node replaces its previous member', () => {
     const cluster = new GossipingCluster()
     cluster.start('a')
     cluster.start('b-1', { orders: [] }, { tcpPort: 5_000 })
@@ -193,7 +193,7 @@ void suite('nodes that gossip', () => {
     )
   })
 
-  void test('don’t list a directory that serves no clients', () => {
+  void test('do not list an nsqlookupd', () => {
     const cluster = new GossipingCluster()
     cluster.start('a')
     cluster.start('lookupd', {}, { tcpPort: 0 })
@@ -201,7 +201,7 @@ void suite('nodes that gossip', () => {
     assert.equal(cluster.directory('a').listed().length, 1)
   })
 
-  void test('fall silent even if somebody forged a later list of each', () => {
+  void test('stop exchanging lists even if higher versions were forged', () => {
     const cluster = new GossipingCluster()
     cluster.start('a')
     cluster.start('b')
@@ -218,7 +218,7 @@ void suite('nodes that gossip', () => {
     cluster.settle()
   })
 
-  void test('refuse lists that are too long together, and take them when others are gone', () => {
+  void test('refuse lists above the total limit, and accept them when there is room', () => {
     const cluster = new GossipingCluster()
     cluster.maxListed = 200
     const a = cluster.start('a')
@@ -243,7 +243,7 @@ void suite('nodes that gossip', () => {
     assert.throws(() => hearOf(9), /^RangeError: over 200/)
   })
 
-  void test('refuse a time that nobody could top', () => {
+  void test('refuse a timestamp too far in the future', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a')
     cluster.start('b')
@@ -258,7 +258,7 @@ void suite('nodes that gossip', () => {
     assert.ok(cluster.directory('b').names.isKnown('orders'))
   })
 
-  void test('refuse what no node sends, and change nothing', () => {
+  void test('refuse invalid messages without changing state', () => {
     const cluster = new GossipingCluster()
     const a = cluster.start('a', { orders: ['billing'] })
     const before = seen(a.directory)
@@ -283,7 +283,7 @@ void suite('nodes that gossip', () => {
   })
 })
 
-void test('whatever happens and gets lost, all know the same once each has compared notes with the others', () => {
+void test('converge after a full sync, whatever changes are made or lost', () => {
   const first = SEED
   for (let seed = first; seed < first + 300; seed++) tellStory(seed)
 })

@@ -10,7 +10,7 @@ import { followKeyFile } from '../../src/gossip/key-file.ts'
 
 const INTERVAL_MS = 5_000
 
-void test('keys change with their file, and stay when it can’t be used', (t) => {
+void test('keys follow their file, and are kept if it is invalid', (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] })
   using folder = new TempFolder('keys')
   const file = folder.at('keys')

@@ -31,7 +31,7 @@ function makeMember(
   return member
 }
 
-void test('topics that clients make while it starts are known too', async (t) => {
+void test('topics created during startup are announced', async (t) => {
   const member = makeMember(t)
   const topics = new Map<string, Set<string>>()
   const started = member.start(aboutNode(), () => topics)
@@ -40,7 +40,7 @@ void test('topics that clients make while it starts are known too', async (t) =>
   assert.deepEqual(member.directory.channels('orders'), ['billing'])
 })
 
-void test('where no address can be guessed, the flag that tells it is named', async (t) => {
+void test('the error names the flag if no address can be advertised', async (t) => {
   t.mock.method(os, 'networkInterfaces', () => ({}))
   syncBuiltinESMExports()
   try {
@@ -55,7 +55,7 @@ void test('where no address can be guessed, the flag that tells it is named', as
   }
 })
 
-void test('a node that was told to join only itself says so', async (t) => {
+void test('a node that joins only itself logs it', async (t) => {
   const lines: string[] = []
   const gossipAddress = `127.0.0.1:${await findFreePort()}`
   const member = makeMember(t, lines, { gossipAddress, gossipJoin: [gossipAddress] })
@@ -67,7 +67,7 @@ void test('a node that was told to join only itself says so', async (t) => {
   )
 })
 
-void test('says whether it is encrypted, and which node of several it has not reached', async (t) => {
+void test('the log reports encryption and unreachable seeds', async (t) => {
   const lines: string[] = []
   const first = makeMember(t)
   await first.start(aboutNode(), () => new Map())
@@ -83,7 +83,7 @@ void test('says whether it is encrypted, and which node of several it has not re
   )
 })
 
-void test('keys that change while it is starting count', async (t) => {
+void test('keys that change during startup are applied', async (t) => {
   using folder = new TempFolder('keys')
   const [old, next] = [folder.at('old'), folder.at('next')]
   writeFileSync(old, Buffer.alloc(32, 1).toString('base64'))
@@ -97,7 +97,7 @@ void test('keys that change while it is starting count', async (t) => {
   await until('they know each other', () => first.directory.nodes.size === 2)
 })
 
-void test('who sends nonsense does not fill the log', async (t) => {
+void test('invalid messages do not flood the log', async (t) => {
   const lines: string[] = []
   const member = makeMember(t, lines)
   await member.start(aboutNode(), () => new Map())

@@ -4,17 +4,17 @@ import { test } from 'node:test'
 import { decodeMeta, encodeMeta, isSameNode, type NodeAbout } from '../../src/gossip/node-meta.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
 
-void test('what a node says about itself comes out as it went in', () => {
+void test('metadata round-trips', () => {
   const about = aboutNode({ topologyZone: 'zürich-1', startedAt: 1_798_000_000_000 })
   assert.deepEqual(decodeMeta(encodeMeta(about)), about)
 })
 
-void test('a later version may say more', () => {
+void test('fields added by later versions are ignored', () => {
   const about = aboutNode()
   assert.deepEqual(decodeMeta(Buffer.concat([encodeMeta(about), Buffer.from('more')])), about)
 })
 
-void test('members that are no nodes of ours are recognised', () => {
+void test('members that are not tsq nodes are recognised', () => {
   const bytes = encodeMeta(aboutNode())
   for (let length = 0; length < bytes.length; length++) {
     assert.equal(decodeMeta(bytes.subarray(0, length)), undefined)

@@ -30,7 +30,7 @@ void test('the other flags need an address', () => {
   ])
 })
 
-void test('a file of keys has one a line; errors name the line and show no key', () => {
+void test('a key file has one key per line; errors name the line and quote no key', () => {
   using folder = new TempFolder('keys')
   const file = folder.at('keys')
   const keys = [Buffer.alloc(32, 0xfb), Buffer.alloc(16, 2)]

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 
 import { SendQueue } from '../../src/gossip/send-queue.ts'
 
-void test('few messages are sent at a time, and one of a kind to each node', async () => {
+void test('concurrency is limited, and one message of each kind is queued per node', async () => {
   const sent: string[] = []
   const underWay: (() => void)[] = []
   const sendQueue = new SendQueue(async (node, bytes) => {

@@ -21,16 +21,16 @@ interface Node {
   readonly name: string
   readonly about: NodeAbout
   readonly gossip: Gossip
-  /** How wrong its clock is. */
+  /** Its clock skew. */
   readonly aheadMs: number
 }
 
 type Topics = Readonly<Record<string, readonly string[]>>
 
-/** Nodes that gossip in memory. Messages arrive in any order, and some that go to all get lost. */
+/** An in-memory gossip cluster. Messages are reordered, and some broadcasts are lost. */
 export class GossipingCluster {
   readonly #random: Random
-  /** The share of messages to all that get lost. */
+  /** The fraction of broadcasts that are lost. */
   loss: number
   readonly #nodes = new Map<string, Node>()
   readonly #dead = new Set<string>()
@@ -38,7 +38,7 @@ export class GossipingCluster {
   readonly #cutOff = new Set<string>()
   #inFlight: (() => void)[] = []
   nowMs = 1_000_000
-  /** How many topics and channels a node believes that there are. */
+  /** The limit on topics and channels that a node accepts. */
   maxListed = 100_000
 
   constructor(seed = 1, loss = 0) {
@@ -102,7 +102,7 @@ export class GossipingCluster {
     for (const other of others) this.gossip(other).nodeJoined(name, about, '10.0.0.1:7946')
   }
 
-  /** Cuts a node off from all that aren't cut off. Each side takes the other for dead. */
+  /** Partitions a node from the majority. Each side declares the other dead. */
   cut(name: string): void {
     if (this.#cutOff.has(name)) return
     this.#cutOff.add(name)
@@ -117,7 +117,7 @@ export class GossipingCluster {
     }
   }
 
-  /** Everybody reaches everybody again, and notices. */
+  /** Heals the partition. */
   heal(): void {
     const cutOff = this.names.filter((name) => this.#cutOff.has(name))
     const others = this.names.filter((name) => !this.#cutOff.has(name))
@@ -126,7 +126,7 @@ export class GossipingCluster {
     for (const name of this.names) for (const dead of this.#dead) this.gossip(name).nodeDied(dead)
   }
 
-  /** Two nodes compare notes, as any two do now and then. */
+  /** Runs a push/pull sync between two nodes. */
   compare(one: string, other: string, join = false): void {
     if (!this.#reaches(one, other)) return
     const [first, second] = [this.gossip(one), this.gossip(other)]
@@ -135,7 +135,7 @@ export class GossipingCluster {
     first.receiveState(states[1]!, join)
   }
 
-  /** Lets everything arrive that is under way. */
+  /** Delivers all messages in flight. */
   settle(): void {
     for (let i = 0; this.#inFlight.length > 0; i++) {
       if (i > 100_000) throw new Error('they never stop talking')

@@ -3,13 +3,13 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import type { TestContext } from 'node:test'
 
-/** What a server says to a path: JSON, a status with it, or whatever a function does. */
+/** A stubbed response: JSON, JSON with a status, or a handler function. */
 export type Say =
   | object
   | { readonly status: number; readonly json: unknown }
   | ((request: IncomingMessage, response: ServerResponse) => void)
 
-/** A server that answers by path, query not counted, and keeps what it was asked. */
+/** A stub server that responds by path, ignoring the query, and records its requests. */
 export interface Upstream {
   readonly address: string
   /** Method and target of every request. */
@@ -42,7 +42,7 @@ export async function upstream(
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, asked }
 }
 
-/** An address where nobody listens. */
+/** An address on which nothing listens. */
 export async function nobody(): Promise<string> {
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')

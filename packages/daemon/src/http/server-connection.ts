@@ -56,7 +56,9 @@ export class ServerConnection {
       return
     }
     this.#waitingCount += 1
-    response.once('socket', () => this.#scheduler.wait(() => this.#handleNext(request, handle), false))
+    response.once('socket', () =>
+      this.#scheduler.wait(() => this.#handleNext(request, handle), false),
+    )
   }
 
   /** Call when the response is written. */

@@ -3,7 +3,12 @@
 
 import os from 'node:os'
 
-import { type PartialResult, type NodeResult, UpstreamError, warningMessage } from '@tsq/clusterinfo'
+import {
+  type PartialResult,
+  type NodeResult,
+  UpstreamError,
+  warningMessage,
+} from '@tsq/clusterinfo'
 import { AdminError } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 

@@ -97,7 +97,8 @@ export class History {
   /** Evicts series without points for a day, and the least busy ones if busier ones need their slots. */
   #makeRoom(newcomers: readonly Subject[], timeMs: number): void {
     const oldest = timeMs - 24 * 3_600_000
-    for (const [id, { recordedAt }] of this.#entries) if (recordedAt < oldest) this.#entries.delete(id)
+    for (const [id, { recordedAt }] of this.#entries)
+      if (recordedAt < oldest) this.#entries.delete(id)
     if (this.#entries.size + newcomers.length <= this.#maxSeries) return
     const waiting = newcomers.filter(({ totals }) => totals.isBusy).toSorted(compareSubjects)
     const idle = [...this.#entries.entries()].toSorted(([, a], [, b]) => compareRanks(b, a))

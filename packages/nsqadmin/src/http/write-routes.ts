@@ -45,7 +45,6 @@ export function writeRoutes(context: WriteContext): Route[] {
   ]
 }
 
-
 function target(request: HttpRequest): Target {
   refuseSelectors(request, [])
   const { params } = request

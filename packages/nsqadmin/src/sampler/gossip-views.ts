@@ -50,6 +50,8 @@ export function gossipWarnings(nodes: readonly GossipingNode[]): Warning[] {
 function suspicionsOf(nodes: readonly GossipingNode[], address: string): NodeGossip['doubted_by'] {
   return nodes.flatMap(({ address: node, gossip }) => {
     const suspicion = gossip?.absent.find((one) => one.node === address)
-    return suspicion === undefined ? [] : [{ node, state: suspicion.state, incarnation: suspicion.incarnation }]
+    return suspicion === undefined
+      ? []
+      : [{ node, state: suspicion.state, incarnation: suspicion.incarnation }]
   })
 }

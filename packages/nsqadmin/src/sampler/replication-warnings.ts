@@ -35,7 +35,9 @@ export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[
   // A node that still responds was paused, or was cut off from NATS only.
   const isResponding = (address: string): boolean => nodes.some((node) => node.address === address)
   const whatHappened = (address: string): string =>
-    isResponding(address) ? `${nameOf(address)} was silent for a while.` : `${nameOf(address)} is gone.`
+    isResponding(address)
+      ? `${nameOf(address)} was silent for a while.`
+      : `${nameOf(address)} is gone.`
   const degraded = reports.filter(({ available_replicas: available }) => available === QUORUM)
   const damaged = damagedWarnings(reports, nameOf)
   const isHealthy =

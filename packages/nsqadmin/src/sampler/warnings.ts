@@ -40,7 +40,9 @@ export function answeringNodes({
 }
 
 /** Warnings about replicated topics and their dead nodes. */
-export function clusterReplicationWarnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
+export function clusterReplicationWarnings(
+  sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>,
+): Warning[] {
   const answering = answeringNodes(sampler).map(({ address, topics: { replication, vitals } }) => {
     const upMs = sampler.state.endedAt - (vitals.startTime ?? 0) * 1_000
     return { address, replication, upMs }
@@ -124,7 +126,8 @@ function deadLetterOwners({ topics }: Sampler['state']): ReadonlyMap<string, Own
   for (const { name: topic, channels } of topics.values()) {
     for (const channel of channels.keys()) {
       const deadTopic = deadTopicName(topic, channel)
-      if (deadTopic !== undefined && topics.has(deadTopic)) owners.set(deadTopic, { topic, channel })
+      if (deadTopic !== undefined && topics.has(deadTopic))
+        owners.set(deadTopic, { topic, channel })
     }
   }
   return owners

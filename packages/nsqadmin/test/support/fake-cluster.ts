@@ -57,7 +57,7 @@ export class FakeCluster implements AsyncDisposable {
   peeked: object = { messages: [], complete: true }
   /** What every node answers to other paths. */
   readonly answers = new Map<string, object>()
-  /** What all nodes were asked, but for statistics: `POST /pub?topic=orders`. */
+  /** The requests to all nodes, except for statistics: `POST /pub?topic=orders`. */
   readonly requests: string[] = []
   /** What each node says of replication, by its index; it replicates every topic then. */
   readonly replication = new Map<number, object>()

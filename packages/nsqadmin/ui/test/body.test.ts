@@ -26,7 +26,7 @@ describe('message bodies', () => {
     assert.deepEqual(readBody(base64('42'), false).formats, ['text', 'hex'])
   })
 
-  it('shows what is no text in bytes only', () => {
+  it('shows binary data only as hex', () => {
     for (const bytes of [[0xff, 0xfe], [0x61, 0x00, 0x62], [0xc3]]) {
       const body = readBody(base64(Uint8Array.from(bytes)), false)
       assert.deepEqual(body.formats, ['hex'])
@@ -34,7 +34,7 @@ describe('message bodies', () => {
     }
   })
 
-  it('takes the beginning of a long text for text, though it ends inside a character', () => {
+  it('accepts text that is truncated inside a character', () => {
     const cut = Buffer.from('grüße').subarray(0, 3)
     const body = readBody(base64(cut), true)
     assert.deepEqual(body.formats, ['text', 'hex'])

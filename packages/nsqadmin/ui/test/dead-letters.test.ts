@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import { causeOf, outcomeText, returnCommand } from '../src/lib/dead-letters.ts'
 
 describe('a dead letter', () => {
-  it('says in words how it died', () => {
+  it('is described by its failure headers', () => {
     const headers = {
       '##dead_why': 'timed out',
       '##dead_attempts': '5',
@@ -20,7 +20,7 @@ describe('a dead letter', () => {
     assert.equal(at, Date.UTC(2026, 0, 31, 3))
   })
 
-  it('may be something that somebody else put there', () => {
+  it('may lack failure headers', () => {
     const headers = { '##dead_why': 'toString', '##dead_at': 7 }
     assert.deepEqual(causeOf({ headers }).sentence, 'It was dead-lettered.')
     assert.deepEqual(causeOf({}), {
@@ -31,7 +31,7 @@ describe('a dead letter', () => {
     })
   })
 
-  it('is returned by a command as well: some, those that are meant, or all', () => {
+  it('has an equivalent return command for a selection, a filter or all', () => {
     const choice = { why: 'timed out', where: 'json:/customer/id=c7' }
     const some = [{ id: '0140010000000007' }, { id: '0140010000000008' }]
     const command = 'tsq dead return'
@@ -46,7 +46,7 @@ describe('a dead letter', () => {
     )
   })
 
-  it('is honest about what came of it', () => {
+  it('reports how many were returned and how many remain', () => {
     assert.equal(outcomeText(12, 0), 'Returned 12.')
     assert.equal(outcomeText(12, 3), 'Returned 12. 3 remain or have failed again.')
     assert.equal(outcomeText(0, 0), 'Returned none: they were already returned or dropped.')

@@ -16,7 +16,7 @@ describe('rates', () => {
     assert.equal(rateBetween({ value: 100, at: 1000 }, { value: 100, at: 3000 }), 0)
   })
 
-  it('are unknown when a counter began anew or no time went by', () => {
+  it('are unknown after a counter reset or when no time has passed', () => {
     assert.equal(rateBetween({ value: 100, at: 1000 }, { value: 5, at: 3000 }), undefined)
     assert.equal(rateBetween({ value: 100, at: 1000 }, { value: 105, at: 1000 }), undefined)
   })
@@ -45,7 +45,7 @@ describe('rates', () => {
 })
 
 describe('the counter', () => {
-  it('asks less and less often, then steadily', () => {
+  it('polls at increasing intervals, up to a limit', () => {
     assert.deepEqual([1, 2, 10, 11, 500].map(counterDelayMs), [1100, 2100, 10_100, 10_100, 10_100])
   })
 
@@ -57,12 +57,12 @@ describe('the counter', () => {
 })
 
 describe('refresh', () => {
-  it('takes the choices there are', () => {
+  it('accepts only the offered intervals', () => {
     const chosen = [null, '', '0', '1', '30', '7', 'x'].map(parseRefresh)
     assert.deepEqual(chosen, [5, 5, 0, 1, 30, 5, 5])
   })
 
-  it('asks on the first sample after the time that was chosen', () => {
+  it('refreshes on the first sample after the chosen interval', () => {
     assert.equal(isDueOnSample(10, 5000), false)
     assert.equal(isDueOnSample(10, 9900), true)
     assert.equal(isDueOnSample(0, 1e9), false)

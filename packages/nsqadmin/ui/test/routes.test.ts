@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 
 import { channelPath, nodePath, parseRoute, topicPath, withoutBase } from '../src/lib/routes.ts'
 
-describe('addresses', () => {
+describe('routes', () => {
   it('leads to each page', () => {
     assert.deepEqual(parseRoute('/'), { page: 'overview' })
     for (const page of ['topics', 'nodes', 'counter', 'lookup', 'audit']) {
@@ -14,7 +14,7 @@ describe('addresses', () => {
     assert.deepEqual(parseRoute('/topics/a/b/c'), { page: 'missing' })
   })
 
-  it('holds any name and comes back with it', () => {
+  it('round-trips any name', () => {
     for (const name of ['orders#ephemeral', 'a/b', '100%', 'ünï cödé', '<b>', '?q=1', '%23']) {
       assert.deepEqual(parseRoute(topicPath(name)), { page: 'topic', topic: name })
       assert.deepEqual(parseRoute(channelPath('t', name)), {
@@ -28,7 +28,7 @@ describe('addresses', () => {
     assert.deepEqual(parseRoute(nodePath(node)), { page: 'node', node })
   })
 
-  it('takes what cannot be decoded as it is', () => {
+  it('leaves an undecodable segment unchanged', () => {
     assert.deepEqual(parseRoute('/topics/100%'), { page: 'topic', topic: '100%' })
   })
 

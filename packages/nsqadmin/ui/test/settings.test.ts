@@ -22,7 +22,7 @@ describe('settings of several nodes', () => {
     assert.equal(set!.own, '5')
   })
 
-  it('are told apart where they differ', () => {
+  it('are listed separately where the nodes differ', () => {
     const [rate] = mergeSettings(
       [RATE],
       [
@@ -39,7 +39,7 @@ describe('settings of several nodes', () => {
     assert.deepEqual(rate!.ofChannels, [{ channel: 'mail', value: '2' }])
   })
 
-  it('are changed by what was typed; what was emptied is taken back', () => {
+  it('are changed by edits, and an empty edit removes the override', () => {
     const edits = { max_attempts: ' 5 ', order_by: 'json:/customer/id', ttl: '' }
     const change = { max_attempts: '5', order_by: 'json:/customer/id', ttl: null }
     assert.deepEqual(changeOf(edits), change)
@@ -54,8 +54,8 @@ describe('settings of several nodes', () => {
   })
 })
 
-describe('a place to begin', () => {
-  it('is a span, a time in the zone of whoever looks, or the beginning', () => {
+describe('a position', () => {
+  it('is a duration, a local time or the beginning', () => {
     const choice = { ago: ' 2h ', time: '2026-01-31T07:00' }
     assert.equal(positionOf({ ...choice, kind: 'ago' }), '2h')
     assert.equal(positionOf({ ...choice, kind: 'beginning' }), 'beginning')

@@ -67,14 +67,14 @@ function shownOf(known: number, points = 720, step = 5000): number {
 }
 
 describe('clients', () => {
-  it('names the id only where it says more than the host', () => {
+  it('shows the client id only if it differs from the host name', () => {
     assert.equal(clientName(client), 'worker.example.com:53338')
     assert.equal(clientName({ ...client, client_id: 'worker.example.com' }), clientName(client))
     const named = clientName({ ...client, client_id: '<b>7</b>' })
     assert.equal(named, 'worker.example.com:53338 (<b>7</b>)')
   })
 
-  it('labels what was agreed with each', () => {
+  it('labels the negotiated features', () => {
     const labels = clientAttributes({
       ...client,
       sample_rate: 50,
@@ -95,12 +95,12 @@ describe('clients', () => {
     assert.equal(labels[3]!.link, 'https://auth/bob')
   })
 
-  it('follows no link but to the web', () => {
+  it('links only to http and https URLs', () => {
     const evil = { ...client, authed: true, auth_identity_url: 'javascript:alert(1)' }
     assert.equal(clientAttributes(evil)[0]!.link, undefined)
   })
 
-  it('knows who is near', () => {
+  it('determines the locality', () => {
     const at = (region: string, zone: string) =>
       locality({
         ...client,
@@ -114,8 +114,8 @@ describe('clients', () => {
   })
 })
 
-describe('figures', () => {
-  it('shares out what was delivered', () => {
+describe('statistics', () => {
+  it('splits deliveries by locality', () => {
     const channel = { zone_local_msg_count: 60, region_local_msg_count: 30, global_msg_count: 10 }
     const shares = deliveryShares(channel as ChannelStats)
     assert.deepEqual(
@@ -142,7 +142,7 @@ describe('figures', () => {
     assert.equal(latencyAt(latencies[1], 0.5), undefined)
   })
 
-  it('draws what there is', () => {
+  it('builds chart lines from the available data', () => {
     assert.equal(sparkPoints([], 90, 20), '')
     assert.equal(sparkPoints([0, 10, 5], 90, 20), '0,19 45,1 90,10')
     assert.equal(lastValue([1, 2, null]), 2)
@@ -151,7 +151,7 @@ describe('figures', () => {
   })
 })
 
-describe('a young history', () => {
+describe('a short history', () => {
   it('is shown from its first sample on, but five minutes at least', () => {
     assert.equal(shownOf(720), 0)
     assert.equal(shownOf(100), 620)
@@ -161,7 +161,7 @@ describe('a young history', () => {
   })
 })
 
-describe('who may', () => {
+describe('roles', () => {
   const session: Session = {
     user: 'bob',
     role: 'operator',
@@ -174,21 +174,21 @@ describe('who may', () => {
     graphite: false,
   }
 
-  it('do what their role and those before it may', () => {
+  it('include the permissions of lower roles', () => {
     assert.equal(may(session, 'viewer'), true)
     assert.equal(may(session, 'operator'), true)
     assert.equal(may(session, 'admin'), false)
   })
 
-  it('only look where all is read only', () => {
+  it('allow no changes in read-only mode', () => {
     assert.equal(may({ ...session, role: 'admin', read_only: true }, 'operator'), false)
     assert.equal(maySee({ ...session, read_only: true }, 'operator'), true)
     assert.equal(maySee(session, 'admin'), false)
   })
 })
 
-describe('keys', () => {
-  it('go places after g', () => {
+describe('keyboard shortcuts', () => {
+  it('navigate after g', () => {
     assert.deepEqual(press(['g', 0], ['t', 500])[1], { kind: 'go', path: '/topics' })
     assert.deepEqual(press(['g', 0], ['n', 500])[1], { kind: 'go', path: '/nodes' })
     assert.deepEqual(press(['g', 0], ['t', 5000]), [undefined, undefined])

@@ -5,27 +5,27 @@ import { textFilter } from '../src/lib/filter.ts'
 import { sortRows } from '../src/lib/sort.ts'
 import { changedSearch, nextSort, parsePage, parseSort, sortText } from '../src/lib/table-state.ts'
 
-describe('what a table shows, in its address', () => {
+describe('table state in the URL', () => {
   it('reads and writes the sort', () => {
     for (const text of ['depth', '-depth']) assert.equal(sortText(parseSort(text)!), text)
     for (const text of [null, '', '-']) assert.equal(parseSort(text), undefined)
   })
 
-  it('begins with the greatest number and the first name, and turns round', () => {
+  it('sorts numbers descending and names ascending first, then reverses', () => {
     const byDepth = nextSort(undefined, 'depth', true)
     assert.deepEqual(byDepth, { column: 'depth', descending: true })
     assert.equal(nextSort(byDepth, 'depth', true).descending, false)
     assert.deepEqual(nextSort(byDepth, 'topic', false), { column: 'topic', descending: false })
   })
 
-  it('stays on pages that there are', () => {
+  it('clamps the page number', () => {
     const pages = [null, '', '0', '3', '99', '-1', 'x', '99999999'].map((text) =>
       parsePage(text, 5),
     )
     assert.deepEqual(pages, [1, 1, 1, 3, 5, 1, 1, 1])
   })
 
-  it('changes only what is said', () => {
+  it('changes only the given parameters', () => {
     assert.equal(changedSearch('?q=a%26b&page=2', { page: undefined }), '?q=a%26b')
     assert.equal(changedSearch('?q=a', { q: '', sort: '-depth' }), '?sort=-depth')
     assert.equal(changedSearch('?q=a', { q: undefined }), '')
@@ -33,13 +33,13 @@ describe('what a table shows, in its address', () => {
 })
 
 describe('sorting', () => {
-  it('knows numbers inside names', () => {
+  it('sorts numbers inside names naturally', () => {
     const names = ['nsqd-10', 'nsqd-9', 'Nsqd-1']
     const sorted = sortRows(names, (name) => name, false)
     assert.deepEqual(sorted, ['Nsqd-1', 'nsqd-9', 'nsqd-10'])
   })
 
-  it('keeps equals in order both ways, and leaves its input alone', () => {
+  it('is stable in both directions and does not modify its input', () => {
     const rows = [
       { name: 'a', depth: 1 },
       { name: 'b', depth: 2 },
@@ -69,7 +69,7 @@ describe('filtering', () => {
     assert.deepEqual(left('/^BILLING/i'), ['Billing.paid'])
   })
 
-  it('says what is wrong with one, and shows everything', () => {
+  it('reports an invalid expression and matches everything', () => {
     const { error, matches } = textFilter('/(/')
     assert.match(error!, /Invalid regular expression/)
     assert.equal(matches('anything'), true)

@@ -251,7 +251,14 @@ interface DeadLetterItemProps extends DeadLettersProps {
   readonly onReturn: Return | undefined
 }
 
-function DeadLetterItem({ topic, channel, letter, isChosen, onChoose, onReturn }: DeadLetterItemProps) {
+function DeadLetterItem({
+  topic,
+  channel,
+  letter,
+  isChosen,
+  onChoose,
+  onReturn,
+}: DeadLetterItemProps) {
   const mayAct = useMay('operator')
   const ask = useConfirm()
   const { why, sentence, attempts, at } = causeOf(letter)

@@ -158,7 +158,9 @@ export function NewChannel({ topic }: NewChannelProps) {
               </Button>
               {found === undefined || channel === '' ? undefined : (
                 <Command
-                  lines={[commandLine(['tsq', 'channel', 'create', topic, channel, found.position])]}
+                  lines={[
+                    commandLine(['tsq', 'channel', 'create', topic, channel, found.position]),
+                  ]}
                 />
               )}
             </Row>

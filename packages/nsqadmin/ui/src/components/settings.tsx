@@ -31,7 +31,9 @@ export function SettingsView({ queue }: { readonly queue: Queue }) {
   return (
     <>
       <UnsupportedNodes topic={queue.topic} feature="settings" />
-      <QueryResult query={settings}>{(data) => <SettingsForm queue={queue} settings={data} />}</QueryResult>
+      <QueryResult query={settings}>
+        {(data) => <SettingsForm queue={queue} settings={data} />}
+      </QueryResult>
     </>
   )
 }
@@ -107,7 +109,10 @@ function SettingsForm({ queue, settings }: SettingsFormProps) {
           </div>
         )}
       </form>
-      <Outcome of={saving} done={() => 'Saved. The change applies at once, also to waiting messages.'} />
+      <Outcome
+        of={saving}
+        done={() => 'Saved. The change applies at once, also to waiting messages.'}
+      />
     </>
   )
 }
@@ -154,9 +159,7 @@ function Setting({ topic, row, text, onEdit }: SettingProps) {
               Reset
             </Button>
           ) : undefined}
-          <p className={styles['doc']}>
-            {text === '' ? 'The override will be removed.' : allowed}
-          </p>
+          <p className={styles['doc']}>{text === '' ? 'The override will be removed.' : allowed}</p>
         </div>
       )}
     </li>

@@ -41,7 +41,8 @@ const LOOKUPD_COLUMNS: readonly Column<LookupdRow>[] = [
     id: 'state',
     label: 'State',
     isWide: true,
-    cell: ({ error }) => (error === undefined ? <Badge tone="good">reachable</Badge> : <>{error}</>),
+    cell: ({ error }) =>
+      error === undefined ? <Badge tone="good">reachable</Badge> : <>{error}</>,
   },
 ]
 

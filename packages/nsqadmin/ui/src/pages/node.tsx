@@ -80,7 +80,10 @@ function NodeTables({ answer }: { readonly answer: NodeResponse }) {
 }
 
 /** Formats a value that a node may not report: NSQ's nsqd has no disk statistics. */
-function formatOptional(value: number | null | undefined, format: (value: number) => string): string {
+function formatOptional(
+  value: number | null | undefined,
+  format: (value: number) => string,
+): string {
   return value === null || value === undefined ? '–' : format(value)
 }
 

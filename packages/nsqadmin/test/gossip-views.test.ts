@@ -11,7 +11,7 @@ function node(address: string, ...absent: readonly [node: string, state: string]
   return { address, gossip }
 }
 
-test('nodes that see each other need no word', () => {
+test('nodes that see each other cause no warning', () => {
   const nodes = [node('a:1'), node('b:1'), { address: 'c:1', gossip: undefined }]
   assert.deepEqual(gossipWarnings(nodes), [])
   const well = { incarnation: 9, member_count: 3, doubted_by: [] }
@@ -19,7 +19,7 @@ test('nodes that see each other need no word', () => {
   assert.equal(nodeGossip(nodes, nodes[2]!), null)
 })
 
-test('a node that died is named, with who says so; a suspicion is no warning yet', () => {
+test('a dead node is reported with its witnesses, and a suspected one is not', () => {
   const nodes = [node('a:1', ['c:1', 'dead']), node('b:1', ['c:1', 'dead'], ['a:1', 'suspect'])]
   const texts = gossipWarnings(nodes).map(({ text }) => text)
   assert.deepEqual(texts, ['node c:1 is down, according to gossip from a:1, b:1'])
@@ -27,7 +27,7 @@ test('a node that died is named, with who says so; a suspicion is no warning yet
   assert.deepEqual(nodeGossip(nodes, nodes[0]!)?.doubted_by, doubts)
 })
 
-test('a node that answers but is dead to others has its way to them cut', () => {
+test('a node that responds but is dead to others is reported as a network problem', () => {
   const nodes = [node('a:1', ['c:1', 'dead']), node('c:1', ['a:1', 'dead'])]
   const texts = gossipWarnings(nodes).map(({ text }) => text)
   assert.equal(texts.length, 2)

@@ -1,4 +1,4 @@
-// Anybody may register an nsqd that is none.
+// Anyone can register an arbitrary server as an nsqd.
 
 import assert from 'node:assert/strict'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -20,7 +20,7 @@ async function clusterWith(t: TestContext, says: Readonly<Record<string, Say>>, 
   return { cluster, nodes: (await cluster.nodes()).value }
 }
 
-/** A server that wants to be told a secret, and what it was told. */
+/** A server that demands a secret and records what it receives. */
 function demanding(challenge: string): { say: Say; told: (string | undefined)[] } {
   const told: (string | undefined)[] = []
   const say = ({ headers }: IncomingMessage, response: ServerResponse): void => {
@@ -31,7 +31,7 @@ function demanding(challenge: string): { say: Say; told: (string | undefined)[] 
   return { say, told }
 }
 
-void suite('a made-up node', () => {
+void suite('a fake node', () => {
   const answers: readonly (readonly [what: string, say: Say])[] = [
     ['an error', { status: 500, json: { message: LURE } }],
     ['a code that is none', { status: 404, json: { message: 'LOG_IN_AT_EVIL_EXAMPLE' } }],
@@ -39,7 +39,7 @@ void suite('a made-up node', () => {
     ['a name', { topics: [{ topic_name: LURE }] }],
   ]
   for (const [what, say] of answers) {
-    void test(`gets nobody to read ${what} of its own`, async (t) => {
+    void test(`cannot make users see ${what} of its own`, async (t) => {
       const { cluster, nodes } = await clusterWith(t, { '/stats': say })
       await assert.rejects(cluster.stats(nodes), ({ message }: Error) => {
         assert.doesNotMatch(message, /log.in/i)
@@ -83,7 +83,7 @@ void suite('a made-up node', () => {
 void suite('the secret for nsqds', () => {
   const shown = `Basic ${Buffer.from(':s3cret').toString('base64')}`
 
-  void test('is shown to one that asks, and from then on at once', async (t) => {
+  void test('is sent after a challenge, and with every later request', async (t) => {
     const { say, told } = demanding('Basic realm="nsqd"')
     const { cluster, nodes } = await clusterWith(t, { '/stats': say }, 's3cret')
     await cluster.stats(nodes)
@@ -91,7 +91,7 @@ void suite('the secret for nsqds', () => {
     assert.deepEqual(told, [undefined, shown, shown])
   })
 
-  void test('is shown to no other server, and to no nsqlookupd', async (t) => {
+  void test('is not sent to other servers or to nsqlookupd', async (t) => {
     const { say, told } = demanding('Basic realm="wiki"')
     const { cluster, nodes } = await clusterWith(t, { '/stats': say }, 's3cret')
     await assert.rejects(cluster.stats(nodes), /got response 401 Unauthorized from/)

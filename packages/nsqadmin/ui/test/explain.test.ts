@@ -13,8 +13,8 @@ function refusal(code: string): string {
   return `got response 400 Bad Request "{\\"message\\":\\"${code}\\"}" from http://b:1/channel/seek?to=1`
 }
 
-describe('words', () => {
-  it('say where a queue goes, and how long that takes', () => {
+describe('display texts', () => {
+  it('describe the trend of a queue and its time to drain', () => {
     const lag = { oldest_ms: 1, depth_per_second: -2, drains_in_ms: 2_400_000 }
     assert.equal(trendText(lag), 'drains in 40 min')
     assert.equal(trendText({ ...lag, depth_per_second: 0.5, drains_in_ms: null }), 'growing')
@@ -24,16 +24,13 @@ describe('words', () => {
     assert.deepEqual(waits, ['0 s', '59 s', '90 min', '2 h', '3 days'])
   })
 
-  it('stand for the codes that nsqadmin answers', () => {
-    assert.match(
-      explain('INVALID_TOPIC'),
-      /^That can't be the name of a topic\. Names have up to 64/,
-    )
+  it("explain nsqadmin's error codes", () => {
+    assert.match(explain('INVALID_TOPIC'), /^Invalid topic name\. Names have up to 64/)
     assert.equal(explain('toString'), 'toString')
     assert.equal(explain('something else'), 'something else')
   })
 
-  it('name once who does not answer', () => {
+  it('name each unreachable server once', () => {
     const message =
       'WARNING: Get "http://10.0.0.1:4151/stats?format=json": no answer for 12s; ' +
       'Get "http://10.0.0.1:4151/info": no answer for 12s\nGet "http://b:1/x": connect 1 (connection refused)'
@@ -43,23 +40,23 @@ describe('words', () => {
     )
   })
 
-  it('say why a server refuses, where that is known', () => {
+  it('explain a known refusal', () => {
     assert.match(explain(`WARNING: ${refusal('CHANNEL_FULL')}`), /^b:1: .* max_depth=0/)
     assert.equal(explain(refusal('toString')), refusal('toString'))
     assert.equal(explain(refusal('EXITING')), refusal('EXITING'))
   })
 
-  it('say why a server does not answer', () => {
+  it('give the reason for a connection error', () => {
     assert.equal(reasonOf('Get "http://b:1/x": no answer for 12s'), 'no answer for 12s')
     assert.equal(reasonOf('something else'), 'something else')
   })
 
-  it('leave an answer that is there but odd as it is', () => {
+  it('leave an unrecognized error unchanged', () => {
     const message = 'Get "http://b:1/nodes": 2 invalid nsqd registrations ignored'
     assert.equal(explain(`WARNING: ${message}`), message)
   })
 
-  it('show the beginning of a message in one line', () => {
+  it('preview a message in one line', () => {
     assert.equal(preview('{\n  "a": 1\n}'), '{ "a": 1 }')
     assert.equal(preview('00ff', 'hex'), '00 ff')
     assert.equal(preview('x'.repeat(9_000)).length, 300)

@@ -8,17 +8,17 @@ const folder = path.resolve(import.meta.dirname, '../../static')
 const LIMIT_BYTES = 200_000
 
 describe('the built page', () => {
-  it('is there', () => {
+  it('exists', () => {
     assert.ok(existsSync(path.join(folder, 'index.html')), 'run "npm run build" first')
   })
 
-  it('weighs less than 200 kB, all of it, compressed', () => {
+  it('is under 200 kB compressed', () => {
     const files = readdirSync(folder).map((name) => readFileSync(path.join(folder, name)))
     const bytes = files.reduce((sum, file) => sum + gzipSync(file).length, 0)
     assert.ok(bytes < LIMIT_BYTES, `${bytes} bytes`)
   })
 
-  it('asks nothing of other hosts, and has nothing inline', () => {
+  it('loads nothing from other hosts and has nothing inline', () => {
     const html = readFileSync(path.join(folder, 'index.html'), 'utf8')
     assert.doesNotMatch(html, /(?:src|href)="(?!\/__BASE_PATH__\/static\/)/)
     assert.doesNotMatch(html, /<style|<script(?![^>]* src=)|\son\w+=|\sstyle=/)
