@@ -135,7 +135,7 @@ describe('an operator in a browser', () => {
     await page.getByLabel('Topic Name').fill('brand-new')
     await view.button('Create').click()
     await page.getByText('brand-new is created.').waitFor()
-    await page.getByText('A new topic gets to an nsqd with its first message.').waitFor()
+    await page.getByText('A new topic appears on an nsqd with its first message.').waitFor()
     assert.equal(await page.getByText(/inactive/i).count(), 0)
   })
 
