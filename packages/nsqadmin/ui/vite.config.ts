@@ -3,13 +3,13 @@ import path from 'node:path'
 import react from '@vitejs/plugin-react'
 import { defineConfig } from 'vite'
 
-// Put in afterwards: Vite would complain that it can't bundle what must run before the first paint.
+// Injected after bundling, because Vite would warn that it cannot bundle a script that must run before the first paint.
 const THEME_SCRIPT = '<script src="/__BASE_PATH__/static/theme.js"></script>'
 
 export default defineConfig(({ command }) => ({
   root: import.meta.dirname,
   publicDir: path.resolve(import.meta.dirname, '../../ui/public'),
-  // Everything lies in one folder, as the reference has it: /static/<file> below the base path.
+  // All assets are in one folder, as in NSQ's nsqadmin: /static/<file> below the base path.
   base: command === 'build' ? './' : '/',
   plugins: [
     react(),
@@ -30,9 +30,9 @@ export default defineConfig(({ command }) => ({
     outDir: path.resolve(import.meta.dirname, '../dist/static'),
     emptyOutDir: true,
     assetsDir: '',
-    // No data: addresses, which a strict content security policy refuses.
+    // No data: URLs, which a strict content security policy refuses.
     assetsInlineLimit: 0,
-    // For the release, which carries the licences of what is in the page.
+    // The release includes the licences of the bundled code.
     license: { fileName: 'licenses.json' },
     modulePreload: { polyfill: false },
     target: 'es2022',

@@ -109,7 +109,7 @@ void suite('nsqlookupd with a certificate', () => {
     secure.destroy()
   })
 
-  void test('tells a plain peer that TLS is required', async () => {
+  void test('refuses a plaintext peer if TLS is required', async () => {
     await using lookupd = await start({ tlsRequired: 'true' })
     using peer = await Peer.connect(lookupd.tcpAddress)
     peer.send('  V1PING\n')

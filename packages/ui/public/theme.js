@@ -3,5 +3,5 @@ try {
   const theme = localStorage.getItem('tsq.theme')
   if (theme === 'light' || theme === 'dark') document.documentElement.dataset.theme = theme
 } catch {
-  // Storage may be forbidden; then the system's theme it is.
+  // Storage may be blocked; the system theme applies then.
 }

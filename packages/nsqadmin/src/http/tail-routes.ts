@@ -101,7 +101,7 @@ async function open(context: TailContext, request: HttpRequest): Promise<HttpStr
 
 /**
  * Finds the nodes that can be tailed without loss. The first channel of a topic gets all messages that the topic
- * has kept, and they would be lost with the tail. So a node is safe only if it said that the topic has a channel
+ * has kept, and they would be lost with the tail. So a node is safe only if it reported that the topic has a channel
  * there. Subscribing to any other node could take messages or create the topic.
  *
  * @throws {HttpError} 409 `TOPIC_HAS_NO_CHANNEL` when a node has none, or no node is safe.

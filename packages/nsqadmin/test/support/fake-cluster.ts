@@ -1,4 +1,4 @@
-// A cluster of any size in one process: an nsqlookupd and nsqds that answer nsqadmin's requests, with figures that
+// A cluster of any size in one process: an nsqlookupd and nsqds that answer nsqadmin's requests, with counters that
 // grow from one request to the next. For tests, benchmarks, and looking at the page:
 //
 // node packages/nsqadmin/dist/test/support/fake-cluster-main.js --nodes=81 --clients=592 --topics=2000
