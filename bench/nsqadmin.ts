@@ -60,9 +60,9 @@ async function nextSample(): Promise<number> {
 
 try {
   say('first overview, start to answer', await costOf(() => get('/api/overview')))
-  const { figures, topics } = admin.sampler.state
+  const { totals, topics } = admin.sampler.state
   console.log(
-    `${admin.sampler.nodes.length} nodes, ${topics.size} topics, ${figures.channels} channels, ${figures.clients} clients`,
+    `${admin.sampler.nodes.length} nodes, ${topics.size} topics, ${totals.channels} channels, ${totals.clients} clients`,
   )
   await nextSample()
   const costs: Cost[] = []
