@@ -34,7 +34,7 @@ const HANDOVER_MS = 14_000
 export interface CoordinatorWorld {
   readonly broker: Broker
   readonly transport: ClusterTransport
-  /** That of the nodes' own replica streams. */
+  /** The context of the nodes' own replica streams. */
   readonly streams: StreamWorld
   readonly own: OwnTopics
   readonly dataPath: string
@@ -104,7 +104,7 @@ export class Coordinator implements RouterHost {
     this.#lostChanges = new LostChanges(catalog, streams.note)
   }
 
-  /** Must finish before the replicated topics are opened. @throws the reason to stop. */
+  /** Must finish before the replicated topics are opened. @throws the abort reason. */
   async readCatalog(signal: AbortSignal): Promise<void> {
     const { broker, streams, own } = this.#world
     await persist(

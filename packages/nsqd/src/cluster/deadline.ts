@@ -4,7 +4,7 @@ import { pause } from '../replication/persistence.ts'
 
 const RETRY_MS = 100
 
-/** Rejects if the work takes longer than `ms`. The work itself goes on. */
+/** Rejects if the work takes longer than `ms`. The work itself continues. */
 export async function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
   let cancel: (() => void) | undefined
   const late = new Promise<never>((_, reject) => {

@@ -1,4 +1,4 @@
-// What the nodes' own replica streams say about the cluster. Unlike announcements, they also name nodes that are cut off.
+// Cluster membership according to the nodes' owner records. Unlike announcements, these include nodes that are cut off.
 
 import { NODE_ID_LIMIT } from '@tsq/protocol'
 

@@ -139,7 +139,7 @@ export class Resizer {
     return obstacles.find((one) => typeof one === 'string')
   }
 
-  /** The leader's side. Resolves once the stream has the pause, and checkpoints that owe no key. */
+  /** The leader's side. Resolves once the stream has the pause, and checkpoints without unfinished keyed messages. */
   async #settle(shard: number, { topic, version }: SyncRequest): Promise<void> {
     const led = this.#world.shards.led.get(shard)
     await led?.sync(topic, version)

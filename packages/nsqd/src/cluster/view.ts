@@ -16,7 +16,7 @@ export interface PartitionSnapshot {
   readonly retired?: boolean
   /** Set while it has no leader. */
   readonly stale?: boolean
-  /** Then, what its last leader reported as waiting or in flight, and how long ago. Absent if this node has heard no report. */
+  /** While stale: the backlog that its last leader reported, and the report's age. Absent if this node received no report. */
   readonly last_known_depth?: number
   readonly last_known_age_ms?: number
   /** Only the leader reports the following. Messages that wait, counted once for each channel. */
@@ -84,7 +84,7 @@ export function staleDepths(
 
 /**
  * The last known backlog of a partition without a leader, if this node is the one that counts it, so that a sum over all nodes has it
- * once. That is the node that has run longest. When the nodes cannot hear each other, each counts what it led itself.
+ * once. That is the node that has run longest. When the nodes cannot reach each other, each counts what it led itself.
  */
 export function countedBacklog(
   coordinator: Coordinator,

@@ -13,14 +13,14 @@ const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
 const RESERVED_SHARE = 0.1
 const MAX_RESERVED_BYTES = 1024 ** 3
 
-/** Where a node is reached, `host:port`. */
+/** A node's addresses, as `host:port`. */
 export interface NodeAddresses {
   readonly tcp: string
   readonly http: string
 }
 
 /**
- * Undefined without `--replicate-to`. Then nothing of replication is loaded either.
+ * Returns undefined without `--replicate-to`, and then loads no replication code.
  *
  * @param addresses of this node. Its ports may be known only once it listens.
  */
@@ -66,7 +66,7 @@ export async function replicationFor(
   })
 }
 
-/** The free space, less a reserve for the node's own topics. Undefined if the system does not say. */
+/** The free space, less a reserve for the node's own topics. Undefined if the system does not report it. */
 export function roomForAdoptions({
   free,
   size,

@@ -2,7 +2,7 @@ import { Histogram } from '@tsq/broker'
 
 import type { ReplicationTotals } from './stats.ts'
 
-/** What has happened to streams since the start. Numbers only rise. */
+/** Replication counters since the start of the process. */
 export class ReplicationMetrics implements ReplicationTotals {
   records = 0
   bytes = 0

@@ -42,7 +42,7 @@ function file(flag: string, doc: string): Option<string> {
   return text({ flag, default: '', group: GROUP, doc })
 }
 
-/** The options for copying topics to a NATS JetStream cluster. */
+/** The options for replicating topics to a NATS JetStream cluster. */
 export const replicationOptions = {
   replicateTo: commaList({
     flag: 'replicate-to',
@@ -172,7 +172,7 @@ export interface ReplicationOptions {
   readonly adoptStoppedAfterMs: number
 }
 
-/** The parts of a list with commas. */
+/** Splits a comma-separated list. */
 export function listOf(list: string): string[] {
   return list
     .split(',')
@@ -180,7 +180,7 @@ export function listOf(list: string): string[] {
     .filter((part) => part !== '')
 }
 
-/** Says whether a topic is copied, from `--replicated-topics`. Dead letters are, or a message would lose its copy when it dies. */
+/** Returns the filter for `--replicated-topics`. Dead-letter topics always match, or dead-lettering would lose a message's replica. */
 export function topicFilter(patterns: string): (name: string) => boolean {
   const alternatives = listOf(patterns).map((pattern) =>
     pattern

@@ -3,7 +3,7 @@ import { StartupError } from '@tsq/daemon'
 
 const RETRY_MS = 1_000
 
-/** Resolves after `ms`. @throws the reason to stop. */
+/** Resolves after `ms`. @throws the abort reason. */
 export async function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
   await new Promise<void>((resolve, reject) => {
@@ -19,7 +19,7 @@ export async function pause(clock: Clock, ms: number, signal: AbortSignal): Prom
   })
 }
 
-/** Stops waiting for the work when the signal is aborted. The work itself goes on. @throws the reason to stop. */
+/** Stops waiting for the work when the signal is aborted. The work itself continues. @throws the abort reason. */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const stop = (): void => reject(signal.reason as Error)
@@ -30,10 +30,10 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 }
 
 /**
- * Tries until it works, once a second.
+ * Retries once a second until it succeeds.
  *
- * @param onFailure told of the first failure, and of each that reads differently from the one before.
- * @throws {StartupError} for what an operator must mend, or the reason to stop.
+ * @param onFailure called for the first error, and whenever the message changes.
+ * @throws {StartupError} for errors that an operator must fix, or the abort reason.
  */
 export async function persist<T>(
   clock: Clock,

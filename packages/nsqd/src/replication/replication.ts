@@ -21,9 +21,9 @@ export interface Cluster {
   /** For the catalog and partitioned topics. */
   readonly transport?: ClusterTransport
   readonly maxRecordBytes: number
-  /** Whether every server syncs what it acknowledges; undefined if nobody could ask them. */
+  /** Whether every server syncs before it acknowledges; undefined if that could not be checked. */
   readonly isSynced: boolean | undefined
-  /** Why the last request failed, in the servers' words; empty if it did not. */
+  /** NATS's reason for the last failed request; empty if the last request succeeded. */
   readonly error: string
   /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
   enableReserve?(clock: Clock): void
@@ -34,17 +34,17 @@ export interface ReplicationWorld {
   readonly node: Node
   readonly files: LogFiles
   readonly logger: Logger
-  /** Smaller ones for tests. */
+  /** Tests set smaller ones. */
   readonly limits?: Limits
-  /** Resolves once a server is there. @throws {StartupError} if streams cannot be kept on it. */
+  /** Resolves once connected. @throws {StartupError} if the server is unsuitable for replica streams. */
   connect(signal: AbortSignal, onFailure: (reason: string) => void): Promise<Cluster>
-  /** Undefined if the system does not say. */
+  /** Undefined if the system does not report it. */
   freeBytes(): number | undefined
 }
 
 type Settings = ReplicationOptions & { readonly syncTimeoutMs: number }
 
-/** Copies the topics of this node to a JetStream cluster, and takes over those of dead nodes. */
+/** Replicates this node's topics to a JetStream cluster, and adopts the backlog of dead nodes. */
 export class Replication implements ReplicationView {
   readonly #settings: Settings
   readonly #world: ReplicationWorld
@@ -70,7 +70,7 @@ export class Replication implements ReplicationView {
   }
 
   /**
-   * Opens the copied topics. Without a quorum they stay closed until there is one, and this resolves after `--quorum-timeout`.
+   * Opens the replicated topics. Without a quorum, this resolves after `--quorum-timeout` and they open once there is one.
    *
    * @param stopping ends the wait early.
    * @throws {StartupError} with a sentence for the operator.
@@ -134,13 +134,13 @@ export class Replication implements ReplicationView {
     this.#world.logger[level](`REPLICATION: ${text}`)
   }
 
-  /** The addresses of this node are known now, or have changed. */
+  /** Call when this node's addresses become known or change. */
   announce(): void {
     this.#own.owned?.writer.stateOwner()
     this.coordinator?.peers.announce()
   }
 
-  /** The adopted streams and the shards that have a topic too. What changes it here changes it there. */
+  /** The adopted streams and shards that also hold a topic, and so are affected by changes to it. */
   adoptedWith(topic: string): Pick<AdoptedStream, 'written'>[] {
     const adopted = [...(this.#adoptions?.adopted.values() ?? [])]
     const shards = [...(this.coordinator?.shards.led.values() ?? [])]
@@ -151,10 +151,10 @@ export class Replication implements ReplicationView {
   }
 
   /**
-   * Resolves once everything done so far is in the copy.
+   * Resolves once everything done so far is replicated.
    *
    * @param adopted other streams that must have it.
-   * @returns false if that takes longer than `--quorum-timeout`. It may still get there.
+   * @returns false after `--quorum-timeout`. The writes may still succeed.
    */
   async written(adopted: readonly Pick<AdoptedStream, 'written'>[] = []): Promise<boolean> {
     const own = this.#own.owned?.writer
@@ -172,15 +172,15 @@ export class Replication implements ReplicationView {
     return outcome
   }
 
-  /** Takes over nothing more. The topics go on until the broker is closed. */
+  /** Stops adopting. The topics are served until the broker is closed. */
   beginStop(): void {
     this.#stopping.abort(new Error('nsqd stops'))
   }
 
   /**
-   * Tells the others that this node stops in order. The broker must be closed.
+   * Records a graceful shutdown in all owned streams. The broker must be closed.
    *
-   * @param isDrained whether nothing is left here that anybody could miss.
+   * @param isDrained whether the backlog is empty, so that other nodes need not wait before adopting.
    */
   async stop(isDrained: boolean): Promise<void> {
     this.beginStop()
@@ -190,7 +190,7 @@ export class Replication implements ReplicationView {
     await this.#cluster?.close()
   }
 
-  // ---- What operators see ---------------------------------------------------------------------------------------
+  // ---- Stats ----------------------------------------------------------------------------------------------------
 
   get home(): string | undefined {
     return this.#own.owned?.name

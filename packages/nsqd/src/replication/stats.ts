@@ -1,4 +1,4 @@
-// What operators are told of replicated topics. `/stats` and `/metrics` are made from it.
+// The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
 import type { Durations } from '@tsq/daemon'
@@ -7,51 +7,55 @@ import type { Coordinator } from '../cluster/coordinator.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
 /**
- * How the node's own stream is: not reached since the start; written, while older messages still wait for their first copy;
- * written, with nothing behind; not acknowledged for so long that publishes wait or are refused; out of storage.
+ * The state of the node's own stream.
+ * - `connecting`: not opened since the start.
+ * - `stating`: writable, and the initial sync is still copying older messages.
+ * - `open`: writable and fully synced.
+ * - `no quorum`: acknowledgements are overdue, so publishes wait or are refused.
+ * - `full`: NATS is out of storage.
  */
 export type StreamState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'full'
 
-/** Replication as operators see it. Read at every poll, so that nothing of it may take long. */
+/** Read on every stats request, so all getters must be cheap. */
 export interface ReplicationView {
   /** For partitioned topics. */
   readonly coordinator?: Coordinator | undefined
-  /** The name of the own stream; undefined until there is one. */
+  /** The name of this node's replica stream; undefined until there is one. */
   readonly home: string | undefined
   readonly state: StreamState
-  /** Why records are not acknowledged, in NATS' words where it said something; empty while they are. */
+  /** NATS's reason for not acknowledging records, if it gave one; otherwise empty. */
   readonly error: string
   readonly term: number
-  /** Whether every NATS server syncs what it acknowledges; undefined where nobody could ask them. */
+  /** Whether every NATS server syncs before it acknowledges; undefined if that could not be checked. */
   readonly isSynced: boolean | undefined
-  /** Of this node's replica stream; undefined while NATS does not say. */
+  /** Of this node's replica stream; undefined while NATS does not report them. */
   readonly replicas?: Replicas | undefined
   /** The size of this node's replica stream. */
   readonly streamBytes: number
   /** Written here and not acknowledged yet. */
   readonly waitingBytes: number
-  /** What only this node's disk has, of messages that were answered `OK` all the same: published before there was a stream. */
+  /** Acknowledged messages that exist only on this node's disk, because they were published before the stream existed. */
   readonly withoutCopyBytes: number
   /** How long ago the quorum acknowledged a record; undefined before the first one. */
   readonly sinceOkMs: number | undefined
-  /** Those being read or served, and for an hour those that are settled. */
+  /** Streams being restored or served, and settled ones for an hour. */
   readonly adopted: readonly AdoptedStream[]
-  /** Streams whose owner says nothing and that nobody has taken yet, as this node sees it. */
+  /** Streams without heartbeats that no node has adopted yet, as this node sees them. */
   readonly silent: readonly SilentStream[]
   readonly totals: ReplicationTotals
   isReplicated(topic: string): boolean
 }
 
-/** A stream that this node took from a dead one. */
+/** A stream that this node adopted from a dead one. */
 export interface AdoptedStream {
   readonly home: string
-  /** Who owned it last: `broadcast-address:http-port`, by which nsqadmin knows a node. */
+  /** The dead node's `broadcast-address:http-port`, which is how nsqadmin identifies nodes. */
   readonly from: string
-  /** Being copied to this disk; delivered from there; nothing is left of it. */
+  /** Being restored to this disk, being delivered from it, or fully delivered. */
   readonly state: 'reading' | 'served' | 'settled'
-  /** The messages that it still pending when it was taken; undefined until it is read. */
+  /** The backlog at the time of the adoption; undefined until the stream is restored. */
   readonly messageCount: number | undefined
-  /** Those that it still owes: see {@link messagesLeft}. */
+  /** The remaining backlog: see {@link messagesLeft}. */
   readonly depth: number | undefined
   readonly bytes: number
   readonly readBytes: number
@@ -62,15 +66,20 @@ export interface SilentStream {
   readonly from: string
   readonly bytes: number
   /**
-   * Why this node has not taken it: its owner may only be slow; it is about to; its owner stopped in order and may come back; no
-   * room on the disk; too new; all that is readable has been delivered, and it is kept because some records are not.
+   * Why this node has not adopted it.
+   * - `quiet`: the owner may only be slow.
+   * - `due`: the adoption is about to start.
+   * - `stopped`: the owner shut down gracefully and may return.
+   * - `no room`: it does not fit on the local disk.
+   * - `needs a newer tsq`: its format is unknown.
+   * - `damaged`: its readable messages were delivered, and it is kept because it has lost records.
    */
   readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq' | 'damaged'
-  /** When it will, if the owner stays away: so long after the last poll. Undefined if it cannot. */
+  /** The time from the last poll to the adoption, unless the owner returns. Undefined if this node cannot adopt it. */
   readonly dueMs: number | undefined
 }
 
-/** Since the start; they only rise. */
+/** Counters since the start of the process. */
 export interface ReplicationTotals {
   readonly records: number
   readonly bytes: number
@@ -83,7 +92,7 @@ export interface ReplicationTotals {
   readonly lostRecords: number
 }
 
-/** Messages that an adopted stream still owes: of each topic those that its slowest channel has not finished. */
+/** The backlog of an adopted stream: the sum, over its topics, of what the slowest channel has not finished. */
 export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>): number {
   let left = 0
   for (const topic of topics) {

@@ -28,7 +28,7 @@ function readAll(batch: Buffer) {
   return found
 }
 
-test('a batch reads as it was written, and a truncated one gives no partial message', () => {
+test('a batch round-trips, and a truncated one yields no partial message', () => {
   fc.assert(
     fc.property(fc.array(message), fc.nat(), (messages, cut) => {
       const writer = new BatchWriter()

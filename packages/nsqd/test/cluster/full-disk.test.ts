@@ -122,7 +122,7 @@ test('a node whose topics stay closed leaves the shards to the others', async ()
   assert.deepEqual(await drain(cluster, 30_000), IDS)
 })
 
-test('a purge that .home does not know of is not taken for a loss', async () => {
+test('a purge that .home does not record is not mistaken for a loss', async () => {
   const cluster = await clusterWith({ dedupe_by: 'off' })
   const { timeline, nats } = cluster
   const node = cluster.listening[0]!
@@ -141,7 +141,7 @@ test('a purge that .home does not know of is not taken for a loss', async () => 
   assert.equal(next.replication.home, node.replication.home)
 })
 
-test('a node that cannot restore a shard says so until the shard has a leader', async () => {
+test('a node reports a failed restore until the shard has a leader', async () => {
   const cluster = await clusterWith({ partitions: 1 })
   const { timeline } = cluster
   leaderOf(cluster)!.kill()

@@ -74,7 +74,7 @@ test('a shutdown waits for a handler within the grace period', async () => {
   assert.ok(leader.clock.isDead)
 })
 
-test('a shutdown redelivers after the grace period, also during a drain, and says so', async () => {
+test('a shutdown redelivers after the grace period, also during a drain, and logs it', async () => {
   const { timeline, leader, deliveries } = await withRunningHandler()
   leader.broker.isDraining = true
   await timeline.pass(5_000)

@@ -260,7 +260,7 @@ test('logs that the catalog lacks are delivered, with distinct ids, once the top
   assert.deepEqual(await consume(cluster), range(0, 40))
 })
 
-test('a leader keeps its local copy of a shard whose stream was deleted, and says where', async () => {
+test('a leader keeps its local copy of a shard whose stream was deleted, and logs its path', async () => {
   const cluster = await partitioned(1)
   await publish(cluster, 0, 3)
   const leader = leaderOf(cluster)

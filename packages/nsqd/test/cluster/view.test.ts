@@ -67,7 +67,7 @@ test('the backlog is counted once without a quorum, and without any connection t
   assert.deepEqual(depths(cluster), { live: 0, stale: 30 })
 })
 
-test('a node that has heard no report says that the backlog is unknown, and counts nothing', async () => {
+test('a node that has received no report shows the backlog as unknown, and counts nothing', async () => {
   const cluster = await withBacklog(1)
   leaderOf(cluster)!.kill()
   const late = cluster.add()

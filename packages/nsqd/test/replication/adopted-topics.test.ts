@@ -12,7 +12,7 @@ import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
 
 const COUNT = 500
 
-/** A node that has what another one left behind in its data path. */
+/** A node with another node's topics restored in its data path. */
 async function adopt(t: TestContext): Promise<{ nsqd: Nsqd; adopted: AdoptedTopics }> {
   const deadPath = await temporaryFolder(t)
   const dead = await runNsqd(t, { dataPath: deadPath, nodeId: 1 })
@@ -54,7 +54,7 @@ test('a plain consumer gets all messages of both nodes', async (t) => {
   assert.deepEqual(client.frames, [], 'no answer was refused')
 })
 
-test('statistics and /peek show what was adopted', async (t) => {
+test('stats and /peek include adopted messages', async (t) => {
   const { nsqd } = await adopt(t)
   using client = await Client.open(nsqd.tcpAddress)
   await client.subscribe('t', 'c', 2 * COUNT - 1)

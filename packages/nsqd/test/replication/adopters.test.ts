@@ -1,4 +1,4 @@
-// What an adopter has on its disk, and what becomes of it.
+// Adoption: local folders, deleted streams and failed restores.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
 import { recordBytes } from './reading/made-entries.ts'
 
-test('what an adopter left on its disk is removed, however late, and nothing else', async () => {
+test('the folders of earlier adoptions are removed, even late, and nothing else is', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
@@ -29,7 +29,7 @@ test('what an adopter left on its disk is removed, however late, and nothing els
   assert.equal(files.list('/data/adopted').length, 1)
 })
 
-test('an adopted home that somebody deletes does not cost the connection to NATS', async () => {
+test('deleting an adopted stream does not cause a reconnect to NATS', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
@@ -41,7 +41,7 @@ test('an adopted home that somebody deletes does not cost the connection to NATS
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
 })
 
-test('a channel counts as emptied once the home of the dead node knows it too', async () => {
+test('emptying a channel is confirmed only once the adopted stream has it too', async () => {
   const { first, second } = await twoNodes()
   first.broker.channel('t', 'another')
   first.broker.publish('t', 'four')
@@ -60,7 +60,7 @@ test('a channel counts as emptied once the home of the dead node knows it too', 
   way.refuses = () => false
   await pass([second], 2_000)
   assert.equal(isWritten, true)
-  // Nothing is left then, and so is no stream.
+  // The stream is then settled and deleted.
   for (const channel of topic.channels.values()) topic.emptyChannel(channel)
   void replication.written(adopted).then((outcome) => (isWritten = outcome))
   isWritten = undefined
@@ -69,7 +69,7 @@ test('a channel counts as emptied once the home of the dead node knows it too', 
   assert.deepEqual(replication.adoptedWith('other'), [])
 })
 
-test('a home whose node ended before it wrote anything is removed', async () => {
+test('a stream whose node died before its first record is deleted', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   await replicaStreams.create('3_empty', 3, 'key')
   await pass([first, second], 10_000)
@@ -81,7 +81,7 @@ test('a home whose node ended before it wrote anything is removed', async () => 
   )
 })
 
-test('a node whose new home is removed before it wrote anything makes another', async () => {
+test('a node whose new stream is deleted before its first record creates another', async () => {
   const replicaStreams = new MemoryStreams()
   const node = new TestNode(1, replicaStreams)
   const { create } = node.way
@@ -94,7 +94,7 @@ test('a node whose new home is removed before it wrote anything makes another', 
   assert.deepEqual([...replicaStreams.byName.keys()], [node.replication.home])
 })
 
-test('the log names the home without a quorum, and says only of the own one that publishes wait', async () => {
+test("the log names each stream without a quorum, and mentions publishes only for the node's own", async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
@@ -110,12 +110,12 @@ test('the log names the home without a quorum, and says only of the own one that
   ])
 })
 
-test('an adopted home that somebody deletes is still served after a restart', async () => {
+test('an adopted stream that was deleted from NATS is still served after a restart', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
   await replicaStreams.delete(first.replication.home!)
-  // The second one finds what the first one served from its disk.
+  // The second restart finds the folder that the first one served.
   const again = second.afterKill()
   await pass([again], 5_000)
   await again.stop()
@@ -160,7 +160,7 @@ function fill({ files }: TestNode): void {
   }
 }
 
-test('a home that one node has no room for goes to another', async () => {
+test('a stream that does not fit on one node is adopted by another', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 2_000)
@@ -176,7 +176,7 @@ test('a home that one node has no room for goes to another', async () => {
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], third.notes.join('\n'))
 })
 
-test('records are not given up because a server that led the stream before does not have them', async () => {
+test('records that a former stream leader lacks are not treated as lost', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
   const { way } = second
@@ -192,7 +192,7 @@ test('records are not given up because a server that led the stream before does 
   assert.equal(second.replication.totals.lostRecords, 0)
 })
 
-test('a home that is deleted while it is read is let go', async () => {
+test('a stream that is deleted during the restore is abandoned', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   second.way.read = async (home, from) => {
@@ -203,7 +203,7 @@ test('a home that is deleted while it is read is let go', async () => {
   assert.deepEqual(second.replication.adopted, [], second.notes.join('\n'))
 })
 
-test('a home that a newer version has written is left whole to a node that knows it', async () => {
+test('a stream in a newer format is left intact for a newer node', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const home = first.replication.home!

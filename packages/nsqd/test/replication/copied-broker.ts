@@ -1,4 +1,4 @@
-// A broker in memory whose topics are copied to a stream in memory, in records that are cut anywhere.
+// An in-memory broker that replicates to an in-memory stream, with entries fragmented at random.
 
 import {
   BATCH_HEADER_BYTES,
@@ -29,7 +29,7 @@ export class CopiedBroker implements Copies {
   /** By topic, since only the entries of a topic keep their order. */
   readonly #waiting = new Map<number, MadeEntry[]>()
 
-  /** The last record when the system last brought checkpoints to the device. */
+  /** The last record at the time when checkpoints were last synced. */
   #checkpointed = 0
   readonly #written: { readonly ms: number; readonly record: number }[] = []
 
@@ -81,7 +81,7 @@ export class CopiedBroker implements Copies {
     else queue.push(entry)
   }
 
-  /** The own disk has what stands in records up to this one. */
+  /** The local disk has the content of all records up to this one. */
   get synced(): number {
     const { clock } = this.broker
     const old = this.#written.findLast(({ ms }) => ms <= clock.now() - 2 * SYNC_TIMEOUT_MS)
@@ -130,7 +130,7 @@ export class CopiedBroker implements Copies {
   /**
    * Sends messages that are pending again, in other batches than the first time.
    *
-   * @param share of them, in pieces.
+   * @param share the fraction to send, in random ranges.
    */
   copyForward(share: number): void {
     for (const topic of this.broker.list()) {
@@ -147,7 +147,7 @@ export class CopiedBroker implements Copies {
     }
   }
 
-  /** States everything that is pending. Returns the first record that is needed then. */
+  /** Rewrites everything that is pending. Returns the first record that is still needed. */
   stateAll(): number {
     const needed = this.write() + 1
     for (const topic of this.broker.list()) {

@@ -9,7 +9,7 @@ export function emptyDisk(clock = new ManualClock()): MemoryFiles {
   return files
 }
 
-/** A power cut after which there is nothing that was not synced. */
+/** Simulates a power cut that loses everything unsynced. */
 export const HARSHEST_CUT = {
   contentLeft: (_file: string, content: Buffer, syncedBytes: number): Buffer =>
     content.subarray(0, syncedBytes),

@@ -1,4 +1,4 @@
-// Streams that nobody leads for a while, or for good.
+// Streams without a NATS leader, temporarily or permanently.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from './nodes.ts'
 
-test('a node that starts while NATS elects leaders goes on with its home and those it adopted', async () => {
+test('a node that starts during a NATS election resumes its own stream and its adopted ones', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   await pass([second], ADOPTED_MS)
@@ -15,11 +15,11 @@ test('a node that starts while NATS elects leaders goes on with its home and tho
   second.replication.announce()
   await pass([second], 1_000)
   const names = [first, second].map(({ replication }) => replication.home!)
-  // The record with which each began.
+  // The first record of each stream.
   for (const name of names) await replicaStreams.purge(name, 2)
   const back = second.afterKill()
   const { list } = back.way
-  // Leaders are there right behind the list that lacks them.
+  // Leaders are elected just after the listing that lacks them.
   back.way.list = async () => {
     for (const name of names) replicaStreams.leaderless.add(name)
     const views = await list()
@@ -35,7 +35,7 @@ test('a node that starts while NATS elects leaders goes on with its home and tho
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
 })
 
-test('a home that nobody leads for good does not keep a node from adopting others', async () => {
+test('a permanently leaderless stream does not block the adoption of others', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   await replicaStreams.create('9_broken', 9, 'key')
   replicaStreams.leaderless.add('9_broken')
@@ -48,7 +48,7 @@ test('a home that nobody leads for good does not keep a node from adopting other
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], back.notes.join('\n'))
 })
 
-test('where it must be read to tell which ids are free, the operator is told its name', async () => {
+test('a leaderless stream that blocks the epoch reservation is named in the log', async () => {
   const replicaStreams = new MemoryStreams()
   await replicaStreams.create('9_broken', 9, 'key')
   replicaStreams.leaderless.add('9_broken')

@@ -1,4 +1,4 @@
-// What a power cut or the loss of a disk takes from a node, its stream gives back.
+// The replica stream restores what a node loses in a power cut or with its disk.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -25,7 +25,7 @@ async function startNode(
   return node
 }
 
-test('after a power cut a new channel is still there, and gets what was acknowledged', async () => {
+test('after a power cut a new channel still exists, and receives the acknowledged messages', async () => {
   const node = await startNode(new MemoryStreams())
   node.broker.channel('t', 'c')
   const ticket = node.broker.publish('t', 'one')
@@ -37,7 +37,7 @@ test('after a power cut a new channel is still there, and gets what was acknowle
   assert.deepEqual(delivered(back, 't'), ['one'])
 })
 
-test('after a power cut finished messages stay finished, if the home knows it', async () => {
+test('after a power cut finished messages stay finished, if the stream has their checkpoint', async () => {
   const node = await startNode(new MemoryStreams())
   const reader = node.broker.subscribe('t', 'c')
   node.broker.publishMany('t', ['one', 'two', 'three'])
@@ -49,10 +49,10 @@ test('after a power cut finished messages stay finished, if the home knows it', 
   assert.deepEqual(delivered(back, 't'), ['three'])
 })
 
-/** Files that were replaced stay so, `topics/.home` too. What was not synced is gone. */
+/** Replaced files survive, including `topics/.home`. Unsynced appends are lost. */
 const LATE_CUT = { ...HARSHEST_CUT, isEntryKept: () => true }
 
-/** Segments are not synced any more. @param error what is told of it; undefined if nothing is. */
+/** Stops syncing segments. @param error what the sync reports; undefined if it never completes. */
 function breakSyncs({ files, clock }: TestNode, error: Error | undefined): void {
   const segments = new Set<number>()
   const open = files.open.bind(files)
@@ -72,7 +72,7 @@ for (const [what, outcome] of [
   ['failed', new Error('EIO')],
   ['has not ended', undefined],
 ] as const) {
-  test(`after a power cut messages are there whose sync ${what}`, async () => {
+  test(`a power cut loses no messages whose sync ${what}`, async () => {
     const node = await startNode(new MemoryStreams())
     node.broker.channel('t', 'c')
     await pass([node], 15_000)
@@ -85,7 +85,7 @@ for (const [what, outcome] of [
   })
 }
 
-test('after a kill and a power cut messages are there that were never synced', async () => {
+test('a kill followed by a power cut loses no unsynced messages', async () => {
   const node = await startNode(new MemoryStreams())
   node.broker.channel('t', 'c')
   await pass([node], 1_000)
@@ -98,7 +98,7 @@ test('after a kill and a power cut messages are there that were never synced', a
   assert.deepEqual(delivered(back, 't'), ['one'], back.notes.join('\n'))
 })
 
-test('messages that were emptied stay away after their segments are gone', async () => {
+test('emptied messages do not return after their segments are deleted', async () => {
   const replicaStreams = new MemoryStreams()
   const node = await startNode(replicaStreams, { maxBytesPerFile: 1_000 })
   const other = new TestNode(2, replicaStreams)
@@ -124,7 +124,7 @@ test('messages that were emptied stay away after their segments are gone', async
   assert.deepEqual(delivered(other, 't'), ['later'])
 })
 
-test('no epoch is given twice after a home is delivered elsewhere, and then the disk is lost', async () => {
+test('epochs are not reused after an adoption followed by a disk loss', async () => {
   const replicaStreams = new MemoryStreams()
   const node = await startNode(replicaStreams)
   const other = new TestNode(2, replicaStreams)
@@ -139,7 +139,7 @@ test('no epoch is given twice after a home is delivered elsewhere, and then the 
   assert.ok(fresh.broker.topic('t').own.epoch > epoch)
 })
 
-test('topics that had no copy are still there when the others were taken over, though they have one now', async () => {
+test('newly replicated topics survive the takeover of the others', async () => {
   const replicaStreams = new MemoryStreams()
   const node = new TestNode(1, replicaStreams, undefined, undefined, 'copied')
   const other = new TestNode(2, replicaStreams)
@@ -152,7 +152,7 @@ test('topics that had no copy are still there when the others were taken over, t
   node.way.isCut = true
   await pass([other], ADOPTED_MS)
   assert.deepEqual(delivered(other, 'copied'), ['copied'])
-  // Somebody has changed `--replicated-topics`.
+  // `--replicated-topics` has changed.
   const back = new TestNode(1, replicaStreams, node.files.afterKill())
   await pass([back, other], 10_000)
   assert.match(back.notes.join('\n'), /was taken over by b2/)
@@ -160,7 +160,7 @@ test('topics that had no copy are still there when the others were taken over, t
   assert.deepEqual(delivered(back, 'copied'), [])
 })
 
-test('a full disk is told once, not every five seconds', async () => {
+test('a full disk is logged once, not every five seconds', async () => {
   const node = await startNode(new MemoryStreams())
   const replace = node.files.replace.bind(node.files)
   node.files.replace = (file, ...rest) => {
@@ -173,7 +173,7 @@ test('a full disk is told once, not every five seconds', async () => {
 
 /** The first record is sent twice. */
 class RepeatingHomes extends MemoryStreams {
-  /** Lets it arrive again. */
+  /** Delivers the duplicate. */
   repeat: (() => Promise<unknown>) | undefined
 
   override stream(home: string): RecordStream {
@@ -187,7 +187,7 @@ class RepeatingHomes extends MemoryStreams {
   }
 }
 
-test('no epoch is given twice after an early reservation arrives late, and then the disk is lost', async () => {
+test('epochs are not reused after a delayed reservation followed by a disk loss', async () => {
   const replicaStreams = new RepeatingHomes()
   const node = await startNode(replicaStreams)
   const { copies } = node.replication

@@ -1,4 +1,4 @@
-// Nodes that copy their topics to streams in memory. Time passes when a test says so.
+// Nodes that replicate to in-memory streams, on manual clocks.
 
 import assert from 'node:assert/strict'
 import { setImmediate as turn } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import { MemoryStreams } from './stream/memory-streams.ts'
 import { replicationOver, Way } from './way.ts'
 
 const STEP_MS = 250
-/** How many turns of the event loop the work of a step needs at most. */
+/** An upper bound on the event-loop turns that one step needs. */
 const TURNS = 12
 
 export class TestNode {
@@ -25,7 +25,7 @@ export class TestNode {
   readonly replication: Replication
   readonly notes: string[] = []
   readonly replicaStreams: MemoryStreams
-  /** Rejects for what an operator must mend. */
+  /** Rejects with errors that an operator must fix. */
   readonly started: Promise<void>
 
   constructor(
@@ -56,13 +56,13 @@ export class TestNode {
     this.started.catch(() => undefined)
   }
 
-  /** Another process on the same disk, after a kill: nothing was synced or told on the way. */
+  /** Restarts on the same disk after a kill, without a sync or a graceful shutdown. */
   afterKill(): TestNode {
     this.way.isCut = true
     return new TestNode(this.nodeId, this.replicaStreams, this.files.afterKill())
   }
 
-  /** Another process on what was synced. */
+  /** Restarts on the synced part of the disk. */
   afterPowerCut(cut = HARSHEST_CUT): TestNode {
     this.way.isCut = true
     return new TestNode(this.nodeId, this.replicaStreams, this.files.afterPowerCut(cut))
@@ -76,7 +76,7 @@ export class TestNode {
   }
 }
 
-/** Lets time pass for these nodes; for others it stands still. */
+/** Advances the clocks of these nodes. All others are stalled. */
 export async function pass(nodes: readonly TestNode[], ms: number): Promise<false> {
   for (let passed = 0; passed < ms; passed += STEP_MS) {
     for (const { clock } of nodes) {

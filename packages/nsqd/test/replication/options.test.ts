@@ -6,7 +6,7 @@ import { resolveOptions } from '@tsq/daemon'
 import { nsqdOptions } from '../../src/index.ts'
 import { topicFilter } from '../../src/replication/options.ts'
 
-test('--replicated-topics names whole topics, and dead letters are copied whatever it says', () => {
+test('--replicated-topics matches whole names, and dead letters are always replicated', () => {
   const isCopied = topicFilter('orders, billing-*')
   const names = ['orders', 'orders2', 'my.orders', 'billing-eu', 'mails', 'mails.c.dead', 'deadly']
   assert.deepEqual(names.filter(isCopied), ['orders', 'billing-eu', 'mails.c.dead'])

@@ -8,7 +8,7 @@ import { type ChannelName, readSequenceBits } from '@tsq/protocol'
 export const LONGEST_DELAY_MS = 20_000
 
 /**
- * Everything that a broker still owes: to its channels, or to the first one that a topic gets. Ends its use.
+ * A broker's whole backlog, in channels and in topics without one. The broker cannot be used afterwards.
  *
  * @param isCounted other messages are left out.
  */
@@ -51,7 +51,7 @@ function owedBy(
   })
 }
 
-/** In the order of their ids, since messages that are due at once come in any. */
+/** Sorted by id, since messages with the same due time arrive in any order. */
 function linesOf(deliveries: readonly Consumer['newest'][]): string[] {
   return deliveries
     .map(({ id, attempts, timestampNs, headers = '', body }) => {

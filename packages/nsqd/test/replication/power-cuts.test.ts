@@ -4,6 +4,6 @@ import { cutPower } from './power-cuts.ts'
 
 const STORIES = 5
 
-test('a replicated topic has all that was acknowledged after a power cut at any moment', async () => {
+test('a replicated topic keeps every acknowledged message after a power cut at any moment', async () => {
   for (let seed = 1; seed <= STORIES; seed++) await cutPower(seed)
 })

@@ -1,5 +1,6 @@
-// The power of a node with replicated topics fails at any change of a file, also while it takes over those of another. What is
-// left of its disk, and the streams, have all that was acknowledged. By command: node packages/nsqd/dist/test/replication/power-cuts.js
+// Cuts a node's power at random file operations, also during an adoption. Its disk and the streams must together have every
+// acknowledged message.
+// Run: node packages/nsqd/dist/test/replication/power-cuts.js
 
 import assert from 'node:assert/strict'
 
@@ -13,18 +14,18 @@ import { pass, TestNode } from './nodes.ts'
 const TOPIC = 't'
 const CHANNELS = ['c', 'd']
 const CUTS = 8
-/** How many changes there are between two cuts, on average. */
+/** The average number of file operations between cuts. */
 const CHANGES_A_CUT = 15
 /** The node may have to wait for its old stream to be silent. */
 const OPEN_MS = 10_000
 const ADOPTED_MS = 40_000
 
-/** What was there when the power of a node failed. */
+/** The state at the moment of a power cut. */
 interface Left {
   readonly nodeId: number
   readonly files: RecordingFiles
   readonly replicaStreams: MemoryStreams
-  /** What each channel is pending. */
+  /** The pending messages of each channel. */
   readonly pending: ReadonlyMap<string, ReadonlySet<string>>
 }
 
@@ -62,7 +63,7 @@ class World {
     return this.left.length >= CUTS
   }
 
-  /** Starts a node, and notes what power cuts on the way would leave. */
+  /** Starts a node, and records what power cuts would leave along the way. */
   start(nodeId: number): TestNode {
     const random = this.#random
     const disk = {
@@ -115,7 +116,7 @@ async function use(random: Random): Promise<readonly Left[]> {
   return world.left
 }
 
-/** A node that takes over what a dead one has left. */
+/** A node that adopts a dead node's stream. */
 async function adopt(random: Random): Promise<readonly Left[]> {
   const world = new World(random)
   const dead = new TestNode(1, world.replicaStreams)

@@ -16,7 +16,7 @@ export function impatientClock(): ManualClock {
   return clock
 }
 
-/** Does what clients and operators do. */
+/** Performs random client and operator actions. */
 export function doSomething(broker: MemoryBroker, random: Random): void {
   const name = random.pick(['a', 'B', 'c.d'])
   const channelName = random.pick(['x', 'Y', 'z']) as ChannelName

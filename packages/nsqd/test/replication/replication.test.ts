@@ -18,7 +18,7 @@ test('a publish is acknowledged once the quorum has it', async () => {
   assert.equal(node.broker.outcome('t', ticket), 'acknowledged')
 })
 
-test('without a quorum publishes fail after a while, then are refused, and later taken again', async () => {
+test('without a quorum publishes time out, are then refused, and are accepted once it returns', async () => {
   const { replicaStreams, first } = await twoNodes()
   const reader = first.broker.subscribe('t', 'c')
   replicaStreams.isAway = true
@@ -38,7 +38,7 @@ test('without a quorum publishes fail after a while, then are refused, and later
   assert.equal(first.broker.outcome('t', six), 'acknowledged')
 })
 
-test('messages of a dead node are delivered by another one, and then its home is deleted', async () => {
+test('another node delivers the messages of a dead one, and then deletes its stream', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   const reader = second.broker.subscribe('t', 'c')
@@ -50,7 +50,7 @@ test('messages of a dead node are delivered by another one, and then its home is
   assert.equal(second.replication.adopted[0]?.state, 'settled')
 })
 
-test('before a silent node is taken over, others tell when it will be', async () => {
+test('other nodes report when a silent node will be adopted', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
   const told: string[] = []
@@ -64,7 +64,7 @@ test('before a silent node is taken over, others tell when it will be', async ()
   assert.equal(second.replication.adopted.length, 1)
 })
 
-test('a dead node is replaced though NATS takes its time to list the homes', async () => {
+test('a dead node is adopted even if NATS lists streams slowly', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
   const { list } = second.way
@@ -94,7 +94,7 @@ test('a node that comes back after its messages were delivered elsewhere does no
   assert.deepEqual(bodies(again), ['new'])
 })
 
-test('a node that was paused for too long loses its home, and goes on with a new one', async () => {
+test('a node that was paused for too long loses its stream, and starts a new one', async () => {
   const { first, second } = await twoNodes()
   const reader = second.broker.subscribe('t', 'c')
   const before = first.replication.home
@@ -126,7 +126,7 @@ test('a node that was paused until all was delivered elsewhere does not deliver 
   assert.deepEqual(bodies(again), ['new'], first.notes.join('\n'))
 })
 
-test('a node that is back at once goes on with its own log', async () => {
+test('a node that restarts at once continues with its own log', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const back = first.afterKill()
   await pass([back, second], 5_000)
@@ -138,7 +138,7 @@ test('a node that is back at once goes on with its own log', async () => {
   assert.equal(second.replication.adopted.length, 0)
 })
 
-test('a node that stopped in order is left alone for five minutes', async () => {
+test('a node is not adopted for five minutes after a graceful shutdown', async () => {
   const { first, second } = await twoNodes()
   await first.stop()
   await pass([second], 60_000)
@@ -155,7 +155,7 @@ test('a node that stopped in order is left alone for five minutes', async () => 
   assert.equal(second.replication.adopted[0]?.depth, 3, second.notes.join('\n'))
 })
 
-test('a node whose disk is lost begins anew, and its old messages come from another', async () => {
+test('a node that lost its disk starts a new stream, and another delivers its old messages', async () => {
   const { first, second } = await twoNodes()
   first.way.isCut = true
   const fresh = new TestNode(1, first.replicaStreams)
@@ -185,7 +185,7 @@ test('a second node with the same id refuses to start', async () => {
   })
 })
 
-test('a home that somebody deletes is begun anew, with all that is owed', async () => {
+test('a deleted stream is replaced by a new one with the whole backlog', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   await replicaStreams.delete(first.replication.home!)
   await pass([first, second], 15_000)
@@ -195,7 +195,7 @@ test('a home that somebody deletes is begun anew, with all that is owed', async 
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], first.notes.join('\n'))
 })
 
-test('a node that loses its home while it reads it begins a new one', async () => {
+test('a node that loses its stream while reading it starts a new one', async () => {
   const { first, second } = await twoNodes()
   const back = first.afterKill()
   const read = back.way.read.bind(back.way)
@@ -219,11 +219,11 @@ test('a node that loses its home while it reads it begins a new one', async () =
 
 for (const isKilled of [false, true]) {
   const how = isKilled ? 'killed' : 'cut off'
-  test(`what a new home has not been given yet is not lost when its node is ${how}`, async () => {
+  test(`messages that a new stream still lacks are not lost when its node is ${how}`, async () => {
     const { replicaStreams, first, second } = await twoNodes()
     const before = first.replication.home!
     await replicaStreams.delete(before)
-    // Only the record with which the new stream begins.
+    // Lets only the claim of the new stream through.
     first.way.refuses = (home, last) => home !== before && last > 0
     await pass([first, second], 15_000)
     assert.notEqual(first.replication.home, before)
@@ -237,7 +237,7 @@ for (const isKilled of [false, true]) {
   })
 }
 
-test('a new home is given a message among many numbers without one', async () => {
+test('the initial sync finds one message among many unused sequence numbers', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const { broker, files } = first
   const writev = files.writev.bind(files)
@@ -258,7 +258,7 @@ test('a new home is given a message among many numbers without one', async () =>
   assert.deepEqual(bodies(reader), ['one', 'two', 'three', 'four'], first.notes.join('\n'))
 })
 
-test('a full disk only delays the new home of a node that lost its own', async () => {
+test('a full disk only delays the replacement of a lost stream', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.broker.channel('u', 'c')
   await pass([first, second], 1_000)
@@ -284,7 +284,7 @@ test('a full disk only delays the new home of a node that lost its own', async (
   }
 })
 
-test('what an operator did without a quorum counts as written once the home says so', async () => {
+test("an operator's change without a quorum is confirmed once the stream has it", async () => {
   const { replicaStreams, first, second } = await twoNodes()
   replicaStreams.isAway = true
   await pass([first], 20_000)
@@ -317,7 +317,7 @@ test('records may be shorter than a publish', async () => {
   assert.equal(node.broker.outcome('t', ticket), 'acknowledged')
 })
 
-test('a node that drains adopts nothing', async () => {
+test('a draining node adopts nothing', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   second.broker.isDraining = true
@@ -327,7 +327,7 @@ test('a node that drains adopts nothing', async () => {
   assert.equal(third.replication.adopted.length, 1)
 })
 
-test('a home that lost its end in a power cut of all servers is begun anew', async () => {
+test('a stream that lost its newest records in a power cut of all servers is replaced', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 20_000)
   const back = first.afterKill()
@@ -355,7 +355,7 @@ test('a publish that is committed after the others have failed fails too', async
   assert.match(broker.outcome('t', late), /^no quorum/)
 })
 
-test('a node stops although a home that it takes back cannot be written', async () => {
+test('a node shuts down although a stream that it is reclaiming cannot be written', async () => {
   const { first, second } = await twoNodes()
   const home = first.replication.home!
   first.way.isCut = true
@@ -367,7 +367,7 @@ test('a node stops although a home that it takes back cannot be written', async 
   assert.deepEqual(back.replication.adopted, [])
 })
 
-test('a home that loses only its oldest records is begun anew, too', async () => {
+test('a stream that lost only its oldest records is replaced too', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 5_000)
   const harmed = first.replication.home!
@@ -377,7 +377,7 @@ test('a home that loses only its oldest records is begun anew, too', async () =>
   assert.equal(replicaStreams.byName.has(harmed), false, first.notes.join('\n'))
 })
 
-test('nothing is written any more to a home that was deleted', async () => {
+test('writes to a deleted stream stop', async () => {
   const { replicaStreams, first } = await twoNodes()
   const deleted = first.replication.home!
   await replicaStreams.delete(deleted)
@@ -388,7 +388,7 @@ test('nothing is written any more to a home that was deleted', async () => {
   assert.equal(first.way.reconnects, reconnects)
 })
 
-test('when the adopter dies too, a third node takes both homes', async () => {
+test('when the adopter dies too, a third node adopts both streams', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 1_000)
@@ -410,7 +410,7 @@ test('when the adopter dies too, a third node takes both homes', async () => {
   )
 })
 
-test('what was refused for want of a quorum is no duplicate when it is published again', async () => {
+test('a message that was refused without a quorum is not a duplicate when it is published again', async () => {
   const { replicaStreams, first } = await twoNodes()
   first.broker.topic('t').changeSettings({ dedupe_by: 'body' })
   replicaStreams.isAway = true

@@ -1,4 +1,4 @@
-// What is set for a topic, and what that has made of its messages, outlives its node.
+// Topic settings, and their effect on messages, survive a failover.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -33,7 +33,7 @@ async function lose({ first, second }: Pair): Promise<void> {
   assert.ok(second.replication.adopted.length > 0, second.notes.join('\n'))
 }
 
-/** What a consumer gets who asks for headers. */
+/** What a consumer with header support receives. */
 function consume({ broker }: TestNode, topic = 't', channel = 'c'): Consumer {
   const consumer = new Consumer(broker.channel(topic, channel), { takesHeaders: true })
   broker.run()
@@ -47,7 +47,7 @@ function seek({ broker }: TestNode, to: string, channel = C): void {
   broker.run()
 }
 
-test('headers are still headers, of deferred messages too', async () => {
+test('headers survive a failover, also those of deferred messages', async () => {
   const nodes = await pair()
   const { broker } = nodes.first
   broker.channel('t', 'c')
@@ -67,7 +67,7 @@ test('headers are still headers, of deferred messages too', async () => {
   )
 })
 
-test('what is set for a topic and its channels goes along to a node that lacks them', async () => {
+test('an adopter that lacks a topic gets its settings and those of its channels', async () => {
   const nodes = await pair()
   const topic = nodes.first.broker.topic('t')
   topic.channel(C)
@@ -79,7 +79,7 @@ test('what is set for a topic and its channels goes along to a node that lacks t
   assert.deepEqual(adopted.view(C).own, { rate: 50 })
 })
 
-test('a topic that is on both nodes goes by what is set on the one that is left', async () => {
+test("a topic that exists on both nodes uses the adopter's settings", async () => {
   const nodes = await pair()
   for (const [{ broker }, ttl] of [
     [nodes.first, '1h'],
@@ -96,7 +96,7 @@ test('a topic that is on both nodes goes by what is set on the one that is left'
   assert.equal(broker.channel('t', 'c').stats().expiredCount, 1)
 })
 
-test('a channel that was sent back gets again what the copy still has, and no more than there was', async () => {
+test('a rewound channel is replayed from the stream, and gets no extra messages', async () => {
   const nodes = await pair()
   const { first, second } = nodes
   first.broker.topic('t').changeSettings({ retain_for: '1h' })
@@ -112,7 +112,7 @@ test('a channel that was sent back gets again what the copy still has, and no mo
   assert.deepEqual(consume(second).takeBodies(), ['one', 'two', 'three', 'four'])
 })
 
-test('a replay passes over what is on the lost disk alone', async () => {
+test('a replay skips messages that existed only on the lost disk', async () => {
   const nodes = await pair()
   const { replicaStreams, first, second } = nodes
   first.broker.topic('t').changeSettings({ retain_for: '1h' })
@@ -141,7 +141,7 @@ test('a replay passes over what is on the lost disk alone', async () => {
   assert.equal(second.replication.adopted[0]?.state, 'settled', second.notes.join('\n'))
 })
 
-test('messages that die on the node which took them over go to its dead letters', async () => {
+test("adopted messages that fail go to the adopter's dead-letter queue", async () => {
   const nodes = await pair()
   const { first, second } = nodes
   const topic = first.broker.topic('t')
@@ -166,7 +166,7 @@ test('messages that die on the node which took them over go to its dead letters'
   assert.equal(second.replication.adopted[0]?.state, 'settled', second.notes.join('\n'))
 })
 
-test('messages of one key that were taken over still come one after another', async () => {
+test('adopted messages with the same key keep their order', async () => {
   const nodes = await pair()
   const { broker } = nodes.first
   broker.topic('t').changeSettings({ order_by: 'json:/of' })
@@ -186,7 +186,7 @@ test('messages of one key that were taken over still come one after another', as
   assert.deepEqual(consumer.takeBodies(), [`${ann} `])
 })
 
-test('a message for one channel stays with that one, and what was cancelled stays away', async () => {
+test('a single-channel message stays in its channel, and a cancelled one stays cancelled', async () => {
   const nodes = await pair()
   const { broker } = nodes.first
   for (const name of ['c', 'd']) broker.channel('t', name)
@@ -200,7 +200,7 @@ test('a message for one channel stays with that one, and what was cancelled stay
   assert.deepEqual(consume(nodes.second, 't', 'd').takeBodies(), ['one'])
 })
 
-test('a backlog that was taken over fills nobody’s max_depth', async () => {
+test('an adopted backlog does not count towards max_depth', async () => {
   const nodes = await pair()
   for (const { broker } of [nodes.first, nodes.second]) broker.channel('t', 'c')
   nodes.first.broker.publishMany('t', ['one', 'two', 'three'])
@@ -225,7 +225,7 @@ test('a backlog that was taken over fills nobody’s max_depth', async () => {
   ])
 })
 
-test('a repeated publish is acknowledged with the first one, and stored again if that failed', async () => {
+test('a duplicate is acknowledged with its original, and stored if the original failed', async () => {
   const { replicaStreams, first } = await pair()
   const { broker } = first
   broker.topic('t').changeSettings({ dedupe_by: 'body' })
@@ -247,7 +247,7 @@ test('a repeated publish is acknowledged with the first one, and stored again if
   assert.deepEqual(consume(first).takeBodies(), ['one', 'one'])
 })
 
-test('a publish that the copy never got is not taken for stored after a restart', async () => {
+test('a publish that never reached the stream does not count as stored after a restart', async () => {
   const nodes = await pair()
   const { replicaStreams, first, second } = nodes
   first.broker.topic('t').changeSettings({ dedupe_by: 'body' })
@@ -259,7 +259,7 @@ test('a publish that the copy never got is not taken for stored after a restart'
   const { last } = replicaStreams.byName.get(first.replication.home!)!
   const back = first.afterKill()
   replicaStreams.isAway = false
-  // Only the record with which its term begins gets there.
+  // Lets only the claim through.
   back.way.refuses = (home, before) => home === back.replication.home && before > last
   await pass([back], 250)
   const ticket = back.broker.publish('t', 'one')
@@ -270,7 +270,7 @@ test('a publish that the copy never got is not taken for stored after a restart'
   assert.ok(outcome === 'pending' || found.includes('one'), `${outcome}, and then: ${found.join()}`)
 })
 
-test('history stays on a node whose home was taken over, and is all that can be replayed', async () => {
+test('a node whose stream was adopted keeps its history, and replays only that', async () => {
   const { first, second } = await pair()
   first.broker.topic('t').changeSettings({ retain_for: '1h', dedupe_by: 'body' })
   first.broker.channel('t', 'c')

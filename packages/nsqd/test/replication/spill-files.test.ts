@@ -29,7 +29,7 @@ function contents(files: LogFiles): unknown {
   ])
 }
 
-test('it behaves like a disk with room, and leaves the same files there once it has', () => {
+test('SpillFiles behaves like a disk with room, and writes the same files once there is room', () => {
   for (let seed = SEED; seed < SEED + 40; seed++) {
     const random = new Random(seed)
     const { clock, disk, volume, files } = create()
@@ -95,7 +95,7 @@ test('it behaves like a disk with room, and leaves the same files there once it 
   }
 })
 
-test('nothing outside its prefix is kept in memory', () => {
+test('paths outside the prefix are not kept in memory', () => {
   const { volume, files } = create(Infinity, '/scratch')
   volume.fill(0)
   files.replace('/scratch', Buffer.from('x'), true)
@@ -104,7 +104,7 @@ test('nothing outside its prefix is kept in memory', () => {
   assert.deepEqual(files.list('/'), ['scratch'])
 })
 
-test('beyond its limit it fails as the disk does', () => {
+test('beyond the limit, writes fail as on a full disk', () => {
   const { volume, files } = create(10)
   volume.fill(4)
   const descriptor = files.open('/x', 'append')

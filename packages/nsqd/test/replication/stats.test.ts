@@ -22,7 +22,7 @@ async function stats(nsqd: Nsqd): Promise<StatsSnapshot> {
 }
 
 describe('/stats of replicated topics', () => {
-  it('says which topics have copies, and how the home is, behind all other keys', async (t) => {
+  it('shows which topics are replicated, and the stream state as the last key', async (t) => {
     const nsqd = await replicating(t)
     await post(nsqd, '/topic/create?topic=orders')
     await post(nsqd, '/topic/create?topic=clicks')
@@ -59,7 +59,7 @@ describe('/stats of replicated topics', () => {
     })
   })
 
-  it('has null for what is not known yet', async (t) => {
+  it('has null for unknown values', async (t) => {
     const view = fakeReplication({
       home: undefined,
       state: 'connecting',
@@ -77,7 +77,7 @@ describe('/stats of replicated topics', () => {
     )
   })
 
-  it('is at the end of the text form too', async (t) => {
+  it('is also at the end of the text format', async (t) => {
     const silent = [
       { home: '19_x', from: 'b3:4151', bytes: 7, why: 'no room', dueMs: undefined },
     ] as const
@@ -92,7 +92,7 @@ describe('/stats of replicated topics', () => {
     ])
   })
 
-  it('is not there without the flag, nor in /metrics', async (t) => {
+  it('is absent without --replicate-to, also from /metrics', async (t) => {
     const nsqd = await runNsqd(t)
     await post(nsqd, '/topic/create?topic=orders')
     for (const path of ['/stats?format=json', '/stats', '/metrics']) {
@@ -102,7 +102,7 @@ describe('/stats of replicated topics', () => {
 })
 
 describe('/metrics of replicated topics', () => {
-  it('says whether there is a quorum, and what has no copy', () => {
+  it('shows the quorum and the unreplicated bytes', () => {
     assert.match(replicationMetricsText(), /^nsqd_replication_up 1$/m)
     const initialSync = fakeReplication({ state: 'stating', withoutCopyBytes: 9 })
     assert.match(replicationMetricsText(initialSync), /^nsqd_replication_up 1$/m)
@@ -112,7 +112,7 @@ describe('/metrics of replicated topics', () => {
     }
   })
 
-  it('counts dead nodes that nobody takes over, without those that were stopped or are only slow', () => {
+  it('counts dead nodes that were not adopted, but not stopped or slow ones', () => {
     const home = { home: 'h', from: 'b1:4151', bytes: 1, dueMs: undefined }
     const silent = [
       { ...home, why: 'quiet' },
@@ -123,7 +123,7 @@ describe('/metrics of replicated topics', () => {
     assert.match(text, /^nsqd_replication_silent_homes 1$/m)
   })
 
-  it('adds up what is left of all dead nodes', () => {
+  it('sums the backlog of all dead nodes', () => {
     const reading = adoptedHome({ state: 'reading', depth: undefined })
     const adopted = [adoptedHome(), reading, adoptedHome({ depth: 5 })]
     const text = replicationMetricsText(fakeReplication({ adopted }))
@@ -131,8 +131,8 @@ describe('/metrics of replicated topics', () => {
   })
 })
 
-describe('an adopted home', () => {
-  it('owes of each topic what its slowest channel has not finished', async (t) => {
+describe('an adopted stream', () => {
+  it('counts, for each topic, what its slowest channel has not finished', async (t) => {
     const nsqd = await runNsqd(t)
     for (const channel of ['fast', 'slow']) {
       await post(nsqd, '/topic/create?topic=orders')
@@ -145,7 +145,7 @@ describe('an adopted home', () => {
     assert.equal(messagesLeft(nsqd.broker.list()), 5)
   })
 
-  it('is told of for an hour after it is settled, and only the last ones', () => {
+  it('is listed for an hour after it is settled, up to a limit', () => {
     const settled = new SettledStreams()
     settled.add(adoptedHome({ depth: 3 }), 0)
     const [told] = settled.list(3_599_999)

@@ -7,10 +7,10 @@ import { Replication } from '../../src/replication/replication.ts'
 
 const WAYS = new WeakMap<ReplicaStreams, Way[]>()
 
-/** One node's way to the streams, which can be cut. */
+/** One node's connection to the streams, which can be cut. */
 export class Way implements ReplicaStreams {
   isCut = false
-  /** Whether a record that is to follow number `last` gets no answer. */
+  /** Whether the append after record `last` gets no response. */
   refuses: (home: string, last: number) => boolean = () => false
   reconnects = 0
   presence: Presence

@@ -26,7 +26,7 @@ export const ALWAYS: MayDiscard = () => true
 export const NEVER: MayDiscard = () => false
 /**
  * For a log that was read from disk. It may have taken publishes since the change, under an older version or without
- * `--replicate-to`, and nobody asked to discard those.
+ * `--replicate-to`, and those must not be discarded.
  */
 export const UNLESS_USED_SINCE: MayDiscard = (part, version) => {
   if (doAll(part.log.findPublished(version)) >= part.log.committedSequence) return true

@@ -28,7 +28,7 @@ export interface LocalTopicsHost {
   updateShards(name: TopicName): void
 }
 
-/** Keeps the broker's topics in line with the catalog. */
+/** Keeps the broker's topics in sync with the catalog. */
 export class LocalTopics implements CatalogHooks {
   /** Whether the last attempt to read the catalog succeeded. */
   isFollowing = false

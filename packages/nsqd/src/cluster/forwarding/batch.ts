@@ -27,7 +27,7 @@ export const RESULT_BYTES = 12
 const ENTRY_BYTES = 5
 export const MESSAGE_HEADER_BYTES = ENTRY_BYTES + 8
 const FIRST_CAPACITY = 2_048
-/** What a message's own field holds, about 50 days. */
+/** The largest delay that fits in a message's field, about 50 days. */
 const MAX_DELAY_MS = 2 ** 32 - 1
 
 /** Where the messages that follow go. */

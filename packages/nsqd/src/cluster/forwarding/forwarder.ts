@@ -16,10 +16,10 @@ import {
 } from './batch.ts'
 import { Probes } from './probes.ts'
 
-/** With more waiting for one shard, publishes are refused. */
+/** Publishes are refused while more than this is queued for one shard. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const MAX_BATCH_BYTES = 256 * 1024
-/** Before a batch that was not delivered is sent again, unless a new leader announces itself sooner. */
+/** The delay before an undelivered batch is sent again, unless a new leader announces itself sooner. */
 const RESEND_MS = 100
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
@@ -117,7 +117,7 @@ export class Forwarder {
   }
 
   /**
-   * Holds back the message that was just added until another partition has said whether it is a duplicate.
+   * Holds back the message that was just added until another partition has checked it for a duplicate.
    *
    * @param prober forwards probes only. Two forwarders could otherwise wait for each other.
    */
@@ -209,7 +209,7 @@ export class Forwarder {
         .then(resolve, reject)
       this.#onLeaderChange = (): void => {
         const isReplaced = (peers.leaderOf(this.#shard)?.term ?? 0) > term
-        // After a handover the former leader's response may still be on its way.
+        // After a handover the former leader's response may still be in flight.
         if (!isReplaced || peers.all.some(({ id }) => id === node.id)) return
         isAwaited = false
         reject(new Error('its leader has changed'))

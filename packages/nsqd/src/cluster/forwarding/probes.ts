@@ -13,11 +13,11 @@ interface ProbedBatch {
 }
 
 /**
- * Asks the former partitions of a batch's messages for their ids. It withdraws duplicates from the batch, which acknowledges them,
- * and fails the messages that could not be looked up. A probe's number is its message's index in the batch.
+ * Looks up the ids of a batch's messages in their former partitions. It withdraws duplicates from the batch, which acknowledges
+ * them, and fails the messages that could not be looked up. A probe's number is its message's index in the batch.
  */
 export class Probes implements Sender {
-  /** That of the message's own sender, since a leader's refusal extends to all later messages of an id. */
+  /** The id of the message's sender, because a leader's refusal extends to all later messages of that sender. */
   id = 0
   /** No probe may be withdrawn: its result would read as a duplicate. */
   readonly failedNumber = Infinity

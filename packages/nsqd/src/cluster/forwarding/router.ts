@@ -41,7 +41,7 @@ export class Router implements TopicRouter, Routes {
   /** Of all partitions, by number. */
   readonly #shards: readonly number[]
   readonly #former: readonly FormerRouting[]
-  /** Those whose ids may still be within `dedupe_for`. */
+  /** The former routings whose ids may still be within `dedupe_for`. */
   #probed: readonly FormerRouting[]
   readonly #probers: Forwarder[] = []
   #lastUnkeyed = 0
@@ -96,7 +96,7 @@ export class Router implements TopicRouter, Routes {
     const routes = this.#routes
     const partition = this.#partitioner.partitionOf(source, headers, body, end)
     if (partition !== -1) return routes[partition]!.forwarder
-    // Takes turns among the partitions that this node leads, or among all if it leads none.
+    // Round robin over the partitions that this node leads, or over all if it leads none.
     for (let tried = 0; tried <= routes.length; tried++) {
       this.#lastUnkeyed = (this.#lastUnkeyed + 1) % routes.length
       if (this.#host.leads(routes[this.#lastUnkeyed]!.shard)) break

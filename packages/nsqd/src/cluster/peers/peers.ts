@@ -13,7 +13,7 @@ export interface Status {
   /** Its HTTP address. */
   readonly address: string
   readonly upMs: number
-  /** Until its next announcement. */
+  /** The time until its next announcement. */
   readonly intervalMs: number
   /** How far it has read the catalog. */
   readonly catalog: number

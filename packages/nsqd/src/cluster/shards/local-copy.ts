@@ -11,7 +11,7 @@ import type { ShardWorld } from './world.ts'
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
 export class LocalCopy {
   readonly shard: number
-  /** Tells the stream from another that was created under its name later. */
+  /** Distinguishes the stream from a later one with the same name. */
   readonly key: string
   readonly folder: string
   readonly #world: ShardWorld

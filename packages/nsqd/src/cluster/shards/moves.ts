@@ -14,7 +14,7 @@ const READ_AGAIN_MS = 1_000
 const ANNOUNCED_MS = 3_000
 /** After a successor has failed, no move is tried for this long. */
 const BACKOFF_MS = 15_000
-/** A move that can wait holds back deliveries for at most this long, and is then put off for ten times as long. */
+/** An optional move holds back deliveries for at most this long, and is then postponed for ten times as long. */
 const OPTIONAL_WAIT_MS = 60_000
 const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
 /** For such a move the successor needs this many times the stream's size, or its disk would be the next to fill. */

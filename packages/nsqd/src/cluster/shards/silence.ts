@@ -7,13 +7,13 @@ export interface Silent {
   readonly ms: number
 }
 
-/** Counts the polls in which a shard's stream got no new record. A poller that could not see the stream concludes nothing. */
+/** Counts the polls in which a shard's stream got no new record. Failed polls reset the count. */
 export class Silence {
   readonly #seen = new Map<number, { last: number; polls: number; sinceMs: number }>()
 
   /** @param view undefined for a shard that has no stream yet. */
   observe(shard: number, view: StreamView | undefined, nowMs: number): Silent {
-    // Nothing can be written to a stream without a NATS leader, so its silence says nothing.
+    // A stream without a NATS leader accepts no heartbeats, so its silence proves nothing.
     if (view?.isLed === false) {
       this.#seen.delete(shard)
       return { polls: 0, ms: 0 }

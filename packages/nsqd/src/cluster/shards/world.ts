@@ -5,7 +5,7 @@ import type { OwnerStatement } from '../../replication/owners/owner.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ShardDisk } from './shard-disk.ts'
 
-/** What the shards on a node share. `homes` are the shards' streams. */
+/** What the shards on a node share. `replicaStreams` are the shards' streams. */
 export interface ShardWorld extends StreamWorld {
   readonly broker: Broker
   readonly catalog: Catalog
@@ -13,6 +13,6 @@ export interface ShardWorld extends StreamWorld {
   readonly disk: ShardDisk
   /** Where the local copies are kept. */
   readonly folder: string
-  /** For the record with which a term begins. */
+  /** Builds the owner record that starts a term. */
   statement(): OwnerStatement
 }

@@ -14,33 +14,31 @@ import { ENTRY } from '../record/record.ts'
 const ROUND_MS = 10_000
 const ROUND_WHEN_FULL_MS = 1_000
 
-/** What is needed to keep a stream small. */
 export interface CompactorParts {
   readonly home: string
   /**
-   * Whether every topic and channel is written again before a purge. Otherwise their last entries may predate the purged messages,
-   * and an owner that continues the log would reuse their ids.
+   * Whether every topic and channel is rewritten before a purge. Otherwise their last entries may predate the purged messages,
+   * and an owner that continues the log would reuse message ids.
    */
   readonly restatesAll?: boolean
   readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause'>
   readonly ledger: Ledger
-  /** What the stream is a copy of. */
   readonly kept: Kept
   readonly outgoing: Outgoing
-  /** `record` is the last one that the own disk can do without. */
+  /** Records after `record` must not be purged, because the local disk may not have synced their content. */
   readonly file: { readonly record: number }
   readonly clock: Clock
   readonly note: Note
-  /** Told why a round ended early. The next one does the rest. */
+  /** Called when a round fails. The next round continues the work. */
   onFailure(error: unknown): void
 }
 
 /**
- * Keeps a stream small: purges its head, and copies forward what a slow channel still needs of it.
+ * Keeps a stream small: purges its head, after copying forward the messages that a slow channel still needs.
  *
- * Before a purge everything that only the head says is written again. The purge waits for that, and for all that was to be
- * written before: perhaps the end of a channel is among it, and nothing else needed what is purged. So a purge needs no fence.
- * It only removes what acknowledged records have settled, whoever owns the stream when it arrives.
+ * Metadata whose latest version is in the head is rewritten first. The purge waits until that and every earlier write is
+ * acknowledged, because one of them may be the channel deletion that made the head unnecessary. A purge therefore needs no
+ * fencing: whoever owns the stream when it arrives, it removes only what acknowledged records have superseded.
  */
 export class Compactor {
   readonly #parts: CompactorParts
@@ -57,10 +55,10 @@ export class Compactor {
     this.#pending = new PendingMessages(parts.kept, parts.outgoing, this.#slicer, limits)
   }
 
-  /** The last record that was ever to be purged. */
+  /** The highest record for which a purge has been requested. */
   purgedRecord = 0
 
-  /** How much was written again because a slow channel still needs it. */
+  /** Bytes copied forward for slow channels. */
   get copiedBytes(): number {
     return this.#pending.sentBytes
   }
@@ -82,7 +80,7 @@ export class Compactor {
     )
   }
 
-  /** A round that is under way ends where it next waits. */
+  /** A running round ends at its next `await`. */
   stop(): void {
     this.#slicer.stop()
     this.#cancel?.()
@@ -123,7 +121,7 @@ export class Compactor {
     ledger.purged(last)
   }
 
-  /** Writes again what was last written in a record up to `last`. What is gone since needs nothing: its end is on its way. */
+  /** Rewrites the metadata whose latest version is in a record up to `last`. Skips deleted objects, whose deletion is queued. */
   *#stateAgain(last: number): Steps<void> {
     const { ledger, kept, outgoing, restatesAll = false } = this.#parts
     const isOld = (place: Place | undefined): boolean =>
@@ -149,7 +147,7 @@ export class Compactor {
     this.#parts.outgoing.add(ENTRY.channel, epoch, [channelHead(name), ...checkpoint])
   }
 
-  /** Copies no more than a purge is worth: the originals can go then, so that the stream never has all of them twice. */
+  /** Copies only one purge's worth, so that the originals are purged before the stream holds the whole backlog twice. */
   async #copyAll(stretches: readonly Stretch[]): Promise<void> {
     const enough = this.copiedBytes + this.#limits.purgeBytes
     for (const stretch of stretches) {

@@ -4,19 +4,19 @@ import type { Kept, KeptTopic } from './kept.ts'
 import { type Ledger, type Messages, Stretch } from './ledger.ts'
 
 export interface Limits {
-  /** A purge frees more than this. */
+  /** A purge must free more than this. */
   readonly purgeBytes: number
-  /** The same where it leaves nothing else to purge. */
+  /** The same threshold for a purge that leaves nothing else to purge. */
   readonly lastPurgeBytes: number
-  /** What is not needed may take this much, or as much as what is. */
+  /** Garbage is tolerated up to this size, or up to the size of the live data if that is larger. */
   readonly unneededBytes: number
-  /** Smaller stretches are joined up to this size. */
+  /** Smaller purge ranges are merged up to this size. */
   readonly stretchBytes: number
-  /** Copies on their way at a time. New messages of their topic wait behind them. */
+  /** The limit on unacknowledged copies. New messages of the same topic queue behind them. */
   readonly copiedBytes: number
-  /** Messages that are not pending are copied along where reading around them would take longer. */
+  /** Finished messages between pending ones are copied too, up to this size, because skipping them would be slower. */
   readonly gapBytes: number
-  /** A stretch with more pending bytes is not copied forward. Unlimited by default. */
+  /** A purge range with more pending bytes is not copied forward. Unlimited by default. */
   readonly maxCopyBytes?: number
 }
 
@@ -40,27 +40,27 @@ export const LIMITS_WHEN_FULL: Limits = {
   maxCopyBytes: MIB,
 }
 
-/** How finely the needed part of a range is estimated. */
+/** Samples per message range when estimating its pending share. */
 const SAMPLES = 16
 
 export type Due =
-  /** Nothing up to this record is needed, but for what can be written again. */
+  /** The records up to `last` hold nothing live except metadata, which can be rewritten. */
   | { readonly what: 'purge'; readonly last: number }
-  /** These keep too much else in the stream. */
+  /** The pending messages in these ranges keep too much garbage from being purged. */
   | { readonly what: 'copy'; readonly stretches: readonly Stretch[] }
 
 interface Share {
   readonly stretch: Stretch
-  /** Messages that are pending. */
+  /** Bytes of pending messages. */
   readonly needed: number
-  /** What only counts until it is written again, and was last written here. */
+  /** Bytes of metadata whose latest version is in this range. */
   stated: number
 }
 
 /**
- * Finds what is to be done so that the stream does not grow. What is not pending now never will be again, so the ledger forgets it.
+ * Chooses the next compaction step. Also drops finished message ranges from the index, since they never become pending again.
  *
- * @param last only records up to this one may go.
+ * @param last the highest record that may be purged.
  */
 export function* findDue(
   ledger: Ledger,
@@ -68,14 +68,14 @@ export function* findDue(
   kept: Kept,
   limits = LIMITS,
 ): Steps<Due | undefined> {
-  // Some entries may not be whole yet, and the last record of all says where the stream stands.
+  // Keep incomplete entries, and the last record, which marks the end of the stream.
   const end = Math.min(last, ledger.endStretch(), ledger.last - 1)
   ledger.stretches = joinSmall(ledger.stretches, end, limits.stretchBytes)
   const shares: Share[] = []
   for (const stretch of ledger.stretches) {
     if (stretch.last > end) break
     const needed = yield* neededBytes(stretch, kept)
-    // It stays, and so does all behind it.
+    // Neither this range nor any later one can be purged.
     if (stretch.isOnlyCopy && needed > 0) break
     shares.push({ stretch, needed, stated: 0 })
   }
@@ -93,12 +93,12 @@ function findPurge(shares: readonly Share[], limits: Limits): Due | undefined {
     stated += share.stated
   }
   const least = firstNeeded === -1 ? limits.lastPurgeBytes : limits.purgeBytes
-  // Or an idle stream with large checkpoints would be written anew for ever.
+  // Otherwise an idle stream with large checkpoints would be rewritten forever.
   if (free <= Math.max(least, stated)) return undefined
   return { what: 'purge', last: head.at(-1)!.stretch.last }
 }
 
-/** The stretches that have to go forward until what lies between needed messages is little enough. */
+/** The ranges to copy forward so that the garbage between pending messages falls below the limit. */
 function findCopies(shares: readonly Share[], limits: Limits): Due | undefined {
   let needed = 0
   let free = 0
@@ -154,7 +154,7 @@ function addStated(shares: readonly Share[], ledger: Ledger): void {
   }
 }
 
-/** Joins neighbours up to `last`. Otherwise a stream with little traffic would have one for every few seconds. */
+/** Merges adjacent ranges up to `last`. Otherwise a stream with little traffic would gain one every few seconds. */
 function joinSmall(stretches: readonly Stretch[], last: number, mostBytes: number): Stretch[] {
   const groups: Stretch[][] = []
   let bytes = 0
@@ -171,7 +171,7 @@ function joinSmall(stretches: readonly Stretch[], last: number, mostBytes: numbe
   return groups.map((group) => (group.length === 1 ? group[0]! : joined(group)))
 }
 
-/** The old ones stay as they are: they may be about to be written to a file. */
+/** Does not modify the originals, which may be in the middle of being saved to `.home`. */
 function joined(group: readonly Stretch[]): Stretch {
   const whole = new Stretch(group.at(-1)!.last, 0)
   for (const { bytes, messages } of group) {

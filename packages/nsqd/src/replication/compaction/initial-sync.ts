@@ -8,8 +8,8 @@ import type { Ledger, Messages } from './ledger.ts'
 import { PendingMessages } from './pending-messages.ts'
 
 /**
- * Tells a stream, when a term begins, all that it lacks: how topics and channels stand, which of them are gone, and messages that
- * it was never given. For a new stream that is everything. New publishes do not wait for it.
+ * At the start of a term, writes everything that the stream lacks: the state of topics and channels, their deletions, and
+ * messages that were never replicated. For a new stream that is everything. New publishes do not wait for it.
  */
 export class InitialSync {
   readonly #kept: Kept
@@ -21,7 +21,7 @@ export class InitialSync {
   readonly #pending: PendingMessages
   #missingBytes = 0
 
-  /** Must be called before anything is published, since what comes later goes to the stream by itself. */
+  /** Must be called before the first publish, because later messages are replicated by the normal write path. */
   constructor(kept: Kept, ledger: Ledger, outgoing: Outgoing, slicer: TimeSlicer) {
     this.#kept = kept
     this.#ledger = ledger
@@ -45,8 +45,8 @@ export class InitialSync {
   }
 
   /**
-   * States the channels that were made just before a kill, so that the stream has not heard of them. Must be called before anybody can
-   * make another. The first channel of a topic gets what the topic had held back; if the stream knew only a later one, nobody would.
+   * Writes the channels that were created just before a crash and never reached the stream. Must run before another channel can
+   * be created: a topic's first channel receives the topic's backlog, which would be lost if the stream had only a later channel.
    */
   stateNewChannels(): void {
     for (const topic of this.#kept.topics()) {
@@ -61,12 +61,12 @@ export class InitialSync {
     }
   }
 
-  /** What only this node's disk has. */
+  /** Bytes that exist only on this node's disk. */
   get withoutCopyBytes(): number {
     return Math.max(this.#missingBytes - this.#pending.sentBytes, 0)
   }
 
-  /** Returns whether the stream has every message now. Some may be unreadable. @throws {StreamLost} */
+  /** Returns whether the stream now has every message; false if some were unreadable. @throws {StreamLost} */
   async run(): Promise<boolean> {
     await this.#slicer.run(this.#changes.state(this.#kept, this.#outgoing))
     let hasAll = true

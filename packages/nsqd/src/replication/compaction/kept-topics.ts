@@ -3,12 +3,12 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Kept, KeptTopic } from './kept.ts'
 
-/** The copied ones among some topics. */
+/** Presents a broker's replicated topics as a {@link ReplicationSource}. */
 export class KeptTopics implements Kept {
   readonly #list: () => readonly TopicPart[]
   #byEpoch = new Map<number, TopicPart>()
 
-  /** @param list the topics there are now. */
+  /** @param list returns the current topics. */
   constructor(list: () => readonly TopicPart[]) {
     this.#list = list
   }

@@ -2,10 +2,10 @@ import type { Steps } from '@tsq/broker'
 
 import type { EntryKind } from '../record/record.ts'
 
-/** The topics that a stream is a copy of: those of one broker. */
+/** The topics that a stream replicates. */
 export interface Kept {
   topics(): Iterable<KeptTopic>
-  /** Undefined where the topic is gone. */
+  /** Undefined if the topic has been deleted. */
   find(epoch: number): KeptTopic | undefined
 }
 
@@ -13,42 +13,42 @@ export interface KeptTopic {
   readonly epoch: number
   readonly name: string
   readonly channels: Iterable<string>
-  /** Behind its newest message. */
+  /** The sequence number after the newest message. */
   readonly end: number
-  /** Numbers without a message, ends exclusive. There are millions after each unclean stop. */
+  /** Ranges of unused sequence numbers, end exclusive. Each unclean shutdown skips millions. */
   readonly holes: Iterable<readonly [from: number, to: number]>
-  /** Since when, on the broker's clock, there are messages that a power cut may take from the own disk; Infinity if there are none. */
+  /** When the oldest pending message that is not synced to disk was written, on the broker's clock; Infinity if there is none. */
   readonly unsyncedSinceMs: number
-  /** Whether a message of the range, end exclusive, is pending to a channel, or to the first channel to come. */
+  /** Whether a channel, or the first channel to be created, still needs a message in the range (end exclusive). */
   hasPending(from: number, to: number): boolean
-  /** What `topic.json` holds now. */
+  /** The current content of `topic.json`. */
   state(): Uint8Array
-  /** What `settings.json` holds now; undefined if nothing was ever said of the topic. */
+  /** The current content of `settings.json`; undefined if the topic has never had overrides. */
   settings(): Uint8Array | undefined
   /**
-   * How a channel stands now, in parts. Undefined where it is gone, and where a newer checkpoint went to the stream since the first
-   * step: this one would undo it.
+   * The channel's current checkpoint, in parts. Undefined if the channel has been deleted, or if a newer checkpoint was
+   * replicated while this one was being built, since this one would overwrite it.
    */
   checkpoint(channel: string): Steps<readonly Uint8Array[] | undefined>
-  /** About how much the messages `from`…`to` (exclusive) take. */
+  /** The approximate size of the messages `from`…`to` (exclusive). */
   bytes(from: number, to: number): number
   /**
-   * The messages `from`…`to` (exclusive) that there still are and that can be read, as batches with just these. The bytes are lent
-   * until the next one.
+   * The readable messages in `from`…`to` (exclusive), as batches that contain no others. Each buffer is valid until the next one
+   * is requested.
    */
   batches(from: number, to: number): Iterable<Buffer>
 }
 
-/** Where entries of a stream go. They are written in the order of their topic. */
+/** Accepts entries for a stream. The entries of one topic are written in order. */
 export interface Outgoing {
   /** Adds an entry of any size. Its bytes are copied. */
   add(kind: EntryKind, topic: number, parts: readonly Uint8Array[]): void
-  /** Writes the owner record again, with the same term, behind everything added so far. */
+  /** Rewrites the owner record in the same term, after everything added so far. */
   stateOwner(): void
   /**
-   * Resolves once all that was added so far is acknowledged, and in the ledger, however long that takes.
+   * Resolves once everything added so far is acknowledged and indexed. There is no timeout.
    *
-   * @throws {StreamLost} also where nothing was waiting.
+   * @throws {StreamLost} even if nothing was queued.
    */
   settled(): Promise<void>
 }

@@ -1,6 +1,6 @@
-// What a stream holds, and where, so that its head can be purged.
+// Tracks what a stream holds and where, so that its head can be purged.
 //
-//   ├── stretch ────┼── stretch ────┼── … ──┼── the one being filled
+//   ├─ purge range ─┼─ purge range ─┼── … ──┼── the one being filled
 //    topic 7: 1–900   topic 7: 900–1700, and 12–14 once more, copied forward
 //    topic 9: 44–50
 
@@ -14,7 +14,7 @@ const STRETCH_BYTES = 4 * 1024 * 1024
 /** Enough of an entry for the header of a batch, or the name of a channel. */
 const KEPT_BYTES = 256
 
-/** Messages of one topic, without gaps. */
+/** A contiguous range of one topic's messages. */
 export interface Messages {
   readonly from: number
   /** Exclusive. */
@@ -22,14 +22,14 @@ export interface Messages {
   readonly bytes: number
 }
 
-/** Neighbouring records, which are purged together. */
+/** Adjacent records that are purged together. */
 export class Stretch {
   /** The number of its last record. */
   last: number
   bytes: number
-  /** Whether all that is left in {@link messages} could not be copied forward, since the own disk has lost it. */
+  /** Set if the remaining {@link messages} could not be copied forward, because they are unreadable on the local disk. */
   isOnlyCopy = false
-  /** By topic and end. Copies of old messages stand beside new ones, so a topic may have many ranges. */
+  /** By topic epoch and range end. Old messages that were copied forward mix with new ones, so a topic may have many ranges. */
   readonly messages = new Map<number, Map<number, Messages>>()
 
   constructor(last: number, bytes: number) {
@@ -45,7 +45,7 @@ export class Stretch {
     ranges.set(to, { from: before?.from ?? from, to, bytes: bytes + (before?.bytes ?? 0) })
   }
 
-  /** Forgets the messages that are in `later`, and adds the others there. */
+  /** Removes the messages that are in `later`, and adds the remaining ones to it. */
   subtract(later: Map<number, Holes>): void {
     for (const [epoch, ranges] of this.messages) {
       const known = later.get(epoch) ?? new Holes()
@@ -61,32 +61,32 @@ export class Stretch {
   }
 }
 
-/** Where something was last written that counts until it is written again. */
+/** The record with the latest version of a topic's state, settings or checkpoint, or of the owner record. */
 export interface Place {
   readonly record: number
   readonly bytes: number
-  /** Of a checkpoint. Missing in files of older versions. */
+  /** Set for checkpoints, except in files of older versions. */
   readonly channelEpoch?: number | undefined
 }
 
-/** What the stream says of a topic. */
+/** What the stream holds of one topic. */
 export interface TopicPlaces {
-  /** Behind the newest message that the stream was given. */
+  /** The sequence number after the newest replicated message. */
   end: number
   state: Place | undefined
   settings: Place | undefined
   readonly channels: Map<string, Place>
 }
 
-/** Knows what stands where in a stream. */
+/** Maps messages and metadata to the records that hold them, so that compaction knows what it may purge. */
 export class Ledger {
-  /** Where a term last began or ended. */
+  /** The latest owner record. */
   owner: Place | undefined
   /** The topics that the stream has, by epoch. */
   readonly topics = new Map<number, TopicPlaces>()
   /** The last record that was added. */
   last = 0
-  /** Whether the stream was given every message that is pending. Otherwise some are on the own disk alone. */
+  /** Whether the stream has every pending message. Otherwise some exist only on the local disk. */
   hasAll = false
   /** Increases when a topic or channel is added, a channel gets a new epoch, or the initial sync ends. */
   revision = 0
@@ -106,9 +106,9 @@ export class Ledger {
   }
 
   /**
-   * Takes a record that is acknowledged, or was read. All must come, in order.
+   * Indexes a record that was acknowledged or read. Must be called for every record, in order.
    *
-   * @param record lent for the call.
+   * @param record valid only during the call.
    */
   add(number: number, record: Buffer): void {
     this.last = number
@@ -123,9 +123,9 @@ export class Ledger {
   }
 
   /**
-   * Ends the stretch that is being filled.
+   * Closes the purge range that is being filled.
    *
-   * @returns the end of the last stretch up to which all entries are whole; 0 where there is none.
+   * @returns the end of the last range up to which all entries are complete; 0 if there is none.
    */
   endStretch(): number {
     this.#isStretchOpen = false
@@ -134,8 +134,8 @@ export class Ledger {
   }
 
   /**
-   * Lets each message count where it stands last. Must be called once a stream is read: what was copied forward is there twice, and
-   * would be copied again.
+   * Keeps only the latest location of each message. Must be called after reading a stream: messages that were copied forward
+   * appear twice, and would be copied again.
    */
   dropOriginals(): void {
     const later = new Map<number, Holes>()
@@ -152,12 +152,12 @@ export class Ledger {
     return [...known.outside(1, end)].filter(([from, to]) => topic.hasPending(from, to))
   }
 
-  /** The records up to this one were purged. */
+  /** Drops the ranges up to this record, which have been purged. */
   purged(last: number): void {
     this.stretches = this.stretches.filter((stretch) => stretch.last > last)
   }
 
-  /** Where everything was last written that has to be written again before its record is purged. */
+  /** The locations of all metadata, which must be rewritten before its record is purged. */
   places(): Place[] {
     const places = this.owner === undefined ? [] : [this.owner]
     for (const { state, settings, channels } of this.topics.values()) {
@@ -216,7 +216,7 @@ export class Ledger {
 
   #addBatch(epoch: number, body: Buffer, { record, bytes }: Place): void {
     const header = this.#header
-    // The rest of a cut one whose beginning was purged is no batch.
+    // The tail of a fragmented entry whose start was purged is not a valid batch.
     if (body.length < BATCH_HEADER_BYTES || !readBatchHeader(body, 0, header)) return
     const { firstSequence: from, count } = header
     const to = from + count
@@ -225,7 +225,7 @@ export class Ledger {
     this.#stretchWith(record).add(epoch, { from, to, bytes })
   }
 
-  /** The first that ends at or behind the record. It is nearly always the last one. */
+  /** The range that contains the record, nearly always the last one. */
   #stretchWith(record: number): Stretch {
     let at = this.stretches.length - 1
     while (at > 0 && this.stretches[at - 1]!.last >= record) at -= 1

@@ -5,14 +5,14 @@ import type { Kept, KeptTopic, Outgoing } from './kept.ts'
 import type { Messages } from './ledger.ts'
 import { ENTRY } from '../record/record.ts'
 
-/** Sends messages from the local log to the stream, those that are still pending. */
+/** Copies pending messages from the local log to the stream. */
 export class PendingMessages {
   sentBytes = 0
   readonly #kept: Kept
   readonly #outgoing: Outgoing
   readonly #slicer: TimeSlicer
   readonly #limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'>
-  /** Sent since everything was last acknowledged. */
+  /** Bytes sent since the last wait for acknowledgements. */
   #waitingBytes = 0
   readonly #header = emptyBatchHeader()
 
@@ -29,9 +29,9 @@ export class PendingMessages {
   }
 
   /**
-   * Waits now and then, so that new messages find room between these.
+   * Pauses regularly, so that new publishes are not starved.
    *
-   * @returns those that are pending, but cannot be read from the local log.
+   * @returns the messages that are pending but unreadable in the local log.
    * @throws {StreamLost}
    */
   async send(epoch: number, { from, to, bytes }: Messages): Promise<readonly Messages[]> {
@@ -63,7 +63,7 @@ export class PendingMessages {
     }
   }
 
-  /** Waits until all is acknowledged that was to be written up to now. @throws {StreamLost} */
+  /** Waits until everything queued so far is acknowledged. @throws {StreamLost} */
   async settled(): Promise<void> {
     await this.#outgoing.settled()
     this.#waitingBytes = 0
@@ -71,7 +71,7 @@ export class PendingMessages {
   }
 }
 
-/** The messages `from`…`to` (exclusive) that are pending and were not read. @param read is changed. */
+/** The pending messages in `from`…`to` (exclusive) that were not read. Modifies `read`. */
 function* unreadIn(
   topic: KeptTopic,
   read: Holes,
@@ -97,7 +97,7 @@ function firstPending(topic: KeptTopic, from: number, to: number): number {
   return first
 }
 
-/** Where messages end that are pending, `from` among them, with at most `gap` others in a row between them. */
+/** The end of the run of pending messages that starts at `from`. The run may skip up to `gap` finished messages at a time. */
 function endOfPending(topic: KeptTopic, from: number, to: number, gap: number): number {
   let end = from + 1
   for (;;) {

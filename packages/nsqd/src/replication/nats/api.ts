@@ -5,7 +5,7 @@ import { type ApiError, JetStreamApiError, type StreamAPI } from '@nats-io/jetst
 import type { Presence } from '../stream/replica-streams.ts'
 import { StorageFull } from './reserve.ts'
 
-/** What is asked of NATS. Every call throws when there is no answer. */
+/** The NATS operations that replication uses. Every call throws if there is no response. */
 export interface NatsRequests {
   readonly presence: Presence
   readonly streams: Pick<StreamAPI, 'add' | 'info' | 'delete' | 'purge' | 'getMessage'>
@@ -17,7 +17,7 @@ export interface NatsRequests {
     headers?: Readonly<Record<string, string>>,
     timeoutMs?: number,
   ): Promise<Buffer>
-  /** The last answer to a batch is empty; it is missing when the answers broke off after some had come. */
+  /** A batch ends with an empty response, which is missing if the batch was cut short. */
   readDirect(subject: string, query: DirectQuery): Promise<NatsAnswer[]>
   /** Tries another server. */
   reconnect(): void

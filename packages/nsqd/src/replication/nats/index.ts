@@ -1,4 +1,4 @@
-// Apart from the package's own index, so that an nsqd without `--replicate-to` loads nothing of it.
+// A separate entry point, so that an nsqd without `--replicate-to` does not load the NATS libraries.
 
 export { connectNats } from './nats.ts'
 export type { NatsLink, NatsOptions } from './nats.ts'

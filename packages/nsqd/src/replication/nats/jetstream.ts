@@ -21,7 +21,7 @@ import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
 import { StreamRecords } from './stream-records.ts'
 
-/** A server that took a record this lately is not cut off. Each node writes one every 3 s. */
+/** A server that accepted a record within this time is not cut off. Each node writes one every 3 s. */
 const WELL_MS = 4_000
 
 /** Replica streams on JetStream. A record's number is its stream sequence. */
@@ -29,10 +29,10 @@ export class JetStreamReplicas implements ReplicaStreams {
   readonly #nats: NatsRequests
   readonly #now: () => number
   #names: Names
-  /** Why the last record was not taken; empty if it was, or had lost its place. */
+  /** Why the last append failed; empty if it succeeded or only lost a sequence conflict. */
   error = ''
   reserve: Reserve | undefined
-  /** When a record was last taken, of any stream. */
+  /** When an append to any stream last succeeded. */
   #taken = { ms: -Infinity }
 
   readonly #replicas = new ReplicaHealth()
@@ -181,7 +181,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   async purge(home: string, number: number): Promise<void> {
-    // NATS takes 0 for "all of them".
+    // NATS treats 0 as "purge everything".
     if (number > 0) await this.#nats.streams.purge(this.#names.stream(home), { seq: number })
   }
 
@@ -190,7 +190,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       append: (record, last) => this.#append(home, record, last),
       firstFrom: (number) => this.#records(home).firstFrom(number),
       reconnect: () => {
-        // One stream that nobody leads must not cost the others their connection.
+        // One leaderless stream must not drop the connection that the other streams use.
         if (this.#now() - this.#taken.ms >= WELL_MS) this.#nats.reconnect()
       },
     }
@@ -239,7 +239,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 }
 
-/** Whether a term begins or ends with this record. Those have a subject of their own, under which the last one is found. */
+/** Whether this is an owner record. Those have their own subject, so that the latest can be looked up directly. */
 function isOfOwner(record: Uint8Array): boolean {
   const kind = record[RECORD_HEADER_BYTES]
   return kind === ENTRY.owner || kind === ENTRY.stopped
@@ -257,7 +257,7 @@ function viewOf(home: string, { config: { metadata = {} }, state }: StreamInfo):
   }
 }
 
-/** Little is known of a stream without a leader: its name, which begins with the node's id. */
+/** Only the name of a leaderless stream is known. It starts with the node id. */
 function leaderlessView(home: string): StreamView {
   const nodeId = Number.parseInt(home, 10)
   return { home, nodeId, key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }

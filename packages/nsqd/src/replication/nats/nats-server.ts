@@ -10,18 +10,17 @@ const GREETING_MS = 2_000
 const MAX_GREETING_BYTES = 64 * 1024
 const MONITOR_MS = 5_000
 
-/** The version that all this was tested with. Older ones can lose what they acknowledged. */
+/** The version that replication was tested with. Older ones can lose acknowledged writes. */
 const OLDEST = [2, 15, 3]
 export const OLDEST_NATS_SERVER = OLDEST.join('.')
-/** Less would leave records no room. */
+/** A smaller payload limit would leave too little room for records. */
 export const LEAST_PAYLOAD_BYTES = 64 * 1024
 
-/** Where a NATS server is reached. */
 export interface NatsAddress {
   readonly host: string
   readonly port: number
   readonly wantsTls: boolean
-  /** As it is shown: without the login. */
+  /** For display, without the login. */
   readonly url: string
   /** A name without a password is a token. */
   readonly login?: { readonly name: string; readonly password: string | undefined }
@@ -54,7 +53,7 @@ export function parseNatsAddress(text: string): NatsAddress | undefined {
   }
 }
 
-/** What a NATS server says of itself as soon as it is reached. */
+/** The `INFO` message that a NATS server sends on connect. */
 export interface Greeting {
   readonly version: string
   readonly max_payload: number
@@ -67,11 +66,11 @@ export interface Greeting {
 }
 
 /**
- * Reads a server's greeting and hangs up.
+ * Reads a server's greeting and disconnects. This precedes every connection, because the library never closes a socket to a
+ * server that is paused.
  *
  * @param tls for a server that expects the TLS handshake first.
- * @throws {Error} when there is none in time. That is why it is read first: the library never closes a socket to a server that
- * is paused and keeps silent.
+ * @throws {Error} if no greeting arrives in time.
  */
 export async function readGreeting(
   address: NatsAddress,
@@ -101,11 +100,11 @@ export async function readGreeting(
 }
 
 /**
- * Makes sure that a stream can be kept on this server.
+ * Checks that this server can hold replica streams.
  *
- * @param payloadBytes how large a message must be allowed to be.
+ * @param payloadBytes the smallest acceptable `max_payload`.
  * @param hasDomain whether JetStream may run elsewhere, behind a leaf node.
- * @throws {StartupError} with what to do about it.
+ * @throws {StartupError} that names the remedy.
  */
 export function checkServer(
   { url }: NatsAddress,
@@ -129,7 +128,7 @@ export function checkServer(
   }
 }
 
-/** Whether this version of nats-server is too old to keep streams. */
+/** Whether this version of nats-server is too old for replication. */
 export function isTooOld(version: string): boolean {
   const parts = version.split(/[.-]/).map(Number)
   const place = OLDEST.findIndex((wanted, i) => parts[i] !== wanted)
@@ -137,10 +136,10 @@ export function isTooOld(version: string): boolean {
 }
 
 /**
- * Makes sure that servers sync JetStream's files before they answer. Only their monitoring ports know.
+ * Checks that the servers sync JetStream's files before they acknowledge. Only their monitoring ports report that.
  *
  * @param monitors `host:port` or URLs.
- * @returns undefined where not all could be asked.
+ * @returns undefined unless all of them responded.
  * @throws {StartupError} when one does not sync.
  */
 export async function checkSyncing(

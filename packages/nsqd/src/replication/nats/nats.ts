@@ -35,7 +35,7 @@ import { StreamPadding } from './padding.ts'
 import { NatsPresence } from './presence.ts'
 import { Reserve } from './reserve.ts'
 
-/** The library passes on whatever Node's `tls.connect` takes. */
+/** The library passes these options to Node's `tls.connect`. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
 
 const MAX_RECORD_BYTES = 1024 * 1024
@@ -51,7 +51,7 @@ const MAX_UNANSWERED_PINGS = 2
 const UNKNOWN_SYNCING =
   'OK means that two of three NATS servers have a message, and that it is lost if both lose power at once. ' +
   'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure'
-/** A list of streams takes the servers 4 s when one of them has no leader. */
+/** Listing streams takes 4 s while one of them has no leader. */
 const REQUEST_MS = 6_000
 
 export interface NatsOptions extends LoginOptions {
@@ -67,23 +67,23 @@ export interface NatsOptions extends LoginOptions {
   readonly domain?: string
   /** `max_bytes` of new replica streams; 0 for unlimited. */
   readonly maxBytes?: number
-  /** Monitoring addresses of the same servers, to make sure that they sync. */
+  /** The monitoring addresses of the same servers, to check that they sync. */
   readonly monitor: readonly string[]
   /** `--cluster-name`; empty by default. */
   readonly clusterName?: string
-  /** Under which NATS lists the connection. */
+  /** The connection name that NATS displays. */
   readonly name: string
   readonly logger: Logger
-  /** Gives up connecting. Once it is connected, only `close` ends that. */
+  /** Aborts the first connection attempt. After that, only `close` stops reconnecting. */
   readonly signal?: AbortSignal
-  /** Told why each attempt to connect failed. */
+  /** Called with the reason for each failed connection attempt. */
   readonly onFailure?: (reason: string) => void
 }
 
 /**
- * Connects to the first NATS server that answers, and to the next one whenever that connection is lost, for ever.
+ * Connects to the first NATS server that responds, and to the next one whenever the connection is lost.
  *
- * @throws {StartupError} when a server is reached that streams cannot be kept on.
+ * @throws {StartupError} if a server is unsuitable for replica streams.
  */
 export async function connectNats(options: NatsOptions): Promise<NatsLink> {
   return NatsLink.connect(options)
@@ -98,7 +98,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
-  /** The place in the list of the server to try next. Nodes begin at different ones. */
+  /** The index of the server to try next. Each node starts at a random one. */
   #next: number
   #connection: NatsConnection | undefined
   #streams: StreamAPI | undefined
@@ -154,7 +154,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     }
   }
 
-  /** The server that it is connected to, or was last. */
+  /** The current server, or the last one while disconnected. */
   get server(): string {
     return this.#server
   }
@@ -163,12 +163,12 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return this.#connection !== undefined
   }
 
-  /** Whether each server syncs what it acknowledges; undefined where not all could be asked. */
+  /** Whether every server syncs before it acknowledges; undefined unless all of them responded. */
   get isSynced(): boolean | undefined {
     return this.#isSynced
   }
 
-  /** Why the last record was not taken, in the servers' words; empty if it was. */
+  /** NATS's reason for rejecting the last record; empty if it was accepted. */
   get error(): string {
     return this.replicaStreams.error
   }
@@ -219,7 +219,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return this.#reads!.read(this.#routed(subject), query)
   }
 
-  /** Leaves this server for the next one that answers. */
+  /** Moves to the next server that responds. */
   reconnect(): void {
     if (!this.#isLeaving) void this.#leave()
   }
@@ -228,9 +228,9 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     this.#isLeaving = true
     const connection = this.#connection
     for (let tries = 0; tries < this.#servers.length; tries++) {
-      // While NATS elects leaders one of the others may be dead or paused, and would cost seconds.
+      // During an election another server may be dead or paused, and connecting to it would waste seconds.
       if (await this.#isNextThere()) {
-        // Works at once even where the server takes nothing any more; the library's own `reconnect` would wait for it.
+        // `close` returns at once even if the server has stopped reading. The library's `reconnect` would wait for it.
         await connection?.close()
         break
       }
@@ -257,7 +257,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     )
   }
 
-  /** Disconnects for good. */
+  /** Disconnects and stops reconnecting. */
   async close(): Promise<void> {
     this.replicaStreams.reserve?.stop()
     this.#closing.abort()
@@ -303,7 +303,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     }
   }
 
-  /** Tries one server after the other until one takes the connection. @throws when closed meanwhile. */
+  /** Tries the servers in turn until one accepts the connection. @throws if closed meanwhile. */
   async #connect(): Promise<NatsConnection> {
     const { logger } = this.#options
     const { signal } = this.#closing
@@ -379,7 +379,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
 
   async #watch(connection: NatsConnection): Promise<void> {
     for await (const { type } of connection.status()) {
-      // The library would wait until all was sent before it hangs up, and a paused server takes nothing.
+      // The library would flush before it disconnects, which never completes with a paused server.
       if (type === 'staleConnection') void connection.close()
       if (type !== 'ldm' || connection !== this.#connection) continue
       this.#note('info', `${this.#server} is in lame duck mode: moving to another server`)

@@ -18,7 +18,7 @@ export class ReplicaHealth {
     this.#latest = new Map([...streams].map(([home, cluster]) => [home, replicasIn(cluster)]))
   }
 
-  /** A loss counts once two polls in a row show it, since a new leader has not heard from anybody yet. */
+  /** A replica counts as unavailable after two consecutive polls, because a new leader has not contacted any replica yet. */
   of(home: string): Replicas | undefined {
     const latest = this.#latest.get(home)
     if (latest === undefined || latest.available >= REPLICAS) return latest

@@ -14,13 +14,13 @@ interface Page<T> {
   readonly total: number
   readonly limit: number
   readonly streams: readonly T[] | null
-  /** Streams that nobody leads. */
+  /** Streams without a leader. */
   readonly missing?: readonly string[] | null
 }
 
 export interface StreamList {
   readonly led: readonly StreamInfo[]
-  /** The names of the others. The library's list omits them, so they would count as deleted. */
+  /** Stream names. The library's list omits these streams, so they would appear deleted. */
   readonly leaderless: readonly string[]
 }
 
@@ -47,7 +47,7 @@ async function pagesOf<T>(nats: NatsRequests, verb: string, subject: string): Pr
     const query = JSON.stringify({ subject, offset })
     const page = parseResponse(await nats.request(`$JS.API.STREAM.${verb}`, query)) as Page<T>
     pages.push(page)
-    // A stream that comes or goes moves the others to other pages.
+    // Creating or deleting a stream shifts the others between pages.
     if (page.total !== pages[0]!.total) throw new Error('replica streams changed meanwhile')
   }
   return pages
@@ -76,7 +76,7 @@ export function rangeOf({
   first_seq: first,
   last_seq: last,
 }: StreamInfo['state']): Pick<StreamView, 'first' | 'last' | 'isWhole'> {
-  // A stream that never had a message says that its first is 0.
+  // A stream that never had a message reports 0 as its first sequence.
   if (messages === 0) return { first: last + 1, last, isWhole: true }
   return { first, last, isWhole: messages === last - first + 1 }
 }

@@ -119,7 +119,7 @@ export class StreamRecords {
     const answers = await this.#nats
       .readDirect(`$JS.API.DIRECT.GET.${this.#name}`, query)
       .catch(async (error: unknown) => {
-        // For a deleted stream NATS says no more than "no responders".
+        // For a deleted stream, NATS reports only "no responders".
         await this.#info()
         throw error
       })

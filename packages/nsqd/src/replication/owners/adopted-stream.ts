@@ -12,35 +12,35 @@ import { persist } from '../persistence.ts'
 import { StreamReader } from '../reading/reader.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
-/** Says whose topics are in the folder. Without it the folder is not whole. */
+/** Holds the previous owner's record. It is written last, so a folder without it is incomplete. */
 const OWNER_FILE = 'owner.json'
 
-/** What is known of a stream that is to be served. */
+/** A stream that is about to be restored and served. */
 export interface TakenStream {
   readonly home: string
   readonly nodeId: number
   readonly bytes: number
-  /** Who had it before. */
+  /** The previous owner. */
   readonly owner: OwnerStatement
-  /** Undefined if somebody has deleted the stream. Then all that is left of it is in the folder. */
+  /** Undefined if the stream has been deleted from NATS. Its messages then exist only in the local folder. */
   readonly claim: Claim | undefined
 }
 
-/** Who had the stream before that was read into a folder; undefined if the folder is not whole. */
+/** The previous owner of the stream that was restored to a folder; undefined if the restore is incomplete. */
 export function ownerIn(files: LogFiles, folder: string): OwnerStatement | undefined {
   const content = files.readWhole(path.join(folder, OWNER_FILE))
   return content && readStatement(content)
 }
 
-/** The stream of a dead node, which this one has taken to deliver what is left. */
+/** The stream of a dead node, which this node has claimed in order to deliver its backlog. */
 export class AdoptedStream implements AdoptedView {
   readonly home: string
   readonly bytes: number
-  /** The address for HTTP of the dead node. */
+  /** The HTTP address of the dead node. */
   readonly from: string
-  /** The messages that were left when it was taken; undefined until it is read. */
+  /** The backlog at the time of the adoption; undefined until the stream is restored. */
   messageCount: number | undefined
-  /** The stream belongs to nobody here any more. Called once. */
+  /** Called once, when this node stops serving the stream. */
   onGone: ((why: 'settled' | 'lost' | 'unreadable') => void) | undefined
   readonly #own: OwnTopics
   readonly #broker: Broker
@@ -48,7 +48,7 @@ export class AdoptedStream implements AdoptedView {
   readonly #folder: string
   #owner: OwnerStatement
   readonly #stopping = new AbortController()
-  /** Ends reading and opening. */
+  /** Aborts restoring and opening. */
   readonly #signal: AbortSignal
   readonly #owned: OwnedStream | undefined
   #reader: StreamReader | undefined
@@ -58,7 +58,7 @@ export class AdoptedStream implements AdoptedView {
 
   /**
    * @param folder the data path for its topics.
-   * @param signal this node stops. Must be aborted before the broker is closed.
+   * @param signal aborted on shutdown, which must happen before the broker is closed.
    */
   constructor(
     own: OwnTopics,
@@ -88,7 +88,7 @@ export class AdoptedStream implements AdoptedView {
     void this.#serve(claim)
   }
 
-  /** Messages that are still pending; undefined until it is read. */
+  /** Pending messages; undefined until the stream is restored. */
   get depth(): number | undefined {
     return this.#topics && messagesLeft(this.#topics.topics)
   }
@@ -97,12 +97,12 @@ export class AdoptedStream implements AdoptedView {
     return this.#topics?.topics.some(({ name }) => name === topic) === true
   }
 
-  /** Resolves once the next owner would know all that was done so far. @throws {StreamLost} */
+  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
   async written(): Promise<void> {
     try {
       await this.#owned?.writer.written()
     } catch (error) {
-      // There is no next one.
+      // A settled stream has no next owner that would need the write.
       if (!this.#isSettled) throw error
     }
   }
@@ -126,7 +126,7 @@ export class AdoptedStream implements AdoptedView {
       const ledger = claim && (await this.#read(claim))
       await persist(clock, signal, () => this.#open(ledger), tell)
     } catch (error) {
-      // Otherwise it is lost, or this node stops.
+      // An abort means that the stream was lost or the node is shutting down.
       if (!signal.aborted) await this.#leaveToOthers(error as Error)
       return
     }
@@ -169,13 +169,13 @@ export class AdoptedStream implements AdoptedView {
     adopted.onSettled = () => void this.#settled()
     this.#topics = adopted
     await adopted.opened
-    // Not before all are open: a topic that is not would be stated as gone.
+    // All topics must be open first, or the initial sync would record the others as deleted.
     this.#signal.throwIfAborted()
     if (ledger !== undefined) this.#owned?.begin(ledger, new KeptTopics(() => adopted.topics))
     this.messageCount = this.depth
   }
 
-  /** How the topics are settled goes to their stream. */
+  /** Replicates the adopted topics' checkpoints to their original stream. */
   #copiesTo(owned: OwnedStream): Copies {
     return {
       closedBecause: undefined,
@@ -185,7 +185,7 @@ export class AdoptedStream implements AdoptedView {
     }
   }
 
-  /** Nothing is pending any more. */
+  /** Called when the whole backlog has been delivered. */
   async #settled(): Promise<void> {
     const { replicaStreams, clock, note } = this.#world
     const { home } = this
@@ -219,7 +219,7 @@ export class AdoptedStream implements AdoptedView {
     await this.#leave('lost')
   }
 
-  /** Perhaps the disk is full here, and not there. */
+  /** Another node may succeed, for example if only this disk is full. */
   async #leaveToOthers({ message }: Error): Promise<void> {
     const { home } = this
     this.#world.note(
@@ -237,7 +237,7 @@ export class AdoptedStream implements AdoptedView {
     this.onGone?.(why)
   }
 
-  /** This node stops. The topics must be closed. */
+  /** Ends the term on shutdown. The topics must be closed. */
   async stop(waitMs: number): Promise<void> {
     this.#stopping.abort()
     await this.#owned?.stop(waitMs)

@@ -14,37 +14,37 @@ import { pause, untilAborted } from '../persistence.ts'
 import { SettledStreams } from './settled.ts'
 import type { SilentStream } from '../stats.ts'
 
-/** Between two polls. One takes 4 s while any stream has no leader, as each that was just made. */
+/** The shortest pause between polls. A poll takes 4 s while any stream has no leader, which includes every new stream. */
 const LEAST_PAUSE_MS = 1_000
-/** Each stream that a node has adopted makes it wait this much longer for the next, so that several spread. */
+/** Each adopted stream delays a node's next claim by this much, which spreads streams over the nodes. */
 const WAIT_PER_STREAM_MS = 500
 
-/** A stream that could not be read here is tried again when no other node has taken it by then. */
+/** After a failed restore, other nodes get this long to claim the stream before this one retries. */
 const OTHERS_FIRST_MS = 10_000
 
 interface Silent extends SilentStream {
-  /** Since when it is known to be quiet, on the broker's clock. */
+  /** When it was first seen to be quiet, on the broker's clock. */
   readonly sinceMs: number
   readonly owner: LastOwner
 }
 
 export interface AdoptionOptions {
-  /** With the data path of each adopted stream. */
+  /** Holds one data path for each adopted stream. */
   readonly folder: string
-  /** 0 if no stream is to be adopted. */
+  /** 0 disables adoption. */
   readonly adoptAfterMs: number
-  /** What adoptions may use. Undefined if the system does not say. */
+  /** The disk space available to adoptions. Undefined if the system does not report it. */
   freeBytes(): number | undefined
 }
 
-/** Looks at the streams of all nodes, and adopts those whose owner is gone. */
+/** Polls the streams of all nodes, and adopts those whose owner is dead. */
 export class Adoptions {
   readonly adopted = new Map<string, AdoptedStream>()
   readonly settled = new SettledStreams()
   readonly #silent = new Map<string, Silent>()
-  /** Those that could not be read into this node's disk. */
+  /** Streams that this node failed to restore. */
   readonly #unreadable = new Set<string>()
-  /** Those that are being taken. */
+  /** Streams with a claim in progress. */
   readonly #taking = new Set<string>()
   readonly #own: OwnTopics
   readonly #broker: Broker
@@ -52,9 +52,9 @@ export class Adoptions {
   readonly #options: AdoptionOptions
   readonly #signal: AbortSignal
   readonly #polls: Polls
-  /** Streams that an earlier process may have adopted: those of the first poll whose owner is not known yet. */
+  /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
   #unasked: Set<string> | undefined
-  /** Folders with streams that an earlier process has adopted. The last ones were made last. */
+  /** The folders of streams that an earlier process adopted, by ascending term. */
   readonly #leftovers: { readonly name: string; readonly home: string; readonly term: number }[]
 
   /** @throws what the file system reports. */
@@ -82,7 +82,7 @@ export class Adoptions {
     return [...this.#silent.values()]
   }
 
-  /** Looks every three seconds, until it is stopped. */
+  /** Polls every three seconds until stopped. */
   async run(): Promise<void> {
     const { clock } = this.#world
     try {
@@ -112,7 +112,7 @@ export class Adoptions {
     }
     this.#own.poll(views, last)
     if (this.#options.adoptAfterMs === 0) return
-    // It would take messages on that it is about to get rid of, and it creates no topics for them.
+    // A draining node must not take on more messages, and would not create topics for them.
     if (this.#broker.isDraining) {
       this.#silent.clear()
       return
@@ -138,9 +138,9 @@ export class Adoptions {
     return home === this.#own.owned?.name || this.adopted.has(home)
   }
 
-  /** What an earlier process has adopted is in its stream too, which is read anew. If somebody has deleted that, it is only here. */
+  /** Deletes an earlier process's folders, since their streams are restored again. Serves a folder whose stream was deleted. */
   async #clearLeftovers(views: readonly StreamView[]): Promise<void> {
-    // Any of them may say what is settled.
+    // Any stream's owner record may list a folder's stream as settled.
     if (!views.every(({ isLed }) => isLed)) return
     const { files, note } = this.#world
     for (; this.#leftovers.length > 0; this.#leftovers.pop()) {
@@ -158,12 +158,12 @@ export class Adoptions {
     }
   }
 
-  /** Streams that this node had adopted before it was started again need not fall silent. */
+  /** Reclaims the streams that this node had adopted before its restart, without waiting for the failure detector. */
   async #takeBack(views: readonly StreamView[]): Promise<void> {
     const unasked = (this.#unasked ??= new Set(views.map(({ home }) => home)))
     for (const view of unasked.size === 0 ? [] : views) {
       const { home, isLed } = view
-      // One without a leader cannot be asked. The others don't wait for it.
+      // The owner of a leaderless stream cannot be read. It is checked in a later poll.
       if (!isLed || !unasked.has(home)) continue
       const isKnown = this.#isOurs(home) || this.#taking.has(home)
       const owner = isKnown
@@ -180,7 +180,7 @@ export class Adoptions {
     }
   }
 
-  /** Looks go on meanwhile: NATS may take its time, or never answer for a stream. */
+  /** Polling continues meanwhile, because NATS may respond slowly or never for one stream. */
   async #whileTaking({ home }: StreamView, taking: () => Promise<void>): Promise<void> {
     this.#taking.add(home)
     try {
@@ -193,7 +193,7 @@ export class Adoptions {
     }
   }
 
-  /** Adopts a stream if it is silent and nothing speaks against it. */
+  /** Adopts a quiet stream if it is due and this node can serve it. */
   async #consider(quiet: QuietStream): Promise<void> {
     const { view } = quiet
     const { home, bytes } = view
@@ -220,7 +220,7 @@ export class Adoptions {
     await this.#take(view, owner)
   }
 
-  /** Its node ended before it had written anything. Should it still live, it finds the stream taken, and makes another. */
+  /** Deletes a stream whose node died before its first record. If that node is alive, its claim fails and it creates another. */
   async #removeEmpty(home: string): Promise<void> {
     const { replicaStreams, clock } = this.#world
     const statement = this.#own.statement(NO_LEGACY)
@@ -285,11 +285,11 @@ export class Adoptions {
       statement,
       this.#signal,
     )
-    // Its owner lives, or another node was faster.
+    // The owner is alive, or another node was faster.
     if (claim === undefined) return
     this.#silent.delete(home)
     this.#world.metrics.adoptions += 1
-    // Another one each time: that of an earlier term may still be on its way out.
+    // Each term gets its own folder, because that of an earlier term may still be being deleted.
     const folder = path.join(this.#options.folder, `${home}-${claim.term.number}`)
     const { nodeId, bytes } = view
     this.#serve(folder, { home, nodeId, bytes, owner: previous, claim })
@@ -313,7 +313,7 @@ export class Adoptions {
     }
   }
 
-  /** This node stops. All topics must be closed. */
+  /** Ends all terms on shutdown. The topics must be closed. */
   async stop(waitMs: number): Promise<void> {
     await Promise.all([...this.adopted.values()].map((home) => home.stop(waitMs)))
   }

@@ -10,23 +10,23 @@ import { ENTRY, RecordBuffer, WRITER_BYTES } from '../record/record.ts'
 
 const STATEMENT_BYTES = 64 * 1024
 
-/** A stream that has just been taken. */
+/** The result of a successful claim. */
 export interface Claim {
   readonly home: string
   readonly chain: Chain
   readonly term: Term
-  /** The record with which the term begins, and its number. */
+  /** The owner record that starts the term, and its number. */
   readonly record: Buffer
   readonly number: number
 }
 
 /**
- * Becomes the owner of a stream, however long that takes. Whoever owned it can write nothing more.
+ * Takes ownership of a stream, which fences the previous owner. There is no timeout.
  *
- * @param last its last record. If there is another one meanwhile, the owner lives, or somebody was faster.
- * @param term the number of the new term, above all before.
- * @returns undefined if it is not to be had.
- * @throws the reason to stop.
+ * @param last the stream's last record. The claim fails if another has been appended, by the owner or a faster claimant.
+ * @param term the new term, higher than all earlier ones.
+ * @returns undefined if the claim failed.
+ * @throws the abort reason.
  */
 export async function claimStream(
   replicaStreams: Pick<ReplicaStreams, 'stream'>,

@@ -1,24 +1,24 @@
 import { PublishFailure } from '@tsq/broker'
 
-/** How many epochs are reserved at a time, and with how many left. */
+/** Epochs are reserved in blocks of this size, whenever fewer than `LOW` remain. */
 const AT_A_TIME = 1_024
 const LOW = 512
 
 /**
- * The epochs that new topics get. Each is reserved in the stream before it is used. So message ids stay unique even if the disk
- * is lost that knew the last one.
+ * Allocates the epochs of new topics. Each is reserved in the stream before use, so message ids stay unique even if the local
+ * disk is lost.
  */
 export class Epochs {
-  /** Up to here they are reserved, or about to be. */
+  /** The highest epoch that is reserved or being reserved. */
   wanted: number
   #reserved: number
   #isReserving = false
   readonly #reserve: () => Promise<void>
 
   /**
-   * @param last the highest that was ever used, or may have been.
+   * @param last the highest epoch that may have been used.
    * @param needed how many are needed at once.
-   * @param reserve writes down {@link wanted}.
+   * @param reserve writes {@link wanted} to the stream.
    */
   constructor(last: number, needed: number, reserve: () => Promise<void>) {
     this.wanted = last + needed + AT_A_TIME
@@ -29,7 +29,7 @@ export class Epochs {
 
   readonly #last: number
 
-  /** What is wanted now has been written down. */
+  /** Confirms that the stream has the current {@link wanted}. */
   reserved(): void {
     this.#reserved = this.wanted
   }
@@ -51,7 +51,7 @@ export class Epochs {
       await this.#reserve()
       this.#reserved = wanted
     } catch {
-      // The stream is lost. The next one reserves its own.
+      // The stream was lost. Its replacement makes a new reservation.
     } finally {
       this.#isReserving = false
     }

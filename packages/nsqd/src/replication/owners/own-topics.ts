@@ -36,21 +36,21 @@ import { Diverged, DivergenceCheck } from '../restart/divergence.ts'
 import { checkNodeId, isOwnerRunning } from '../restart/liveness.ts'
 import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
 
-/** A poll may come between a purge and the news of it, so two in a row must see the same. */
+/** A poll can race with a purge, so damage counts only after two consecutive polls. */
 const DAMAGED_POLLS = 2
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz234567'
 const RANDOM_LETTERS = 8
 
-/** What a node says of itself in the streams that it owns. */
+/** The identity that a node writes to its owner records. */
 export interface Node {
   readonly nodeId: number
   readonly dataPath: string
-  /** Its addresses may change, since ports can be known late. */
+  /** The addresses may change, because ephemeral ports are known only after listening. */
   identity(): Pick<OwnerStatement, 'node' | 'tcp' | 'http' | 'version'>
 }
 
-/** The topics of this node, and their copy. */
+/** This node's own replica stream: resumes or creates it at startup, and replaces it when it is lost or damaged. */
 export class OwnTopics implements Copies {
   closedBecause: string | undefined = NEVER_OPENED
   /** For `OwnerStatement.catalog`. */
@@ -63,7 +63,7 @@ export class OwnTopics implements Copies {
   #world!: StreamWorld
   #owned: OwnedStream | undefined
   #epochs: Epochs | undefined
-  /** What is in the stream whose topics are being opened again. */
+  /** The index of the resumed stream, while its topics are being opened. */
   #resumed: Ledger | undefined
   #legacy = NO_LEGACY
   /** The entry of the own stream in `OwnerStatement.reselectedAt`, if it has one. */
@@ -85,7 +85,7 @@ export class OwnTopics implements Copies {
     this.#signal = signal
   }
 
-  // ---- What the broker asks -------------------------------------------------------------------------------------
+  // ---- Called by the broker -------------------------------------------------------------------------------------
 
   copyOf(_: TopicName, epoch: number, events: CopyEvents): TopicCopy {
     const end = this.#resumed === undefined ? Infinity : this.#resumed.topics.get(epoch)?.end
@@ -100,7 +100,7 @@ export class OwnTopics implements Copies {
     return label.startsWith(this.#runLabel(''))
   }
 
-  /** Says that every publish to the selected topics goes through this stream. */
+  /** The label in `.running`. It attests that every publish to the selected topics goes through this stream. */
   #runLabel(home: string): string {
     return `replicating ${listOf(this.#patterns).join(',')} to ${home}`
   }
@@ -109,9 +109,9 @@ export class OwnTopics implements Copies {
     return this.#broker.runLabel === this.#runLabel(home)
   }
 
-  // ---- What others see ------------------------------------------------------------------------------------------
+  // ---- Called by adoptions and shards ---------------------------------------------------------------------------
 
-  /** Undefined until there is one. */
+  /** Undefined until the first stream is open. */
   get owned(): OwnedStream | undefined {
     return this.#owned
   }
@@ -121,13 +121,13 @@ export class OwnTopics implements Copies {
     return key === this.#key || key === this.#formerKey
   }
 
-  /** Whether a stream was deleted since nothing was pending any more. */
+  /** Whether a stream was deleted because its backlog had been delivered. */
   async isSettled(home: string): Promise<boolean> {
     const owners = await allOwners(this.#world.replicaStreams)
     return owners.some(({ statement }) => statement.settled.includes(home))
   }
 
-  /** What the owner record of a stream says. */
+  /** Builds this node's owner record. */
   statement({ epochs, settled, adoptedUpTo, reselectedAt }: Legacy): OwnerStatement {
     const { nodeId } = this.#node
     const identity = this.#node.identity()
@@ -155,7 +155,7 @@ export class OwnTopics implements Copies {
     })
   }
 
-  /** Keeps what must outlive a stream that is about to be deleted. @throws {StreamLost} */
+  /** Saves the state of an adopted stream in this node's own, before the adopted one is deleted. @throws {StreamLost} */
   async inherit(legacy: Legacy): Promise<void> {
     this.#legacy = mergeLegacies(this.#legacy, legacy)
     await this.#stateOwner()
@@ -168,9 +168,9 @@ export class OwnTopics implements Copies {
     await home.settled()
   }
 
-  // ---- The start ------------------------------------------------------------------------------------------------
+  // ---- Startup --------------------------------------------------------------------------------------------------
 
-  /** Opens the topics as soon as their stream can be written. @throws {StartupError} or the reason to stop. */
+  /** Opens the topics as soon as their stream is writable. @throws {StartupError} or the abort reason. */
   async open(broker: Broker, world: StreamWorld): Promise<void> {
     this.#broker = broker
     this.#world = world
@@ -298,7 +298,7 @@ export class OwnTopics implements Copies {
     await this.#beginStream(true)
   }
 
-  /** Goes on with the stream that this data path had before. @throws {Diverged} */
+  /** Resumes this data path's previous stream. @throws {Diverged} */
   async #resume(known: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
     const { replicaStreams, clock, note } = this.#world
     const { last } = view
@@ -318,12 +318,12 @@ export class OwnTopics implements Copies {
       statement,
       this.#signal,
     )
-    // The process before this one may have had a record under way.
+    // The previous process may have had a record in flight.
     if (claim === undefined) throw new Error(`home ${known.home} was written to meanwhile`)
     this.#epochs.reserved()
     const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
     try {
-      // A ledger of its own, since the check needs the saved one unchanged.
+      // Read a second index, because the divergence check needs the saved one unchanged.
       const { ledger } = readHomeFile(this.#world.files, this.#file)!
       const check = new DivergenceCheck(known, this.#isContinuous(known.home))
       const watcher: ReadingWatcher = {
@@ -391,16 +391,16 @@ export class OwnTopics implements Copies {
     try {
       await this.#serve(owned, ledger, claim.number, renews)
     } catch (error) {
-      // Or each try would leave one behind. If this fails too, others adopt it, and find nothing.
+      // Otherwise each attempt would leave a stream behind. If the deletion fails too, another node adopts the empty stream.
       await replicaStreams.delete(name).catch(() => undefined)
       throw error
     }
   }
 
-  /** Opens the topics, or gives those that are open another stream. */
+  /** Opens the topics on the stream, or moves them to it if they are open. */
   async #serve(owned: OwnedStream, ledger: Ledger, record: number, renews: boolean): Promise<void> {
     this.#signal.throwIfAborted()
-    // Perhaps while it was read, when nobody was told.
+    // The stream may have been lost while it was being read, before `onLost` was set.
     if (owned.isGivenUp) throw new Error(`home ${owned.name} was taken over meanwhile`)
     const before = this.#owned
     this.#owned = owned
@@ -441,12 +441,13 @@ export class OwnTopics implements Copies {
     }
   }
 
-  // ---- What can happen to a stream --------------------------------------------------------------------------------
+  // ---- Loss and damage --------------------------------------------------------------------------------------------
 
   /**
-   * Another node has adopted the stream, since this one was paused or cut off. All that was pending is delivered there.
+   * Starts a new stream after another node adopted this one while this node was paused or cut off. The adopter delivers the
+   * backlog.
    *
-   * @param what has become of it, for people.
+   * @param what completes the log line.
    */
   async #lost(what: string): Promise<void> {
     this.#world.note('error', `home ${this.#owned!.name} ${what}; beginning a new one`)
@@ -459,9 +460,9 @@ export class OwnTopics implements Copies {
   }
 
   /**
-   * Takes what was seen of all streams. The own one may have been deleted, or have lost records.
+   * Checks a poll's result for whether this node's stream was deleted or has lost records.
    *
-   * @param last its last record when that was asked.
+   * @param last the last acknowledged record when the poll began.
    */
   poll(views: readonly StreamView[], last: number): void {
     const owned = this.#owned
@@ -507,7 +508,7 @@ export class OwnTopics implements Copies {
     if ((await this.#owned?.whole()) === true) await this.#again(() => this.#discard(home, key))
   }
 
-  /** Deletes a stream that was replaced. Otherwise another node would adopt what is left of it, and deliver it again. */
+  /** Deletes a replaced stream. Otherwise another node would adopt it and deliver its messages again. */
   async #discard(home: string, key: string): Promise<void> {
     const { replicaStreams } = this.#world
     const owner = await lastOwnerOf(replicaStreams, home)

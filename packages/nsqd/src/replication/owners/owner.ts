@@ -1,19 +1,18 @@
-// What the records say with which a term begins and ends. Both are JSON.
+// Owner records start and end a term. Their body is JSON.
 
 /**
- * Rises whenever this version may write what older ones cannot read. A stream is adopted only by an nsqd that knows its
- * format.
+ * Incremented when a version may write something that older ones cannot read. An nsqd adopts only streams whose format it knows.
  */
 export const FORMAT = 2
 
-/** How far epochs are reserved, by node id: topics of that node begin behind. */
+/** The highest reserved epoch of each node id. That node's new topics start after it. */
 export type Epochs = Readonly<Record<string, number>>
 
-/** Who owns a stream. */
+/** Identifies the owner of a stream. */
 export interface OwnerStatement {
-  /** The data path of the owner. */
+  /** A random id of the owner's data path. */
   readonly key: string
-  /** The node for people: its address for clients. */
+  /** The owner's name in logs: its TCP address. */
   readonly node: string
   readonly nodeId: number
   readonly tcp: string
@@ -22,8 +21,8 @@ export interface OwnerStatement {
   readonly format: number
   readonly epochs: Epochs
   /**
-   * Streams that were adopted, settled and deleted. Otherwise a node that returns later would take its stream for one that
-   * somebody removed, and deliver everything again.
+   * Streams that were adopted, fully delivered and deleted. Without this list, a returning node would assume that its stream was
+   * deleted by mistake, and deliver everything again.
    */
   readonly settled: readonly string[]
   /**
@@ -37,9 +36,9 @@ export interface OwnerStatement {
   readonly process?: string | undefined
   /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
   readonly catalog?: number | undefined
-  /** Of an adopted stream: where the node that made it answered HTTP. */
+  /** For an adopted stream: the HTTP address of the node that created it. */
   readonly from?: string
-  /** The owner stopped in order, and nobody should adopt the stream for this long. */
+  /** Set by a graceful shutdown: how long other nodes must wait before adopting the stream. */
   readonly waitMs?: number
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
   readonly isRetired?: true
@@ -59,7 +58,7 @@ export function readStatement(body: Uint8Array): OwnerStatement | undefined {
 /** How many settled streams are remembered. */
 const MAX_SETTLED = 1_000
 
-/** What must outlive the streams that say it. */
+/** Owner-record fields that a node copies into its own stream before it deletes an adopted one. */
 export type Legacy = Pick<OwnerStatement, 'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'>
 
 export const NO_LEGACY: Legacy = { epochs: {}, settled: [] }

@@ -5,13 +5,13 @@ import { readRecord } from '../record/record.ts'
 const MAX_POLLS = 10
 
 export interface LastOwner {
-  /** Of the record. */
+  /** The number of the owner record. */
   readonly number: number
   readonly term: number
   readonly statement: OwnerStatement
 }
 
-/** Who last owned a stream; undefined if nobody ever did, or it has been deleted. */
+/** The last owner of a stream; undefined if it never had one or has been deleted. */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
   home: string,
@@ -26,8 +26,8 @@ export async function lastOwnerOf(
 }
 
 /**
- * Who last owned each stream. What must outlive a stream stands in another one before it is deleted. So should one vanish meanwhile,
- * all are asked again.
+ * The last owner of every stream. A stream's inherited state moves to another stream before it is deleted, so the scan restarts
+ * if a stream disappears meanwhile.
  */
 export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwner[]> {
   let names = await ledStreams(replicaStreams)
@@ -44,7 +44,7 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwn
   throw new Error('replica streams come and go too fast')
 }
 
-/** The names of all streams. @throws where one of them has no leader, and so does not say who owned it. */
+/** The names of all streams. @throws if one has no leader, because its owner cannot be read then. */
 async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
   const views = await replicaStreams.list()
   const silent = views.find(({ isLed }) => !isLed)

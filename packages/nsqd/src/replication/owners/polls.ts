@@ -1,29 +1,29 @@
 import type { StreamView } from '../stream/replica-streams.ts'
 
 export const POLL_EVERY_MS = 3_000
-/** So many polls without a word are worth telling. One may fall between two heartbeats. */
+/** A stream is reported as quiet after this many polls without a new record. A single poll may fall between two heartbeats. */
 const QUIET = 2
-/** With a longer pause between two polls this process may have stalled itself, and knows nothing of others. */
+/** A longer gap between polls means that this process may have stalled, so the counts are reset. */
 const MAX_GAP_MS = 6_000
 
 /** A stream whose owner has written nothing lately. */
 export interface QuietStream {
   readonly view: StreamView
-  /** How much longer it must be quiet to count as silent; 0 if it does. */
+  /** How much longer it must stay quiet before its owner counts as dead; 0 if it does already. */
   readonly leftMs: number
 }
 
 interface Seen {
   last: number
-  /** How many polls in a row, but for the first, saw the same last record. */
+  /** Consecutive polls, excluding the first, that saw the same last record. */
   count: number
 }
 
 /**
- * Says which streams are quiet, and which have fallen silent. A living owner writes at least every three seconds.
+ * Detects dead owners. A live owner writes at least every three seconds.
  *
- * Looks are counted, not time. A node that was paused itself, whose clock jumped, or that had no NATS for a minute has seen
- * nothing, and concludes nothing.
+ * It counts polls, not elapsed time. A node that was paused, lost NATS or had its clock jump made no polls, so it cannot wrongly
+ * declare an owner dead.
  */
 export class Polls {
   readonly #needed: number
@@ -36,9 +36,9 @@ export class Polls {
   }
 
   /**
-   * Takes what a poll has seen, and returns the streams that are quiet.
+   * Takes a poll's result, and returns the quiet streams.
    *
-   * @param askedMs when it began, on a clock that never goes back. The answer may have taken a while.
+   * @param askedMs when the request was sent, on a monotonic clock. The response may have been slow.
    */
   poll(replicaStreams: readonly StreamView[], askedMs: number): QuietStream[] {
     if (askedMs - this.#askedMs > MAX_GAP_MS) this.#seen.clear()
@@ -54,7 +54,7 @@ export class Polls {
 
   #count({ home, last, isLed }: StreamView): number {
     const seen = this.#seen.get(home)
-    // Without a leader nothing can be written, so silence says nothing.
+    // A leaderless stream accepts no heartbeats, so its silence proves nothing.
     if (seen === undefined || seen.last !== last || !isLed) {
       this.#seen.set(home, { last, count: 0 })
       return 0
@@ -63,7 +63,7 @@ export class Polls {
     return seen.count
   }
 
-  /** A poll had no answer: the count begins anew. */
+  /** Resets all counts after a failed poll. */
   failed(): void {
     this.#seen.clear()
   }

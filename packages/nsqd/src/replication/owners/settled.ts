@@ -1,10 +1,10 @@
 import type { AdoptedStream } from '../stats.ts'
 
-/** How long an operator is told that it is over. */
+/** How long a settled stream stays in `/stats`. */
 const KEPT_MS = 3_600_000
 const MAX_KEPT = 20
 
-/** Adopted streams that owe nothing any more, the newest first. */
+/** Adopted streams that have been fully delivered, newest first. */
 export class SettledStreams {
   #replicaStreams: readonly { readonly atMs: number; readonly home: AdoptedStream }[] = []
 

@@ -13,36 +13,34 @@ import {
 import { EntryJoiner, type WholeEntry } from '../record/entries.ts'
 import { ENTRY, type HomeRecord } from '../record/record.ts'
 
-/** Where the messages of a stream go while it is read. */
+/** Receives the messages of a stream while it is read. */
 export interface BatchSink {
   /**
-   * Takes a batch of the topic with that epoch. Copies of older messages come again, cut into other batches.
+   * Takes a batch of the topic with that epoch. Messages that were copied forward arrive again, in different batches.
    *
-   * @param batch whole, as in a segment. Lent for the call.
-   * @param header of the batch. Lent for the call.
+   * @param batch complete, in segment format. It and `header` are valid only during the call.
    */
   take(topic: number, batch: Buffer, header: BatchHeader): void
-  /** Whatever was taken of the topic is no longer wanted. */
+  /** Discards the topic's batches. */
   drop(topic: number): void
-  /** Whatever was taken is no longer wanted: all is read anew. */
+  /** Discards all batches, because reading restarts. */
   clear(): void
 }
 
-/** What a stream says of one topic, beside its messages. */
+/** The metadata of one topic in a stream. */
 export interface TopicContents {
-  /** Without it there is no such topic, and its messages belong to nobody. It may come behind them. */
+  /** May arrive after the topic's messages. If it never does, the topic does not exist and its messages are dropped. */
   state: NamedState | undefined
-  /** What `settings.json` held; undefined if there was none. */
+  /** The content of `settings.json`; undefined if there was none. */
   settings: Buffer | undefined
   /** The last checkpoint of each channel. */
   readonly channels: Map<string, Buffer>
 }
 
 /**
- * Puts together what the next owner of a stream finds in it: the last word on each topic and channel, and every message.
+ * Replays a stream's records: collects the latest state of each topic and channel, and passes every message to the sink.
  *
- * An entry whose first part was purged comes as if it were whole. So each body is checked by what it holds, and is
- * passed over if it is none.
+ * An entry whose first fragment was purged looks complete. So each body is validated, and skipped if it is invalid.
  */
 export class Contents {
   /** The epochs of the topics of which a message was read. */
@@ -57,18 +55,18 @@ export class Contents {
   }
 
   /**
-   * By epoch. Of two with the same name the older one was deleted, and its owner died before it could say so: a topic that
-   * is made may overtake the end of another.
+   * By epoch. If two have the same name, the older one was deleted and the owner died before recording that: a topic's creation
+   * can overtake another's deletion.
    */
   get topics(): ReadonlyMap<number, TopicContents> {
     return this.#topics
   }
 
   /**
-   * Begins again, from the first record that is left.
+   * Resets the state in order to restart from the first remaining record.
    *
-   * This is necessary when a purge took what was to be read next. Otherwise a channel would come back whose making was
-   * read, and whose end was purged.
+   * This is needed when a purge has removed the next record. Otherwise a channel whose creation was read and whose deletion was
+   * purged would reappear.
    */
   clear(): void {
     this.#topics.clear()
@@ -77,7 +75,7 @@ export class Contents {
     this.#sink.clear()
   }
 
-  /** Takes the records in their order. */
+  /** Must be called in record order. */
   take(number: number, record: HomeRecord): void {
     for (const entry of this.#joiner.take(number, record)) this.#takeEntry(entry)
   }
@@ -91,7 +89,7 @@ export class Contents {
         this.#takeState(topic, body)
         break
       case ENTRY.settings:
-        // The record's bytes are lent.
+        // Copied, because the record's buffer is reused.
         if (areSettings(body)) this.#topic(topic).settings = Buffer.from(body)
         break
       case ENTRY.channel:
@@ -105,7 +103,7 @@ export class Contents {
         this.#sink.drop(topic)
         break
       default:
-      // Owner records say nothing of topics. Other kinds come with a format that this version does not adopt.
+      // Owner records do not affect topics. Unknown kinds occur only in formats that this version does not adopt.
     }
   }
 
@@ -127,7 +125,7 @@ export class Contents {
     const end = 1 + (body[0] ?? 0)
     const checkpoint = body.subarray(end)
     if (!isCheckpoint(checkpoint)) return
-    // The record's bytes are lent.
+    // Copied, because the record's buffer is reused.
     this.#topic(topic).channels.set(body.toString('latin1', 1, end), Buffer.from(checkpoint))
   }
 
@@ -136,7 +134,7 @@ export class Contents {
     contents.channels.delete(name)
     const { state } = contents
     if (state === undefined) return
-    // A channel that the state names and that has no checkpoint would be made again, as one that was damaged.
+    // A channel that is listed in the state but has no checkpoint would be treated as damaged and recreated.
     contents.state = { ...state, channels: state.channels.filter((known) => known !== name) }
   }
 

@@ -9,7 +9,7 @@ import {
 import { type HomeRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000
-/** A server that has just restarted takes a few seconds to serve reads, so a loss is believed only after this many tries. */
+/** A restarted server needs a few seconds to serve reads, so records count as lost only after this many attempts. */
 const TRIES_FOR_A_GAP = 4
 /** The same for the newest records, which a former leader lacks without knowing it. */
 const TRIES_FOR_THE_END = 30
@@ -24,25 +24,25 @@ export interface FeedWorld {
 
 export interface FedRecord {
   readonly number: number
-  /** As it is stored. */
+  /** The encoded record. */
   readonly bytes: Buffer
   readonly record: HomeRecord
 }
 
 /**
- * Reads the records of a stream in their order.
+ * Reads the records of a stream in order.
  *
  * Each page comes from one replica, which may lag or be damaged. What it lacks is recovered from the others.
  */
 export class Feed {
-  /** Of the records read so far. */
+  /** Bytes read so far. */
   bytes = 0
-  /** Numbers of records that no server has any more, though nobody purged them. */
+  /** Records that were not purged but are missing from every server. */
   readonly lost = new Holes()
   readonly #world: FeedWorld
   readonly #home: string
   readonly #signal: AbortSignal
-  /** Rejects once nobody reads any more. */
+  /** Rejects when reading ends. */
   #stopped: Promise<never> | undefined
   #triesWithLoss = 0
 
@@ -56,11 +56,11 @@ export class Feed {
   /**
    * The records `from`…`end`, exclusive, without those that were purged.
    *
-   * `anew` says that a purge took records that were to be read next. The next one is the first that is left, and what came before may
-   * no longer be true.
+   * Yields `'restart'` if a purge has removed the next record. Reading continues at the first remaining one, and the caller must
+   * discard what it has read.
    *
    * @param end the number of a record that was acknowledged.
-   * @throws {StreamGone}, or the reason to stop.
+   * @throws {StreamGone}, or the abort reason.
    */
   async *read(from: number, end: number): AsyncGenerator<FedRecord | 'anew'> {
     const signal = this.#signal
@@ -75,7 +75,7 @@ export class Feed {
       yield* this.#read(from, end)
     } finally {
       signal.removeEventListener('abort', stop)
-      // What was asked for ahead is not asked for again.
+      // Stops the retries of a prefetch.
       stop()
     }
   }
@@ -85,7 +85,7 @@ export class Feed {
     for (let next = from; next < end;) {
       const page = await (ahead ?? this.#page(next))
       const pageEnd = (page.at(-1)?.number ?? 0) + 1
-      // It arrives while this one is used.
+      // Prefetch the next page while this one is processed.
       ahead = next < pageEnd && pageEnd < end ? this.#page(pageEnd) : undefined
       let i = 0
       do {
@@ -101,7 +101,7 @@ export class Feed {
           yield found
           next += 1
         }
-        // This replica lacks more. Another one sends a whole page faster than single records are recovered.
+        // This replica lacks further records. Fetching the page from another is faster than recovering them one by one.
         if (own === undefined && next !== pageEnd && (page[i]?.number ?? Infinity) > next) {
           ahead = undefined
           break
@@ -112,7 +112,7 @@ export class Feed {
 
   #page(from: number): Promise<StoredRecord[]> {
     const page = this.#answer(() => this.#world.replicaStreams.read(this.#home, from))
-    // Nobody waits for it if reading ends before.
+    // A prefetched page is never awaited if reading ends first.
     page.catch(() => undefined)
     return page
   }
@@ -131,7 +131,7 @@ export class Feed {
     })
   }
 
-  /** Asks until there is an answer. */
+  /** Retries until there is a response. */
   async #answer<T>(ask: () => Promise<T>): Promise<T> {
     const { clock, note } = this.#world
     const stopped = this.#stopped!
@@ -144,7 +144,7 @@ export class Feed {
           note?.('warn', `cannot read stream ${this.#home} yet - ${(error as Error).message}`)
         }
       }
-      // Throws at once if this is to stop.
+      // Throws at once if reading has ended.
       await Promise.race([stopped, new Promise<void>((resolve) => clock.after(RETRY_MS, resolve))])
     }
   }

@@ -1,4 +1,4 @@
-// What becomes of the topics of a stream once they are read.
+// Writes the topics that were read from a stream to a data path.
 
 import path from 'node:path'
 
@@ -17,7 +17,7 @@ import { parseTopicName, type TopicName } from '@tsq/protocol'
 import type { Contents } from './contents.ts'
 import type { RestoredTopics } from './restored-topics.ts'
 
-/** Makes a folder with all topics. */
+/** Creates a folder with all topics. */
 export async function makeTopics(
   root: string,
   { topics }: Contents,
@@ -42,7 +42,7 @@ export async function makeTopics(
   }
 }
 
-/** Of two topics with the same name the older one was deleted, though its stream does not say so yet. */
+/** Of two topics with the same name, the older one was deleted, although the stream does not record that yet. */
 function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
   const epochs = new Map<TopicName, number>()
   for (const [epoch, { state }] of topics) {
@@ -53,11 +53,11 @@ function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
 }
 
 /**
- * Adds messages to the topics in a folder that their logs lack, and replaces checkpoints by later ones.
+ * Adds the messages that the local logs lack, and replaces checkpoints with later ones.
  *
- * The disk knows best which topics and channels there are, and how they are set: all of that was synced before the stream got it.
+ * The local disk is authoritative for topics, channels and settings, because it syncs them before they are replicated.
  *
- * @returns what was wrong with the logs.
+ * @returns the problems found in the logs.
  */
 export async function completeTopics(
   root: string,

@@ -11,13 +11,13 @@ export interface ReaderWorld extends FeedWorld {
   readonly files: LogFiles
 }
 
-/** Sees what is read, to know where everything stands. */
+/** Observes the records that are read, for example to index them. */
 export interface ReadingWatcher {
-  /** Records come in their order. */
+  /** Called in record order. */
   read(record: FedRecord): void
-  /** All is read anew, from the first record that is left. */
+  /** Reading restarts from the first remaining record. */
   clear(): void
-  /** All records are read and no topic has been changed yet. Throwing prevents that. */
+  /** Called after the last record and before any topic is changed. Throwing cancels the changes. */
   end?(contents: Contents): void
 }
 
@@ -32,9 +32,9 @@ interface Progress {
 }
 
 /**
- * Reads a stream into topics on disk. It can be stopped at any moment; what is then left of it is removed in the background.
+ * Restores a stream to topics on disk. It can be aborted at any time, and then removes its partial files in the background.
  *
- * The methods throw {@link StreamGone}, what the file system reports, or the reason to stop. They wait for NATS until then.
+ * The methods retry NATS without a timeout. They throw {@link StreamGone}, file system errors or the abort reason.
  */
 export class StreamReader {
   readonly #home: string
@@ -52,12 +52,12 @@ export class StreamReader {
     this.#feed = new Feed(world, home, signal)
   }
 
-  /** How much has been read. */
+  /** Bytes read so far. */
   get bytes(): number {
     return this.#feed.bytes
   }
 
-  /** Numbers of records that no server has any more, though nobody purged them; ends are exclusive. */
+  /** Ranges of records (end exclusive) that were not purged but are missing from every server. */
   get lost(): readonly (readonly [from: number, to: number])[] {
     return this.#feed.lost.ranges()
   }
@@ -80,10 +80,10 @@ export class StreamReader {
   }
 
   /**
-   * Makes a data path with all topics of the stream, which a broker opens as after a restart.
+   * Creates a data path with all topics of the stream, which a broker can open as after a restart.
    *
-   * @param folder of the data path. Replaced once the new one is whole.
-   * @param end the number behind the last record.
+   * @param folder the data path. It is replaced only once the new one is complete.
+   * @param end the record to stop at, exclusive.
    */
   async readInto(folder: string, end: number): Promise<void> {
     const { files } = this.#world
@@ -96,12 +96,12 @@ export class StreamReader {
   }
 
   /**
-   * Adds to the topics of a data path what a power cut took from them. They must not be open.
+   * Restores to the topics of a data path what they lost in a power cut. They must be closed.
    *
-   * @param folder of the data path.
-   * @param from the first record that it may not have.
-   * @param end the number behind the last record.
-   * @returns what was wrong with the topics.
+   * @param folder the data path.
+   * @param from the first record that it may lack.
+   * @param end the record to stop at, exclusive.
+   * @returns the problems found in the topics.
    */
   complete(folder: string, from: number, end: number): Promise<readonly string[]> {
     const { files } = this.#world
@@ -111,7 +111,7 @@ export class StreamReader {
     )
   }
 
-  /** @param parent where a folder is made for what is not whole yet. */
+  /** @param parent where the scratch folder is created. */
   async #read<T>(
     parent: string,
     from: number,
@@ -144,7 +144,7 @@ export class StreamReader {
 
   async #readUpTo(progress: Progress, end: number): Promise<void> {
     const { contents, topics, slicer, scratch } = progress
-    // Now, since the logs may leave the disk no room for a folder.
+    // Created first, because the logs may fill the disk.
     this.#world.files.makeFolder(path.join(scratch, 'whole', 'topics'))
     for await (const found of this.#feed.read(progress.next, end)) {
       if (found === 'anew') {
@@ -168,7 +168,7 @@ export class StreamReader {
     this.#progress = undefined
   }
 
-  /** What is left of an earlier try may still be on its way out. */
+  /** The folder of an earlier attempt may still be being deleted. */
   #unusedFolder(parent: string): string {
     const used = this.#world.files.list(parent)
     let number = 0

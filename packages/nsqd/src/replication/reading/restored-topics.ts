@@ -11,9 +11,9 @@ import {
 
 import type { BatchSink } from './contents.ts'
 
-/** Small ones, since a broker reads the last segment of each topic completely when it opens it. */
+/** Small, because a broker scans the last segment of each topic when it opens it. */
 const SEGMENT_BYTES = 8 * 1024 * 1024
-/** So much of all topics together waits to be written. */
+/** The write buffer, for all topics together. */
 const WAITING_BYTES = 8 * 1024 * 1024
 
 /** The messages of a stream while it is read, with a log for each topic. */
@@ -21,12 +21,12 @@ export class RestoredTopics implements BatchSink {
   readonly #folder: string
   readonly #context: ReturnType<typeof draftContext>
   readonly #logs = new Map<number, RestoredLog>()
-  /** Those that were added to since all was written. */
+  /** The logs with buffered batches. */
   readonly #waiting = new Set<RestoredLog>()
   #waitingBytes = 0
   #made = 0
 
-  /** @param folder where the logs are made. Whatever is left in it can be removed. */
+  /** @param folder a scratch folder for the logs. */
   constructor(folder: string, world: { files: LogFiles; clock: Clock }) {
     this.#folder = folder
     this.#context = draftContext({ ...world, maxBytesPerFile: SEGMENT_BYTES })
@@ -68,7 +68,7 @@ export class RestoredTopics implements BatchSink {
     for (const topic of this.#logs.keys()) this.drop(topic)
   }
 
-  /** Writes what was taken, if it is much. @throws what the file system reports, or the reason to stop. */
+  /** Flushes the logs if the write buffer is full. @throws file system errors or the abort reason. */
   async relieve(slicer: TimeSlicer): Promise<void> {
     if (this.#waitingBytes < WAITING_BYTES) return
     for (const log of this.#waiting) {

@@ -1,6 +1,6 @@
 import { type EntryKind, RecordBuffer } from './record.ts'
 
-/** Whom to tell that a topic's messages below `end` are in the stream. */
+/** Notifies `copy` once its topic's messages below `end` are acknowledged. */
 export interface Mark {
   readonly copy: Acknowledged
   end: number
@@ -10,7 +10,7 @@ export interface Acknowledged {
   acked(end: number): void
 }
 
-/** A record that is being filled, and who waits for it. It is used again for later ones. */
+/** A record that is being filled, with the callbacks that await it. Drafts are reused. */
 export class Draft {
   readonly record: RecordBuffer
   /** Bytes of all bodies. */
@@ -46,7 +46,7 @@ export class Draft {
     this.#waiting.push(tell)
   }
 
-  /** The record is in the stream. */
+  /** Notifies the waiters and resets the draft. */
   acked(): void {
     for (const { copy, end } of this.#marks) copy.acked(end)
     const waiting = this.#waiting

@@ -9,42 +9,41 @@ interface Unfinished {
   bytes: number
 }
 
-/** An entry as it was before it was cut. */
+/** An entry reassembled from its fragments. */
 export interface WholeEntry {
   /** May be one that this version does not know. */
   readonly kind: number
   readonly topic: number
   readonly body: Buffer
-  /** How long the body is, also where only its beginning was kept. */
+  /** The full length of the body, even if only its start was kept. */
   readonly bytes: number
   /** The number of the record in which it begins. */
   readonly begunIn: number
 }
 
 /**
- * Joins entries that were cut. One that was left unfinished when its term ended is dropped.
+ * Reassembles fragmented entries. An entry that is incomplete at the end of its term is dropped.
  *
- * Where the first part is missing, because its record was purged, the rest comes as if it were whole. So every body must be
- * checked by what it holds.
+ * If the first fragment was purged, the rest looks like a complete entry. Callers must therefore validate every body.
  */
 export class EntryJoiner {
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #keptBytes: number
   #term = 0
 
-  /** @param keptBytes of an entry that was cut, this much of its beginning is kept. */
+  /** @param keptBytes how much of the start of a fragmented entry to keep. */
   constructor(keptBytes = Infinity) {
     this.#keptBytes = keptBytes
   }
 
-  /** The first record with a part of an entry that is not whole yet; Infinity where there is none. */
+  /** The first record with a fragment of an incomplete entry; Infinity if there is none. */
   get firstUnfinished(): number {
     let first = Infinity
     for (const { begunIn } of this.#unfinished.values()) first = Math.min(first, begunIn)
     return first
   }
 
-  /** The entries that end in this record, in order. Their bodies are lent, unless they had to be joined. */
+  /** The entries that end in this record, in order. Unfragmented bodies share the record's buffer. */
   *take(number: number, record: HomeRecord): Iterable<WholeEntry> {
     if (record.term !== this.#term) this.#unfinished.clear()
     this.#term = record.term
@@ -61,7 +60,7 @@ export class EntryJoiner {
       return { kind, topic, body, bytes: body.length, begunIn: number }
     }
     const entry = begun ?? { begunIn: number, parts: [], bytes: 0 }
-    // The record's bytes may be used again before the rest comes.
+    // The record's buffer may be reused before the next fragment arrives.
     const missing = Math.max(this.#keptBytes - entry.bytes, 0)
     entry.parts.push(Buffer.from(body.subarray(0, missing)))
     entry.bytes += body.length
@@ -75,12 +74,12 @@ export class EntryJoiner {
   }
 }
 
-/** What stands before the checkpoint in the entry of a channel: length(uint8) name. */
+/** The prefix of the checkpoint in a channel entry: length(uint8) name. */
 export function channelHead(name: string): Buffer {
   return Buffer.concat([Buffer.of(name.length), Buffer.from(name, 'latin1')])
 }
 
-/** The name in the entry of a channel; undefined where it is none, as in the rest of a cut one whose beginning was purged. */
+/** The name in a channel entry; undefined if it is invalid, as in an entry whose first fragment was purged. */
 export function channelNameIn(body: Buffer): string | undefined {
   const name = body.toString('latin1', 1, 1 + (body[0] ?? 0))
   return isValidName(name) ? name : undefined

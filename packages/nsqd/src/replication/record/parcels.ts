@@ -6,19 +6,18 @@ interface Parcel {
   readonly topic: number
   readonly body: Buffer
   readonly mark: Mark | undefined
-  /** The draft that must have left before: it may have earlier entries of the topic. */
+  /** The number of the draft that must be sent first, because it may hold earlier entries of the topic. */
   readonly after: number
-  /** How much has left. */
   sentBytes: number
   readonly waiting: (() => void)[]
 }
 
 /**
- * Entries too large to leave in one go, and those that wait behind them so that each topic's entries keep their order. A part
- * of each topic leaves at a time.
+ * Queues entries that are too large for one fragment, and later entries of the same topic so that their order is kept. Each
+ * record carries at most one fragment's worth of each topic's queue.
  *
- * Batches pass a large checkpoint, and whatever waits behind it: otherwise publishers would wait for megabytes. Nothing else
- * passes anything. A pause that passed the making of the first channel, for example, would take its messages.
+ * Batches may overtake a large checkpoint and the entries queued behind it, or publishers would wait for megabytes. Nothing else
+ * is reordered. For example, a pause that overtook the creation of the first channel would take that channel's messages away.
  */
 export class Parcels {
   readonly #byTopic = new Map<number, Parcel[]>()
@@ -33,7 +32,7 @@ export class Parcels {
     return this.#byTopic.size === 0
   }
 
-  /** Whether an entry that comes now must wait behind others of its topic. */
+  /** Whether a new entry must queue behind others of its topic. */
   holdsBack(kind: EntryKind, topic: number): boolean {
     const queue = this.#byTopic.get(topic)
     if (queue === undefined) return false
@@ -56,7 +55,7 @@ export class Parcels {
     else queue.push(parcel)
   }
 
-  /** Calls back once everything that waits now has been acknowledged. Returns how many calls there will be. */
+  /** Calls back for each queued entry once it is acknowledged. Returns how many calls there will be. */
   whenAcked(tell: () => void): number {
     let calls = 0
     for (const queue of this.#byTopic.values()) {
@@ -67,14 +66,14 @@ export class Parcels {
   }
 
   /**
-   * Fills a record with a part of each topic, as far as there is room.
+   * Adds a fragment of each topic to a record, while there is room.
    *
-   * @param sent the last draft that has left.
+   * @param sent the number of the last draft that was sent.
    */
   fill(draft: Draft, sent: number): void {
     for (const [topic, queue] of Array.from(this.#byTopic)) {
       if (draft.record.room <= 0) return
-      // Topics that got their part go behind the others.
+      // Round robin: a topic that was served moves to the back.
       this.#byTopic.delete(topic)
       this.#sendSome(draft, sent, queue, () => queue[0])
       if (queue.length === 0) continue
@@ -84,7 +83,7 @@ export class Parcels {
     }
   }
 
-  /** Moves parcels into the record, in the order that `next` names them, up to the size of a part. */
+  /** Moves entries into the record in the order that `next` returns them, up to one fragment's size. */
   #sendSome(draft: Draft, sent: number, queue: Parcel[], next: () => Parcel | undefined): void {
     let budget = this.#partBytes
     for (let parcel = next(); parcel !== undefined; parcel = next()) {
@@ -103,7 +102,7 @@ export class Parcels {
     }
   }
 
-  /** Whether batches may pass all that waits. */
+  /** Whether batches may overtake the whole queue. */
   #isPassable(queue: Parcel[]): boolean {
     return this.#isLargeCheckpoint(queue[0]!) && queue.every(({ kind }) => kind !== ENTRY.batch)
   }

@@ -1,20 +1,20 @@
-// What a node's stream is made of: records, each with what one or more turns of the event loop brought.
+// The record format of replica streams. A record holds the entries of one or more event-loop turns.
 //
 // record => magic("TSQR") crc(uint32) version(uint8 = 1) reserved(3 bytes) term(uint32) writer(8 bytes) entry*
 // entry  => kind(uint8) more(uint8) reserved(uint16) topic(uint32) bytes(uint32) body
 //
-// The CRC is CRC-32C over everything behind itself. `writer` is random for each process and stream: it tells one's own record
-// from another's. `topic` is the epoch of the topic on the node that made the stream; 0 where no topic is meant.
+// The CRC is CRC-32C over all following bytes. `writer` is random for each term, so that an owner can recognize its records.
+// `topic` is the topic's epoch on the node that created the stream, or 0 if the entry has no topic.
 //
-// With `more` the body goes on in the next entry of this kind and topic, maybe in a later record, with entries of other topics
-// in between.
+// With `more`, the body continues in the next entry of the same kind and topic. That may be in a later record, and entries of
+// other topics may come in between.
 
 import { crc32c } from '@node-rs/crc32'
 import { readUint32, writeUint32 } from '@tsq/protocol'
 
 export const RECORD_HEADER_BYTES = 24
 export const ENTRY_HEADER_BYTES = 12
-/** Longer bodies are cut, so that one large message does not hold up the rest. */
+/** Longer bodies are fragmented, so that one large message does not delay the others. */
 export const MAX_PART_BYTES = 256 * 1024
 
 const MAGIC = 0x54535152
@@ -29,13 +29,13 @@ const MORE_OFFSET = 1
 const TOPIC_OFFSET = 4
 const BYTES_OFFSET = 8
 
-/** What an entry is. Numbers are never given a second meaning. */
+/** Entry kinds. Numbers are never reused. */
 export const ENTRY = {
-  /** A term begins, or epochs are reserved. */
+  /** An owner record that starts a term or updates it, for example to reserve epochs. */
   owner: 1,
-  /** An orderly stop; the last of its term. */
+  /** The owner record of a graceful shutdown. It ends the term. */
   stopped: 2,
-  /** What `topic.json` holds. */
+  /** The content of `topic.json`. */
   topic: 3,
   /** A batch, as in a segment. */
   batch: 4,
@@ -43,13 +43,13 @@ export const ENTRY = {
   channel: 5,
   channelGone: 6,
   topicGone: 7,
-  /** What `settings.json` holds. */
+  /** The content of `settings.json`. */
   settings: 8,
 } as const
 
 export type EntryKind = (typeof ENTRY)[keyof typeof ENTRY]
 
-/** A record that is being filled. Its memory is used again for later ones. */
+/** A record that is being filled. Its buffer is reused. */
 export class RecordBuffer {
   readonly #bytes: Buffer
   #length = RECORD_HEADER_BYTES
@@ -63,7 +63,7 @@ export class RecordBuffer {
     return this.#length === RECORD_HEADER_BYTES
   }
 
-  /** Bytes that the body of another entry may have. Negative if there is no room for one at all. */
+  /** The largest body that still fits. Negative if not even an entry header does. */
   get room(): number {
     return this.#bytes.length - this.#length - ENTRY_HEADER_BYTES
   }
@@ -77,7 +77,7 @@ export class RecordBuffer {
    *
    * @param parts at most {@link room} bytes together.
    * @throws {RangeError} for more.
-   * @param isMore whether the body goes on in a later entry.
+   * @param isMore whether the body continues in a later entry.
    */
   add(kind: EntryKind, topic: number, parts: readonly Uint8Array[], isMore: boolean): void {
     const bytes = this.#bytes
@@ -96,7 +96,7 @@ export class RecordBuffer {
     this.#length = at
   }
 
-  /** The whole record. It is lent until {@link clear}. */
+  /** The encoded record, valid until {@link clear}. */
   finish(term: number, writer: Uint8Array): Buffer {
     const record = this.#bytes.subarray(0, this.#length)
     writeUint32(record, 0, MAGIC)
@@ -109,7 +109,7 @@ export class RecordBuffer {
   }
 }
 
-/** A record as it was read. Bodies are parts of its bytes. */
+/** A decoded record. The bodies share its buffer. */
 export interface HomeRecord {
   readonly term: number
   readonly writer: Buffer
@@ -124,14 +124,14 @@ export interface Entry {
   readonly isMore: boolean
 }
 
-/** Whether both begin with the same header, that is, are one record. */
+/** Compares the headers, which identify a record. */
 export function isSameRecord(a: Uint8Array, b: Uint8Array): boolean {
   return (
     Buffer.compare(a.subarray(0, RECORD_HEADER_BYTES), b.subarray(0, RECORD_HEADER_BYTES)) === 0
   )
 }
 
-/** Takes a record apart; undefined where it is none, or damaged. */
+/** Decodes a record; undefined if it is invalid or damaged. */
 export function readRecord(bytes: Buffer): HomeRecord | undefined {
   if (bytes.length < RECORD_HEADER_BYTES || readUint32(bytes, 0) !== MAGIC) return undefined
   if (readUint32(bytes, CRC_OFFSET) !== crc32c(bytes.subarray(CHECKED_OFFSET))) return undefined

@@ -3,50 +3,49 @@ import type { Clock } from '@tsq/broker'
 import { StreamGone, type StoredRecord } from './replica-streams.ts'
 import { isSameRecord } from '../record/record.ts'
 
-/** An answer takes this long at most; a server that leads a stream anew takes 8 s, and is asked again. */
+/** The timeout of one request. Electing a stream leader takes up to 8 s, which the retries cover. */
 const ANSWER_MS = 2_000
-/** Tries begin this far apart at least. While servers elect a leader nobody answers, and each wait adds to that of publishers. */
+/** The retry interval. Short, because nothing responds during an election and every delay adds to the publishers' wait. */
 const RETRY_MS = 1_000
-/** After this long without success another server is tried: one cut off from its cluster keeps its connections open. */
+/** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
 const RECONNECT_MS = 5_000
 
 /** What a writer needs of a replica stream. */
 export interface RecordStream {
   /**
-   * Appends a record behind number `last`, and only there. Returns its number, or undefined where something else stands there.
+   * Appends a record only if `last` is the stream's last record. Returns its number, or undefined on a conflict.
    *
-   * @throws when there is no answer: the record may be there, or arrive later.
+   * @throws if there is no response. The record may have been stored, or may be stored later.
    */
   append(record: Uint8Array, last: number): Promise<number | undefined>
   /**
-   * The first record from that number on, from whoever leads the stream; undefined where there is none yet. Those between were
-   * purged.
+   * The first record at or after `number`; undefined if there is none yet. Any records skipped have been purged.
    *
-   * @throws {StreamGone}, or when there is no answer.
+   * @throws {StreamGone}, or if there is no response.
    */
   firstFrom(number: number): Promise<StoredRecord | undefined>
   /** Tries another server. */
   reconnect(): void
 }
 
-/** Somebody else writes this stream now. Nothing more may be written to it. */
+/** Another node owns the stream now, so nothing more may be written to it. */
 export class StreamLost extends Error {
   override readonly name = 'StreamLost'
 }
 
 /**
- * Writes the records of a stream, one at a time, each behind the last that was acknowledged.
+ * Appends records one at a time, each on the condition that it directly follows the last acknowledged one.
  *
  *   [owner A][record][record][record]
  *                              last ──► the next one expects to stand right behind it
  *
- * That is the fence: once another has put an owner record there, nothing of ours finds its place any more. With several
- * records under way the second could still find one, behind the other's, and be acknowledged though nobody reads it.
+ * This is the fence: once another node has appended its owner record, the condition fails for all of ours. With two records in
+ * flight, the second could still fit after the new owner's record, and be acknowledged although no node will read it.
  */
 export class Chain {
   readonly #stream: RecordStream
   readonly #clock: Clock
-  /** The number of the last record that is known to be there. */
+  /** The last record that is known to be stored. */
   #last: number
   #isWriting = false
   #isLost = false
@@ -62,17 +61,17 @@ export class Chain {
     return this.#last
   }
 
-  /** Tries no longer to write the record that is under way. It may still arrive. */
+  /** Stops retrying the record in flight. It may still be stored. */
   close(): void {
     this.#isClosed = true
   }
 
   /**
-   * Resolves once the record is acknowledged, however long that takes.
+   * Resolves once the record is acknowledged. There is no timeout.
    *
-   * @param record lent until then.
-   * @param isClaim whether a term begins with it. Then there is no use in waiting for a stream that was deleted.
-   * @throws {StreamLost} when another has taken the stream: the record is not in it. Or when this is closed.
+   * @param record must not change until then.
+   * @param isClaim whether the record starts a term. A claim fails at once if the stream has been deleted.
+   * @throws {StreamLost} if another node has claimed the stream, which then lacks the record, or after {@link close}.
    */
   async write(record: Uint8Array, isClaim = false): Promise<void> {
     if (this.#isLost) throw new StreamLost('the replica stream belongs to another')
@@ -94,12 +93,12 @@ export class Chain {
       while (!this.#isClosed) {
         const triedMs = clock.now()
         const outcome = await this.#try(record, timeoutMs)
-        // If it only takes long, the first copy is there by then, and is found.
+        // If the first attempt was merely slow, the next one finds its record.
         timeoutMs = RETRY_MS
         if (outcome === 'there') return
         if (outcome === 'gone') {
           if (isClaim) throw new StreamLost('the replica stream was deleted')
-          // Another server would say the same.
+          // Switching servers would not help.
           cancelReconnect?.()
           cancelReconnect = this.#reconnectAfter(RECONNECT_MS)
         }
@@ -113,7 +112,7 @@ export class Chain {
     throw new StreamLost('the replica stream was given up')
   }
 
-  /** Not between two tries: one takes seconds without an answer. */
+  /** Runs on its own timer, because an attempt without a response takes seconds. */
   #reconnectAfter(ms: number): () => void {
     let cancel = this.#clock.after(Math.max(ms, 0), () => {
       this.#stream.reconnect()
@@ -131,7 +130,7 @@ export class Chain {
         return 'there'
       }
     } catch {
-      // It may have arrived all the same. Perhaps nobody leads the stream, so that nobody answers this either.
+      // The record may have been stored anyway. Use a short timeout for the check, since the stream may have no leader.
       findMs = RETRY_MS
     }
     let found: StoredRecord | undefined
@@ -141,7 +140,7 @@ export class Chain {
       return error instanceof StreamGone ? 'gone' : 'unknown'
     }
     if (found === undefined) return 'unknown'
-    // Records behind the place are another's too, who has purged what stood there.
+    // A later record also means a new owner, which has purged the record at the expected position.
     if (found.number !== place || !isSameRecord(found.record, record)) {
       this.#isLost = true
       throw new StreamLost('another has taken the replica stream')

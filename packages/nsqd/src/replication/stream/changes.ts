@@ -4,7 +4,7 @@ import { channelHead } from '../record/entries.ts'
 import type { Kept, Outgoing } from '../compaction/kept.ts'
 import { ENTRY } from '../record/record.ts'
 
-/** Topics and channels to state, by their names alone: how they stand is asked when it is written. */
+/** The topics and channels that must be rewritten. Holds only their names, and reads their state when it writes them. */
 export class Changes {
   /** The channels by their topic's epoch. */
   readonly #topics = new Map<number, Set<string>>()
@@ -31,7 +31,7 @@ export class Changes {
     }
   }
 
-  /** States everything, also what is added meanwhile. What is gone is stated as gone. */
+  /** Writes all of them, including those added meanwhile. Deleted ones are written as deletions. */
   *state(kept: Kept, outgoing: Outgoing): Steps<void> {
     for (const [epoch, channels] of this.#topics) {
       this.#topics.delete(epoch)
@@ -43,7 +43,7 @@ export class Changes {
       for (const name of channels) {
         if ([...topic.channels].includes(name)) {
           const checkpoint = yield* topic.checkpoint(name)
-          // Otherwise the channel has just stated itself.
+          // Undefined means that the channel has just replicated a newer checkpoint.
           if (checkpoint !== undefined) {
             outgoing.add(ENTRY.channel, epoch, [channelHead(name), ...checkpoint])
           }
@@ -52,11 +52,11 @@ export class Changes {
         }
         yield
       }
-      // Deleted meanwhile, it has said so itself, and would be back.
+      // A topic that was deleted meanwhile has written its deletion, and this would bring it back.
       if (kept.find(epoch) === undefined) continue
       const settings = topic.settings()
       if (settings !== undefined) outgoing.add(ENTRY.settings, epoch, [settings])
-      // Last, since it names them: one that is named and not there would begin with the oldest message.
+      // Written last, because it lists the channels: a listed channel without a checkpoint would start at the oldest message.
       outgoing.add(ENTRY.topic, epoch, [topic.state()])
       yield
     }

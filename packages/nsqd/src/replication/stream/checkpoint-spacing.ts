@@ -13,9 +13,8 @@ interface Rest {
 }
 
 /**
- * Keeps large checkpoints of a channel apart: one of n bytes is followed by the next no sooner than n / 1 MiB s. Otherwise a
- * channel with a million unsettled messages would take the room of all others. Only routine ones wait: nobody is told that a
- * channel is paused before the stream knows it, for example.
+ * Limits a channel's large checkpoints to 1 MiB per second. Otherwise a channel with a million unfinished messages would starve
+ * the others. Only routine checkpoints are delayed; a pause, for example, is confirmed only once the stream has it.
  */
 export class CheckpointSpacing {
   readonly #clock: Clock
@@ -30,7 +29,7 @@ export class CheckpointSpacing {
     this.#rests.set(keyOf(epoch, name), { epoch, name, untilMs, isLate: false })
   }
 
-  /** Whether a checkpoint comes too early. Its channel is then among the {@link addDue} ones later. */
+  /** Whether a checkpoint is too early. If so, {@link addDue} reports its channel later. */
   holdsBack(epoch: number, name: string): boolean {
     const rest = this.#rests.get(keyOf(epoch, name))
     if (rest === undefined || this.#clock.now() >= rest.untilMs) return false

@@ -1,4 +1,4 @@
-// Hot: takes every batch that is published to a copied topic.
+// Hot: takes every batch that is published to a replicated topic.
 
 import {
   BATCH_HEADER_BYTES,
@@ -15,19 +15,19 @@ import { channelHead } from '../record/entries.ts'
 import type { StreamWriter } from './writer.ts'
 import { ENTRY } from '../record/record.ts'
 
-/** How many failed ranges are remembered for publishers that have not been told yet. */
+/** How many failed ranges are remembered for publishers that have not been notified yet. */
 const MAX_FAILED_RANGES = 1_024
 
 const header = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES)
 
-/** The copy of one topic in a stream. */
+/** Replicates one topic to a stream. */
 export class CopiedTopic implements TopicCopy, Acknowledged {
   ackedSequence = Infinity
   readonly endAtStart: number
   #writer: StreamWriter
   readonly #epoch: number
   readonly #events: CopyEvents
-  /** The end of what was taken. */
+  /** The sequence number after the last message passed to the writer. */
   #takenSequence = 0
   readonly #failed = new Holes()
   #failure: PublishFailure | undefined
@@ -40,7 +40,7 @@ export class CopiedTopic implements TopicCopy, Acknowledged {
     writer.join(this)
   }
 
-  /** The old stream is gone. What waited for it has failed. */
+  /** Switches to a replacement stream. Publishes that waited for the old one have failed. */
   moveTo(writer: StreamWriter): void {
     this.#writer = writer
     writer.join(this)
@@ -64,19 +64,19 @@ export class CopiedTopic implements TopicCopy, Acknowledged {
       this.#takenSequence = end
       this.#writer.put(ENTRY.batch, this.#epoch, [header, frames], { copy: this, end })
     }
-    // They were published before publishes were refused, and committed after all others had failed.
+    // These were accepted before the refusal began, and committed after the other waiting publishes had failed.
     if (this.#writer.isRefusing) this.fail(this.#writer.refusal!)
   }
 
   /** The messages below `end` are in the stream. */
   acked(end: number): void {
-    // Otherwise they had failed before.
+    // These messages have been reported as failed already.
     if (end <= this.ackedSequence) return
     this.ackedSequence = end === this.#takenSequence ? Infinity : end
     this.#events.onAcked()
   }
 
-  /** Fails the messages that wait, and returns how many. They may still be written later. */
+  /** Fails the unacknowledged messages and returns their count. They may still be written later. */
   fail(reason: string): number {
     if (this.ackedSequence === Infinity) return 0
     const count = this.#takenSequence - this.ackedSequence

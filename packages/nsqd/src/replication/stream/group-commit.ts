@@ -11,7 +11,7 @@ const MAX_WAIT_MS = 10
 const MIN_ROUND_TRIP_MS = 0.5
 /** Message sizes vary, so this much of the expected bytes is enough. */
 const ENOUGH = 0.8
-/** After a wait in vain, this many records go without one. */
+/** After a wait has timed out, this many records are sent without waiting. */
 const BACKOFF_RECORDS = 4
 
 /** Decides whether the next record should wait for more publishes. */

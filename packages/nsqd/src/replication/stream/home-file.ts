@@ -1,9 +1,9 @@
-// topics/.home: which stream a data path has, and the ledger of that stream. Lines of JSON:
+// `topics/.home` records a data path's replica stream and the index of that stream, as lines of JSON:
 //
 // file => stream topic* stretch* crc
 //
-// The last line is the CRC-32C of everything before it. A wrong `record` would lose messages.
-// It goes as far as `record`. The own disk may have lost what stands behind, for it was not synced yet.
+// The last line is the CRC-32C of everything before it, since a wrong `record` would lose messages. The purge ranges end at
+// `record`, because the local disk may not have synced the content of later records.
 
 import { crc32c } from '@node-rs/crc32'
 import { type Clock, doAll, isFull, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
@@ -16,33 +16,32 @@ const INTERVAL_MS = 5_000
 /** How soon a new topic or channel is saved. Until then a crash and a takeover would duplicate its messages. */
 const SOON_MS = 250
 const VERSION = 1
-/** While the own disk syncs nothing, more of them are of no use. */
+/** Bounds the marks that accumulate while the local disk is not syncing. */
 const MAX_MARKS = 100
 
 export interface HomeFileParts {
   readonly files: LogFiles
   readonly clock: Clock
   readonly file: string
-  /** Checkpoints are on the own disk after twice this time. */
+  /** Checkpoints reach the local disk within twice this time. */
   readonly syncTimeoutMs: number
-  /** What the stream is a copy of. */
   readonly kept: Pick<Kept, 'topics'>
-  /** Told why the file could not be written. It is tried again. */
+  /** Called when the file could not be written. The write is retried. */
   onFailure(error: unknown): void
 }
 
-/** What the file says. */
+/** The content of the file. */
 export interface KnownStream {
   readonly home: string
-  /** Tells the data path from all others. */
+  /** A random id of the data path. */
   readonly key: string
-  /** `--replicated-topics` as the stream knows it; undefined in files of older versions. */
+  /** The `--replicated-topics` that the stream was written with; undefined in files of older versions. */
   readonly patterns: string | undefined
   /** The term of the run that wrote the file; undefined in files of older versions. */
   readonly term?: number | undefined
-  /** The own disk has all that stands in records up to this one. */
+  /** The local disk has synced the content of all records up to this one. */
   readonly record: number
-  /** Has to be given all records behind that one. */
+  /** The caller must add the records after `record`. */
   readonly ledger: Ledger
 }
 
@@ -75,12 +74,12 @@ interface SavedStretch {
   readonly messages: readonly (readonly [epoch: number, ranges: readonly Messages[]])[]
 }
 
-/** Keeps the file of a stream up to date. */
+/** Keeps `.home` up to date. */
 export class HomeFile {
   readonly #parts: HomeFileParts
   readonly #home: KnownStream
   readonly #slicer: TimeSlicer
-  /** How far the stream was whole, and when, oldest first. */
+  /** Samples of the last record with only complete entries, oldest first. */
   #marks: { readonly ms: number; readonly record: number }[] = []
   #record: number
   /** `ledger.revision` when the last write began. */
@@ -96,7 +95,7 @@ export class HomeFile {
     this.#slicer = new TimeSlicer(parts.clock)
   }
 
-  /** As in the file. Records behind this one must not be purged. */
+  /** The value in the file. Later records must not be purged. */
   get record(): number {
     return this.#record
   }
@@ -116,13 +115,13 @@ export class HomeFile {
     this.#replaceIfRoom(isSynced ? this.#home.ledger.endStretch() : this.#record)
   }
 
-  /** Writes nothing more: the stream belongs to another. */
+  /** Stops writing the file, because the stream has been lost. */
   abandon(): void {
     this.#slicer.stop()
     this.#cancel?.()
   }
 
-  /** Writes the file early if the ledger has new topics or channels. */
+  /** Writes the file early if the index has new topics or channels. */
   refresh(): void {
     if (!this.#isIdle || this.#revision === this.#home.ledger.revision) return
     this.#cancel?.()
@@ -148,7 +147,7 @@ export class HomeFile {
     this.#later()
   }
 
-  /** The last record of which the own disk has everything. Messages were written there before they were in the stream. */
+  /** The last record whose content the local disk has synced. Messages are written locally before they are replicated. */
   #syncedRecord(): number {
     const { clock, syncTimeoutMs } = this.#parts
     const now = clock.now()
@@ -253,7 +252,7 @@ async function synced(files: LogFiles, file: string): Promise<void> {
   }
 }
 
-/** Reads the file; undefined where there is none, or it is damaged. @param ledger to be filled. */
+/** Returns undefined if the file is missing or damaged. @param streamIndex is filled from the file. */
 export function readHomeFile(
   files: LogFiles,
   file: string,

@@ -21,7 +21,7 @@ import type { OwnerStatement } from '../owners/owner.ts'
 import { type Coverage, coverageOf } from '../restart/coverage.ts'
 import { InitialSync } from '../compaction/initial-sync.ts'
 
-/** What fails every few seconds, as on a full disk, is in the log this often. */
+/** A recurring failure, such as a full disk, is logged at this interval. */
 const REPORT_AGAIN_MS = 600_000
 /** Enough for a NATS election. A shutdown has 30 s in all, whatever `--quorum-timeout` is. */
 const MAX_STOP_MS = 8_000
@@ -35,7 +35,7 @@ export interface StreamWorld {
   readonly turn: Turn
   readonly files: LogFiles
   readonly recordBytes: number
-  /** Smaller ones for tests. */
+  /** Tests set smaller ones. */
   readonly partBytes?: number
   readonly limits?: Limits
   readonly quorumTimeoutMs: number
@@ -44,9 +44,9 @@ export interface StreamWorld {
   readonly note: Note
 }
 
-/** Where it is written down how far a stream and the disk agree. */
+/** Where `.home` is written, and its initial values. */
 export interface HomePlace {
-  /** Of the data path. */
+  /** The id of the data path. */
   readonly key: string
   /** `--replicated-topics` */
   readonly patterns: string
@@ -55,20 +55,20 @@ export interface HomePlace {
   readonly file: string
 }
 
-/** A stream that this node owns, and all that keeps it whole and small: its own one, or that of a dead node. */
+/** One term as the owner of a stream (the node's own, an adopted one or a shard's): writer, initial sync and compaction. */
 export class OwnedStream {
   readonly name: string
   readonly writer: StreamWriter
-  /** Somebody else owns the stream now. */
+  /** Called when another node has claimed the stream. */
   onLost: (() => void) | undefined
   /** Set before {@link begin} if the stream has unreadable records. Nothing is purged from it then. */
   isPreserved = false
-  /** A record has been acknowledged. */
+  /** Called after each acknowledged record. */
   onRecord: (() => void) | undefined
   readonly #world: StreamWorld
   readonly #statement: () => OwnerStatement
   readonly #slicer: TimeSlicer
-  /** Records that were written before the ledger was there. */
+  /** Records that were acknowledged before {@link begin} provided the index. */
   #early: [number: number, record: Buffer][] = []
   #ledger: Ledger | undefined
   #kept: Kept | undefined
@@ -76,14 +76,14 @@ export class OwnedStream {
   #whole = Promise.resolve(false)
   #file: HomeFile | undefined
   #compactor: Compactor | undefined
-  /** The first record at the first poll. A term before this one may have purged a part of the oldest stretch. */
+  /** The first record at the first poll. An earlier term may have purged part of the oldest purge range. */
   #first: number | undefined
-  /** The last failure in the log. */
+  /** The last failure that was logged. */
   #told = { message: '', ms: 0 }
-  /** Of what was copied forward, how much is in the figures. */
+  /** The bytes copied forward that the metrics already include. */
   #countedCopies = 0
 
-  /** From now on the stream has heartbeats. What its topics write waits for them until {@link begin}. */
+  /** Starts the heartbeats. Metadata that must be read from the topics is written only after {@link begin}. */
   constructor(world: StreamWorld, claim: Claim, statement: () => OwnerStatement) {
     this.name = claim.home
     this.#world = world
@@ -110,7 +110,7 @@ export class OwnedStream {
     )
   }
 
-  /** Whether nothing is written to it any more: it is lost, or closed. */
+  /** Whether the stream has been lost or closed. */
   get isGivenUp(): boolean {
     return this.#slicer.isStopped
   }
@@ -124,7 +124,7 @@ export class OwnedStream {
     return this.#ledger?.bytes ?? 0
   }
 
-  /** What only this node's disk has. */
+  /** Bytes that exist only on this node's disk. */
   get withoutCopyBytes(): number {
     return this.#initialSync?.withoutCopyBytes ?? 0
   }
@@ -136,10 +136,10 @@ export class OwnedStream {
   }
 
   /**
-   * Whether records are missing that nobody let go.
+   * Whether the stream lacks records that were not purged.
    *
-   * @param view what was seen of it; undefined if it is gone.
-   * @param last the last record when that was asked.
+   * @param view the result of a poll; undefined if the stream has been deleted.
+   * @param last the last acknowledged record when the poll began.
    */
   isDamaged(view: StreamView | undefined, last: number): boolean {
     if (view === undefined) return true
@@ -186,16 +186,16 @@ export class OwnedStream {
     )
   }
 
-  /** @param endAtStart behind the last message of the topic that the stream was given. */
+  /** @param endAtStart the sequence number after the topic's last message in the stream. */
   copyOf(epoch: number, events: CopyEvents, endAtStart = Infinity): CopiedTopic {
     return new CopiedTopic(this.writer, epoch, events, endAtStart)
   }
 
   /**
-   * Begins to keep the stream. Its topics must be open, and nothing published yet.
+   * Starts the initial sync and compaction. The topics must be open, and nothing may have been published yet.
    *
-   * @param ledger has all records up to the one with which this term began.
-   * @param place undefined if the stream is read anew at each start.
+   * @param streamIndex has all records up to the claim.
+   * @param location undefined if the stream is restored in full at each start, and so needs no `.home`.
    * @throws what the file system reports.
    */
   begin(ledger: Ledger, kept: Kept, place?: HomePlace): void {
@@ -241,7 +241,7 @@ export class OwnedStream {
     return homeFile
   }
 
-  /** A node may own several streams. */
+  /** Names the stream, because a node may own several. */
   readonly #note: Note = (level, text) =>
     this.#world.note(level, `${this.#world.role ?? 'home'} ${this.name}: ${text}`)
 
@@ -253,13 +253,13 @@ export class OwnedStream {
     this.#note('warn', `will try again - ${message}`)
   }
 
-  /** Takes on the topics of a stream that is gone. */
+  /** Takes over the topics of the stream that this one replaces. */
   inherit({ writer }: OwnedStream): void {
     for (const topic of writer.topics) topic.moveTo(this.writer)
     writer.topics.clear()
   }
 
-  /** Resolves once everything that is here has a copy; with false if some of it cannot be read, or this stream ends before. */
+  /** Resolves to true when the initial sync is complete; to false if some messages are unreadable or the term ends first. */
   whole(): Promise<boolean> {
     return this.#whole
   }
@@ -279,11 +279,11 @@ export class OwnedStream {
     }
   }
 
-  /** States what the stream was not told yet, and takes publishes again. */
+  /** Writes the changes that accumulated without a quorum, then accepts publishes again. */
   async #catchUp(): Promise<void> {
     try {
       while (!this.writer.accept()) {
-        // Some topics are still to be opened. `begin` goes on with this.
+        // The topics are not open yet. `begin` calls this again.
         if (this.#kept === undefined) return
         await this.#slicer.run(this.writer.changes.state(this.#kept, this.writer))
       }
@@ -295,7 +295,7 @@ export class OwnedStream {
   #failed(error: unknown): void {
     if (this.#slicer.isStopped) return
     this.#note('error', `internal error - ${(error as Error).stack}`)
-    // Nothing is certain of this stream any more, so another one is begun.
+    // The stream's state is now unknown, so treat it as lost.
     this.writer.close()
     this.#abandon()
     this.onLost?.()
@@ -308,7 +308,7 @@ export class OwnedStream {
   }
 
   /**
-   * The owner stops in order. All topics must be closed. Waits for the quorum for a limited time.
+   * Records a graceful shutdown. All topics must be closed. Waits for the quorum for a limited time.
    *
    * @throws what the file system reports.
    */
@@ -321,7 +321,7 @@ export class OwnedStream {
     else this.#file?.abandon()
   }
 
-  /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum however long that takes. */
+  /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum without a timeout. */
   async retire(): Promise<void> {
     // Older versions know only the delay.
     const statement = {
@@ -349,7 +349,7 @@ export class OwnedStream {
     return isWritten
   }
 
-  /** Gives the stream up without a word. */
+  /** Abandons the stream without writing an owner record. */
   close(): void {
     this.writer.close()
     this.#abandon()

@@ -3,25 +3,25 @@ import type { RecordStream } from './chain.ts'
 /** How many NATS servers hold each stream. */
 export const REPLICAS = 3
 
-/** There is no such stream: somebody has deleted it. */
+/** The stream has been deleted. */
 export class StreamGone extends Error {
   override readonly name = 'StreamGone'
 }
 
-/** What can be seen of a stream without reading it. */
+/** What a listing reports about a stream. */
 export interface StreamView {
   readonly home: string
-  /** The node that made it. */
+  /** The node that created it. */
   readonly nodeId: number
-  /** The data path that made it. */
+  /** The id of the data path that created it. */
   readonly key: string
   /** The numbers of its first and last record. Without any, `last` is `first - 1`. */
   readonly first: number
   readonly last: number
   readonly bytes: number
-  /** Whether all records between the first and the last are there. */
+  /** Whether no record between `first` and `last` is missing. */
   readonly isWhole: boolean
-  /** Whether somebody leads its stream, so that `last` is up to date. */
+  /** Whether NATS has a leader for it. Otherwise `last` is not up to date. */
   readonly isLed: boolean
 }
 
@@ -53,27 +53,27 @@ export interface Presence {
   mayBeConnected(id: string): Promise<boolean>
 }
 
-/** All streams, as a JetStream cluster keeps them. Tests put a small one in memory in its place. Every call throws without an answer. */
+/** The streams of a JetStream cluster. Tests substitute an in-memory one. Every call throws if there is no response. */
 export interface ReplicaStreams {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
   fullBecause?(home: string): string | undefined
-  /** Why the last record was not taken, in NATS's words; empty if it was. */
+  /** NATS's reason for rejecting the last record; empty if it was accepted. */
   readonly error?: string
   /** As of the last `list`; undefined if that did not show the stream. */
   replicasOf?(home: string): Replicas | undefined
   /** Sets storage aside for the records that precede a purge of this node's own stream, or of a shard's. */
   reserveStorage?(home: string): void
   list(): Promise<StreamView[]>
-  /** Creates a stream without records. One that is there already, made with the same key, is fine. */
+  /** Creates an empty stream. Succeeds if it exists with the same key. */
   create(home: string, nodeId: number, key: string): Promise<void>
-  /** Does nothing where there is no such stream. */
+  /** Does nothing if the stream does not exist. */
   delete(home: string): Promise<void>
   /** Removes the records with numbers below `number`. */
   purge(home: string, number: number): Promise<void>
   /** Where the records of a stream are written. */
   stream(home: string): RecordStream
-  /** The last record with which a term begins or ends; undefined where there is none. @throws {StreamGone} */
+  /** The latest owner record; undefined if there is none. @throws {StreamGone} */
   lastOwner(home: string): Promise<StoredRecord | undefined>
   /**
    * Records from `from` on, ascending, up to 16 MiB or so at a time. Any replica may answer, so the newest may be missing, and

@@ -1,4 +1,4 @@
-// Hot: every batch that is published to a copied topic is put here.
+// Hot: every batch that is published to a replicated topic passes through here.
 
 import type { Clock, Pumper, Turn } from '@tsq/broker'
 
@@ -17,36 +17,36 @@ import { Parcels } from '../record/parcels.ts'
 import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
 
 const POLL_MS = 1_000
-/** A stream without a record for this long gets an empty one. Others take one without any for dead. */
+/** An idle owner writes an empty record at this interval. Other nodes treat an owner without heartbeats as dead. */
 const HEARTBEAT_MS = 3_000
 const SHARD_HEARTBEAT_MS = 1_000
-/** After this long without an answer the log says so. */
+/** A missing acknowledgement is logged after this long. */
 const WORRY_MS = 5_000
 /** With more waiting than this, publishes are refused. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
-/** How many drafts are kept for later. */
+/** The size of the pool of reusable drafts. */
 const KEPT_DRAFTS = 4
 
-/** One stretch of ownership. */
+/** One period of ownership. */
 export interface Term {
   readonly number: number
-  /** Tells the records of this process from those of others. */
+  /** A random id that distinguishes this owner's records from those of competing claimants. */
   readonly writer: Uint8Array
 }
 
 export interface WriterEvents {
-  /** A record is in the stream. Its bytes are lent for the call. */
+  /** A record was acknowledged. Its buffer is valid only during the call. */
   onRecord(number: number, record: Buffer): void
-  /** Somebody else owns the stream now. Nothing follows. */
+  /** Another node has claimed the stream. No further events follow. */
   onLost(): void
-  /** What is in {@link StreamWriter.changes} can be stated. If there was no quorum, publishes are refused until {@link StreamWriter.accept}. */
+  /** {@link StreamWriter.changes} can be written. After an outage, publishes are refused until {@link StreamWriter.accept}. */
   onChanges(): void
   onNote(level: 'info' | 'warn' | 'error', text: string): void
 }
 
 /**
- * The stream of a broker's topics, as its owner writes it. One record is under way at a time. What comes meanwhile gathers for
- * the next, so a stream costs one round trip for all topics together.
+ * Packs entries into records and appends them. One record is in flight at a time, and entries that arrive meanwhile go into the
+ * next, so all topics share one round trip.
  *
  * ```
  *   entries ──► open draft ──► sealed drafts ──► chain ──► JetStream
@@ -55,7 +55,7 @@ export interface WriterEvents {
  */
 export class StreamWriter implements Outgoing, Pumper {
   isDirty = false
-  /** What changes while there is no quorum. It is stated once there is one again. So are checkpoints that came too early. */
+  /** The topics and channels to rewrite later: those that changed without a quorum, and those with a delayed checkpoint. */
   readonly changes = new Changes()
   readonly spacing: CheckpointSpacing
   /** When the last record was acknowledged, on the broker's clock. */
@@ -81,25 +81,22 @@ export class StreamWriter implements Outgoing, Pumper {
   readonly #free: Draft[] = []
   readonly #partBytes: number
   readonly #parcels: Parcels
-  /** How many drafts have left. */
+  /** How many drafts have been sent. */
   #sent = 0
   #draftBytes = 0
   #hadParcels = false
-  /** Since when a record is under way, on the broker's clock. */
+  /** When the record in flight was first sent, on the broker's clock. */
   #writingSinceMs: number | undefined
   /** Why publishes are refused, as long as there is no quorum. */
   #noQuorum: string | undefined
   #isWaitingLong = false
-  /** Nothing is written any more. */
+  /** Set once the writer is closed. */
   #isOver = false
-  /** Rejects those who wait, should the stream be lost. */
+  /** Rejects the pending {@link settled} calls if the stream is lost. */
   readonly #waiting = new Set<(error: Error) => void>()
   #cancelPoll: (() => void) | undefined
 
-  /**
-   * @param owner has just begun a term with a record in `chain`. `statement` is what that record says, should it have to be
-   * written again.
-   */
+  /** @param owner the claim that started the term. `ownerRecord` builds the current owner record for rewriting it. */
   constructor(
     world: {
       clock: Clock
@@ -107,7 +104,7 @@ export class StreamWriter implements Outgoing, Pumper {
       replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error'>
       role?: 'shard'
       recordBytes: number
-      /** Longer entries are cut into parts of this size. */
+      /** Longer entries are split into fragments of this size. */
       partBytes?: number
       quorumTimeoutMs: number
       metrics: ReplicationMetrics
@@ -150,12 +147,12 @@ export class StreamWriter implements Outgoing, Pumper {
     return this.#draftBytes + this.#parcels.bytes
   }
 
-  /** Whether NATS has not answered for some seconds. */
+  /** Whether an acknowledgement has been overdue for several seconds. */
   get isWaitingLong(): boolean {
     return this.#isWaitingLong
   }
 
-  /** Whether publishes are refused for that. Changes are only noted then. */
+  /** Whether publishes are refused for lack of a quorum. Metadata updates then go to {@link changes}. */
   get isRefusing(): boolean {
     return this.#noQuorum !== undefined
   }
@@ -177,13 +174,13 @@ export class StreamWriter implements Outgoing, Pumper {
     this.topics.delete(topic)
   }
 
-  // ---- What goes in ---------------------------------------------------------------------------------------------
+  // ---- Queueing -------------------------------------------------------------------------------------------------
 
   add(kind: EntryKind, topic: number, parts: readonly Uint8Array[]): void {
     this.put(kind, topic, parts, undefined)
   }
 
-  /** Adds an entry. Its bytes are copied. @param mark whom to tell when it is in the stream. */
+  /** Adds an entry. Its bytes are copied. @param mark is notified when the entry is acknowledged. */
   put(kind: EntryKind, topic: number, parts: readonly Uint8Array[], mark: Mark | undefined): void {
     if (this.#isOver) return
     let bytes = 0
@@ -206,7 +203,7 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#addStatement(ENTRY.owner, this.#statement())
   }
 
-  /** Such records have a subject of their own, so nothing else is in them. */
+  /** An owner record has its own subject, so it shares its record with no other entry. */
   #addStatement(kind: EntryKind, statement: OwnerStatement): void {
     if (!this.#open.isEmpty) this.#seal()
     this.put(kind, 0, [Buffer.from(JSON.stringify(statement))], undefined)
@@ -237,7 +234,7 @@ export class StreamWriter implements Outgoing, Pumper {
   async written(): Promise<void> {
     let wasRefusing: boolean
     do {
-      // What changes then is only noted. It is on its way once publishes are taken again.
+      // Changes made without a quorum are queued only when it returns, so wait once more.
       wasRefusing = this.isRefusing
       await this.settled()
     } while (wasRefusing)
@@ -256,9 +253,9 @@ export class StreamWriter implements Outgoing, Pumper {
     if (!this.isDirty) this.#turn.addChannel(this)
   }
 
-  // ---- What goes out --------------------------------------------------------------------------------------------
+  // ---- Sending --------------------------------------------------------------------------------------------------
 
-  /** Runs behind the commits of a turn. */
+  /** Runs after the commits of an event-loop turn. */
   pump(): void {
     if (this.#writingSinceMs === undefined) void this.#write()
   }
@@ -274,14 +271,14 @@ export class StreamWriter implements Outgoing, Pumper {
         this.#lose(error as Error)
         return
       }
-      // Given up meanwhile: publishes must stay refused here.
+      // Closed meanwhile, so publishes must stay refused.
       if (this.#isOver) return
       this.#acked(draft, record)
     }
     this.#writingSinceMs = undefined
   }
 
-  /** The record to write next. Parts of large entries and all others take turns. */
+  /** The next record to write. Fragments of large entries alternate with ordinary drafts. */
   #next(): Draft | undefined {
     if (this.#isOver) return undefined
     const hasDraft = this.#sealed.length > 0 || !this.#open.isEmpty
@@ -322,7 +319,7 @@ export class StreamWriter implements Outgoing, Pumper {
     }
   }
 
-  // ---- Time -----------------------------------------------------------------------------------------------------
+  // ---- Heartbeats and timeouts ----------------------------------------------------------------------------------
 
   #pollLater(): void {
     this.#cancelPoll = this.#clock.after(POLL_MS, () => {
@@ -364,7 +361,7 @@ export class StreamWriter implements Outgoing, Pumper {
     return this.#statement().from !== undefined
   }
 
-  /** Takes publishes again if there is a quorum, unless there are {@link changes} to state first. */
+  /** Accepts publishes again if there is a quorum. Returns false if {@link changes} must be written first. */
   accept(): boolean {
     if (!this.changes.isEmpty) return false
     if (!this.#isWaitingLong) this.#noQuorum = undefined
@@ -375,7 +372,7 @@ export class StreamWriter implements Outgoing, Pumper {
     for (const topic of this.topics) this.#metrics.refused += topic.fail(reason)
   }
 
-  // ---- The end --------------------------------------------------------------------------------------------------
+  // ---- Closing --------------------------------------------------------------------------------------------------
 
   #lose(error: Error): void {
     if (this.#isOver) return
@@ -385,13 +382,13 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#events.onLost()
   }
 
-  /** States everything that is left, and that the owner stops in order. */
+  /** Writes the owner record of a graceful shutdown, and waits for everything that is queued. */
   async end(statement: OwnerStatement): Promise<void> {
     this.#addStatement(ENTRY.stopped, statement)
     await this.settled()
   }
 
-  /** Writes nothing any more. Publishes that still wait fail. */
+  /** Stops writing, and fails the publishes that are still waiting. */
   close(): void {
     if (this.#isOver) return
     this.#isOver = true

@@ -19,17 +19,17 @@ const FATES: readonly (readonly [number, Fate])[] = [
   [2, 'is refused'],
 ]
 
-/** One stream, and a network on which requests and answers travel until they are told to arrive. */
+/** One stream, behind a network that delivers requests and responses only on demand. */
 export class Cluster {
   readonly records = new Map<number, Buffer>()
   first = 1
   last = 0
   purges = 0
-  /** Records that say more than that their owner is alive. */
+  /** Records other than heartbeats. */
   statements = 0
-  /** Without one, everything arrives, in order. */
+  /** If unset, everything arrives in order. */
   trouble: Random | undefined
-  /** Given to somebody who wants to know what happened. */
+  /** Receives a trace of the events. */
   story: string[] | undefined
   readonly #travelling: (() => void)[] = []
 
@@ -88,16 +88,16 @@ export class Cluster {
     return this.#travelling.length === 0
   }
 
-  /** One request or answer arrives. In trouble they overtake one another. */
+  /** Delivers one request or response. With faults enabled they may be reordered. */
   step(): void {
     const at = this.trouble?.chance(0.3) === true ? this.trouble.below(this.#travelling.length) : 0
     this.#travelling.splice(at, 1)[0]?.()
   }
 }
 
-/** How one process reaches the stream. */
+/** One process's connection to the stream. */
 export class Door implements RecordStream {
-  /** The process is dead. What it has asked for may still happen. */
+  /** The process is dead. Its outstanding requests may still take effect. */
   isClosed = false
   readonly #cluster: Cluster
   readonly #clock: Clock
@@ -108,7 +108,7 @@ export class Door implements RecordStream {
   }
 
   append(record: Uint8Array, last: number): Promise<number | undefined> {
-    // Its bytes are lent.
+    // The caller reuses the buffer.
     const copy = Buffer.from(record)
     return this.#cluster.ask(this, () => this.#cluster.append(copy, last))
   }

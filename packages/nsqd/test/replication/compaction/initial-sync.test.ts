@@ -8,7 +8,7 @@ import { Ledger } from '../../../src/replication/compaction/ledger.ts'
 import { InitialSync } from '../../../src/replication/compaction/initial-sync.ts'
 import { batchOf } from '../reading/made-entries.ts'
 
-/** It owes the messages 1 to 3, and has skipped all numbers since. */
+/** Messages 1 to 3 are pending, and all later sequence numbers were skipped. */
 const TOPIC: KeptTopic = {
   name: 't',
   epoch: 1,
@@ -33,7 +33,7 @@ function stateTo(ledger: Ledger, topic: KeptTopic): Promise<boolean> {
   return new InitialSync(kept, ledger, outgoing, new TimeSlicer(new ManualClock())).run()
 }
 
-test('numbers that an unclean stop has skipped are not looked at one by one', async () => {
+test('sequence numbers skipped by an unclean shutdown are not scanned one by one', async () => {
   let polls = 0
   const read: [number, number][] = []
   await stateTo(new Ledger(), {
@@ -51,8 +51,8 @@ test('numbers that an unclean stop has skipped are not looked at one by one', as
   assert.ok(polls < 100, `${polls} polls`)
 })
 
-// Otherwise whoever takes the stream over would be trusted to have them, or another copy be deleted.
-test('a new home does not count as whole without the messages that the disk cannot read', async () => {
+// Otherwise an adopter would be assumed to have them, or another replica would be deleted.
+test('the initial sync is incomplete if some messages are unreadable on disk', async () => {
   const ledger = new Ledger()
   assert.equal(await stateTo(ledger, { ...TOPIC, batches: () => [] }), false)
   assert.equal(ledger.hasAll, false)
@@ -60,8 +60,8 @@ test('a new home does not count as whole without the messages that the disk cann
   assert.equal(ledger.hasAll, true)
 })
 
-// It may have what its topic had held back. Whoever reads a stream with a later channel alone would give that to nobody.
-test('a channel that was made just before a kill is stated before anybody can make another', () => {
+// It may have received the topic's backlog, which would be lost if the stream had only a later channel.
+test('a channel created just before a crash is written before another can be created', () => {
   const ledger = new Ledger()
   ledger.topics.set(1, { end: 1, state: undefined, settings: undefined, channels: new Map() })
   const topic: KeptTopic = {

@@ -5,7 +5,7 @@ import { Ledger } from '../../../src/replication/compaction/ledger.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
 import { batchOf, recordBytes } from '../reading/made-entries.ts'
 
-test('once a home is read, each message counts where it stands last', () => {
+test('after a stream is read, each message is indexed only at its latest location', () => {
   const ledger = new Ledger(1)
   const batches = [batchOf(1, ['a', 'b', 'c', 'd', 'e']), batchOf(6, ['f']), batchOf(2, ['b', 'c'])]
   for (const [at, body] of batches.entries()) {

@@ -21,7 +21,7 @@ import {
 } from './topics.ts'
 import { Truth } from './truth.ts'
 
-/** Small enough that entries are cut, stretches end and copies are due after some dozens of messages. */
+/** Small enough that fragmentation, new purge ranges and copying forward occur within some dozens of messages. */
 export const STRETCH_BYTES = 1_500
 export const LIMITS: Limits = {
   purgeBytes: 2_000,
@@ -31,7 +31,7 @@ export const LIMITS: Limits = {
   copiedBytes: 1_500,
   gapBytes: 0,
 }
-/** Of a message alone in a batch, with all headers, and cut. */
+/** The size of a fragmented batch with one message, including all headers. */
 const MESSAGE_BYTES = 150
 const RECORD_BYTES = 1_000
 const PART_BYTES = 250
@@ -45,7 +45,7 @@ export class Setting {
   readonly clock = new WorkingClock()
   readonly cluster = new Cluster()
   readonly truth = new Truth()
-  /** The present term of the stream. */
+  /** The current term of the stream. */
   term = 0
   readonly metrics = new ReplicationMetrics()
 
@@ -57,7 +57,7 @@ export class Setting {
     return this.cluster.append(record.finish(this.term, WRITER), this.cluster.last)!
   }
 
-  /** Time passes, and everything that travels arrives. */
+  /** Advances the clock and delivers everything in flight. */
   async calm(seconds: number): Promise<void> {
     const { cluster, clock } = this
     for (let second = 0; second < seconds; second += 2) {
@@ -74,11 +74,11 @@ export class Setting {
   }
 }
 
-/** A process that owns the stream, or thinks so. */
+/** A process that owns the stream, or believes so. */
 export class Owner {
   readonly topics: ModelTopics
   readonly term: number
-  /** Where the stream was made; undefined for one who adopted it. */
+  /** The data path that created the stream; undefined for an adopter. */
   readonly files: MemoryFiles | undefined
   isOver = false
   readonly #setting: Setting
@@ -86,9 +86,9 @@ export class Owner {
   readonly #owned: OwnedStream
 
   /**
-   * Begins to write to the stream, in which the last record is its own.
+   * Starts writing to the stream, whose last record is this owner's claim.
    *
-   * @param record the own disk has everything up to this one.
+   * @param record the local disk has everything up to this record.
    */
   constructor(
     setting: Setting,
@@ -137,7 +137,7 @@ export class Owner {
     return this.#owned.writer
   }
 
-  /** Whether what it does still counts. */
+  /** Whether it is still the owner. */
   get isCurrent(): boolean {
     return this.term === this.#setting.term
   }
@@ -154,7 +154,7 @@ export class Owner {
     this.#owned.close()
   }
 
-  // ---- What clients and operators do ----------------------------------------------------------------------------
+  // ---- Client and operator actions ------------------------------------------------------------------------------
 
   makeTopic(epoch: number): void {
     this.#tell(`makes topic ${epoch}`)
@@ -180,7 +180,7 @@ export class Owner {
     const from = topic.end
     const message: Message = { bytes, dueMs, writtenMs: this.#setting.clock.now() }
     const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).publish(from, from + count))
-    // An adopter gives the same numbers to others. Nobody gets these, so nobody finishes them.
+    // An adopter reuses these sequence numbers. The messages are never delivered, so they are never finished.
     if (tell !== undefined) topic.publish(count, message)
     this.#put(ENTRY.batch, topic, [batchOfMessages(from, count, message)], tell)
   }
@@ -250,7 +250,7 @@ export class Owner {
     topic.deleteUnneeded()
   }
 
-  /** How large the stream may be while nothing happens. */
+  /** The size limit of an idle stream. */
   get mostBytes(): number {
     let needed = 0
     let stated = 500
@@ -272,7 +272,7 @@ export class Owner {
     }
   }
 
-  /** Changes what everybody was told, unless another owns the stream by now: then nobody is told anything. */
+  /** Updates the model, unless this owner has been replaced and so can acknowledge nothing. */
   #truly<T>(change: (setting: Setting) => T): T | undefined {
     return this.isCurrent ? change(this.#setting) : undefined
   }
@@ -315,7 +315,7 @@ export const STATEMENT: OwnerStatement = {
   settled: [],
 }
 
-/** Time that passes while work is done, so that long work pauses. */
+/** A clock that advances during work, so that long tasks yield. */
 class WorkingClock extends ManualClock {
   #workedMs = 0
 

@@ -1,5 +1,4 @@
-// What went wrong while letting go was designed, each as a test of its own. Whoever reads a stream or starts again compares what it
-// finds with what everybody was told.
+// Compaction edge cases. After each adoption or restart, the restored state is compared with the model of what was acknowledged.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +13,7 @@ const DEFERRED_MS = 1e9
 /** Long work pauses less often than this. */
 const PAUSES = 20
 
-/** One stream, and its present owner. */
+/** One stream and its current owner. */
 class Story {
   readonly setting = new Setting()
   owner: Owner = startNew(this.setting)
@@ -34,7 +33,7 @@ class Story {
     this.owner.publish(this.topic(epoch), count, bytes, dueMs)
   }
 
-  /** A channel gets everything and finishes it, but for some. */
+  /** A channel receives every message, and finishes all but some. */
   consume(epoch: number, name: string, held: readonly number[] = []): void {
     const topic = this.topic(epoch)
     const channel = this.channel(epoch, name)
@@ -45,7 +44,7 @@ class Story {
     this.owner.checkpoint(topic, channel)
   }
 
-  /** Messages that are finished at once, one after the other. */
+  /** Publishes messages one by one, and finishes each at once. */
   async traffic(epoch: number, count: number, held: readonly number[] = []): Promise<void> {
     for (let i = 0; i < count; i++) {
       this.publish(epoch, 1, 400)
@@ -54,7 +53,7 @@ class Story {
     this.consume(epoch, 'busy', held)
   }
 
-  /** Requests and answers arrive, and the owner works on. Time passes only for a record that waits for a group commit. */
+  /** Delivers requests and responses. The clock advances only for a record that waits for a group commit. */
   async deliver(most = Infinity): Promise<void> {
     const { cluster, clock } = this.setting
     let delivered = 0
@@ -70,7 +69,7 @@ class Story {
     await breathe()
   }
 
-  /** Time passes and the owner works on, while nothing arrives. */
+  /** Advances the clock without delivering anything. */
   async wait(seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       this.setting.clock.advance(1_000)
@@ -93,12 +92,12 @@ class Story {
   }
 }
 
-// ---- Entries that are cut ---------------------------------------------------------------------------------------
+// ---- Fragmented entries -----------------------------------------------------------------------------------------
 
-test('a large batch is kept when the stretch in which it begins goes while it is half sent', async () => {
+test('a large batch survives a purge of its first range while it is half sent', async () => {
   for (let parts = 1; parts < 16; parts++) {
     const story = new Story()
-    // Whoever adopts a stream has no file that says how far it may be purged.
+    // An adopter has no `.home` that limits purges.
     story.takeOver()
     await story.traffic(1, 10)
     await story.deliver()
@@ -111,7 +110,7 @@ test('a large batch is kept when the stretch in which it begins goes while it is
   }
 })
 
-test('a large batch is kept when it ends in a later stretch than it begins', async () => {
+test('a large batch that spans two purge ranges is kept', async () => {
   for (let before = 10; before < 20; before++) {
     const story = new Story()
     await story.traffic(1, before)
@@ -134,7 +133,7 @@ test('a channel that is deleted while its checkpoint is half sent stays deleted'
   assert.deepEqual([...story.topic(1).channels], [])
 })
 
-test('deferred messages belong to somebody wherever the first channel is cut', async () => {
+test('deferred messages are not lost wherever the first checkpoint is fragmented', async () => {
   for (let steps = 0; steps < 30; steps++) {
     const story = new Story()
     story.publish(1, 40, 10, DEFERRED_MS)
@@ -147,7 +146,7 @@ test('deferred messages belong to somebody wherever the first channel is cut', a
   }
 })
 
-test('the file of a home does not claim a batch that is half sent', async () => {
+test('.home does not cover a batch that is half sent', async () => {
   const story = new Story()
   await story.traffic(1, 5)
   await story.deliver()
@@ -161,9 +160,9 @@ test('the file of a home does not claim a batch that is half sent', async () => 
   assert.ok(record > 1 && record <= last)
 })
 
-// ---- What only the head says ------------------------------------------------------------------------------------
+// ---- Metadata that exists only in the head ----------------------------------------------------------------------
 
-test('a topic that is stated again keeps the messages before', async () => {
+test('rewriting the state of a topic keeps its earlier messages', async () => {
   const story = new Story()
   story.topic(1)
   await story.traffic(2, 8)
@@ -175,7 +174,7 @@ test('a topic that is stated again keeps the messages before', async () => {
   assert.ok(story.topic(1).hasPending(3, 4))
 })
 
-test('what only a deleted channel needed is kept until its end is in the home', async () => {
+test('messages that only a deleted channel needed are kept until the deletion is in the stream', async () => {
   const story = new Story()
   await story.traffic(1, 10)
   const slow = story.channel(1, 'slow')
@@ -189,7 +188,7 @@ test('what only a deleted channel needed is kept until its end is in the home', 
   story.takeOver()
 })
 
-test('what was made right before a kill is in the home after the next start', async () => {
+test('changes made just before a crash reach the stream after the restart', async () => {
   const story = new Story()
   story.channel(1, 'a')
   await story.deliver()
@@ -205,7 +204,7 @@ test('what was made right before a kill is in the home after the next start', as
   assert.ok(story.topic(2).owesTo('a', ends[1]))
 })
 
-test('a topic that is deleted while all is stated stays deleted', async () => {
+test('a topic that is deleted during the initial sync stays deleted', async () => {
   const story = new Story()
   story.publish(1, 1, 10)
   story.channel(1, 'a')
@@ -219,7 +218,7 @@ test('a topic that is deleted while all is stated stays deleted', async () => {
 
 // ---- Copying forward --------------------------------------------------------------------------------------------
 
-test('a message is not purged before it is on the own disk, though a copy of it is in the home', async () => {
+test('a message is not purged before it is synced locally, even if it was copied forward', async () => {
   const story = new Story()
   const { clock } = story.setting
   story.channel(1, 'busy')
@@ -234,7 +233,7 @@ test('a message is not purged before it is on the own disk, though a copy of it 
   assert.ok(story.topic(1).hasPending(1, 2))
 })
 
-test('a home stays small while a few messages are held and many pass', async () => {
+test('a stream stays small while a few messages are held and many are finished', async () => {
   const story = new Story()
   const held: number[] = []
   for (let round = 0; round < 20; round++) {
@@ -249,7 +248,7 @@ test('a home stays small while a few messages are held and many pass', async () 
   story.takeOver()
 })
 
-test('what is copied forward is hardly ever in the home twice', async () => {
+test('copying forward keeps few messages in the stream twice', async () => {
   const story = new Story()
   const { cluster } = story.setting
   const append = cluster.append.bind(cluster)
@@ -273,7 +272,7 @@ test('what is copied forward is hardly ever in the home twice', async () => {
   assert.ok(mostBytes < 2.6 * neededBytes, `${mostBytes} bytes for ${neededBytes}`)
 })
 
-test('a message that the own disk has lost stays in the home', async () => {
+test('a message that the local disk has lost stays in the stream', async () => {
   const story = new Story()
   const { cluster, metrics } = story.setting
   await story.traffic(1, 30, [3, 10])
@@ -290,12 +289,12 @@ test('a message that the own disk has lost stays in the home', async () => {
   assert.ok(cluster.bytes <= story.owner.mostBytes, `${cluster.bytes} bytes`)
 })
 
-test('what was copied forward counts once for the next owner', async () => {
+test('the next owner counts messages that were copied forward once', async () => {
   const story = new Story()
   const held = Array.from({ length: 20 }, (_, i) => 1 + 5 * i)
   await story.traffic(1, 100, held)
   const { clock, cluster, metrics } = story.setting
-  // Purges arrive too late for the next owner, so that it finds all twice.
+  // The purges arrive too late, so the next owner finds every message twice.
   const purge = cluster.purge.bind(cluster)
   cluster.purge = () => undefined
   while (metrics.copiedForwardBytes < 400 * held.length) {
@@ -308,14 +307,14 @@ test('what was copied forward counts once for the next owner', async () => {
   assert.ok(cluster.bytes <= story.owner.mostBytes, `${cluster.bytes} bytes`)
 })
 
-test('an idle home is left alone, though it says more than a purge must free', async () => {
+test('an idle stream with more metadata than the purge threshold is not rewritten', async () => {
   const story = new Story()
   for (let i = 0; i < 60; i++) story.channel(1, `channel-${i}`)
   await story.setting.calm(60)
   const { statements } = story.setting.cluster
   await story.setting.calm(60)
   assert.equal(story.setting.cluster.statements, statements)
-  // More could go than the least that is worth a purge, but less than would be written again for it.
+  // A purge would free more than the threshold, but less than it would have to rewrite.
   await story.traffic(2, 4)
   await story.setting.calm(60)
   assert.equal(story.setting.cluster.purges, 0)

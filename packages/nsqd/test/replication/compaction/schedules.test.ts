@@ -6,8 +6,8 @@ import { promisify } from 'node:util'
 
 const SCHEDULES = 200
 
-test('whatever happens while a home lets go of its head, the next owner finds what everybody was told', async (t) => {
-  // In a process of its own: this runner watches every promise, which makes them much slower.
+test('in random schedules of compaction and failures, the next owner finds everything that was acknowledged', async (t) => {
+  // In a child process, because the test runner tracks every promise, which is much slower.
   const program = path.join(import.meta.dirname, 'schedules.js')
   const { stdout } = await promisify(execFile)(process.execPath, [program, String(SCHEDULES)])
   t.diagnostic(stdout.trim())

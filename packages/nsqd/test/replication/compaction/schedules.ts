@@ -1,5 +1,5 @@
-// Random schedules of everything that can happen to a stream while its owners let go of its head.
-// By command: node packages/nsqd/dist/test/replication/compaction/schedules.js [schedules] [first seed]
+// Random schedules of client actions and failures while a stream is compacted.
+// Run: node packages/nsqd/dist/test/replication/compaction/schedules.js [schedules] [first seed]
 
 import assert from 'node:assert/strict'
 
@@ -12,33 +12,33 @@ import type { ModelChannel, ModelTopic } from './topics.ts'
 
 const STEPS = 150
 const CHANNELS = ['a', 'b', 'c']
-/** One message in so many is held for long. It keeps the head of the stream, until it is copied forward. */
+/** One message in this many stays unfinished for long, and blocks purges until it is copied forward. */
 const HELD = 8
-/** At the end, time passes ten seconds at a time: so often without a word, and so often in all. */
+/** A schedule ends with steps of ten seconds: this many without a data record, and at most this many in total. */
 const SILENT_TIMES = 4
 const MOST_TIMES = 100
 
-/** In one schedule of so many the own disk loses messages. */
+/** The local disk loses messages in one of this many schedules. */
 const DAMAGED = 5
 
-/** How many schedules had it. */
+/** In how many schedules each event occurred. */
 const seen = { purge: 0, copy: 0, failureWhileCopying: 0, damage: 0 }
 
-/** One schedule. Each step has its own random numbers, so any of them can be left out and the others stay as they are. */
+/** One schedule. Each step has its own seed, so that removing a step does not change the others. */
 class Schedule {
   readonly #seed: number
   #random: Random
   readonly #setting = new Setting()
   #owner: Owner | undefined
   #adoption: Adoption | undefined
-  /** Owners that do not know that they are none any more. */
+  /** Former owners that have not noticed the takeover. */
   readonly #former: Owner[] = []
   #epochs = 0
   /** What was copied forward up to the last step. */
   #copiedBytes = 0
   #hasFailedCopying = false
 
-  /** @param story to be filled with what happens. */
+  /** @param trace is filled with the events. */
   constructor(seed: number, story?: string[]) {
     this.#seed = seed
     this.#setting.cluster.story = story
@@ -51,7 +51,7 @@ class Schedule {
     for (const step of steps) {
       this.#random = new Random(this.#seed * 1_000 + step)
       this.#setting.cluster.trouble = this.#random
-      // Long enough for a round, so that the head goes while all the rest goes on.
+      // Long enough for a compaction round, so that purges overlap with the other steps.
       if (this.#random.chance(0.06)) await this.#setting.calm(12)
       else this.#step()
       await breathe()
@@ -64,7 +64,7 @@ class Schedule {
     if (this.#hasDamage) seen.damage += 1
   }
 
-  /** Whether the disk of the present owner has lost messages that it still needs. Its stream may stay large then. */
+  /** Whether the current owner's disk has lost pending messages, in which case the stream may stay large. */
   get #hasDamage(): boolean {
     const topics = [...this.#owner!.topics.byEpoch.values()]
     return topics.some((topic) => [...topic.unreadable].some((it) => topic.hasPending(it, it + 1)))
@@ -160,7 +160,7 @@ class Schedule {
     if (failure === 'kill' || failure === 'power cut') {
       owner.kill()
       const { files } = owner
-      // An adopted stream is read anew.
+      // An adopted stream is restored in full.
       if (files !== undefined) {
         this.#owner = startAgain(this.#setting, owner, files, failure === 'power cut')
         return
@@ -177,13 +177,13 @@ class Schedule {
     if (this.#owner !== undefined) this.#adoption = undefined
   }
 
-  /** Everything that is under way ends. Then the stream is small, and only heartbeats are written. */
+  /** Lets all pending work finish. The stream must then be small, and receive only heartbeats. */
   async #end(): Promise<void> {
     const { cluster, truth } = this.#setting
     cluster.trouble = undefined
     while (this.#adoption !== undefined) this.#read()
     this.#owner!.checkpointAll()
-    // Heartbeats fill a stream too, so now and then a last round is due. Then there is none for long.
+    // Heartbeats also fill a stream, so one more round may be due. The next one is then far off.
     for (let silent = 0, time = 0; silent < SILENT_TIMES; time++) {
       assert.ok(time < MOST_TIMES, 'an idle home is written again and again')
       const { statements } = cluster
@@ -199,7 +199,7 @@ class Schedule {
 
 const ALL: readonly number[] = Array.from({ length: STEPS }, (_, step) => step)
 
-/** Returns what went wrong. */
+/** Returns the failure, if any. */
 async function play(seed: number, steps = ALL, story?: string[]): Promise<unknown> {
   try {
     await new Schedule(seed, story).play(steps)
@@ -209,7 +209,7 @@ async function play(seed: number, steps = ALL, story?: string[]): Promise<unknow
   }
 }
 
-/** Leaves out steps for as long as the same goes wrong. */
+/** Removes steps for as long as the same failure occurs. */
 async function shorten(seed: number, error: unknown): Promise<readonly number[]> {
   let steps: readonly number[] = ALL
   for (let size = STEPS / 2; size >= 1; size = Math.floor(size / 2)) {
@@ -222,7 +222,7 @@ async function shorten(seed: number, error: unknown): Promise<readonly number[]>
   return steps
 }
 
-/** What went wrong, without the numbers. */
+/** The failure message without its numbers. */
 function kindOf(error: unknown): string {
   return String(error).replaceAll(/[\d\s]+/g, ' ')
 }

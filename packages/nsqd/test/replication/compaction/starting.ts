@@ -8,7 +8,7 @@ import { emptyDisk, HARSHEST_CUT } from '../disks.ts'
 import { FILE, Owner, type Setting, STRETCH_BYTES, SYNC_TIMEOUT_MS } from './owner.ts'
 import { type Message, ModelTopics, openTopic, ReadMessages } from './topics.ts'
 
-/** A new node begins its stream. */
+/** Starts a new node with a new stream. */
 export function startNew(setting: Setting): Owner {
   const ledger = new Ledger(STRETCH_BYTES)
   const number = setting.take()
@@ -19,7 +19,7 @@ export function startNew(setting: Setting): Owner {
   })
 }
 
-/** Reads a stream from its first record, a few at a time, up to the record of the term that begins. */
+/** Reads a stream in small pages, from its first record up to the new claim. */
 export class Adoption {
   readonly term: number
   readonly #setting: Setting
@@ -40,7 +40,7 @@ export class Adoption {
   read(count: number): Owner | undefined {
     const { cluster } = this.#setting
     if (this.#next < cluster.first) {
-      // A purge that its old owner had sent came late.
+      // A purge from the previous owner arrived late.
       this.#contents.clear()
       this.#ledger = new Ledger(STRETCH_BYTES)
       this.#next = cluster.first
@@ -62,7 +62,7 @@ export class Adoption {
   }
 }
 
-/** What an owner would find who read the stream now. */
+/** What a new owner would restore now. */
 export function topicsIn(contents: Contents, messages: ReadMessages): ModelTopics {
   const topics = new ModelTopics()
   for (const [epoch, { state, settings, channels }] of contents.topics) {
@@ -135,7 +135,7 @@ export function startAgain(
       channels.set(name, laterCheckpoint(isPowerCut ? synced : saved, read))
     }
     const topic = openTopic({ state: old.saved, set: old.set, channels, log })
-    // Numbers that were given and are lost are not given again.
+    // The sequence numbers of lost messages are not reused.
     topic.skipTo(old.end + 1)
     topics.byEpoch.set(epoch, topic)
   }

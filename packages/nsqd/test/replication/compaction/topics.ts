@@ -1,5 +1,5 @@
-// Topics and channels as the broker keeps them, without bytes where bytes don't matter: what is published, held back, delivered and
-// settled, what a disk has of it, and how all is opened again.
+// A model of the broker's topics and channels, mostly without message bodies: what is published, held, delivered and finished,
+// what is on disk, and how it is reopened.
 
 import {
   BATCH_HEADER_BYTES,
@@ -17,14 +17,14 @@ import type { BatchSink } from '../../../src/replication/reading/contents.ts'
 import type { Kept, KeptTopic } from '../../../src/replication/compaction/kept.ts'
 import { batchOf } from '../reading/made-entries.ts'
 
-/** Messages that a segment has. */
+/** Messages per segment. */
 const SEGMENT = 4
 
 export interface Message {
   readonly bytes: number
   /** Unix ms; 0 where it is not deferred. */
   readonly dueMs: number
-  /** When it was written to the own disk. */
+  /** When it was written to the local disk. */
   readonly writtenMs: number
 }
 
@@ -77,21 +77,21 @@ export class ModelTopic implements KeptTopic {
   readonly name: string
   readonly epoch: number
   isPaused = false
-  /** Where the messages begin that no channel has got. */
+  /** The first message that no channel has received. */
   released = 1
   /** The oldest message that the local log may have. */
   first = 1
   end = 1
-  /** What an operator dropped, or was never used. */
+  /** Sequence numbers that an operator dropped, or that were never used. */
   holes: (readonly [number, number])[] = []
   readonly log = new Map<number, Message>()
   readonly unsyncedSinceMs = Infinity
-  /** Messages that the disk has lost, though nobody has noticed yet. */
+  /** Messages that the disk has lost without the broker noticing. */
   readonly unreadable = new Set<number>()
   readonly channelsByName = new Map<string, ModelChannel>()
-  /** A channel was made since the state was written. */
+  /** A channel was created since the state was written. */
   hasUnnamedChannel = false
-  /** How often it was set, which stands for what; 0 for never. Synced at once. */
+  /** The number of settings changes, which stands in for their content; 0 for none. Synced at once. */
   set = 0
   /** What `topic.json` holds. It is synced whenever it is written. */
   saved: NamedState
@@ -141,7 +141,7 @@ export class ModelTopic implements KeptTopic {
     }
   }
 
-  /** Deletes the segments that nobody needs. */
+  /** Deletes the segments that no channel needs. */
   deleteUnneeded(): void {
     for (let start = this.first; start + SEGMENT <= this.end; start += SEGMENT) {
       if (this.hasPending(start, start + SEGMENT)) continue
@@ -172,7 +172,7 @@ export class ModelTopic implements KeptTopic {
     this.release()
   }
 
-  /** Drops what no channel has got yet. */
+  /** Drops the messages that no channel has received. */
   empty(): void {
     if (this.channelsByName.size > 0) this.addHole(this.released, this.end)
     this.released = this.end
@@ -184,7 +184,7 @@ export class ModelTopic implements KeptTopic {
     for (let sequence = from; sequence < to; sequence++) this.log.delete(sequence)
   }
 
-  /** Leaves out numbers. */
+  /** Skips sequence numbers. */
   skipTo(end: number): void {
     this.addHole(this.end, end)
     this.end = Math.max(this.end, end)
@@ -197,7 +197,7 @@ export class ModelTopic implements KeptTopic {
     channel.absorbed = Math.max(channel.absorbed, this.released)
   }
 
-  // ---- What a stream is told --------------------------------------------------------------------------------------
+  // ---- The replication source -------------------------------------------------------------------------------------
 
   hasPending(from: number, to: number): boolean {
     for (let sequence = from; sequence < to; sequence++) if (this.#isOwed(sequence)) return true
@@ -214,7 +214,7 @@ export class ModelTopic implements KeptTopic {
     return false
   }
 
-  /** Whether a channel will get it, or has and must settle it. */
+  /** Whether a channel has yet to receive or finish it. */
   owesTo(name: string, sequence: number): boolean {
     const message = this.log.get(sequence)
     return (

@@ -1,10 +1,10 @@
-// What producers, consumers and operators were told, and so what the next owner of a stream must find.
+// The reference model: what was acknowledged to producers, consumers and operators, and so what the next owner must find.
 
 import assert from 'node:assert/strict'
 
 import type { ModelTopic, ModelTopics } from './topics.ts'
 
-/** Something that was made or has ended, perhaps several times. What is behind the last acknowledged change may be found or not. */
+/** The history of an object that is created and deleted. Changes after the last acknowledged one may or may not be found. */
 class Changes<T> {
   /** The states after each change; undefined where it was gone. */
   #states: (T | undefined)[] = [undefined]
@@ -14,13 +14,13 @@ class Changes<T> {
     return this.#states.at(-1)
   }
 
-  /** Returns what to call once the change is acknowledged. */
+  /** Returns a callback for the acknowledgement of the change. */
   change(state: T | undefined): () => void {
     this.#states.push(state)
     return this.state()
   }
 
-  /** Returns what to call once it is acknowledged how this stands now. */
+  /** Returns a callback for the acknowledgement of the current state. */
   state(): () => void {
     const states = this.#states
     const at = states.length - 1
@@ -29,27 +29,27 @@ class Changes<T> {
     }
   }
 
-  /** What may be found. */
+  /** The states that a new owner may find. */
   possible(): (T | undefined)[] {
     return this.#states.slice(this.#acked)
   }
 
-  /** An owner found it like this, and goes on from there. */
+  /** Continues from the state that a new owner found. */
   found(state: T | undefined): void {
     this.#states = [state]
     this.#acked = 0
   }
 }
 
-/** Messages that are pending to somebody, and those that no longer are. */
+/** Pending and finished messages. */
 class Account {
   pending = new Set<number>()
   /** Finished, or dropped by an operator. */
   settled = new Set<number>()
-  /** Those of which this was acknowledged: they must not come back. */
+  /** Those whose finish was acknowledged. They must not be redelivered. */
   gone = new Set<number>()
 
-  /** Returns what to call once it is acknowledged that these are settled. */
+  /** Returns a callback for the acknowledgement that these are finished. */
   settle(sequences: Iterable<number>): () => void {
     const { gone } = this
     const settled = [...sequences].filter((sequence) => this.pending.delete(sequence))
@@ -57,14 +57,14 @@ class Account {
     return () => settled.forEach((sequence) => gone.add(sequence))
   }
 
-  /** Returns what to call once it is acknowledged how this stands now. */
+  /** Returns a callback for the acknowledgement of the current state. */
   state(): () => void {
     const { gone } = this
     const settled = [...this.settled]
     return () => settled.forEach((sequence) => gone.add(sequence))
   }
 
-  /** Why what was found is not this; undefined where it is. */
+  /** Describes how the restored state differs from this one; undefined if it does not. */
   fault(acked: ReadonlySet<number>, isOwed: (sequence: number) => boolean): string | undefined {
     for (const sequence of this.pending) {
       if (acked.has(sequence) && !isOwed(sequence)) return `message ${sequence} is lost`
@@ -76,9 +76,9 @@ class Account {
   }
 
   /**
-   * Goes on from what was found. What was finished may come back if nobody was told of it, but need not.
+   * Continues from the restored state. Messages whose finish was not acknowledged may or may not be redelivered.
    *
-   * @param isRead whether the stream says all of it.
+   * @param isRead whether all of it was read from the stream.
    */
   found(published: Iterable<number>, isOwed: (sequence: number) => boolean, isRead: boolean): void {
     this.pending = new Set([...this.pending].filter(isOwed))
@@ -87,9 +87,9 @@ class Account {
   }
 }
 
-/** A channel from its making to its end. */
+/** A channel from its creation to its deletion. */
 export class TrueChannel extends Account {
-  /** The messages that no channel had got when it was made. */
+  /** The topic's backlog when the channel was created. */
   claimed: readonly number[] = []
 }
 
@@ -97,9 +97,9 @@ export class TrueTopic {
   readonly channels = new Map<string, Changes<TrueChannel>>()
   readonly published = new Set<number>()
   readonly acked = new Set<number>()
-  /** How often it was set. */
+  /** The number of settings changes. */
   readonly set = new Changes<number>()
-  /** What the first channel to come will get. */
+  /** The backlog that the first channel will receive. */
   readonly held = new Account()
 
   channel(name: string): Changes<TrueChannel> {
@@ -108,14 +108,14 @@ export class TrueTopic {
     return changes
   }
 
-  /** Returns what to call once it is acknowledged how a channel stands now. */
+  /** Returns a callback for the acknowledgement of a channel's current state. */
   state(name: string): () => void {
     const changes = this.channel(name)
     const tell = [changes.state(), changes.now?.state()]
     return () => tell.forEach((each) => each?.())
   }
 
-  /** The channels that there are now. */
+  /** The existing channels. */
   live(): TrueChannel[] {
     return [...this.channels.values()].flatMap(({ now }) => now ?? [])
   }
@@ -130,7 +130,7 @@ export class TrueTopic {
     return () => sequences.forEach((sequence) => this.acked.add(sequence))
   }
 
-  /** @param owes what the new channel owes. */
+  /** @param pending the new channel's backlog. */
   make(name: string, hasPending: (sequence: number) => boolean): () => void {
     const made = new TrueChannel()
     made.pending = new Set(this.published)
@@ -143,7 +143,7 @@ export class TrueTopic {
     return () => tell.forEach((each) => each())
   }
 
-  /** An operator drops the messages `from`…`to` (exclusive), which no channel has got yet. */
+  /** An operator drops the messages `from`…`to` (exclusive), which no channel has received yet. */
   empty(from: number, to: number): () => void {
     const sequences = [...this.published].filter((it) => it >= from && it < to)
     const tell = [this.held, ...this.live()].map((account) => account.settle(sequences))
@@ -171,7 +171,7 @@ export class TrueTopic {
         continue
       }
       assert.ok(possible.includes(undefined), `channel ${name} is missing`)
-      // Its making was not acknowledged. Then what it was to get is still held.
+      // Its creation was not acknowledged, so the topic still holds its backlog.
       for (const sequence of changes.now?.claimed ?? []) {
         const isRequired = changes.now!.pending.has(sequence) && this.acked.has(sequence)
         assert.ok(
@@ -186,7 +186,7 @@ export class TrueTopic {
 
   /** @param isRead whether it was read from the stream, so that all of it is acknowledged. */
   found(found: ModelTopic, isRead: boolean): void {
-    // Numbers of messages that nobody was told of are given again.
+    // The sequence numbers of unacknowledged messages are reused.
     for (const it of this.published) if (it >= found.end) this.published.delete(it)
     for (const [name, changes] of this.channels) {
       const hasPending = (sequence: number): boolean => found.owesTo(name, sequence)
@@ -218,7 +218,7 @@ export class Truth {
     return this.topics.get(epoch)!.now!
   }
 
-  /** A consumer got a message and finished it. @param isKnown whether from the present owner. */
+  /** A consumer finished a message. @param isKnown whether the current owner delivered it. */
   finish(epoch: number, name: string, sequence: number, isKnown: boolean): void {
     for (const topic of this.topics.get(epoch)?.possible() ?? []) {
       for (const channel of topic?.channel(name).possible() ?? []) {
@@ -228,7 +228,7 @@ export class Truth {
     }
   }
 
-  /** What was read, or opened, must be what everybody was told. */
+  /** Checks a restored or reopened state against what was acknowledged. */
   check(found: ModelTopics): void {
     for (const [epoch, changes] of this.topics) {
       const topic = found.find(epoch)
@@ -243,7 +243,7 @@ export class Truth {
     }
   }
 
-  /** An owner goes on from what it found. */
+  /** Continues from the state that a new owner found. */
   found(found: ModelTopics, isRead: boolean): void {
     for (const [epoch, changes] of this.topics) {
       const topic = found.find(epoch)
@@ -253,12 +253,12 @@ export class Truth {
     }
   }
 
-  /** Returns what to call once it is acknowledged that the topic is there. */
+  /** Returns a callback for the acknowledgement of the topic's creation. */
   state(epoch: number): () => void {
     return this.topics.get(epoch)!.state()
   }
 
-  /** Everything is acknowledged as it stands now. */
+  /** Marks the current state as acknowledged. */
   settled(): void {
     for (const [epoch, topic] of this.topics) {
       this.state(epoch)()

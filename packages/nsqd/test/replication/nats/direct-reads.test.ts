@@ -61,7 +61,7 @@ test('a read is not sent again while its response may be queued for the connecti
   assert.equal(nats.requests.length, 1)
 })
 
-test('nor while it may be queued behind another read, as on the link of a leaf node', async (t) => {
+test('a read is not sent again while it may be queued behind another, as on a leaf node link', async (t) => {
   const nats = fakeConnection(t)
   const reads = [nats.reads.read('first', BATCH), nats.reads.read('second', BATCH)]
   for (let i = 0; i < 20; i++) {

@@ -29,7 +29,7 @@ function streamOf(home: string): object {
   return { config, state: { messages: 2, bytes: 100, first_seq: 4, last_seq: 5 } }
 }
 
-test('a home that nobody leads is listed as such, whatever is told of it', async () => {
+test('a leaderless stream is listed as such, whatever state NATS reports for it', async () => {
   const streams = [streamOf('7_offline'), streamOf('7_well')]
   const missing = ['TSQ_7_offline', 'TSQ_8_silent', 'OTHER']
   const replicaStreams = new JetStreamReplicas(
@@ -52,7 +52,7 @@ test('a home that nobody leads is listed as such, whatever is told of it', async
   ])
 })
 
-test('a list that changed between its pages is no answer, since a home may be missing', async () => {
+test('a listing that changed between pages fails, since a stream may be missing', async () => {
   const pages = [
     { total: 2, limit: 1, streams: [streamOf('7_a')] },
     { total: 1, limit: 1, streams: [] },
@@ -60,7 +60,7 @@ test('a list that changed between its pages is no answer, since a home may be mi
   await assert.rejects(new JetStreamReplicas(natsWith(pages)).list(), /changed/)
 })
 
-test('where too few servers are up, it says how many a home needs', async () => {
+test('with too few servers, the error says how many a stream needs', async () => {
   const error = { err_code: 10005, description: 'no suitable peers for placement' }
   const replicaStreams = new JetStreamReplicas(natsWith([{ error }]))
   await assert.rejects(
@@ -69,19 +69,19 @@ test('where too few servers are up, it says how many a home needs', async () => 
   )
 })
 
-test('a full disk is an error in the words of NATS, not a lost place', async () => {
+test("a full disk is reported with NATS's message, not as a sequence conflict", async () => {
   const error = { err_code: 10047, description: 'insufficient storage resources available' }
   const stream = new JetStreamReplicas(natsWith([{ error }])).stream('7_a')
   await assert.rejects(stream.append(Buffer.alloc(24), 3), /insufficient storage/)
 })
 
-test('a record of a home that was deleted is asked for in vain', async () => {
+test('reading from a deleted stream fails with StreamGone', async () => {
   const error = { err_code: 10059, description: 'stream not found' }
   const stream = new JetStreamReplicas(natsWith([{ error }])).stream('7_a')
   await assert.rejects(stream.firstFrom(3), StreamGone)
 })
 
-test('records that came before the answers broke off count', async () => {
+test('a batch that is cut short returns the records received so far', async () => {
   const record = { status: 0, description: '', number: 4, bytes: Buffer.from('x') }
   const refused = { status: 408, description: 'Bad Request', number: 0, bytes: Buffer.alloc(0) }
   const [broken, bad] = [[record], [refused]].map(
@@ -91,7 +91,7 @@ test('records that came before the answers broke off count', async () => {
   await assert.rejects(bad!.read('7_a', 4), /Bad Request/)
 })
 
-test('a home that gets no answer does not cost others their connection', async () => {
+test('one unresponsive stream does not drop the connection of the others', async () => {
   let now = 0
   let reconnects = 0
   const reconnect = (): void => {

@@ -10,7 +10,7 @@ import { parseNatsAddress } from '../../../src/replication/nats/nats-server.ts'
 
 const GOOD = { version: '2.15.3', max_payload: 1_048_576, jetstream: true }
 
-/** What is said when this server is the only one. */
+/** The error from connecting to this server alone. */
 async function connectTo(greeting: string, signal?: AbortSignal): Promise<NatsLink> {
   const sockets: Socket[] = []
   const server = createServer((socket) => {
@@ -40,7 +40,7 @@ function greetingOf(info: object): string {
   return `INFO ${JSON.stringify({ ...GOOD, ...info })}\r\n`
 }
 
-test('a server that cannot keep homes is refused with what to do about it', async () => {
+test('an unsuitable server is refused with the remedy', async () => {
   const cases: readonly [object, RegExp][] = [
     [{ version: '2.15.2' }, /is nats-server 2\.15\.2; replicated topics need 2\.15\.3 or later/],
     [{ version: '2.9.30' }, /need 2\.15\.3/],
@@ -57,7 +57,7 @@ test('a server that cannot keep homes is refused with what to do about it', asyn
   }
 })
 
-test('newer servers, and silent and strange ones, are tried until told to stop', async () => {
+test('newer, silent and non-NATS servers are retried until the abort', async () => {
   const newer = ['2.15.10', '3.0.0-RC.1'].map((version) => greetingOf({ version }))
   const greetings = ['', 'SSH-2.0-OpenSSH\r\n', ...newer]
   const tried = greetings.map((greeting) => connectTo(greeting, AbortSignal.timeout(300)))
@@ -66,7 +66,7 @@ test('newer servers, and silent and strange ones, are tried until told to stop',
   }
 })
 
-test('addresses are read as NATS writes them', () => {
+test('addresses are parsed in NATS URL syntax', () => {
   for (const [text, url] of [
     ['nats://a.example:4333', 'nats://a.example:4333'],
     ['tls://10.0.0.1', 'tls://10.0.0.1:4222'],

@@ -46,7 +46,7 @@ function channel(name: string, cursor: number): MadeEntry {
   return { kind: ENTRY.channel, topic: 7, body: channelOf(name, checkpointOf(cursor)) }
 }
 
-test('the last state and the last checkpoints count, and batches come as they stand', () => {
+test('the latest state and checkpoints win, and batches are passed on in order', () => {
   const paused = { ...made, body: stateOf('orders', 7, { isPaused: true }) }
   const later = { ...batch, body: batchOf(3, ['c']) }
   const { contents, taken } = read(
@@ -69,7 +69,7 @@ test('the last state and the last checkpoints count, and batches come as they st
   ])
 })
 
-test('a channel that is gone is not named any more, and may be made again', () => {
+test('a deleted channel is removed from the state, and can be recreated', () => {
   const named = { ...made, body: stateOf('orders', 7, { channels: ['a', 'b'] }) }
   const gone: MadeEntry = { kind: ENTRY.channelGone, topic: 7, body: Buffer.from('a') }
   const { contents } = read([channel('a', 1), channel('b', 1), named, gone])
@@ -80,7 +80,7 @@ test('a channel that is gone is not named any more, and may be made again', () =
   assert.deepEqual(topic.channels.get('a'), checkpointOf(5))
 })
 
-test('nothing is left of a topic that is gone', () => {
+test('a deleted topic leaves nothing behind', () => {
   const other = { ...batch, topic: 8 }
   const gone: MadeEntry = { kind: ENTRY.topicGone, topic: 7, body: Buffer.alloc(0) }
   const { contents, taken } = read([made, batch, other, channel('a', 1)], [gone])
@@ -88,14 +88,14 @@ test('nothing is left of a topic that is gone', () => {
   assert.deepEqual(taken.batches, [[8, 1, 2]])
 })
 
-test('entries that were cut are whole again', () => {
+test('fragmented entries are reassembled', () => {
   const [first, second, ...rest] = cut(batch, 30)
   const { contents, taken } = read([first!, made], [second!, channel('a', 1)], rest)
   assert.equal(contents.topics.size, 1)
   assert.deepEqual(taken.batches, [[7, 1, 2]])
 })
 
-test('what is left of an entry whose first part was purged is passed over', () => {
+test('an entry whose first fragment was purged is skipped', () => {
   for (const entry of [made, batch, channel('a', 1)]) {
     for (let bytes = 1; bytes < entry.body.length; bytes++) {
       const { contents, taken } = read(cut(entry, bytes).slice(1))
@@ -104,7 +104,7 @@ test('what is left of an entry whose first part was purged is passed over', () =
   }
 })
 
-test('after a purge everything is read anew', () => {
+test('reading restarts after a purge', () => {
   const { contents, taken } = read([made, batch, channel('a', 1), cut(batch, 30)[0]!])
   contents.clear()
   assert.equal(contents.topics.size + taken.batches.length, 0)

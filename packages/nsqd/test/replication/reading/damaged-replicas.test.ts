@@ -39,7 +39,7 @@ for (const isNoticed of [false, true]) {
   })
 }
 
-test('an adopter waits, and says why, while the only replica with a record is unavailable', async () => {
+test('an adopter waits, and logs why, while the only replica with a record is unavailable', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   first.way.isCut = true
   replicaStreams.damage(first.replication.home!, { numbers: new Set([1, 2, 3]), isNoticed: false })

@@ -1,4 +1,4 @@
-// Bodies of entries, and records with them, as a stream has them.
+// Builds entry bodies and records for tests.
 
 import {
   BATCH_HEADER_BYTES,
@@ -39,7 +39,7 @@ export function recordOf(entries: readonly MadeEntry[], term = 1): HomeRecord {
   return readRecord(recordBytes(entries, term))!
 }
 
-/** Cuts an entry into parts of at most `bytes`. */
+/** Splits an entry into fragments of at most `bytes`. */
 export function cut(entry: MadeEntry, bytes: number): MadeEntry[] {
   const parts: MadeEntry[] = []
   for (let at = 0; at === 0 || at < entry.body.length; at += bytes) {

@@ -1,5 +1,6 @@
-// Whatever clients and operators do, and wherever records are cut, copied, purged, late or damaged: a stream that is read owes what its
-// node owes after a restart. By command: node packages/nsqd/dist/test/replication/reader.schedules.js [rounds] [first seed]
+// A restored stream must have the same backlog as its node after a restart, whatever clients and operators did and wherever
+// records were fragmented, copied, purged, delayed or damaged.
+// Run: node packages/nsqd/dist/test/replication/reading/reader.schedules.js [rounds] [first seed]
 
 import assert from 'node:assert/strict'
 
@@ -23,7 +24,7 @@ class KilledNode {
   readonly replicaStreams: UnsteadyStreams
   readonly copied: CopiedBroker
   readonly #random: Random
-  /** The number behind the last record of its stream. */
+  /** The number after the last record of its stream. */
   end = 0
 
   constructor(random: Random) {
@@ -41,7 +42,7 @@ class KilledNode {
       if (random.chance(0.1)) copied.write()
       if (random.chance(0.03)) copied.copyForward(random.next())
       if (!random.chance(0.02)) continue
-      // No further than the own disk is sure to go.
+      // Only as far as the local disk has synced.
       const needed = Math.min(copied.stateAll(), copied.synced + 1)
       if (random.chance(0.5)) await replicaStreams.purge(HOME, needed)
       else replicaStreams.late = () => replicaStreams.purge(HOME, needed)
@@ -55,13 +56,13 @@ class KilledNode {
     return new StreamReader(HOME, world, NO_WATCHER, new AbortController().signal)
   }
 
-  /** What must be owed, wherever its topics are opened again. */
+  /** The backlog that every restore must produce. */
   check(options: { dataPath?: string }, files: MemoryFiles): readonly string[] {
     const restarted = this.copied.broker.afterKill()
     const clock = new ManualClock(this.copied.broker.clock.wallMs())
     const reopened = new MemoryBroker(options, files, clock)
     const { notes } = reopened
-    // What all channels were past may have been deleted before their last checkpoints said so, also between older segments.
+    // Segments that all channels had finished may have been deleted before a checkpoint recorded that, even between older ones.
     const logs = new Map(restarted.list().map(({ own }) => [own.epoch, own.log]))
     const segments = new Map([...logs].map(([epoch, log]) => [epoch, log.segmentRanges()]))
     const isThere = (epoch: number, sequence: number): boolean => {
@@ -74,7 +75,7 @@ class KilledNode {
   }
 }
 
-/** Another node reads the stream of one that is gone. */
+/** Another node restores the stream of a dead one. */
 export async function adopt(random: Random): Promise<void> {
   const node = new KilledNode(random)
   await node.use()

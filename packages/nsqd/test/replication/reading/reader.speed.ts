@@ -1,5 +1,5 @@
-// How fast a stream is read onto the disk, and how long that holds up everything else.
-// By command: node packages/nsqd/dist/test/replication/reader.speed.js [MB]
+// Measures how fast a stream is restored to disk, and how long that blocks the event loop.
+// Run: node packages/nsqd/dist/test/replication/reading/reader.speed.js [MB]
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 

@@ -31,7 +31,7 @@ class PurgedHomes extends MemoryStreams {
   }
 }
 
-test('a channel whose end is purged while its home is read stays deleted', async () => {
+test('a channel whose deletion is purged during a restore stays deleted', async () => {
   const replicaStreams = new PurgedHomes()
   await replicaStreams.create(HOME, 7, 'key')
   const made: MadeEntry = { kind: ENTRY.topic, topic: 1, body: stateOf('t', 1) }

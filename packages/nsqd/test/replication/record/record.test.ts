@@ -17,7 +17,7 @@ function record(): Buffer {
   return Buffer.from(buffer.finish(3, WRITER))
 }
 
-test('a record is read as it was written', () => {
+test('a record round-trips', () => {
   const read = readRecord(record())!
   assert.equal(read.term, 3)
   assert.deepEqual(read.writer, WRITER)
@@ -31,7 +31,7 @@ test('a record is read as it was written', () => {
   assert.equal(read.entries[0]!.body.toString(), '{"name":"orders"}')
 })
 
-test('its bytes are those of the grammar', () => {
+test('the encoding matches the documented format', () => {
   const buffer = new RecordBuffer(100)
   buffer.add(ENTRY.channelGone, 0x01020304, [Buffer.from('c')], false)
   const hex = buffer.finish(9, WRITER).toString('hex')
@@ -39,7 +39,7 @@ test('its bytes are those of the grammar', () => {
   assert.equal(hex, `54535152${crc}0100000000000009313233343536373806000000010203040000000163`)
 })
 
-test('a record that is damaged or cut off anywhere is none', () => {
+test('a record that is damaged or truncated anywhere is rejected', () => {
   const whole = record()
   for (let length = 0; length < whole.length; length++) {
     assert.equal(readRecord(whole.subarray(0, length)), undefined, `${length} bytes`)
@@ -51,7 +51,7 @@ test('a record that is damaged or cut off anywhere is none', () => {
   }
 })
 
-test('a buffer tells what still fits, and takes no more', () => {
+test('a buffer reports its free space, and rejects more', () => {
   const buffer = new RecordBuffer(100)
   assert.equal(buffer.isEmpty, true)
   assert.equal(buffer.room, 64)
@@ -62,7 +62,7 @@ test('a buffer tells what still fits, and takes no more', () => {
   assert.equal(buffer.isEmpty, true)
 })
 
-test('two records are told apart by their writers, and by what is in them', () => {
+test('records differ if their writers or their contents do', () => {
   const buffer = new RecordBuffer(100)
   const mine = Buffer.from(buffer.finish(1, WRITER))
   const others = Buffer.from(buffer.finish(1, Buffer.from('87654321')))

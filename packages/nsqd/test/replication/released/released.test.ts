@@ -1,4 +1,4 @@
-// `.home`, records and owner statements that a release wrote are read whole.
+// The `.home` files, records and owner records of earlier releases are read without loss.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,5 +1,6 @@
-// Two writers of one stream, over a network that delays, loses and repeats: whatever the order, what the first was told is there
-// the second one reads. By command: node packages/nsqd/dist/test/replication/chain.schedules.js [schedules] [first seed]
+// Two writers compete for one stream over a network that delays, loses and repeats. In every schedule, the second must read all
+// that was acknowledged to the first.
+// Run: node packages/nsqd/dist/test/replication/stream/chain.schedules.js [schedules] [first seed]
 
 import assert from 'node:assert/strict'
 
@@ -22,7 +23,7 @@ export function recordOf(writer: string, number: number): Buffer {
 const OWN = Array.from({ length: RECORDS }, (_, number) => recordOf('owner', number))
 const TAKEOVER = recordOf('adopter', 0)
 
-/** A stream whose requests and answers travel when a schedule says so. */
+/** A stream whose requests and responses are delivered by the schedule. */
 class SimulatedStream {
   readonly records: Buffer[] = []
   readonly #travelling: (() => void)[] = []
@@ -32,7 +33,7 @@ class SimulatedStream {
     this.#random = random
   }
 
-  /** How one writer reaches it. */
+  /** One writer's connection. */
   readonly door: RecordStream = {
     append: (record, last) =>
       this.#ask(() => {
@@ -68,14 +69,14 @@ class SimulatedStream {
     return this.#travelling.length === 0
   }
 
-  /** One request or answer arrives; any of them, for they may overtake one another. */
+  /** Delivers one request or response, in any order. */
   step(): void {
     const at = this.#random.between(0, this.#travelling.length - 1)
     this.#travelling.splice(at, 1)[0]?.()
   }
 }
 
-/** Whatever can go on without the network or time does. */
+/** Runs everything that needs neither the network nor the clock. */
 export async function breathe(): Promise<void> {
   for (let i = 0; i < 12; i++) await SETTLED
 }
@@ -102,7 +103,7 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
   for (let step = 0; step < MOST_STEPS; step++) {
     await breathe()
     if (step === takeAt) {
-      // It saw the last record a while ago, and takes the stream only if none has come since.
+      // It saw the last record earlier, so its claim succeeds only if none was appended since.
       const seen = Math.max(stream.records.length - random.between(0, 1), 0)
       if (stream.records.length === seen) taken = stream.records.push(TAKEOVER)
     }

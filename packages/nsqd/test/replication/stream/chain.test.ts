@@ -12,8 +12,8 @@ import { MemoryStreams } from './memory-streams.ts'
 
 const SCHEDULES = 100_000
 
-test('in any order of two writers, what was acknowledged is what the next owner reads', async (t) => {
-  // In a process of its own: this runner watches every promise, which makes them ten times slower.
+test('with two competing writers, the next owner reads everything that was acknowledged', async (t) => {
+  // In a child process, because the test runner tracks every promise, which is ten times slower.
   const program = path.join(import.meta.dirname, 'chain.schedules.js')
   const { stdout } = await promisify(execFile)(process.execPath, [program, String(SCHEDULES)])
   t.diagnostic(stdout.trim())
@@ -37,7 +37,7 @@ test('another server is tried when this one has not answered for a while', async
   assert.ok(reconnects >= 3 && reconnects <= 6, `${reconnects} times`)
 })
 
-test('an owner learns that its home was taken, also when its place was purged since', async () => {
+test('an owner detects a takeover, even if the claim has been purged since', async () => {
   const replicaStreams = new MemoryStreams()
   await replicaStreams.create('1_a', 1, 'key')
   const chain = new Chain(replicaStreams.stream('1_a'), new ManualClock(), 0)
@@ -51,11 +51,11 @@ test('an owner learns that its home was taken, also when its place was purged si
   assert.notEqual(await Promise.race([isLost, late]), 'late')
 })
 
-test('publishers wait for an election, and hardly longer', async () => {
+test('publishers wait little longer than an election takes', async () => {
   const clock = new ManualClock()
   const ledFromMs = 8_100
   const stream: RecordStream = {
-    // Nobody takes records while nobody leads, and whoever asks for one has no answer.
+    // Without a leader, appends fail and reads get no response.
     append: async () => {
       if (clock.now() < ledFromMs) throw new Error('no responders')
       return 1

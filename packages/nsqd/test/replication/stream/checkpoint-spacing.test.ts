@@ -24,7 +24,7 @@ function checkpointsIn(replicaStreams: MemoryStreams): number[] {
   return sizes
 }
 
-test('large checkpoints keep apart, and the last one is made up for', async () => {
+test('large checkpoints are spaced out, and the last one is written later', async () => {
   const replicaStreams = new MemoryStreams()
   const node = new TestNode(1, replicaStreams)
   await pass([node], 1_000)
@@ -39,11 +39,11 @@ test('large checkpoints keep apart, and the last one is made up for', async () =
   copy.takeChannel('c', LARGE, true)
   await pass([node], 1_000)
   assert.deepEqual(written(), [3])
-  // As the channel stands then, which in truth has nothing unsettled.
+  // The late checkpoint is built from the real channel, which has no unfinished messages.
   await pass([node], 2_500)
   assert.deepEqual(written(), [3, 0])
   copy.takeChannel('c', LARGE, true)
-  // An operator did something.
+  // A checkpoint caused by an operator is not routine.
   copy.takeChannel('c', LARGE, false)
   await pass([node], 1_000)
   assert.deepEqual(written(), [3, 0, 3, 3])

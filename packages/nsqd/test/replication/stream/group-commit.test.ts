@@ -34,7 +34,7 @@ test('nothing waits after a pause, or after a very short round trip', () => {
   assert.equal(group.shouldWait(1), false)
 })
 
-test('a wait in vain takes at most 10 ms, and the next 4 records do not wait', () => {
+test('a wait times out within 10 ms, and the next 4 records do not wait', () => {
   const { clock, timeouts, group } = groupCommit()
   group.acknowledged(200, 1_000)
   assert.equal(group.shouldWait(1), true)

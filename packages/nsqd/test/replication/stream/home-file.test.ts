@@ -41,7 +41,7 @@ function written(): MemoryFiles {
   return files
 }
 
-test('the file of a home is read as it was written', () => {
+test('.home round-trips', () => {
   const { home, key, patterns, record, ledger } = readHomeFile(written(), FILE)!
   assert.deepEqual([home, key, patterns, record], ['7_aaaaaaaa', 'key', '*', 12])
   assert.deepEqual(ledger.topics.get(7)?.end, 900)
@@ -52,14 +52,14 @@ test('the file of a home is read as it was written', () => {
   )
 })
 
-test('the file of a home is not believed once a bit of it is wrong, or its end is missing', () => {
+test('.home is rejected after a bit flip or a truncation', () => {
   const files = written()
   const content = files.readWhole(FILE)!
   const sound = readHomeFile(files, FILE)
   const check = (wrong: Buffer, what: string): void => {
     files.put(FILE, wrong)
     const read = readHomeFile(files, FILE)
-    // Without its last line break it says the same.
+    // Only the final line break is optional.
     if (read !== undefined) assert.deepEqual(read, sound, what)
   }
   const random = new Random(1)

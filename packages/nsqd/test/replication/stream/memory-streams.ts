@@ -26,16 +26,16 @@ export interface Damage {
   readonly isNoticed: boolean
 }
 
-/** The streams of a cluster, in memory. It answers at once, unless it is told to be away. */
+/** The streams of a cluster, in memory. Responds at once unless a fault is set. */
 export class MemoryStreams implements ReplicaStreams {
   readonly byName = new Map<string, StoredStream>()
   readonly presence = { id: undefined, mayBeConnected: async () => true }
   maxRecordBytes = 1024 * 1024 - 1024
   /** Whether every request fails, as without a quorum. */
   isAway = false
-  /** Streams whose servers elect a leader. Nobody answers for them. */
+  /** Streams in a leader election. Requests for them fail. */
   readonly leaderless = new Set<string>()
-  /** How often somebody asked for another server. */
+  /** The number of reconnect requests. */
   reconnects = 0
 
   #find(home: string): StoredStream | undefined {

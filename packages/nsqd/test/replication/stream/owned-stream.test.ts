@@ -14,7 +14,7 @@ import { MemoryStreams } from './memory-streams.ts'
 
 const NO_EVENTS = { onAcked: () => undefined, onFailed: () => undefined }
 
-test('what changed without a quorum, before all topics were open, is stated once they are', async () => {
+test('changes made without a quorum while topics are opening are written once they are open', async () => {
   const clock = new ManualClock()
   const replicaStreams = new MemoryStreams()
   await replicaStreams.create('home', 1, 'key')

@@ -3,10 +3,10 @@ import type { Random } from '@tsq/testing'
 import type { Gap, StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
 import { MemoryStreams } from './memory-streams.ts'
 
-/** Streams on servers that lag, lose answers and hold damaged records. */
+/** Streams on servers that lag, lose responses and hold damaged records. */
 export class UnsteadyStreams extends MemoryStreams {
   readonly #random: Random
-  /** Runs at some moment while a stream is read, unless all is read before. */
+  /** Runs at a random point during a read, unless the read finishes first. */
   late: (() => Promise<void>) | undefined
 
   constructor(random: Random) {
