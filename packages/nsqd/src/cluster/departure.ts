@@ -2,7 +2,7 @@ import { formatDuration, type TopicName } from '@tsq/protocol'
 
 import { beginChange } from './catalog/changes.ts'
 import { Deadline } from './deadline.ts'
-import type { OperationsWorld } from './operations.ts'
+import type { OperationsWorld } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
 
 /** Outlasts a tombstone at nsqlookupd, and leaves time to stop the node. */

@@ -1,8 +1,7 @@
-import { type Clock, hasLetters, type Note } from '@tsq/broker'
+import { hasLetters } from '@tsq/broker'
 import { type TopicName } from '@tsq/protocol'
 
-import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
-import type { Catalog } from './catalog/catalog.ts'
+import * as json from '../replication/json-codec.ts'
 import {
   applyChange,
   beginChange,
@@ -12,32 +11,15 @@ import {
   type Partitioning,
 } from './catalog/changes.ts'
 import { allPartitions } from './catalog/entry.ts'
-import type { LocalTopics } from './catalog/local-topics.ts'
 import { Deadline } from './deadline.ts'
+import type { OperationsWorld } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
-import type { Peers } from './peers/peers.ts'
-import { encodeJson, type Requests } from './peers/requests.ts'
+import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { PAUSE_MS, Resizer } from './resizer.ts'
-import type { Shards, SyncRequest } from './shards/shards.ts'
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000
 const SYNC_MS = 3_000
-
-export interface OperationsWorld {
-  readonly clock: Clock
-  readonly random: () => number
-  readonly note: Note
-  readonly quorumTimeoutMs: number
-  readonly signal: AbortSignal
-  readonly catalog: Catalog
-  readonly topics: LocalTopics
-  readonly peers: Peers
-  readonly requests: Requests
-  readonly shards: Shards
-  /** The nodes' own replica streams. */
-  readonly replicaStreams: ReplicaStreams
-}
 
 export interface ChangeOptions {
   /** Makes a request that is sent to several nodes count once. */
@@ -145,7 +127,13 @@ export class Operations {
     const leader = peers.leaderOf(shard)
     if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
     try {
-      await requests.send(leader.node.id, 'sync', shard, encodeJson(request), SYNC_MS)
+      await requests.send(
+        leader.node.id,
+        'sync',
+        shard,
+        json.toBytes(SYNC_REQUEST, request),
+        SYNC_MS,
+      )
     } catch (cause) {
       throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
     }

@@ -8,6 +8,7 @@
 import type { TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
+import * as json from '../replication/json-codec.ts'
 import {
   beginChange,
   ChangeRefused,
@@ -20,9 +21,8 @@ import {
 import type { Layout, TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import { liveOwners, placement } from './owners.ts'
-import type { OperationsWorld } from './operations.ts'
-import { encodeJson } from './peers/requests.ts'
-import type { SyncRequest } from './shards/shards.ts'
+import type { OperationsWorld } from './operations-context.ts'
+import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { NotDelivered } from './transport.ts'
 
 /** The default is shorter than the request timeout of `Admin`. */
@@ -43,7 +43,7 @@ export class Resizer {
   constructor(world: OperationsWorld) {
     this.#world = world
     world.requests.handle('settle', (shard, body) =>
-      this.#settle(shard, JSON.parse(body.toString()) as SyncRequest),
+      this.#settle(shard, json.parse(SYNC_REQUEST, body)),
     )
   }
 
@@ -122,7 +122,7 @@ export class Resizer {
   async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
     const { catalog, clock, peers, requests, signal } = this.#world
     const deadline = new Deadline(clock, paused.resize!.untilMs - clock.wallMs(), signal)
-    const body = encodeJson({ topic, version: paused.generation } satisfies SyncRequest)
+    const body = json.toBytes(SYNC_REQUEST, { topic, version: paused.generation })
     const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
     const settle = async (shard: number): Promise<void> => {
       const leader = peers.leaderOf(shard)

@@ -1,8 +1,19 @@
 import { Histogram } from '@tsq/broker'
+import type { Durations } from '@tsq/daemon'
 
-import type { ReplicationTotals } from './stats.ts'
+/** Counters since the start of the process. */
+export interface ReplicationTotals {
+  readonly records: number
+  readonly bytes: number
+  readonly ackTimes: Durations
+  /** Publishes refused because the quorum was missing. */
+  readonly refused: number
+  readonly copiedForwardBytes: number
+  readonly adoptions: number
+  /** Records that JetStream acknowledged and no longer has. */
+  readonly lostRecords: number
+}
 
-/** Replication counters since the start of the process. */
 export class ReplicationMetrics implements ReplicationTotals {
   records = 0
   bytes = 0

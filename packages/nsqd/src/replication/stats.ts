@@ -1,9 +1,9 @@
 // The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
-import type { Durations } from '@tsq/daemon'
 
 import type { Coordinator } from '../cluster/coordinator.ts'
+import type { ReplicationTotals } from './metrics.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
 /**
@@ -77,19 +77,6 @@ export interface SilentStream {
   readonly why: 'quiet' | 'due' | 'stopped' | 'no room' | 'needs a newer tsq' | 'damaged'
   /** The time from the last poll to the adoption, unless the owner returns. Undefined if this node cannot adopt it. */
   readonly dueMs: number | undefined
-}
-
-/** Counters since the start of the process. */
-export interface ReplicationTotals {
-  readonly records: number
-  readonly bytes: number
-  readonly ackTimes: Durations
-  /** Publishes refused because the quorum was missing. */
-  readonly refused: number
-  readonly copiedForwardBytes: number
-  readonly adoptions: number
-  /** Records that JetStream acknowledged and no longer has. */
-  readonly lostRecords: number
 }
 
 /** The backlog of an adopted stream: the sum, over its topics, of what the slowest channel has not finished. */

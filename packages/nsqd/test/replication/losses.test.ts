@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import type { BrokerOptions } from '@tsq/broker'
 
-import type { RecordStream } from '../../src/replication/stream/chain.ts'
+import type { RecordStream } from '../../src/replication/stream/replica-streams.ts'
 import { HARSHEST_CUT } from './disks.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, pass, TestNode } from './nodes.ts'

@@ -1,8 +1,11 @@
 import type { LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
-import type { RecordStream } from '../../src/replication/stream/chain.ts'
-import type { ReplicaStreams, Presence } from '../../src/replication/stream/replica-streams.ts'
+import type {
+  ReplicaStreams,
+  Presence,
+  RecordStream,
+} from '../../src/replication/stream/replica-streams.ts'
 import { Replication } from '../../src/replication/replication.ts'
 
 const WAYS = new WeakMap<ReplicaStreams, Way[]>()

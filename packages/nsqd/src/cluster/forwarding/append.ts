@@ -2,15 +2,9 @@
 
 import { type AckWaiter, PublishFailure, TopicFull, type TopicPart } from '@tsq/broker'
 
-import {
-  BatchReader,
-  DUPLICATE,
-  KIND,
-  NOT_FOUND,
-  type Refusal,
-  RESULT_BYTES,
-  type Target,
-} from './batch.ts'
+import * as json from '../../replication/json-codec.ts'
+import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
+import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES } from './batch.ts'
 
 type Intake = TopicPart['intake']
 
@@ -70,7 +64,7 @@ export async function appendBatch(
   await Promise.all(
     Array.from(awaited, ([{ intake, endSequence }, from]) => stored(intake, from, endSequence)),
   )
-  return Buffer.concat([results, Buffer.from(JSON.stringify(refusals))])
+  return Buffer.concat([results, json.toBytes(REFUSALS, refusals)])
 }
 
 /** Returns the first message to wait for; undefined for a probe that found nothing. */

@@ -8,7 +8,10 @@
 // There is one result for each message: its sequence number, 0 for a duplicate, or -n for the nth refusal.
 // A probe is a message that is only looked up in the deduplication window. Its result is 1 if it is not a duplicate.
 
-import { readUint32, writeUint32, type ChannelName, type TopicName } from '@tsq/protocol'
+import { readUint32, writeUint32 } from '@tsq/protocol'
+
+import * as json from '../../replication/json-codec.ts'
+import { TARGET, type Target } from '../peers/messages.ts'
 
 export const KIND = {
   target: 1,
@@ -30,32 +33,16 @@ const FIRST_CAPACITY = 2_048
 /** The largest delay that fits in a message's field, about 50 days. */
 const MAX_DELAY_MS = 2 ** 32 - 1
 
-/** Where the messages that follow go. */
-export interface Target {
-  readonly topic: TopicName
-  readonly generation: number
-  /** Set if only this channel gets them. */
-  readonly channel?: ChannelName | undefined
-  /** Added to a delay of {@link MAX_DELAY_MS}. Older leaders ignore it. */
-  readonly extraDelayMs?: number
-}
-
-/** Why a message was certainly not stored. */
-export interface Refusal {
-  readonly reason: string
-  readonly isFull: boolean
-}
-
 export function encodeTarget(target: Target): Buffer {
-  const json = Buffer.from(JSON.stringify(target))
-  const entry = Buffer.concat([Buffer.alloc(ENTRY_BYTES), json])
+  const body = json.toBytes(TARGET, target)
+  const entry = Buffer.concat([Buffer.alloc(ENTRY_BYTES), body])
   entry[0] = KIND.target
-  writeUint32(entry, 1, json.length)
+  writeUint32(entry, 1, body.length)
   return entry
 }
 
 function decodeTarget(bytes: Buffer, start: number, end: number): Target {
-  return JSON.parse(bytes.toString('utf8', start, end)) as Target
+  return json.parse(TARGET, bytes.toString('utf8', start, end))
 }
 
 function withExtraDelay(target: Buffer, extraDelayMs: number): Buffer {

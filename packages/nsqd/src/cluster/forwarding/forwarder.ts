@@ -2,7 +2,9 @@
 
 import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
 
+import * as json from '../../replication/json-codec.ts'
 import { GroupCommit } from '../../replication/stream/group-commit.ts'
+import { REFUSALS } from '../peers/messages.ts'
 import type { Leader, Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
@@ -11,10 +13,10 @@ import {
   MESSAGE_HEADER_BYTES,
   type MessageKind,
   PREFIX_OFFSET,
-  type Refusal,
   RESULT_BYTES,
 } from './batch.ts'
 import { Probes } from './probes.ts'
+import type { Sender, ShardQueue } from './sender.ts'
 
 /** Publishes are refused while more than this is queued for one shard. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
@@ -23,19 +25,6 @@ const MAX_BATCH_BYTES = 256 * 1024
 const RESEND_MS = 100
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
-
-/** One connection's publishes to one topic, which it numbers itself. */
-export interface Sender {
-  /** Unique within this process. */
-  readonly id: number
-  /** The first message that failed; Infinity if none has. */
-  readonly failedNumber: number
-  /** @param sequence in the partition's log; 0 for a duplicate. */
-  stored(number: number, sequence: number, idPrefix: number): void
-  failed(number: number, failure: PublishFailure): void
-  /** Called after the messages of a batch have been reported. */
-  wake(): void
-}
 
 class Batch {
   readonly writer = new BatchWriter()
@@ -63,7 +52,7 @@ export interface ForwarderWorld {
  * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect goes
  * to the next leader. One with an unknown outcome fails, since another leader could store it a second time.
  */
-export class Forwarder {
+export class Forwarder implements ShardQueue {
   readonly #shard: number
   readonly #world: ForwarderWorld
   readonly #batchBytes: number
@@ -88,7 +77,6 @@ export class Forwarder {
     return new Promise((resolve) => (last === undefined ? resolve() : (last.onDone = resolve)))
   }
 
-  /** Copies the message. @throws {PublishFailure} */
   add(
     sender: Sender,
     number: number,
@@ -233,9 +221,9 @@ export class Forwarder {
 
 function report({ senders, numbers }: Batch, response: Buffer): void {
   const end = senders.length * RESULT_BYTES
-  const failures = (JSON.parse(response.toString('utf8', end)) as Refusal[]).map(
-    ({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)),
-  )
+  const failures = json
+    .parse(REFUSALS, response.toString('utf8', end))
+    .map(({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)))
   for (let i = 0; i < senders.length; i++) {
     const at = i * RESULT_BYTES
     const result = response.readDoubleBE(at)

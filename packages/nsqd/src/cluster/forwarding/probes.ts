@@ -3,7 +3,7 @@
 import { PublishFailure } from '@tsq/broker'
 
 import { type BatchWriter, DUPLICATE, type MessageKind } from './batch.ts'
-import type { Forwarder, Sender } from './forwarder.ts'
+import type { Sender, ShardQueue } from './sender.ts'
 
 interface ProbedBatch {
   readonly writer: BatchWriter
@@ -31,7 +31,7 @@ export class Probes implements Sender {
 
   /** Probes for the batch's last message. */
   sendLast(
-    prober: Forwarder,
+    prober: ShardQueue,
     target: Buffer,
     kind: MessageKind,
     source: Buffer,

@@ -17,7 +17,8 @@ import {
 } from '@tsq/protocol'
 
 import { DUPLICATE, KIND, type MessageKind } from './batch.ts'
-import type { Forwarder, Sender } from './forwarder.ts'
+import type { Forwarder } from './forwarder.ts'
+import type { Sender } from './sender.ts'
 
 const SIZE_BYTES = 4
 const PENDING = -1

@@ -4,21 +4,14 @@
 
 import type { Clock, TopicPart } from '@tsq/broker'
 
+import * as json from '../../replication/json-codec.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Bus } from '../transport.ts'
+import { BACKLOG, BACKLOG_REPORT, type Backlog, type BacklogReport } from './messages.ts'
 import type { Peers } from './peers.ts'
 
 const SUBJECT = 'backlog'
 const ENVELOPE_BYTES = 100
-
-interface Backlog {
-  readonly topic: string
-  readonly shard: number
-  /** Messages that no channel has received. */
-  readonly depth: number
-  /** Each durable channel's waiting messages and those in flight, which the next leader delivers again. Omitted if 0. */
-  readonly channels: readonly (readonly [name: string, depth: number])[]
-}
 
 export interface KnownBacklog extends Backlog {
   /** The id of the leader that reported it. */
@@ -75,10 +68,10 @@ export class Backlogs {
     // Names are ASCII. A topic whose channels alone exceed the payload limit is left out.
     const room = this.#bus.maxBodyBytes - ENVELOPE_BYTES
     const bodies: string[] = []
-    for (const json of backlogs.map((one) => JSON.stringify(one))) {
-      if (json.length > room) continue
-      const fits = bodies.length > 0 && bodies.at(-1)!.length + json.length < room
-      bodies.push(fits ? `${bodies.pop()!},${json}` : json)
+    for (const text of backlogs.map((one) => json.stringify(BACKLOG, one))) {
+      if (text.length > room) continue
+      const fits = bodies.length > 0 && bodies.at(-1)!.length + text.length < room
+      bodies.push(fits ? `${bodies.pop()!},${text}` : text)
     }
     for (const body of bodies) {
       this.#bus.publish(SUBJECT, Buffer.from(`{"node":"${node}","backlogs":[${body}]}`))
@@ -104,19 +97,10 @@ function backlogOf(shard: number, part: TopicPart): Backlog {
   return { topic: part.name, shard, depth: part.stats().depth, channels }
 }
 
-interface Report {
-  readonly node: string
-  readonly backlogs: readonly Backlog[]
-}
-
-function parseReport(body: Buffer): Report | undefined {
-  try {
-    const report = JSON.parse(body.toString()) as Report
-    const isValid = report.backlogs.every(
-      ({ depth, channels }) => depth >= 0 && channels.every(([, count]) => count >= 0),
-    )
-    return isValid ? report : undefined
-  } catch {
-    return undefined
-  }
+function parseReport(body: Buffer): BacklogReport | undefined {
+  const report = json.tryParse(BACKLOG_REPORT, body)
+  const isValid = report?.backlogs.every(
+    ({ depth, channels }) => depth >= 0 && channels.every(([, count]) => count >= 0),
+  )
+  return isValid === true ? report : undefined
 }

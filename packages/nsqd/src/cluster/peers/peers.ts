@@ -1,5 +1,6 @@
 import type { Clock } from '@tsq/broker'
 
+import * as json from '../../replication/json-codec.ts'
 import type { Bus } from '../transport.ts'
 
 const SUBJECT = 'status'
@@ -24,11 +25,11 @@ export interface Status {
   readonly shards: readonly ShardStatus[]
   /** Unix milliseconds. Older versions omit this and the following. */
   readonly startedAt?: number
-  readonly features?: readonly Feature[]
+  /** Its {@link FEATURES}, which may include some that this version does not know. */
+  readonly features?: readonly string[]
 }
 
 export const FEATURES = ['resize'] as const
-export type Feature = (typeof FEATURES)[number]
 
 export interface ShardStatus {
   readonly shard: number
@@ -36,6 +37,25 @@ export interface ShardStatus {
   readonly term: number
   readonly isServing: boolean
 }
+
+const SHARD_STATUS = json.object<ShardStatus>({
+  shard: ['shard', json.number],
+  term: ['term', json.number],
+  isServing: ['isServing', json.boolean],
+})
+
+export const STATUS = json.object<Status>({
+  id: ['id', json.string],
+  address: ['address', json.string],
+  upMs: ['upMs', json.number],
+  intervalMs: ['intervalMs', json.number],
+  catalog: ['catalog', json.number],
+  isAvailable: ['isAvailable', json.boolean],
+  isMoving: ['isMoving', json.boolean],
+  shards: ['shards', json.array(SHARD_STATUS)],
+  startedAt: ['startedAt', json.optional(json.number)],
+  features: ['features', json.optional(json.array(json.string))],
+})
 
 export interface Leader extends ShardStatus {
   readonly node: Status
@@ -59,7 +79,7 @@ export class Peers {
 
   start(): void {
     this.#bus.subscribe(SUBJECT, (body) => {
-      const status = parseStatus(body)
+      const status = json.tryParse(STATUS, body)
       if (status === undefined || status.id === this.self.id) return
       const isNew = !this.others.some(({ id }) => id === status.id)
       const untilMs = this.#clock.now() + MISSED_LIMIT * status.intervalMs
@@ -72,7 +92,7 @@ export class Peers {
 
   announce(): void {
     this.#last = this.#own()
-    this.#bus.publish(SUBJECT, Buffer.from(JSON.stringify(this.#last)))
+    this.#bus.publish(SUBJECT, json.toBytes(STATUS, this.#last))
     this.onStatus(this.#last)
   }
 
@@ -99,14 +119,5 @@ export class Peers {
       if (led !== undefined && led.term > (leader?.term ?? 0)) leader = { ...led, node }
     }
     return leader
-  }
-}
-
-function parseStatus(body: Buffer): Status | undefined {
-  try {
-    const status = JSON.parse(body.toString()) as Status
-    return typeof status.id === 'string' && Array.isArray(status.shards) ? status : undefined
-  } catch {
-    return undefined
   }
 }

@@ -187,7 +187,3 @@ async function responseOf(execute: () => Promise<Uint8Array | void> | undefined)
 function subjectOf(node: string): string {
   return `node.${node}`
 }
-
-export function encodeJson(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value))
-}

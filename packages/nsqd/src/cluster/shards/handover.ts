@@ -11,8 +11,10 @@ import path from 'node:path'
 
 import type { Clock } from '@tsq/broker'
 
+import * as json from '../../replication/json-codec.ts'
 import { within } from '../deadline.ts'
-import { encodeJson, type Requests } from '../peers/requests.ts'
+import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
+import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
 import type { LedShard } from './led-shard.ts'
 import { LocalCopy } from './local-copy.ts'
@@ -26,19 +28,6 @@ const CAUGHT_UP_MS = 200
 /** What a successor has read is dropped when the leader has been silent for this long. */
 const ABANDONED_MS = 30_000
 
-export interface Prepare {
-  readonly key: string
-  readonly end: number
-  /** The free disk space that the successor needs to begin. Older versions neither send nor check it. */
-  readonly neededBytes?: number
-}
-
-export interface Take {
-  readonly key: string
-  readonly last: number
-  readonly term: number
-}
-
 export interface Successor {
   readonly id: string
   readonly requests: Requests
@@ -51,7 +40,7 @@ export function askToReadAhead(
   { id, requests, neededBytes }: Successor,
 ): Promise<boolean> {
   const prepare: Prepare = { key: led.copy.key, end: led.lastRecord + 1, neededBytes }
-  return requests.send(id, 'prepare', led.shard, encodeJson(prepare), REQUEST_MS).then(
+  return requests.send(id, 'prepare', led.shard, json.toBytes(PREPARE, prepare), REQUEST_MS).then(
     () => true,
     () => false,
   )
@@ -78,7 +67,7 @@ export async function handOver(led: LedShard, successor: Successor | undefined):
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
   const take: Take = { key: led.copy.key, last: led.lastRecord, term: led.term }
-  await requests.send(id, 'take', led.shard, encodeJson(take), REQUEST_MS).catch(() => {})
+  await requests.send(id, 'take', led.shard, json.toBytes(TAKE, take), REQUEST_MS).catch(() => {})
 }
 
 interface Prepared {

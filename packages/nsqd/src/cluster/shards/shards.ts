@@ -1,13 +1,13 @@
-import type { TopicName } from '@tsq/protocol'
-
+import * as json from '../../replication/json-codec.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/owners/claim.ts'
 import { FORMAT } from '../../replication/owners/owner.ts'
 import { lastOwnerOf } from '../../replication/owners/owners.ts'
+import { PREPARE, SYNC_REQUEST, TAKE, type Take } from '../peers/messages.ts'
 import type { Peers, ShardStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
-import { type Prepare, ReadAhead, type Take } from './handover.ts'
+import { ReadAhead } from './handover.ts'
 import { LEASE_MS, LedShard } from './led-shard.ts'
 import { FormerCopies } from './local-copy.ts'
 import { Moves } from './moves.ts'
@@ -35,11 +35,6 @@ const POLLS = {
 }
 /** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
-
-export interface SyncRequest {
-  readonly topic: TopicName
-  readonly version: number
-}
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards {
@@ -71,16 +66,16 @@ export class Shards {
     this.#formerCopies = new FormerCopies(world)
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
     requests.handle('sync', async (shard, body) => {
-      const { topic, version } = JSON.parse(body.toString()) as SyncRequest
+      const { topic, version } = json.parse(SYNC_REQUEST, body)
       await this.#leading(shard).sync(topic, version)
     })
     requests.handle('prepare', async (shard, body) => {
       this.#checkAvailable()
-      await this.#readAhead.prepare(shard, JSON.parse(body.toString()) as Prepare)
+      await this.#readAhead.prepare(shard, json.parse(PREPARE, body))
     })
     requests.handle('take', async (shard, body) => {
       this.#checkAvailable()
-      const take = JSON.parse(body.toString()) as Take
+      const take = json.parse(TAKE, body)
       this.#startClaim(shard, async () => take)
     })
   }

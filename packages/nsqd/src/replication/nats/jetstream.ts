@@ -2,7 +2,6 @@ import type { ClusterInfo, StreamInfo } from '@nats-io/jetstream'
 import type { Note } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
-import type { RecordStream } from '../stream/chain.ts'
 import {
   type Gap,
   type ReplicaStreams,
@@ -11,6 +10,7 @@ import {
   REPLICAS,
   type Replicas,
   type StoredRecord,
+  type RecordStream,
 } from '../stream/replica-streams.ts'
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'

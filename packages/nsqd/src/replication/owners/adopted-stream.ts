@@ -7,7 +7,7 @@ import { KeptTopics } from '../compaction/kept-topics.ts'
 import { Ledger } from '../compaction/ledger.ts'
 import type { OwnTopics } from './own-topics.ts'
 import { type StreamWorld, OwnedStream } from '../stream/owned-stream.ts'
-import { type OwnerStatement, readStatement, withAdoption } from './owner.ts'
+import { encodeOwnerRecord, type OwnerStatement, readStatement, withAdoption } from './owner.ts'
 import { persist } from '../persistence.ts'
 import { StreamReader } from '../reading/reader.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
@@ -155,7 +155,7 @@ export class AdoptedStream implements AdoptedView {
       this.#owned!.writer.stateOwner()
     }
     ledger.add(claim.number, claim.record)
-    const owner = Buffer.from(JSON.stringify(this.#owner))
+    const owner = encodeOwnerRecord(this.#owner)
     this.#world.files.replace(path.join(this.#folder, OWNER_FILE), owner, false)
     return ledger
   }

@@ -5,7 +5,7 @@ import type { Clock } from '@tsq/broker'
 import { Chain, StreamLost } from '../stream/chain.ts'
 import type { Term } from '../stream/writer.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
-import type { OwnerStatement } from './owner.ts'
+import { encodeOwnerRecord, type OwnerStatement } from './owner.ts'
 import { ENTRY, RecordBuffer, WRITER_BYTES } from '../record/record.ts'
 
 const STATEMENT_BYTES = 64 * 1024
@@ -41,7 +41,7 @@ export async function claimStream(
   const writer = randomBytes(WRITER_BYTES)
   const chain = new Chain(replicaStreams.stream(home), clock, last)
   const buffer = new RecordBuffer(STATEMENT_BYTES)
-  buffer.add(ENTRY.owner, 0, [Buffer.from(JSON.stringify(statement))], false)
+  buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(statement)], false)
   const record = buffer.finish(term, writer)
   const giveUp = (): void => chain.close()
   signal.addEventListener('abort', giveUp)

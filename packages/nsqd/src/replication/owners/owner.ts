@@ -1,5 +1,7 @@
 // Owner records start and end a term. Their body is JSON.
 
+import * as json from '../json-codec.ts'
+
 /**
  * Incremented when a version may write something that older ones cannot read. An nsqd adopts only streams whose format it knows.
  */
@@ -41,18 +43,39 @@ export interface OwnerStatement {
   /** Set by a graceful shutdown: how long other nodes must wait before adopting the stream. */
   readonly waitMs?: number
   /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
-  readonly isRetired?: true
+  readonly isRetired?: boolean
 }
 
-/** Undefined if the bytes are no statement. */
-export function readStatement(body: Uint8Array): OwnerStatement | undefined {
-  try {
-    const statement = JSON.parse(Buffer.from(body).toString()) as OwnerStatement
-    const isOne = typeof statement.format === 'number' && typeof statement.epochs === 'object'
-    return isOne ? { ...statement, settled: statement.settled ?? [] } : undefined
-  } catch {
-    return undefined
-  }
+/**
+ * Only `format` and `epochs` are required. A record in a newer format must still be recognized, or its stream would appear to have
+ * no owner.
+ */
+const OWNER_RECORD = json.object<OwnerStatement>({
+  key: ['key', json.withFallback(json.string, '')],
+  nodeId: ['nodeId', json.withFallback(json.number, -1)],
+  node: ['node', json.withFallback(json.string, '')],
+  tcp: ['tcp', json.withFallback(json.string, '')],
+  http: ['http', json.withFallback(json.string, '')],
+  version: ['version', json.withFallback(json.string, '')],
+  process: ['process', json.withFallback(json.optional(json.string), undefined)],
+  catalog: ['catalog', json.withFallback(json.optional(json.number), undefined)],
+  format: ['format', json.number],
+  epochs: ['epochs', json.numbersByKey],
+  settled: ['settled', json.withFallback(json.array(json.string), [])],
+  adoptedUpTo: ['adoptedUpTo', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  reselectedAt: ['reselectedAt', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  from: ['from', json.withFallback(json.optional(json.string), undefined)],
+  waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
+  isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
+})
+
+export function encodeOwnerRecord(statement: OwnerStatement): Buffer {
+  return json.toBytes(OWNER_RECORD, statement)
+}
+
+/** Undefined if the body is not an owner record. */
+export function readStatement(body: Buffer): OwnerStatement | undefined {
+  return json.tryParse(OWNER_RECORD, body)
 }
 
 /** How many settled streams are remembered. */

@@ -1,6 +1,6 @@
 import type { Clock } from '@tsq/broker'
 
-import { StreamGone, type StoredRecord } from './replica-streams.ts'
+import { type RecordStream, StreamGone, type StoredRecord } from './replica-streams.ts'
 import { isSameRecord } from '../record/record.ts'
 
 /** The timeout of one request. Electing a stream leader takes up to 8 s, which the retries cover. */
@@ -9,24 +9,6 @@ const ANSWER_MS = 2_000
 const RETRY_MS = 1_000
 /** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
 const RECONNECT_MS = 5_000
-
-/** What a writer needs of a replica stream. */
-export interface RecordStream {
-  /**
-   * Appends a record only if `last` is the stream's last record. Returns its number, or undefined on a conflict.
-   *
-   * @throws if there is no response. The record may have been stored, or may be stored later.
-   */
-  append(record: Uint8Array, last: number): Promise<number | undefined>
-  /**
-   * The first record at or after `number`; undefined if there is none yet. Any records skipped have been purged.
-   *
-   * @throws {StreamGone}, or if there is no response.
-   */
-  firstFrom(number: number): Promise<StoredRecord | undefined>
-  /** Tries another server. */
-  reconnect(): void
-}
 
 /** Another node owns the stream now, so nothing more may be written to it. */
 export class StreamLost extends Error {

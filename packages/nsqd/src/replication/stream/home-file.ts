@@ -1,21 +1,25 @@
-// `topics/.home` records a data path's replica stream and the index of that stream, as lines of JSON:
-//
-// file => stream topic* stretch* crc
-//
-// The last line is the CRC-32C of everything before it, since a wrong `record` would lose messages. The purge ranges end at
-// `record`, because the local disk may not have synced the content of later records.
+// `topics/.home` records a data path's replica stream and the index of that stream. The saved purge ranges end at `record`,
+// because the local disk may not have synced the content of later records.
 
-import { crc32c } from '@node-rs/crc32'
 import { type Clock, doAll, isFull, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
 
-import { Ledger, type Messages, type Place, Stretch } from '../compaction/ledger.ts'
+import { Ledger, Stretch } from '../compaction/ledger.ts'
 import type { Kept } from '../compaction/kept.ts'
 import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from '../restart/coverage.ts'
+import {
+  decodeStateFile,
+  encodeStateFile,
+  purgeRangeLine,
+  type SavedHome,
+  type SavedStretch,
+  type SavedTopic,
+  STATE_VERSION,
+  topicLine,
+} from './state-format.ts'
 
 const INTERVAL_MS = 5_000
 /** How soon a new topic or channel is saved. Until then a crash and a takeover would duplicate its messages. */
 const SOON_MS = 250
-const VERSION = 1
 /** Bounds the marks that accumulate while the local disk is not syncing. */
 const MAX_MARKS = 100
 
@@ -47,31 +51,6 @@ export interface KnownStream {
 
 export interface SavedState extends KnownStream {
   readonly coverage: Coverage
-}
-
-interface SavedHome extends Omit<KnownStream, 'ledger'> {
-  readonly version: number
-  readonly hasAll: boolean
-  /** The last acknowledged record. Missing in files of older versions. */
-  readonly last?: number
-  readonly owner: Place | undefined
-}
-
-interface SavedTopic {
-  readonly epoch: number
-  readonly end: number
-  /** Both are missing in files of older versions, where `hasAll` applies to every topic. */
-  readonly name?: string | undefined
-  readonly isCovered?: boolean
-  readonly state: Place | undefined
-  readonly settings?: Place | undefined
-  readonly channels: readonly (readonly [name: string, place: Place])[]
-}
-
-interface SavedStretch {
-  readonly last: number
-  readonly bytes: number
-  readonly messages: readonly (readonly [epoch: number, ranges: readonly Messages[]])[]
 }
 
 /** Keeps `.home` up to date. */
@@ -215,17 +194,17 @@ export class HomeFile {
         settings,
         channels: [...channels],
       }
-      lines.push(JSON.stringify(topic))
+      lines.push(topicLine(topic))
       yield
     }
     for (const { last, bytes, messages } of stretches) {
       const ranges = [...messages].map(([epoch, known]) => [epoch, [...known.values()]] as const)
       const stretch: SavedStretch = { last, bytes, messages: ranges }
-      lines.push(JSON.stringify(stretch))
+      lines.push(purgeRangeLine(stretch))
       yield
     }
     const head: SavedHome = {
-      version: VERSION,
+      version: STATE_VERSION,
       home,
       key,
       patterns,
@@ -235,9 +214,7 @@ export class HomeFile {
       hasAll,
       owner,
     }
-    lines.unshift(JSON.stringify(head))
-    const text = `${lines.join('\n')}\n`
-    return Buffer.from(`${text}${crc32c(text)}\n`)
+    return encodeStateFile(head, lines)
   }
 }
 
@@ -259,28 +236,20 @@ export function readHomeFile(
   ledger = new Ledger(),
 ): SavedState | undefined {
   const content = files.readWhole(file)
-  if (content === undefined) return undefined
-  try {
-    const lines = content.toString().trimEnd().split('\n')
-    const crc = Number(lines.pop())
-    if (crc !== crc32c(`${lines.join('\n')}\n`)) return undefined
-    const [head, ...rest] = lines.map((line) => JSON.parse(line) as unknown)
-    const { version, home, key, patterns, term, record, last, hasAll, owner } = head as SavedHome
-    if (version !== VERSION) return undefined
-    ledger.last = record
-    ledger.hasAll = hasAll
-    ledger.owner = owner
-    const topics = new Map<number, TopicCoverage>()
-    for (const line of rest as (SavedTopic | SavedStretch)[]) {
-      addLine(ledger, line)
-      if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
-      topics.set(line.epoch, topicCoverage(line.name, ledger.topics.get(line.epoch)!))
-    }
-    const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
-    return { home, key, patterns, term, record, ledger, coverage: { topics, lastRecord } }
-  } catch {
-    return undefined
+  const saved = content && decodeStateFile(content)
+  if (saved === undefined) return undefined
+  const { home, key, patterns, term, record, last, hasAll, owner } = saved.head
+  ledger.last = record
+  ledger.hasAll = hasAll
+  ledger.owner = owner
+  const topics = new Map<number, TopicCoverage>()
+  for (const line of saved.lines) {
+    addLine(ledger, line)
+    if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
+    topics.set(line.epoch, topicCoverage(line.name, ledger.topics.get(line.epoch)!))
   }
+  const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
+  return { home, key, patterns, term, record, ledger, coverage: { topics, lastRecord } }
 }
 
 function addLine(ledger: Ledger, line: SavedTopic | SavedStretch): void {

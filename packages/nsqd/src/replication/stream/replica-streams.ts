@@ -1,5 +1,3 @@
-import type { RecordStream } from './chain.ts'
-
 /** How many NATS servers hold each stream. */
 export const REPLICAS = 3
 
@@ -51,6 +49,24 @@ export interface Presence {
   readonly id: string | undefined
   /** False for this process itself, and if NATS has no connection to that one. */
   mayBeConnected(id: string): Promise<boolean>
+}
+
+/** What a writer needs of a replica stream. */
+export interface RecordStream {
+  /**
+   * Appends a record only if `last` is the stream's last record. Returns its number, or undefined on a conflict.
+   *
+   * @throws if there is no response. The record may have been stored, or may be stored later.
+   */
+  append(record: Uint8Array, last: number): Promise<number | undefined>
+  /**
+   * The first record at or after `number`; undefined if there is none yet. Any records skipped have been purged.
+   *
+   * @throws {StreamGone}, or if there is no response.
+   */
+  firstFrom(number: number): Promise<StoredRecord | undefined>
+  /** Tries another server. */
+  reconnect(): void
 }
 
 /** The streams of a JetStream cluster. Tests substitute an in-memory one. Every call throws if there is no response. */

@@ -6,12 +6,11 @@ import { type Chain, StreamLost } from './chain.ts'
 import { Changes } from './changes.ts'
 import { CheckpointSpacing } from './checkpoint-spacing.ts'
 import { GroupCommit } from './group-commit.ts'
-import type { CopiedTopic } from './copied-topic.ts'
 import type { ReplicaStreams } from './replica-streams.ts'
 import { Draft, type Mark } from '../record/draft.ts'
 import { channelNameIn } from '../record/entries.ts'
 import type { Outgoing } from '../compaction/kept.ts'
-import type { OwnerStatement } from '../owners/owner.ts'
+import { encodeOwnerRecord, type OwnerStatement } from '../owners/owner.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
 import { Parcels } from '../record/parcels.ts'
 import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
@@ -32,6 +31,13 @@ export interface Term {
   readonly number: number
   /** A random id that distinguishes this owner's records from those of competing claimants. */
   readonly writer: Uint8Array
+}
+
+/** A topic whose publishes wait for a writer. */
+export interface WriterTopic {
+  /** Fails the unacknowledged messages and returns their count. */
+  fail(reason: string): number
+  moveTo(writer: StreamWriter): void
 }
 
 export interface WriterEvents {
@@ -72,7 +78,7 @@ export class StreamWriter implements Outgoing, Pumper {
   readonly #recordBytes: number
   readonly #quorumTimeoutMs: number
   readonly #events: WriterEvents
-  readonly topics = new Set<CopiedTopic>()
+  readonly topics = new Set<WriterTopic>()
   readonly #chain: Chain
   readonly #term: Term
   readonly #statement: () => OwnerStatement
@@ -166,11 +172,11 @@ export class StreamWriter implements Outgoing, Pumper {
       : undefined
   }
 
-  join(topic: CopiedTopic): void {
+  join(topic: WriterTopic): void {
     this.topics.add(topic)
   }
 
-  forget(topic: CopiedTopic): void {
+  forget(topic: WriterTopic): void {
     this.topics.delete(topic)
   }
 
@@ -206,7 +212,7 @@ export class StreamWriter implements Outgoing, Pumper {
   /** An owner record has its own subject, so it shares its record with no other entry. */
   #addStatement(kind: EntryKind, statement: OwnerStatement): void {
     if (!this.#open.isEmpty) this.#seal()
-    this.put(kind, 0, [Buffer.from(JSON.stringify(statement))], undefined)
+    this.put(kind, 0, [encodeOwnerRecord(statement)], undefined)
     this.#seal()
   }
 

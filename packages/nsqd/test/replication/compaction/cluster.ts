@@ -1,8 +1,7 @@
 import { BATCH_HEADER_BYTES, type Clock, emptyBatchHeader, readBatchHeader } from '@tsq/broker'
 import type { Random } from '@tsq/testing'
 
-import type { RecordStream } from '../../../src/replication/stream/chain.ts'
-import type { StoredRecord } from '../../../src/replication/stream/replica-streams.ts'
+import type { StoredRecord, RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { channelNameIn } from '../../../src/replication/record/entries.ts'
 import { ENTRY, readRecord, RECORD_HEADER_BYTES } from '../../../src/replication/record/record.ts'
 

@@ -7,7 +7,8 @@ import assert from 'node:assert/strict'
 import { ManualClock } from '@tsq/broker'
 import { Random, SEED } from '@tsq/testing'
 
-import { Chain, StreamLost, type RecordStream } from '../../../src/replication/stream/chain.ts'
+import { Chain, StreamLost } from '../../../src/replication/stream/chain.ts'
+import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { ENTRY, RecordBuffer } from '../../../src/replication/record/record.ts'
 
 const RECORDS = 4

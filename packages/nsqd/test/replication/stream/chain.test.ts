@@ -6,7 +6,8 @@ import { promisify } from 'node:util'
 
 import { ManualClock } from '@tsq/broker'
 
-import { Chain, StreamLost, type RecordStream } from '../../../src/replication/stream/chain.ts'
+import { Chain, StreamLost } from '../../../src/replication/stream/chain.ts'
+import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { breathe, recordOf } from './chain.schedules.ts'
 import { MemoryStreams } from './memory-streams.ts'
 

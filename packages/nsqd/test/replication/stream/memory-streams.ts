@@ -1,10 +1,10 @@
-import type { RecordStream } from '../../../src/replication/stream/chain.ts'
 import {
   type Gap,
   StreamGone,
   type ReplicaStreams,
   type StreamView,
   type StoredRecord,
+  type RecordStream,
 } from '../../../src/replication/stream/replica-streams.ts'
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 

@@ -1,6 +1,6 @@
 import { Random } from '@tsq/testing'
 
-import type { RecordStream } from '../../../src/replication/stream/chain.ts'
+import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 
 /** The replica streams of a NATS cluster that loses requests and responses, and delays records. */

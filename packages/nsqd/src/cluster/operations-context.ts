@@ -1,0 +1,24 @@
+import type { Clock, Note } from '@tsq/broker'
+
+import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
+import type { Catalog } from './catalog/catalog.ts'
+import type { LocalTopics } from './catalog/local-topics.ts'
+import type { Peers } from './peers/peers.ts'
+import type { Requests } from './peers/requests.ts'
+import type { Shards } from './shards/shards.ts'
+
+/** What cluster-wide operations need of the node. */
+export interface OperationsWorld {
+  readonly clock: Clock
+  readonly random: () => number
+  readonly note: Note
+  readonly quorumTimeoutMs: number
+  readonly signal: AbortSignal
+  readonly catalog: Catalog
+  readonly topics: LocalTopics
+  readonly peers: Peers
+  readonly requests: Requests
+  readonly shards: Shards
+  /** The nodes' own replica streams. */
+  readonly replicaStreams: ReplicaStreams
+}
