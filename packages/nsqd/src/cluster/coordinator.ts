@@ -330,6 +330,6 @@ export class Coordinator implements RouterHost {
       Math.min(FLUSH_MS, Math.max(endMs - clock.now(), 0)),
       Promise.all(flushed),
     ).catch(() => undefined)
-    this.#stopping.abort(new Error('nsqd stops'))
+    this.#stopping.abort(new Error('nsqd is shutting down'))
   }
 }

@@ -57,7 +57,7 @@ export const replicationOptions = {
         : JSON.stringify(bad)
       return `must be like nats://a:4222,nats://b:4222, not ${shown}`
     },
-    doc: 'copy topics to the JetStream cluster of these NATS servers, with commas between them, so that they survive this machine; nothing is copied if empty',
+    doc: 'comma-separated NATS servers whose JetStream cluster replicates the topics, so that they survive the loss of this machine; empty for no replication',
   }),
   replicateCredentials: text({
     flag: 'replicate-credentials',
@@ -116,7 +116,7 @@ export const replicationOptions = {
     flag: 'replicate-monitor',
     default: '',
     group: GROUP,
-    doc: 'monitoring addresses of these NATS servers, with commas, to make sure that they sync what they acknowledge: http://a:8222,http://b:8222',
+    doc: 'comma-separated monitoring addresses of the NATS servers, to check that they sync before they acknowledge: http://a:8222,http://b:8222',
   }),
   clusterName: text({
     flag: 'cluster-name',
@@ -132,11 +132,9 @@ export const replicationOptions = {
     group: GROUP,
     check: (patterns) => {
       const bad = listOf(patterns).find((pattern) => !PATTERN.test(pattern))
-      return bad === undefined
-        ? undefined
-        : `has no valid name of a topic in ${JSON.stringify(bad)}`
+      return bad === undefined ? undefined : `has an invalid topic pattern: ${JSON.stringify(bad)}`
     },
-    doc: 'topics to copy, with commas; * stands for any characters. Dead letters always are. A change applies at the next start',
+    doc: 'comma-separated topics to replicate; * matches any characters. Dead-letter topics are always replicated. A change applies at the next start',
   }),
   quorumTimeoutMs: duration({
     flag: 'quorum-timeout',
@@ -151,14 +149,14 @@ export const replicationOptions = {
     min: 0,
     check: (ms) => (ms === 0 || ms >= 9_000 ? undefined : 'must be at least 9s, or 0'),
     group: GROUP,
-    doc: 'take over the topics of another node after this long without a sign of life; never if 0',
+    doc: "adopt another node's backlog after this long without a heartbeat; 0 disables adoption",
   }),
   adoptStoppedAfterMs: duration({
     flag: 'adopt-stopped-after',
     default: 300_000,
     min: 0,
     group: GROUP,
-    doc: 'how long others wait with that after this node has stopped in order',
+    doc: "how long other nodes wait before adopting this node's backlog after a graceful shutdown",
   }),
 }
 

@@ -89,7 +89,10 @@ export class Replication implements ReplicationView {
     cancel?.()
     if (first !== 'late') return
     if (!stopping?.aborted)
-      this.#note('error', 'no quorum of NATS servers: copied topics stay closed until there is one')
+      this.#note(
+        'error',
+        'no quorum of NATS servers: replicated topics stay closed until there is one',
+      )
     opened.catch((error: unknown) => {
       if (!this.#stopping.signal.aborted) this.#note('error', (error as Error).message)
     })
@@ -174,7 +177,7 @@ export class Replication implements ReplicationView {
 
   /** Stops adopting. The topics are served until the broker is closed. */
   beginStop(): void {
-    this.#stopping.abort(new Error('nsqd stops'))
+    this.#stopping.abort(new Error('nsqd is shutting down'))
   }
 
   /**

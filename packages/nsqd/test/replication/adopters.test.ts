@@ -102,10 +102,12 @@ test("the log names each stream without a quorum, and mentions publishes only fo
   replicaStreams.isAway = true
   await pass([second], 20_000)
   const told = second.notes.map((text) => text.replaceAll(/\d+ s/g, '# s')).toSorted()
-  const [adopted, own] = [first, second].map(({ replication }) => `home ${replication.home}`)
+  const [adopted, own] = [first, second].map(
+    ({ replication }) => `replica stream ${replication.home}`,
+  )
   assert.deepEqual(told, [
-    `REPLICATION: ${adopted}: no quorum since # s`,
-    `REPLICATION: ${own}: no quorum since # s: publishes wait`,
+    `REPLICATION: ${adopted}: no quorum for # s`,
+    `REPLICATION: ${own}: no quorum for # s: publishes wait`,
     `REPLICATION: ${own}: no quorum: NATS has not acknowledged for # s. Publishes are refused until it does`,
   ])
 })

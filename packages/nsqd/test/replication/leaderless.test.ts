@@ -54,5 +54,5 @@ test('a leaderless stream that blocks the epoch reservation is named in the log'
   replicaStreams.leaderless.add('9_broken')
   const node = new TestNode(1, replicaStreams)
   await pass([node], 5_000)
-  assert.match(node.notes.join('\n'), /stay closed for now - nobody leads the stream TSQ_9_broken/)
+  assert.match(node.notes.join('\n'), /stay closed for now - stream TSQ_9_broken has no leader/)
 })

@@ -88,7 +88,7 @@ export class Forwarder implements ShardQueue {
     end: number,
   ): void {
     if (this.#waitingBytes > MAX_WAITING_BYTES) {
-      throw new PublishFailure(`too much waits for the leader of shard ${this.#shard}`)
+      throw new PublishFailure(`too many bytes are waiting for the leader of shard ${this.#shard}`)
     }
     let batch = this.#waiting.at(-1)
     const bytes = target.length + MESSAGE_HEADER_BYTES + end - start

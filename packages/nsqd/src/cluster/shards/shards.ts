@@ -270,7 +270,7 @@ export class Shards {
   /** Begins to hand all shards over, and takes on no more. @param graceEndMs until when handlers may run. */
   beginStop(graceEndMs: number): void {
     if (this.#stopped !== undefined) return
-    this.#stopping.abort(new Error('nsqd stops'))
+    this.#stopping.abort(new Error('nsqd is shutting down'))
     this.#peers.announce()
     this.#readAhead.dropAbandoned(0)
     this.#stopped = this.#moves.stop(graceEndMs)

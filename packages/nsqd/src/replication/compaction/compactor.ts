@@ -114,7 +114,7 @@ export class Compactor {
     await this.#pending.settled()
     assert(
       ledger.places().every(({ record }) => record > last),
-      'what is purged says nothing that is not said again',
+      'all metadata was rewritten before the purge',
     )
     this.purgedRecord = last
     await replicaStreams.purge(home, last + 1)
@@ -174,7 +174,8 @@ export class Compactor {
   #reportLoss(): void {
     if (this.#hasReportedLoss) return
     this.#hasReportedLoss = true
-    const text = 'messages cannot be read from this disk any more; it grows until they are settled'
+    const text =
+      'cannot compact: some unfinished messages are unreadable on the local disk. The stream grows until they are finished or dropped'
     this.#parts.note('error', text)
   }
 }

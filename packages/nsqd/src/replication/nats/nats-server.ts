@@ -154,7 +154,9 @@ export async function checkSyncing(
       const isSyncing = await askIfSyncing(client, url, logger)
       if (isSyncing !== false) return isSyncing
       const wanted = 'set sync_interval: always in its jetstream block'
-      throw new StartupError(`the NATS server monitored at ${url.origin} syncs too late: ${wanted}`)
+      throw new StartupError(
+        `the NATS server monitored at ${url.origin} does not sync before it acknowledges: ${wanted}`,
+      )
     }),
   )
   return answers.length > 0 && answers.every(Boolean) ? true : undefined
@@ -174,7 +176,7 @@ async function askIfSyncing(
     const { jetstream } = JSON.parse(text) as Monitored
     return jetstream?.config?.sync_always === true
   } catch (error) {
-    logger.warn(`REPLICATION: ${url.origin} does not say whether it syncs`, { err: error })
+    logger.warn(`REPLICATION: ${url.origin} does not report whether it syncs`, { err: error })
     return undefined
   }
 }

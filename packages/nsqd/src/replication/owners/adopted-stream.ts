@@ -119,7 +119,7 @@ export class AdoptedStream implements AdoptedView {
     const { clock, note } = this.#world
     const signal = this.#signal
     const tell = (error: Error): void => {
-      note('error', `home ${this.home} cannot be served, will try again - ${error.message}`)
+      note('error', `cannot serve replica stream ${this.home}, will retry - ${error.message}`)
     }
     const startMs = clock.now()
     try {
@@ -196,7 +196,7 @@ export class AdoptedStream implements AdoptedView {
     }
     try {
       await persist(clock, this.#stopping.signal, attempt, (error) => {
-        note('warn', `home ${home} cannot be deleted yet - ${error.message}`)
+        note('warn', `cannot delete replica stream ${home} yet - ${error.message}`)
       })
     } catch {
       return
@@ -214,7 +214,7 @@ export class AdoptedStream implements AdoptedView {
   async #lost(): Promise<void> {
     this.#world.note(
       'error',
-      `home ${this.home}, adopted from ${this.from}, was taken over by another node`,
+      `replica stream ${this.home}, adopted from ${this.from}, was taken over by another node`,
     )
     await this.#leave('lost')
   }
@@ -224,7 +224,7 @@ export class AdoptedStream implements AdoptedView {
     const { home } = this
     this.#world.note(
       'error',
-      `home ${home} cannot be read, and is left to other nodes - ${message}`,
+      `cannot restore replica stream ${home}, leaving it to other nodes - ${message}`,
     )
     await this.#leave('unreadable')
   }

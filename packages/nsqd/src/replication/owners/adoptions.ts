@@ -187,7 +187,10 @@ export class Adoptions {
       await taking()
     } catch (error) {
       if (this.#signal.aborted) return
-      this.#world.note('warn', `home ${home} cannot be taken yet - ${(error as Error).message}`)
+      this.#world.note(
+        'warn',
+        `cannot adopt replica stream ${home} yet - ${(error as Error).message}`,
+      )
     } finally {
       this.#taking.delete(home)
     }

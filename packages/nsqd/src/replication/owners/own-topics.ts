@@ -199,7 +199,7 @@ export class OwnTopics implements Copies {
     const { replicaStreams, files, note } = this.#world
     const known = readHomeFile(files, this.#file)
     const view = (await replicaStreams.list()).find(({ home }) => home === known?.home)
-    if (view?.isLed === false) throw new Error(`nobody leads the stream TSQ_${view.home} yet`)
+    if (view?.isLed === false) throw new Error(`stream TSQ_${view.home} has no leader yet`)
     const owner = view && (await lastOwnerOf(replicaStreams, view.home))
     if (known !== undefined && view !== undefined && owner?.statement.key === known.key) {
       await this.#reopen(known, view, owner)
@@ -208,10 +208,7 @@ export class OwnTopics implements Copies {
     await checkNodeId(this.#world, this.#node.nodeId, this.#signal)
     if (known === undefined) {
       if (files.readWhole(this.#file) !== undefined) {
-        note(
-          'error',
-          `${this.#file} is damaged; beginning a new replica stream with everything that is here`,
-        )
+        note('error', `${this.#file} is damaged; starting a new replica stream from the local log`)
       }
       // In a restored backup, the topics have the epochs of a stream that another node may deliver.
       const owners = await allOwners(replicaStreams)
@@ -221,7 +218,10 @@ export class OwnTopics implements Copies {
         owner === undefined
           ? 'was delivered by another node'
           : `was taken over by ${owner.statement.node}`
-      note('error', `home ${known.home} ${what} while this one was away; beginning a new one`)
+      note(
+        'error',
+        `replica stream ${known.home} ${what} while this node was down; starting a new stream`,
+      )
       await this.#leave(known)
     } else {
       this.#reportDamage(known.home, 'is gone')
@@ -319,7 +319,8 @@ export class OwnTopics implements Copies {
       this.#signal,
     )
     // The previous process may have had a record in flight.
-    if (claim === undefined) throw new Error(`home ${known.home} was written to meanwhile`)
+    if (claim === undefined)
+      throw new Error(`replica stream ${known.home} received another record before the claim`)
     this.#epochs.reserved()
     const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
     try {
@@ -383,7 +384,7 @@ export class OwnTopics implements Copies {
       this.#ownStatement(),
       this.#signal,
     )
-    if (claim === undefined) throw new Error(`home ${name} belongs to another`)
+    if (claim === undefined) throw new Error(`replica stream ${name} was claimed by another node`)
     this.#epochs.reserved()
     const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
     const ledger = new Ledger()
@@ -401,7 +402,7 @@ export class OwnTopics implements Copies {
   async #serve(owned: OwnedStream, ledger: Ledger, record: number, renews: boolean): Promise<void> {
     this.#signal.throwIfAborted()
     // The stream may have been lost while it was being read, before `onLost` was set.
-    if (owned.isGivenUp) throw new Error(`home ${owned.name} was taken over meanwhile`)
+    if (owned.isGivenUp) throw new Error(`replica stream ${owned.name} was taken over meanwhile`)
     const before = this.#owned
     this.#owned = owned
     const isOpen = this.closedBecause === undefined
@@ -428,7 +429,7 @@ export class OwnTopics implements Copies {
     const { term } = owned.writer
     this.#world.note('info', `replica stream ${owned.name} open, term ${term}`)
     if (owned.withoutCopyBytes > 0) {
-      this.#world.note('info', `${owned.withoutCopyBytes} bytes have no copy yet`)
+      this.#world.note('info', `${owned.withoutCopyBytes} bytes are not replicated yet`)
     }
   }
 
@@ -450,8 +451,8 @@ export class OwnTopics implements Copies {
    * @param what completes the log line.
    */
   async #lost(what: string): Promise<void> {
-    this.#world.note('error', `home ${this.#owned!.name} ${what}; beginning a new one`)
-    this.closedBecause = 'this node begins a new replica stream for its topics'
+    this.#world.note('error', `replica stream ${this.#owned!.name} ${what}; starting a new stream`)
+    this.closedBecause = 'this node is starting a new replica stream'
     const lost = { home: this.#owned!.name, coverage: this.#owned!.coverage() }
     await this.#again(async () => {
       await this.#broker.closeCopied()
@@ -516,7 +517,7 @@ export class OwnTopics implements Copies {
   }
 
   #reportDamage(home: string, what: 'is gone' | 'has lost records'): void {
-    const text = `home ${home} ${what}; beginning a new one with everything that is here`
+    const text = `replica stream ${home} ${what}; starting a new stream from the local log`
     this.#world.note('error', text)
   }
 

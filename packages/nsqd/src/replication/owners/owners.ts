@@ -41,7 +41,7 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwn
     if (names.every((home) => now.includes(home))) return owners
     names = now
   }
-  throw new Error('replica streams come and go too fast')
+  throw new Error('the list of replica streams keeps changing')
 }
 
 /** The names of all streams. @throws if one has no leader, because its owner cannot be read then. */
@@ -50,6 +50,6 @@ async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
   const silent = views.find(({ isLed }) => !isLed)
   if (silent === undefined) return views.map(({ home }) => home)
   throw new Error(
-    `nobody leads the stream TSQ_${silent.home}: two of the three NATS servers that have it must be up`,
+    `stream TSQ_${silent.home} has no leader: two of the three NATS servers that have it must be up`,
   )
 }

@@ -67,7 +67,7 @@ export class Feed {
     signal.throwIfAborted()
     let stop!: () => void
     this.#stopped = new Promise((_, reject) => {
-      stop = () => reject((signal.reason as Error | undefined) ?? new Error('all is read'))
+      stop = () => reject((signal.reason as Error | undefined) ?? new Error('reading has ended'))
     })
     this.#stopped.catch(() => undefined)
     signal.addEventListener('abort', stop)

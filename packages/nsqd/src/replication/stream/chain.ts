@@ -56,7 +56,7 @@ export class Chain {
    * @throws {StreamLost} if another node has claimed the stream, which then lacks the record, or after {@link close}.
    */
   async write(record: Uint8Array, isClaim = false): Promise<void> {
-    if (this.#isLost) throw new StreamLost('the replica stream belongs to another')
+    if (this.#isLost) throw new StreamLost('the replica stream belongs to another node')
     if (this.#isWriting) throw new Error('one record at a time')
     this.#isWriting = true
     try {
@@ -91,7 +91,7 @@ export class Chain {
     } finally {
       cancelReconnect?.()
     }
-    throw new StreamLost('the replica stream was given up')
+    throw new StreamLost('the replica stream was closed')
   }
 
   /** Runs on its own timer, because an attempt without a response takes seconds. */
@@ -125,7 +125,7 @@ export class Chain {
     // A later record also means a new owner, which has purged the record at the expected position.
     if (found.number !== place || !isSameRecord(found.record, record)) {
       this.#isLost = true
-      throw new StreamLost('another has taken the replica stream')
+      throw new StreamLost('another node has claimed the replica stream')
     }
     this.#last = place
     return 'there'

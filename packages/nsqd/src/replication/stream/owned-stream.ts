@@ -243,7 +243,7 @@ export class OwnedStream {
 
   /** Names the stream, because a node may own several. */
   readonly #note: Note = (level, text) =>
-    this.#world.note(level, `${this.#world.role ?? 'home'} ${this.name}: ${text}`)
+    this.#world.note(level, `${this.#world.role ?? 'replica stream'} ${this.name}: ${text}`)
 
   readonly #onFailure = (error: unknown): void => {
     const { message } = error as Error
@@ -270,8 +270,11 @@ export class OwnedStream {
       const hasAll = await initialSync.run()
       this.#file?.refresh()
       if (!hasAll)
-        this.#note('error', 'some messages cannot be read from this disk, and have no copy')
-      else if (withoutCopyBytes > 0) this.#note('info', 'everything has a copy now')
+        this.#note(
+          'error',
+          'some messages are unreadable on the local disk, and were not replicated',
+        )
+      else if (withoutCopyBytes > 0) this.#note('info', 'initial sync complete')
       return hasAll
     } catch (error) {
       this.#failed(error)

@@ -168,7 +168,7 @@ export class StreamWriter implements Outgoing, Pumper {
     const reason = this.#replicaStreams?.fullBecause?.(this.#name) ?? this.#noQuorum
     if (reason !== undefined) return reason
     return this.waitingBytes > MAX_WAITING_BYTES
-      ? 'too much waits for the quorum of NATS servers'
+      ? 'too many bytes are waiting for the quorum of NATS servers'
       : undefined
   }
 
@@ -219,7 +219,7 @@ export class StreamWriter implements Outgoing, Pumper {
   settled(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#isOver) {
-        reject(new StreamLost('the replica stream belongs to another'))
+        reject(new StreamLost('the replica stream belongs to another node'))
         return
       }
       let left = 1
@@ -320,7 +320,7 @@ export class StreamWriter implements Outgoing, Pumper {
     if (this.#free.length < KEPT_DRAFTS) this.#free.push(draft)
     if (this.#isWaitingLong) {
       this.#isWaitingLong = false
-      this.#events.onNote('info', 'quorum again')
+      this.#events.onNote('info', 'quorum restored')
       if (this.#noQuorum !== undefined) this.#events.onChanges()
     }
   }
@@ -350,7 +350,7 @@ export class StreamWriter implements Outgoing, Pumper {
     const waitedMs = now - this.#writingSinceMs
     if (waitedMs >= WORRY_MS && !this.#isWaitingLong) {
       this.#isWaitingLong = true
-      const text = `no quorum since ${seconds(waitedMs)} s`
+      const text = `no quorum for ${seconds(waitedMs)} s`
       this.#events.onNote('warn', this.#isAdopted ? text : `${text}: publishes wait`)
     }
     if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
@@ -401,10 +401,10 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#chain.close()
     this.#groupCommit.stop()
     this.#cancelPoll?.()
-    this.#noQuorum = 'this node begins a new copy of its topics'
+    this.#noQuorum = 'this node is starting a new replica stream'
     this.#failAll(this.#noQuorum)
     for (const reject of this.#waiting)
-      reject(new StreamLost('the replica stream belongs to another'))
+      reject(new StreamLost('the replica stream belongs to another node'))
     this.#waiting.clear()
   }
 }
