@@ -62,7 +62,9 @@ export class RecordOrder {
   }
 
   async #isPurged(end: number): Promise<boolean> {
-    const view = (await this.#replicaStreams.list()).find(({ home }) => home === this.home)
+    const view = (await this.#replicaStreams.list()).find(
+      ({ streamName }) => streamName === this.home,
+    )
     return view !== undefined && view.first >= end
   }
 

@@ -42,7 +42,7 @@ async function damage(
       await link.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, placement).catch(() => {})
     }
     const views = await link.replicaStreams.list().catch(() => [])
-    return current === leader && views.length > 0 && views.every(({ isLed }) => isLed)
+    return current === leader && views.length > 0 && views.every(({ hasLeader }) => hasLeader)
   }
   await until('the damaged server leads', leads, WAIT)
 }

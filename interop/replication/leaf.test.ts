@@ -53,7 +53,7 @@ test('no response exceeds the smallest payload limit behind a leaf node', async 
       await link.request(`$JS.API.STREAM.CREATE.${small.name}`, JSON.stringify(small))
     }
     const views = await streams.list()
-    assert.equal(views.filter(({ isLed }) => isLed).length, 121)
+    assert.equal(views.filter(({ hasLeader }) => hasLeader).length, 121)
   })
 
   await t.test('a catalog entry, which is refused if it could not be read back', async () => {

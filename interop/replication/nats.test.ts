@@ -53,7 +53,7 @@ test('homes on a NATS cluster', async (t) => {
     }
     for (const [i, cluster] of clusters.entries()) {
       assert.deepEqual(
-        (await cluster.list()).map(({ home, key }) => [home, key]),
+        (await cluster.list()).map(({ streamName, key }) => [streamName, key]),
         [['1_same', `key${i}`]],
       )
       assert.equal((await cluster.lastOwner('1_same'))?.record.length, 100 + i)
@@ -87,7 +87,7 @@ test('homes on a NATS cluster', async (t) => {
         (await replicaStreams.read('1_large', 1))[0]?.number === 40
       await until('a replica has purged', isPurged)
       assert.equal((await stream.firstFrom(7))?.number, 40)
-      const view = (await replicaStreams.list()).find(({ home }) => home === '1_large')
+      const view = (await replicaStreams.list()).find(({ streamName }) => streamName === '1_large')
       assert.ok(view !== undefined && view.first === 40 && view.last === 40 && view.bytes < 2 * MIB)
     },
   )
@@ -146,7 +146,7 @@ test('homes on a NATS cluster', async (t) => {
     await Promise.all(made.map((home) => createSmall(connection, home)))
     const listed = await replicaStreams.list()
     assert.equal(listed.length, before + made.length)
-    assert.equal(new Set(listed.map(({ home }) => home)).size, listed.length)
+    assert.equal(new Set(listed.map(({ streamName }) => streamName)).size, listed.length)
     await Promise.all(made.map((home) => replicaStreams.delete(home)))
   })
 
@@ -156,15 +156,15 @@ test('homes on a NATS cluster', async (t) => {
     await second!.kill()
     await third!.kill()
     await assert.rejects(replicaStreams.stream('23_alone').append(record(OWNER), 0))
-    const isLed = async (): Promise<boolean> => {
+    const hasLeader = async (): Promise<boolean> => {
       const views = await replicaStreams.list().catch(() => [])
-      return views.some((view) => view.home === '23_alone' && view.isLed)
+      return views.some((view) => view.streamName === '23_alone' && view.hasLeader)
     }
     // A leader needs some seconds to notice that it is alone.
-    const isLeft = async (): Promise<boolean> => !(await isLed())
+    const isLeft = async (): Promise<boolean> => !(await hasLeader())
     await until('nobody leads it', isLeft, { everyMs: 100, timeoutMs: 30_000 })
     await nats.start()
-    await until('it is led again', isLed, { everyMs: 100 })
+    await until('it is led again', hasLeader, { everyMs: 100 })
   })
 })
 

@@ -39,7 +39,7 @@ const TESTS = {
   simulation: 'nsqd/dist/test/simulation/simulation.test.js',
   'operator actions': 'nsqd/dist/test/replication/operator-actions.test.js',
   'damaged files': 'broker/dist/test/damaged-files/damaged-files.test.js',
-  'two writers of a home': 'nsqd/dist/test/replication/stream/chain.test.js',
+  'two writers of a stream': 'nsqd/dist/test/replication/stream/fenced-appender.test.js',
   'crash states': 'broker/dist/test/crash-states/crash-states.test.js',
   'scores over two days': 'feeds/dist/test/rank/time.test.js',
   'pages of a ranked feed': 'feeds/dist/test/rank/pages.test.js',

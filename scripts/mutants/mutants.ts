@@ -108,9 +108,9 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: '',
   },
   {
-    name: 'lets two nodes own one home',
-    file: 'nsqd/dist/src/replication/stream/chain.js',
-    text: 'if (found.number !== place || !isSameRecord(found.record, record))',
+    name: 'lets two nodes own one stream',
+    file: 'nsqd/dist/src/replication/stream/fenced-appender.js',
+    text: 'if (found.number !== expected || !isSameRecord(found.record, record))',
     replacement: 'if (false)',
   },
   {
@@ -128,7 +128,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'drops a local replay on takeover',
     file: 'nsqd/dist/src/replication/restart/coverage.js',
-    text: 'ledger.missing(topic, places.end).length === 0',
+    text: 'streamIndex.missing(topic, topicIndex.end).length === 0',
     replacement: 'true',
   },
   {
@@ -145,8 +145,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'trusts a stream that has lost records',
-    file: 'nsqd/dist/src/replication/owners/own-topics.js',
-    text: 'hasLostSince(statement, home, coverage.lastRecord)',
+    file: 'nsqd/dist/src/replication/owners/primary-stream.js',
+    text: 'hasLostSince(ownerRecord, streamName, coverage.lastRecord)',
     replacement: 'false',
   },
   {

@@ -11,7 +11,7 @@ function simulated(name: string, file: string, text: string, replacement: string
 export const PARTITION_MUTANTS: readonly Mutant[] = [
   simulated(
     'writes on after the fence',
-    `${STREAM}/chain.js`,
+    `${STREAM}/fenced-appender.js`,
     'this.#isLost = true;',
     "this.#last = found.number; return 'unknown';",
   ),
@@ -30,9 +30,9 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   },
   simulated(
     'takes what one replica lacks for lost',
-    'nsqd/dist/src/replication/reading/feed.js',
-    'await this.#world.replicaStreams.recover(this.#home, number)',
-    "await this.#world.replicaStreams.recover(this.#home, number).then((found) => 'cause' in found ? found : { cause: 'lost', end: number + 1 })",
+    'nsqd/dist/src/replication/reading/record-fetcher.js',
+    'await this.#context.replicaStreams.recover(this.#streamName, number)',
+    "await this.#context.replicaStreams.recover(this.#streamName, number).then((found) => 'cause' in found ? found : { cause: 'lost', end: number + 1 })",
   ),
   simulated(
     'continues from an outdated copy',
@@ -66,7 +66,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   simulated(
     'delivers without a lease',
-    `${CLUSTER}/shards/led-shard.js`,
+    `${CLUSTER}/shards/shard-leader.js`,
     'this.takesPublishes && this.#hasLease',
     'this.takesPublishes',
   ),

@@ -64,7 +64,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'packages/nsqd/test/auth/auth': 10,
   'packages/nsqd/test/gossip/gossip': 10,
   'packages/nsqd/test/http/dead-routes': 5,
-  'packages/nsqd/test/replication/stream/chain': 20,
+  'packages/nsqd/test/replication/stream/fenced-appender': 20,
   'packages/nsqd/test/replication/reading/reader': 15,
   'packages/nsqd/test/simulation/simulation': 20,
   'packages/nsqd/test/simulation/simulation.full': 20,

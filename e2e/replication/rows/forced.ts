@@ -28,10 +28,10 @@ async function takeHome(
   await timeUntil(`home ${home} is taken`, PATIENCE_MS, async () => {
     node.pause()
     try {
-      const view = (await cluster.replicaStreams.list()).find((one) => one.home === home)
-      if (view?.isLed !== true) return false
+      const view = (await cluster.replicaStreams.list()).find((one) => one.streamName === home)
+      if (view?.hasLeader !== true) return false
       happening ??= meanwhile?.()
-      const seized = seizeHome(cluster.replicaStreams, view.home, view.last)
+      const seized = seizeHome(cluster.replicaStreams, view.streamName, view.last)
       await Promise.race([seized, sleep(STILL_MS)])
       node.resume()
       return await seized

@@ -23,7 +23,7 @@ async function run({ rounds, megabytes, adoptAfterS, random, note }: RowOptions)
       const isDeleted = round % 2 === 1
       if (isDeleted) await cluster.replicaStreams.delete(home)
       else {
-        const view = (await cluster.replicaStreams.list()).find((one) => one.home === home)
+        const view = (await cluster.replicaStreams.list()).find((one) => one.streamName === home)
         await cluster.replicaStreams.purge(home, random.between(view!.first + 1, view!.last))
       }
       const statedMs = await timeUntil('all has a copy again', PATIENCE_MS, async () => {

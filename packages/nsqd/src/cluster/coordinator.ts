@@ -3,10 +3,10 @@ import path from 'node:path'
 import { type Broker, type Place, PublishFailure } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { StreamWorld } from '../replication/stream/owned-stream.ts'
-import type { OwnTopics } from '../replication/owners/own-topics.ts'
-import { NO_LEGACY } from '../replication/owners/owner.ts'
-import { pause, persist } from '../replication/persistence.ts'
+import type { StreamContext } from '../replication/stream/owned-stream.ts'
+import type { PrimaryStream } from '../replication/owners/primary-stream.ts'
+import { NO_INHERITED_STATE } from '../replication/owners/owner-record.ts'
+import { pause, retryForever } from '../replication/retry.ts'
 import { seekOf } from './catalog/apply.ts'
 import { Catalog } from './catalog/catalog.ts'
 import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
@@ -31,12 +31,12 @@ const FLUSH_MS = 5_000
 /** What a shutdown allows for the handover and the flush together, once handlers have finished. */
 const HANDOVER_MS = 14_000
 
-export interface CoordinatorWorld {
+export interface CoordinatorContext {
   readonly broker: Broker
   readonly transport: ClusterTransport
   /** The context of the nodes' own replica streams. */
-  readonly streams: StreamWorld
-  readonly own: OwnTopics
+  readonly streams: StreamContext
+  readonly own: PrimaryStream
   readonly dataPath: string
 }
 
@@ -48,7 +48,7 @@ export class Coordinator implements RouterHost {
   readonly operations: Operations
   readonly peers: Peers
   readonly shards: Shards
-  readonly #world: CoordinatorWorld
+  readonly #context: CoordinatorContext
   readonly #id: string
   readonly #startMs: number
   readonly #startedAt: number
@@ -67,10 +67,10 @@ export class Coordinator implements RouterHost {
   #isUnrecorded = false
   #isFollowingUp = false
 
-  constructor(world: CoordinatorWorld) {
-    const { broker, transport, streams, own } = world
+  constructor(context: CoordinatorContext) {
+    const { broker, transport, streams, own } = context
     const { clock, random } = broker
-    this.#world = world
+    this.#context = context
     this.#id = Math.floor(random() * 2 ** 52).toString(16)
     this.#startMs = clock.now()
     this.#startedAt = clock.wallMs()
@@ -82,16 +82,16 @@ export class Coordinator implements RouterHost {
       routerOf: (entry) => this.#routerOf(entry),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
     })
-    const shardWorld = {
+    const shardContext = {
       ...streams,
       replicaStreams: transport.shards,
       role: 'shard',
       broker,
       catalog,
-      folder: path.join(world.dataPath, 'shards'),
-      statement: () => own.statement(NO_LEGACY),
+      folder: path.join(context.dataPath, 'shards'),
+      ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
-    this.shards = new Shards(shardWorld, peers, requests)
+    this.shards = new Shards(shardContext, peers, requests)
     const shared = { catalog, topics, peers, requests, shards: this.shards, random, signal }
     this.operations = new Operations({ ...streams, ...shared })
     this.departure = new Departure({ ...streams, ...shared })
@@ -106,8 +106,8 @@ export class Coordinator implements RouterHost {
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
   async readCatalog(signal: AbortSignal): Promise<void> {
-    const { broker, streams, own } = this.#world
-    await persist(
+    const { broker, streams, own } = this.#context
+    await retryForever(
       broker.clock,
       signal,
       () => this.catalog.refresh(),
@@ -137,11 +137,11 @@ export class Coordinator implements RouterHost {
   }
 
   #status(): Status {
-    const { broker, own } = this.#world
+    const { broker, own } = this.#context
     const intervalMs = this.#hasShards ? POLL_MS : IDLE_TICKS * POLL_MS
     return {
       id: this.#id,
-      address: own.statement(NO_LEGACY).http,
+      address: own.ownerRecord(NO_INHERITED_STATE).http,
       upMs: broker.clock.now() - this.#startMs,
       intervalMs,
       catalog: this.catalog.position,
@@ -154,7 +154,7 @@ export class Coordinator implements RouterHost {
   }
 
   async #run(): Promise<void> {
-    const { clock } = this.#world.broker
+    const { clock } = this.#context.broker
     for (let tick = 1; ; tick++) {
       try {
         await pause(clock, POLL_MS, this.#stopping.signal)
@@ -184,7 +184,7 @@ export class Coordinator implements RouterHost {
   }
 
   #maintain(): void {
-    const { broker } = this.#world
+    const { broker } = this.#context
     this.#topics.createPartitioned()
     this.operations.resizer.resumeAbandoned()
     for (const [name, router] of this.#routers) {
@@ -204,7 +204,7 @@ export class Coordinator implements RouterHost {
   }
 
   #entryChanged(entry: TopicEntry): void {
-    const { clock } = this.#world.broker
+    const { clock } = this.#context.broker
     const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
     this.#hasShards ||= entry.partitionCount > 0
     this.#isUnrecorded ||= entry.layout !== undefined
@@ -228,7 +228,7 @@ export class Coordinator implements RouterHost {
   async #followUp(): Promise<void> {
     if (this.#isFollowingUp) return
     this.#isFollowingUp = true
-    const { broker, own } = this.#world
+    const { broker, own } = this.#context
     try {
       do {
         const { position, entries } = this.catalog
@@ -243,7 +243,7 @@ export class Coordinator implements RouterHost {
           })
         }
         own.catalogRevision = position
-        if (isUnrecorded) own.owned?.writer.stateOwner()
+        if (isUnrecorded) own.owned?.writer.writeOwnerRecord()
       } while (this.#isUnrecorded)
     } catch {
       // Tried again in a second.
@@ -266,7 +266,7 @@ export class Coordinator implements RouterHost {
   }
 
   refusal(): string | undefined {
-    return this.#world.broker.isDraining ? 'draining' : undefined
+    return this.#context.broker.isDraining ? 'draining' : undefined
   }
 
   forwarderOf(shard: number): Forwarder {
@@ -280,8 +280,8 @@ export class Coordinator implements RouterHost {
   #forwarderIn(forwarders: Map<number, Forwarder>, shard: number): Forwarder {
     let forwarder = forwarders.get(shard)
     if (forwarder === undefined) {
-      const world = { ...this.#world.streams, peers: this.peers, requests: this.#requests }
-      forwarders.set(shard, (forwarder = new Forwarder(shard, world)))
+      const context = { ...this.#context.streams, peers: this.peers, requests: this.#requests }
+      forwarders.set(shard, (forwarder = new Forwarder(shard, context)))
     }
     return forwarder
   }
@@ -296,7 +296,7 @@ export class Coordinator implements RouterHost {
     const key = `${topic}/${channel}`
     let creating = this.#creating.get(key)
     if (creating !== undefined) return creating
-    const start = place && seekOf(this.#world.broker.find(topic)!, channel, place, false)
+    const start = place && seekOf(this.#context.broker.find(topic)!, channel, place, false)
     if (place !== undefined && start === undefined) {
       throw new PublishFailure(`from: ${place.kind} not found on this node`)
     }
@@ -312,14 +312,14 @@ export class Coordinator implements RouterHost {
   }
 
   onDefect(error: unknown): void {
-    this.#world.broker.onDefect(error)
+    this.#context.broker.onDefect(error)
   }
 
   // ---- Stopping -------------------------------------------------------------------------------------------------
 
   /** Hands the shards over and waits for forwarded publishes. Clients are still served meanwhile. */
   async handOver(): Promise<void> {
-    const { clock } = this.#world.broker
+    const { clock } = this.#context.broker
     const endMs = clock.now() + HANDOVER_MS
     await within(clock, HANDOVER_MS, this.shards.stop()).catch(() => {
       for (const led of this.shards.led.values()) led.end('its handover did not complete')

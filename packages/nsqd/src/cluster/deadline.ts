@@ -1,6 +1,6 @@
 import type { Clock } from '@tsq/broker'
 
-import { pause } from '../replication/persistence.ts'
+import { pause } from '../replication/retry.ts'
 
 const RETRY_MS = 100
 

@@ -2,7 +2,7 @@ import { formatDuration, type TopicName } from '@tsq/protocol'
 
 import { beginChange } from './catalog/changes.ts'
 import { Deadline } from './deadline.ts'
-import type { OperationsWorld } from './operations-context.ts'
+import type { OperationsContext } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
 
 /** Outlasts a tombstone at nsqlookupd, and leaves time to stop the node. */
@@ -12,22 +12,22 @@ const ALL_NODES_MS = 5_000
 
 /** What a tombstone does to a node with partitions: it hands its shards over, and discards nothing. */
 export class Departure {
-  readonly #world: OperationsWorld
+  readonly #context: OperationsContext
   #untilMs = 0
 
-  constructor(world: OperationsWorld) {
-    this.#world = world
+  constructor(context: OperationsContext) {
+    this.#context = context
   }
 
   /** Not while no other node can lead, so that tombstoning every node stops no topic. */
   get isStandingDown(): boolean {
-    const { clock, peers } = this.#world
+    const { clock, peers } = this.#context
     return clock.now() < this.#untilMs && peers.others.some(({ isAvailable }) => isAvailable)
   }
 
   /** Topics share shards, so this moves the partitions of all of them. */
   standDown(topic: TopicName): void {
-    const { clock, note } = this.#world
+    const { clock, note } = this.#context
     this.#untilMs = clock.now() + STAND_DOWN_MS
     note(
       'warn',
@@ -42,9 +42,9 @@ export class Departure {
    * @throws without a response from NATS.
    */
   async requestDeletion(name: TopicName): Promise<boolean> {
-    const { catalog, clock, peers, signal } = this.#world
+    const { catalog, clock, peers, signal } = this.#context
     const deadline = new Deadline(clock, ALL_NODES_MS, signal)
-    const owners = await deadline.retry(() => liveOwners(this.#world))
+    const owners = await deadline.retry(() => liveOwners(this.#context))
     let asked: Readonly<Record<string, number>> = {}
     await deadline.retry(() =>
       catalog.update(name, (entry) => {

@@ -8,7 +8,7 @@ import type { Requests } from './peers/requests.ts'
 import type { Shards } from './shards/shards.ts'
 
 /** What cluster-wide operations need of the node. */
-export interface OperationsWorld {
+export interface OperationsContext {
   readonly clock: Clock
   readonly random: () => number
   readonly note: Note

@@ -12,7 +12,7 @@ import {
 } from './catalog/changes.ts'
 import { allPartitions } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
-import type { OperationsWorld } from './operations-context.ts'
+import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { PAUSE_MS, Resizer } from './resizer.ts'
@@ -31,11 +31,11 @@ export interface ChangeOptions {
 /** Changes a topic in the whole cluster. */
 export class Operations {
   readonly resizer: Resizer
-  readonly #world: OperationsWorld
+  readonly #context: OperationsContext
 
-  constructor(world: OperationsWorld) {
-    this.#world = world
-    this.resizer = new Resizer(world)
+  constructor(context: OperationsContext) {
+    this.#context = context
+    this.resizer = new Resizer(context)
   }
 
   /**
@@ -45,7 +45,7 @@ export class Operations {
    */
   async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
     const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
-    const { catalog, clock, quorumTimeoutMs, signal } = this.#world
+    const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const before = catalog.get(name)?.layout
     const values = change.kind === 'set' ? change.values : {}
     const isPartitioning = before === undefined && Boolean(values['partitions'])
@@ -74,24 +74,28 @@ export class Operations {
   }
 
   #newRequestId(): string {
-    return Math.floor(this.#world.random() * 2 ** 52).toString(36)
+    return Math.floor(this.#context.random() * 2 ** 52).toString(36)
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
     if (hasLetters(name)) {
       throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
     }
-    const old = (await liveOwners(this.#world)).filter(({ catalog }) => catalog === undefined)
+    const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
     if (old.length > 0) {
       const nodes = old.map(({ node }) => node).join(', ')
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
-    return { ...(await placement(this.#world)), values, local: this.#world.topics.describe(name) }
+    return {
+      ...(await placement(this.#context)),
+      values,
+      local: this.#context.topics.describe(name),
+    }
   }
 
   /** @param formerShards those of a topic that may have just been deleted. */
   async #confirm(name: TopicName, deadline: Deadline, formerShards: number[]): Promise<void> {
-    const { catalog } = this.#world
+    const { catalog } = this.#context
     const { layout, confirmed } = catalog.get(name)!
     if (layout !== undefined && confirmed < layout.generation) {
       const revision = catalog.revisionOf(name)
@@ -107,9 +111,9 @@ export class Operations {
     if (layout === undefined) return
     await deadline.retry(async () => {
       await catalog.update(name, (entry) => {
-        const isNews = entry.confirmed < version
+        const isNewer = entry.confirmed < version
         entry.confirmed = version
-        return isNews
+        return isNewer
       })
       if (catalog.get(name)!.confirmed < version) await catalog.refresh()
     })
@@ -117,13 +121,13 @@ export class Operations {
 
   /** A node that does not know of the partitions would store publishes in its own log. */
   async #checkNodesHave(revision: number): Promise<void> {
-    const behind = (await liveOwners(this.#world)).filter(({ catalog = 0 }) => catalog < revision)
+    const behind = (await liveOwners(this.#context)).filter(({ catalog = 0 }) => catalog < revision)
     if (behind.length === 0) return
     throw new Error(`waiting for ${behind.map(({ node }) => node).join(', ')} to apply it`)
   }
 
   async #sync(shard: number, request: SyncRequest): Promise<void> {
-    const { peers, requests } = this.#world
+    const { peers, requests } = this.#context
     const leader = peers.leaderOf(shard)
     if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
     try {

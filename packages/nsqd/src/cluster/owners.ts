@@ -2,23 +2,23 @@
 
 import { NODE_ID_LIMIT } from '@tsq/protocol'
 
-import type { OwnerStatement } from '../replication/owners/owner.ts'
+import type { OwnerRecord } from '../replication/owners/owner-record.ts'
 import { allOwners } from '../replication/owners/owners.ts'
 import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
 import type { Catalog } from './catalog/catalog.ts'
 import type { Placement } from './catalog/changes.ts'
 import { usedShards } from './catalog/entry.ts'
 
-interface OwnersWorld {
+interface OwnersContext {
   readonly random: () => number
   readonly catalog: Catalog
   readonly replicaStreams: ReplicaStreams
 }
 
 /** The nodes that may be running: they have neither stopped nor been fenced by an adopter. */
-export async function liveOwners({ replicaStreams }: OwnersWorld): Promise<OwnerStatement[]> {
+export async function liveOwners({ replicaStreams }: OwnersContext): Promise<OwnerRecord[]> {
   return (await allOwners(replicaStreams))
-    .map(({ statement }) => statement)
+    .map(({ ownerRecord }) => ownerRecord)
     .filter(({ from, waitMs }) => from === undefined && waitMs === undefined)
 }
 
@@ -26,10 +26,10 @@ export async function placement({
   catalog,
   random,
   replicaStreams,
-}: OwnersWorld): Promise<Placement> {
+}: OwnersContext): Promise<Placement> {
   const owners = await allOwners(replicaStreams)
   const usedIds = new Set(
-    owners.flatMap(({ statement }) => Object.keys(statement.epochs).map(Number)),
+    owners.flatMap(({ ownerRecord }) => Object.keys(ownerRecord.epochs).map(Number)),
   )
   const spare = Array.from({ length: NODE_ID_LIMIT }, (_, id) => id).filter(
     (id) => !usedIds.has(id),

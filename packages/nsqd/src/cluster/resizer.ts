@@ -21,7 +21,7 @@ import {
 import type { Layout, TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import { liveOwners, placement } from './owners.ts'
-import type { OperationsWorld } from './operations-context.ts'
+import type { OperationsContext } from './operations-context.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { NotDelivered } from './transport.ts'
 
@@ -37,12 +37,12 @@ export class ResizeFailed extends Error {
 }
 
 export class Resizer {
-  readonly #world: OperationsWorld
+  readonly #context: OperationsContext
   readonly #resuming = new Set<TopicName>()
 
-  constructor(world: OperationsWorld) {
-    this.#world = world
-    world.requests.handle('settle', (shard, body) =>
+  constructor(context: OperationsContext) {
+    this.#context = context
+    context.requests.handle('settle', (shard, body) =>
       this.#settle(shard, json.parse(SYNC_REQUEST, body)),
     )
   }
@@ -58,7 +58,7 @@ export class Resizer {
     maxPauseMs: number,
     requestId: string,
   ): Promise<void> {
-    const { catalog, clock } = this.#world
+    const { catalog, clock } = this.#context
     const { partitions, ...others } = values
     const count = Number(partitions)
     checkFixed(catalog.get(name)!, others)
@@ -90,15 +90,15 @@ export class Resizer {
 
   /** An older node would not look for duplicates in the former partitions. */
   async #plan(): Promise<Placement> {
-    const { peers } = this.#world
+    const { peers } = this.#context
     const old = peers.all.filter(({ features }) => features?.includes('resize') !== true)
     if (old.length > 0) {
       const nodes = old.map(({ address }) => address).join(', ')
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
     const announced = new Set(peers.all.map(({ address }) => address))
-    const silent = (await liveOwners(this.#world)).filter(({ http }) => !announced.has(http))
-    if (silent.length === 0) return placement(this.#world)
+    const silent = (await liveOwners(this.#context)).filter(({ http }) => !announced.has(http))
+    if (silent.length === 0) return placement(this.#context)
     throw new Error(
       `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,
     )
@@ -106,7 +106,7 @@ export class Resizer {
 
   /** Ends the pause. Returns why the count was not changed, if this node knows. */
   async #finish(name: TopicName, paused: Layout, plan: Placement): Promise<string | undefined> {
-    const { clock } = this.#world
+    const { clock } = this.#context
     const obstacle = await this.#awaitSettled(name, paused)
     await this.#edit(name, (entry, layout) => {
       if (layout.generation !== paused.generation) return false
@@ -120,7 +120,7 @@ export class Resizer {
 
   /** Returns undefined once all partitions are settled, and otherwise the reason. */
   async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
-    const { catalog, clock, peers, requests, signal } = this.#world
+    const { catalog, clock, peers, requests, signal } = this.#context
     const deadline = new Deadline(clock, paused.resize!.untilMs - clock.wallMs(), signal)
     const body = json.toBytes(SYNC_REQUEST, { topic, version: paused.generation })
     const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
@@ -141,7 +141,7 @@ export class Resizer {
 
   /** The leader's side. Resolves once the stream has the pause, and checkpoints without unfinished keyed messages. */
   async #settle(shard: number, { topic, version }: SyncRequest): Promise<void> {
-    const led = this.#world.shards.led.get(shard)
+    const led = this.#context.shards.led.get(shard)
     await led?.sync(topic, version)
     const part = led?.find(topic)
     if (led === undefined || part === undefined) throw new NotDelivered('its leader is changing')
@@ -155,7 +155,7 @@ export class Resizer {
 
   /** Resumes publishes where the node that paused them has failed. Call once a second. */
   resumeAbandoned(): void {
-    const { catalog, clock, note } = this.#world
+    const { catalog, clock, note } = this.#context
     const isAbandoned = (layout: Layout | undefined): boolean =>
       clock.wallMs() > (layout?.resize?.untilMs ?? Infinity) + ABANDONED_MS
     for (const { name, layout: known } of catalog.entries) {
@@ -180,7 +180,7 @@ export class Resizer {
   /** Updates the entry if the topic is still partitioned. */
   #edit(name: TopicName, edit: (entry: TopicEntry, layout: Layout) => boolean): Promise<void> {
     return this.#retry(() =>
-      this.#world.catalog.update(
+      this.#context.catalog.update(
         name,
         (entry) => entry.layout !== undefined && edit(entry, entry.layout),
       ),
@@ -188,7 +188,7 @@ export class Resizer {
   }
 
   #retry<T>(attempt: () => Promise<T>): Promise<T> {
-    const { clock, quorumTimeoutMs, signal } = this.#world
+    const { clock, quorumTimeoutMs, signal } = this.#context
     return new Deadline(clock, quorumTimeoutMs, signal).retry(
       attempt,
       (error) => error instanceof ChangeRefused || error instanceof ResizeFailed,

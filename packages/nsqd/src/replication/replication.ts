@@ -9,8 +9,8 @@ import type { AdoptedStream } from './owners/adopted-stream.ts'
 import { Adoptions } from './owners/adoptions.ts'
 import { ReplicationMetrics } from './metrics.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
-import { type Node, OwnTopics } from './owners/own-topics.ts'
-import type { StreamWorld } from './stream/owned-stream.ts'
+import { type Node, PrimaryStream } from './owners/primary-stream.ts'
+import type { StreamContext } from './stream/owned-stream.ts'
 import { LIMITS, type Limits } from './compaction/due.ts'
 import type { ReplicationOptions } from './options.ts'
 import type { StreamState, ReplicationView } from './stats.ts'
@@ -30,7 +30,7 @@ export interface Cluster {
   close(): Promise<void>
 }
 
-export interface ReplicationWorld {
+export interface ReplicationContext {
   readonly node: Node
   readonly files: LogFiles
   readonly logger: Logger
@@ -47,9 +47,9 @@ type Settings = ReplicationOptions & { readonly syncTimeoutMs: number }
 /** Replicates this node's topics to a JetStream cluster, and adopts the backlog of dead nodes. */
 export class Replication implements ReplicationView {
   readonly #settings: Settings
-  readonly #world: ReplicationWorld
+  readonly #context: ReplicationContext
   readonly #stopping = new AbortController()
-  readonly #own: OwnTopics
+  readonly #own: PrimaryStream
   readonly totals = new ReplicationMetrics()
   /** Undefined until the replicated topics have been opened. */
   coordinator: Coordinator | undefined
@@ -58,10 +58,10 @@ export class Replication implements ReplicationView {
   #adoptions: Adoptions | undefined
   #running: Promise<void> | undefined
 
-  constructor(settings: Settings, world: ReplicationWorld) {
+  constructor(settings: Settings, context: ReplicationContext) {
     this.#settings = settings
-    this.#world = world
-    this.#own = new OwnTopics(world.node, settings.replicatedTopics, this.#stopping.signal)
+    this.#context = context
+    this.#own = new PrimaryStream(context.node, settings.replicatedTopics, this.#stopping.signal)
   }
 
   /** For the broker. */
@@ -100,46 +100,47 @@ export class Replication implements ReplicationView {
 
   async #open(broker: Broker): Promise<void> {
     const { signal } = this.#stopping
-    const cluster = await this.#world.connect(signal, (reason) => this.#own.failedToOpen(reason))
+    const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
     this.#cluster = cluster
     cluster.enableReserve?.(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
-    const world: StreamWorld = {
+    const context: StreamContext = {
       replicaStreams: cluster.replicaStreams,
       clock: broker.clock,
       turn: broker.turn,
-      files: this.#world.files,
+      files: this.#context.files,
       recordBytes: cluster.maxRecordBytes,
-      limits: this.#world.limits ?? LIMITS,
+      limits: this.#context.limits ?? LIMITS,
       quorumTimeoutMs,
       syncTimeoutMs,
       metrics: this.totals,
       note: (level, text) => this.#note(level, text),
     }
     const { transport } = cluster
-    const { dataPath } = this.#world.node
+    const { dataPath } = this.#context.node
     const coordinator =
-      transport && new Coordinator({ broker, transport, streams: world, own: this.#own, dataPath })
+      transport &&
+      new Coordinator({ broker, transport, streams: context, own: this.#own, dataPath })
     await coordinator?.readCatalog(signal)
     // The polls try again.
     await coordinator?.shards.removeFormerCopies().catch(() => undefined)
-    await this.#own.open(broker, world)
+    await this.#own.open(broker, context)
     signal.throwIfAborted()
     coordinator?.start()
     this.coordinator = coordinator
     const folder = path.join(dataPath, 'adopted')
-    const options = { folder, adoptAfterMs, freeBytes: () => this.#world.freeBytes() }
-    this.#adoptions = new Adoptions(this.#own, broker, world, options, signal)
+    const options = { folder, adoptAfterMs, freeBytes: () => this.#context.freeBytes() }
+    this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
     this.#running = this.#adoptions.run()
   }
 
   #note(level: 'info' | 'warn' | 'error', text: string): void {
-    this.#world.logger[level](`REPLICATION: ${text}`)
+    this.#context.logger[level](`REPLICATION: ${text}`)
   }
 
   /** Call when this node's addresses become known or change. */
   announce(): void {
-    this.#own.owned?.writer.stateOwner()
+    this.#own.owned?.writer.writeOwnerRecord()
     this.coordinator?.peers.announce()
   }
 
@@ -148,7 +149,7 @@ export class Replication implements ReplicationView {
     const adopted = [...(this.#adoptions?.adopted.values() ?? [])]
     const shards = [...(this.coordinator?.shards.led.values() ?? [])]
     return [
-      ...adopted.filter((home) => home.has(topic)),
+      ...adopted.filter((stream) => stream.has(topic)),
       ...shards.filter((led) => led.find(topic)),
     ]
   }
@@ -166,7 +167,7 @@ export class Replication implements ReplicationView {
     const late = new Promise<boolean>((resolve) => {
       cancel = this.#broker!.clock.after(this.#settings.quorumTimeoutMs, () => resolve(false))
     })
-    const isWritten = Promise.all([own, ...adopted].map((home) => home.written())).then(
+    const isWritten = Promise.all([own, ...adopted].map((stream) => stream.written())).then(
       () => true,
       () => false,
     )
@@ -248,8 +249,8 @@ export class Replication implements ReplicationView {
   }
 
   get sinceOkMs(): number | undefined {
-    const home = this.#own.owned?.writer
-    return home && this.#broker!.clock.now() - home.lastAckedMs
+    const writer = this.#own.owned?.writer
+    return writer && this.#broker!.clock.now() - writer.lastAckedMs
   }
 
   get adopted(): ReplicationView['adopted'] {

@@ -20,7 +20,7 @@ export type StreamState = 'connecting' | 'stating' | 'open' | 'no quorum' | 'ful
 export interface ReplicationView {
   /** For partitioned topics. */
   readonly coordinator?: Coordinator | undefined
-  /** The name of this node's replica stream; undefined until there is one. */
+  /** The name of this node's replica stream, as in `/stats`; undefined until there is one. */
   readonly home: string | undefined
   readonly state: StreamState
   /** NATS's reason for not acknowledging records, if it gave one; otherwise empty. */
@@ -48,7 +48,7 @@ export interface ReplicationView {
 
 /** A stream that this node adopted from a dead one. */
 export interface AdoptedStream {
-  readonly home: string
+  readonly streamName: string
   /** The dead node's `broadcast-address:http-port`, which is how nsqadmin identifies nodes. */
   readonly from: string
   /** Being restored to this disk, being delivered from it, or fully delivered. */
@@ -62,7 +62,7 @@ export interface AdoptedStream {
 }
 
 export interface SilentStream {
-  readonly home: string
+  readonly streamName: string
   readonly from: string
   readonly bytes: number
   /**
@@ -83,12 +83,12 @@ export interface SilentStream {
 export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>): number {
   let left = 0
   for (const topic of topics) {
-    let most = topic.stats().depth
+    let max = topic.stats().depth
     for (const channel of topic.channels.values()) {
       const { depth, inFlightCount, deferredCount } = channel.stats()
-      most = Math.max(most, depth + inFlightCount + deferredCount)
+      max = Math.max(max, depth + inFlightCount + deferredCount)
     }
-    left += most
+    left += max
   }
   return left
 }
@@ -108,8 +108,8 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
     available_replicas: view.replicas?.available ?? null,
     unavailable_servers: view.replicas?.unavailable ?? [],
     adopted: view.adopted.map(
-      ({ home, from, state, messageCount, depth, bytes, readBytes }): AdoptedSnapshot => ({
-        home,
+      ({ streamName, from, state, messageCount, depth, bytes, readBytes }): AdoptedSnapshot => ({
+        home: streamName,
         from,
         state,
         message_count: messageCount ?? null,
@@ -118,8 +118,8 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
         read_bytes: readBytes,
       }),
     ),
-    silent: view.silent.map(({ home, from, bytes, why, dueMs }) => ({
-      home,
+    silent: view.silent.map(({ streamName, from, bytes, why, dueMs }) => ({
+      home: streamName,
       from,
       bytes,
       why,
@@ -144,7 +144,8 @@ export interface ReplicationSnapshot {
   readonly silent: readonly SilentSnapshot[]
 }
 
-interface SilentSnapshot extends Omit<SilentStream, 'dueMs'> {
+interface SilentSnapshot extends Pick<SilentStream, 'from' | 'bytes' | 'why'> {
+  readonly home: string
   readonly due_ms: number | null
 }
 

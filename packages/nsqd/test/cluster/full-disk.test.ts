@@ -114,9 +114,9 @@ test('a shard moves to a node with room, without a redelivery', async () => {
 
 test('a node whose topics stay closed leaves the shards to the others', async () => {
   const { cluster, timeline, leader } = await withFullDisks()
-  const { home } = leader.replication
+  const { home: streamName } = leader.replication
   // It cannot record the stream that would replace this one.
-  cluster.nats.nodes.byName.delete(home!)
+  cluster.nats.nodes.byName.delete(streamName!)
   await timeline.pass(10_000)
   assert.match(leader.broker.copies!.closedBecause!, /ENOSPC/)
   assert.deepEqual(await drain(cluster, 30_000), IDS)

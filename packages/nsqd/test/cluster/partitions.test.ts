@@ -170,8 +170,8 @@ test('a duplicate is not acknowledged before its original has a quorum', async (
   const { timeline, nats } = cluster
   await publish(cluster, 0, 1)
   nats.noQuorumUntilMs = timeline.now + 40_000
-  const answers = cluster.listening.map((node) => send(node, 1))
-  assert.deepEqual(await timeline.wait(Promise.all(answers)), [false, false, false])
+  const responses = cluster.listening.map((node) => send(node, 1))
+  assert.deepEqual(await timeline.wait(Promise.all(responses)), [false, false, false])
 })
 
 for (const lost of ['batch', 'response']) {
@@ -184,10 +184,10 @@ for (const lost of ['batch', 'response']) {
     const before = idOf(leader)
     const startMs = timeline.now
     if (lost === 'batch') forwarder.link.cutUntilMs = startMs + 200
-    const answer = send(forwarder, 1)
+    const response = send(forwarder, 1)
     if (lost === 'response') while (idOf(leader) === before) await timeline.pass(1)
     forwarder.link.cutUntilMs = timeline.now + 200
-    assert.equal(await timeline.wait(answer), true)
+    assert.equal(await timeline.wait(response), true)
     const tookMs = timeline.now - startMs
     assert.ok(tookMs >= 500 && tookMs < 1_000, `${tookMs} ms`)
     assert.deepEqual(await consume(cluster), [0, 1])
@@ -237,8 +237,8 @@ test('publishes are refused while the catalog lacks the partitions, until they a
   await publish(cluster, 0, 5)
   await restartAll(cluster, new MemoryCatalog(), true)
   await cluster.change({ kind: 'set', values: { max_attempts: 5 } })
-  const answers = cluster.listening.map((node) => send(node, 5))
-  assert.deepEqual(await cluster.timeline.wait(Promise.all(answers)), [false, false, false])
+  const responses = cluster.listening.map((node) => send(node, 5))
+  assert.deepEqual(await cluster.timeline.wait(Promise.all(responses)), [false, false, false])
   await cluster.change({ kind: 'set', values: { partitions: 3 } })
   await publish(cluster, 3, 8)
   assert.deepEqual(await consume(cluster), range(0, 8))

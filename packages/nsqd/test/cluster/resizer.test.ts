@@ -63,7 +63,7 @@ test('a message is refused while its former partition cannot be asked', async ()
   await resize(cluster, 1)
   leaderOf(cluster, 1)!.kill()
   await cluster.timeline.pass(3_500)
-  // So that nobody takes the shard over.
+  // So that no node takes the shard over.
   for (const { coordinator } of cluster.listening) coordinator.shards.poll = async () => {}
   const acked = []
   for (const id of range(0, 4)) {

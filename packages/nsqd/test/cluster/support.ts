@@ -27,7 +27,7 @@ export function publishTo(
   node: SimulatedNode,
   body: { id: number; key: number; padding?: string },
 ): Promise<boolean> {
-  const answer = new Promise<boolean>((resolve) => {
+  const response = new Promise<boolean>((resolve) => {
     const connection = node.connect({
       onOk: () => {
         resolve(true)
@@ -37,7 +37,7 @@ export function publishTo(
     })
     connection.send(`PUB ${TOPIC}\n`, JSON.stringify(body))
   })
-  return timeline.wait(answer)
+  return timeline.wait(response)
 }
 
 export interface Delivery {

@@ -15,7 +15,7 @@ import {
 } from '../../src/cluster/peers/messages.ts'
 import { STATUS } from '../../src/cluster/peers/peers.ts'
 import * as json from '../../src/replication/json-codec.ts'
-import { encodeOwnerRecord, readStatement } from '../../src/replication/owners/owner.ts'
+import { encodeOwnerRecord, decodeOwnerRecord } from '../../src/replication/owners/owner-record.ts'
 import {
   decodeStateFile,
   encodeStateFile,
@@ -82,22 +82,22 @@ test('owner records round-trip byte for byte', () => {
     `{${NODE},"format":2,"epochs":{"1":1024},"settled":[]}`,
     `{${NODE},"process":"7c","catalog":0,"format":2,"epochs":{"1":1024},"settled":["2_b"],"adoptedUpTo":{"2_b":9},"reselectedAt":{"2_b":4},"from":"b:4151","waitMs":9007199254740991,"isRetired":true}`,
   ]) {
-    assert.equal(String(encodeOwnerRecord(readStatement(Buffer.from(text))!)), text)
+    assert.equal(String(encodeOwnerRecord(decodeOwnerRecord(Buffer.from(text))!)), text)
   }
 })
 
 test('an owner record needs only its format and epochs', () => {
-  const newer = readStatement(Buffer.from('{"format":3,"epochs":{},"node":{"tcp":"a"}}'))
+  const newer = decodeOwnerRecord(Buffer.from('{"format":3,"epochs":{},"node":{"tcp":"a"}}'))
   assert.deepEqual([newer?.format, newer?.settled], [3, []])
   for (const text of ['', 'null', '{"format":2}', '{"format":"2","epochs":{}}']) {
-    assert.equal(readStatement(Buffer.from(text)), undefined, text)
+    assert.equal(decodeOwnerRecord(Buffer.from(text)), undefined, text)
   }
 })
 
 test('.home round-trips byte for byte', () => {
   for (const content of STATE_FILES.map(withCrc)) {
     const { head, lines } = decodeStateFile(content)!
-    assert.deepEqual([head.home, head.record], ['1_abc', 13])
+    assert.deepEqual([head.streamName, head.record], ['1_abc', 13])
     const encoded = lines.map((line) => ('epoch' in line ? topicLine(line) : purgeRangeLine(line)))
     assert.equal(String(encodeStateFile(head, encoded)), String(content))
   }

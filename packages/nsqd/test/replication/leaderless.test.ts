@@ -8,7 +8,7 @@ import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from './nodes.ts'
 
 test('a node that starts during a NATS election resumes its own stream and its adopted ones', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   assert.equal(second.replication.adopted.length, 1)
   // As before a purge.
@@ -18,18 +18,18 @@ test('a node that starts during a NATS election resumes its own stream and its a
   // The first record of each stream.
   for (const name of names) await replicaStreams.purge(name, 2)
   const back = second.afterKill()
-  const { list } = back.way
+  const { list } = back.link
   // Leaders are elected just after the listing that lacks them.
-  back.way.list = async () => {
+  back.link.list = async () => {
     for (const name of names) replicaStreams.leaderless.add(name)
     const views = await list()
     replicaStreams.leaderless.clear()
-    back.way.list = list
+    back.link.list = list
     return views
   }
   await pass([back], 10_000)
   assert.equal(back.replication.home, names[1], back.notes.join('\n'))
-  assert.equal(back.replication.adopted[0]?.home, names[0], back.notes.join('\n'))
+  assert.equal(back.replication.adopted[0]?.streamName, names[0], back.notes.join('\n'))
   const reader = back.broker.subscribe('t', 'c')
   await pass([back], 1_000)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
@@ -41,7 +41,7 @@ test('a permanently leaderless stream does not block the adoption of others', as
   replicaStreams.leaderless.add('9_broken')
   const back = second.afterKill()
   await pass([first, back], 5_000)
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([back], ADOPTED_MS)
   const reader = back.broker.subscribe('t', 'c')
   await pass([back], 1_000)

@@ -10,7 +10,7 @@ import { silentLogger } from '@tsq/daemon'
 import type { Replication } from '../../src/replication/replication.ts'
 import { emptyDisk, HARSHEST_CUT } from './disks.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
-import { replicationOver, Way } from './way.ts'
+import { replicationOver, StreamLink } from './stream-link.ts'
 
 const STEP_MS = 250
 /** An upper bound on the event-loop turns that one step needs. */
@@ -20,7 +20,7 @@ export class TestNode {
   readonly nodeId: number
   readonly clock = new ManualClock()
   readonly files: MemoryFiles
-  readonly way: Way
+  readonly link: StreamLink
   readonly broker: MemoryBroker
   readonly replication: Replication
   readonly notes: string[] = []
@@ -38,14 +38,14 @@ export class TestNode {
     this.nodeId = nodeId
     this.files = files
     this.replicaStreams = replicaStreams
-    this.way = new Way(replicaStreams)
+    this.link = new StreamLink(replicaStreams)
     const note = (text: string): void => {
       this.notes.push(text)
     }
     const logger = { ...silentLogger(), info: note, warn: note, error: note }
     const { maxRecordBytes } = replicaStreams
     const node = { nodeId, dataPath: '/data', files, logger, maxRecordBytes, replicatedTopics }
-    this.replication = replicationOver(this.way, node)
+    this.replication = replicationOver(this.link, node)
     this.broker = new MemoryBroker(
       { nodeId, ...options },
       files,
@@ -58,13 +58,13 @@ export class TestNode {
 
   /** Restarts on the same disk after a kill, without a sync or a graceful shutdown. */
   afterKill(): TestNode {
-    this.way.isCut = true
+    this.link.isCut = true
     return new TestNode(this.nodeId, this.replicaStreams, this.files.afterKill())
   }
 
   /** Restarts on the synced part of the disk. */
   afterPowerCut(cut = HARSHEST_CUT): TestNode {
-    this.way.isCut = true
+    this.link.isCut = true
     return new TestNode(this.nodeId, this.replicaStreams, this.files.afterPowerCut(cut))
   }
 

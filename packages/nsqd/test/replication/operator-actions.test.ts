@@ -22,7 +22,7 @@ async function delivered(nodes: TestNode[], topic = 't', channel = 'c') {
 
 async function end(node: TestNode, how = 'crash') {
   if (how === 'shutdown') await node.stop()
-  node.way.isCut = true
+  node.link.isCut = true
   return node.files.afterKill()
 }
 
@@ -84,7 +84,7 @@ test('messages of a run without replication are replicated when the stream is re
 
 test('messages that a power cut took survive a run without replication', async () => {
   const { replicaStreams, first } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   const files = await runUnreplicated(first.files.afterPowerCut(HARSHEST_CUT), (broker) =>
     broker.publish('t', 'plain'),
   )
@@ -101,7 +101,7 @@ test('messages published just before a crash are not duplicated, even after a st
   first.broker.publish('t', 'last')
   await pass([first], 250)
   const offline = first.afterKill()
-  offline.way.isCut = true
+  offline.link.isCut = true
   await offline.stop()
   await pass([second], ADOPTED_MS)
   assert.deepEqual(await delivered([new TestNode(1, replicaStreams, offline.files), second]), [
@@ -150,7 +150,7 @@ test('a topic that is deselected and selected again is replicated again', async 
 test('a topic that was deselected while NATS was unreachable keeps its new messages', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const without = new TestNode(1, replicaStreams, await end(first), {}, 'other')
-  without.way.isCut = true
+  without.link.isCut = true
   without.broker.publish('t', 'plain')
   await pass([without, second], ADOPTED_MS)
   assert.deepEqual(await delivered([without.afterKill(), second]), ['one', 'plain', 'three', 'two'])
@@ -271,7 +271,7 @@ for (const [what, nodeId, isOlder] of [
 ] as const) {
   test(`a copy of a running node's data path refuses to start (${what})`, async () => {
     const { replicaStreams, first } = await twoNodes()
-    if (isOlder) first.way.presence = replicaStreams.presence
+    if (isOlder) first.link.presence = replicaStreams.presence
     first.replication.announce()
     await pass([first], 500)
     const copy = new TestNode(nodeId, replicaStreams, first.files.afterKill())

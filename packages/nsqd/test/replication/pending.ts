@@ -12,7 +12,7 @@ export const LONGEST_DELAY_MS = 20_000
  *
  * @param isCounted other messages are left out.
  */
-export function everythingOwed(
+export function allPending(
   broker: MemoryBroker,
   isCounted: (epoch: number, sequence: number) => boolean = () => true,
 ): unknown {
@@ -23,7 +23,7 @@ export function everythingOwed(
     isPaused: topic.isPaused,
     settings: topic.settings.encode().toString(),
     channels: channelsOf(topic).map(({ name, isPaused }) => ({ name, isPaused })),
-    pending: owedBy(broker, topic, (sequence) => isCounted(topic.own.epoch, sequence)),
+    pending: pendingOf(broker, topic, (sequence) => isCounted(topic.own.epoch, sequence)),
   }))
 }
 
@@ -31,7 +31,7 @@ function channelsOf(topic: Topic): { name: ChannelName; isPaused: boolean }[] {
   return [...topic.channels.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function owedBy(
+function pendingOf(
   broker: MemoryBroker,
   topic: Topic,
   isCounted: (sequence: number) => boolean,

@@ -33,8 +33,8 @@ type Reader = ReturnType<TestNode['broker']['subscribe']>
 
 function copyOf({ byName }: MemoryStreams): MemoryStreams {
   const copy = new MemoryStreams()
-  for (const [name, home] of byName) {
-    copy.byName.set(name, { ...home, records: new Map(home.records) })
+  for (const [name, stream] of byName) {
+    copy.byName.set(name, { ...stream, records: new Map(stream.records) })
   }
   return copy
 }
@@ -123,7 +123,7 @@ async function adopt(random: Random): Promise<readonly Left[]> {
   await pass([dead], 1_000)
   for (const name of CHANNELS) dead.broker.channel(TOPIC, name)
   for (let i = random.between(5, 30); i > 0; i--) await world.publish(dead)
-  dead.way.isCut = true
+  dead.link.isCut = true
   const node = world.start(2)
   await pass([node], 1_000)
   const readers = readersOf(node)

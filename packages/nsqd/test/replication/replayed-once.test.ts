@@ -40,7 +40,7 @@ for (const keepUnread of [false, true]) {
       const { first, second, replicaStreams } = await twoNodes()
       first.broker.t.changeSettings({ retain_for: '1h' })
       await pass([first, second], 3_000)
-      first.way.isCut = true
+      first.link.isCut = true
       await pass([second], ADOPTED_MS)
       const back = isHistoryKept ? first.afterKill() : new TestNode(3, replicaStreams)
       await pass([back, second], 5_000)

@@ -40,7 +40,7 @@ test('without a quorum publishes time out, are then refused, and are accepted on
 
 test('another node delivers the messages of a dead one, and then deletes its stream', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], second.notes.join('\n'))
@@ -52,23 +52,23 @@ test('another node delivers the messages of a dead one, and then deletes its str
 
 test('other nodes report when a silent node will be adopted', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
-  const told: string[] = []
+  first.link.isCut = true
+  const logged: string[] = []
   for (let seconds = 0; seconds < 20; seconds++) {
     await pass([second], 1_000)
     const [silent] = second.replication.silent
     const text = silent === undefined ? 'nothing' : `${silent.why} ${silent.dueMs}`
-    if (text !== told.at(-1)) told.push(text)
+    if (text !== logged.at(-1)) logged.push(text)
   }
-  assert.deepEqual(told.slice(0, 4), ['nothing', 'quiet 9000', 'quiet 6000', 'quiet 3000'])
+  assert.deepEqual(logged.slice(0, 4), ['nothing', 'quiet 9000', 'quiet 6000', 'quiet 3000'])
   assert.equal(second.replication.adopted.length, 1)
 })
 
 test('a dead node is adopted even if NATS lists streams slowly', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
-  const { list } = second.way
-  second.way.list = async () => {
+  first.link.isCut = true
+  const { list } = second.link
+  second.link.list = async () => {
     await new Promise<void>((resolve) => second.clock.after(4_000, resolve))
     return list()
   }
@@ -79,7 +79,7 @@ test('a dead node is adopted even if NATS lists streams slowly', async () => {
 
 test('a node that comes back after its messages were delivered elsewhere does not deliver them again', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   finishAll(second, reader)
@@ -157,7 +157,7 @@ test('a node is not adopted for five minutes after a graceful shutdown', async (
 
 test('a node that lost its disk starts a new stream, and another delivers its old messages', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   const fresh = new TestNode(1, first.replicaStreams)
   await pass([fresh, second], ADOPTED_MS + 6_000)
   const ids = new Set<string>()
@@ -189,7 +189,7 @@ test('a deleted stream is replaced by a new one with the whole backlog', async (
   const { replicaStreams, first, second } = await twoNodes()
   await replicaStreams.delete(first.replication.home!)
   await pass([first, second], 15_000)
-  first.way.isCut = true
+  first.link.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], first.notes.join('\n'))
@@ -198,17 +198,17 @@ test('a deleted stream is replaced by a new one with the whole backlog', async (
 test('a node that loses its stream while reading it starts a new one', async () => {
   const { first, second } = await twoNodes()
   const back = first.afterKill()
-  const read = back.way.read.bind(back.way)
+  const read = back.link.read.bind(back.link)
   let isSlow = true
-  back.way.read = async (home, from) => {
+  back.link.read = async (streamName, from) => {
     if (isSlow) throw new Error('no answer')
-    return read(home, from)
+    return read(streamName, from)
   }
   await pass([back, second], 2_000)
-  back.way.refuses = () => true
+  back.link.refuses = () => true
   await pass([back, second], ADOPTED_MS)
   assert.equal(second.replication.adopted.length, 1)
-  back.way.refuses = () => false
+  back.link.refuses = () => false
   await pass([back, second], 3_000)
   isSlow = false
   await pass([back, second], 5_000)
@@ -224,11 +224,11 @@ for (const isKilled of [false, true]) {
     const before = first.replication.home!
     await replicaStreams.delete(before)
     // Lets only the claim of the new stream through.
-    first.way.refuses = (home, last) => home !== before && last > 0
+    first.link.refuses = (streamName, last) => streamName !== before && last > 0
     await pass([first, second], 15_000)
     assert.notEqual(first.replication.home, before)
     await pass(isKilled ? [second] : [first, second], ADOPTED_MS)
-    first.way.refuses = () => false
+    first.link.refuses = () => false
     const back = isKilled ? first.afterKill() : first
     await pass([back, second], 10_000)
     const reader = back.broker.subscribe('t', 'c')
@@ -252,7 +252,7 @@ test('the initial sync finds one message among many unused sequence numbers', as
   await pass([first, second], 500)
   await replicaStreams.delete(first.replication.home!)
   await pass([first, second], 15_000)
-  first.way.isCut = true
+  first.link.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three', 'four'], first.notes.join('\n'))
@@ -295,7 +295,7 @@ test("an operator's change without a quorum is confirmed once the stream has it"
   let isWritten: boolean | undefined
   const write = async (): Promise<void> => {
     isWritten = await first.replication.written()
-    first.way.isCut = true
+    first.link.isCut = true
   }
   void write()
   replicaStreams.isAway = false
@@ -321,7 +321,7 @@ test('a draining node adopts nothing', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   second.broker.isDraining = true
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second, third], ADOPTED_MS)
   assert.equal(second.replication.adopted.length, 0)
   assert.equal(third.replication.adopted.length, 1)
@@ -331,10 +331,10 @@ test('a stream that lost its newest records in a power cut of all servers is rep
   const { replicaStreams, first, second } = await twoNodes()
   await pass([first, second], 20_000)
   const back = first.afterKill()
-  const home = replicaStreams.byName.get(first.replication.home!)!
-  for (; home.last > 1; home.last--) home.records.delete(home.last)
+  const stream = replicaStreams.byName.get(first.replication.home!)!
+  for (; stream.last > 1; stream.last--) stream.records.delete(stream.last)
   await pass([back, second], 20_000)
-  back.way.isCut = true
+  back.link.isCut = true
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], ADOPTED_MS)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'], back.notes.join('\n'))
@@ -357,11 +357,11 @@ test('a publish that is committed after the others have failed fails too', async
 
 test('a node shuts down although a stream that it is reclaiming cannot be written', async () => {
   const { first, second } = await twoNodes()
-  const home = first.replication.home!
-  first.way.isCut = true
+  const streamName = first.replication.home!
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   const back = second.afterKill()
-  back.way.refuses = (written) => written === home
+  back.link.refuses = (written) => written === streamName
   await pass([back], 5_000)
   await back.stop()
   assert.deepEqual(back.replication.adopted, [])
@@ -383,23 +383,23 @@ test('writes to a deleted stream stop', async () => {
   await replicaStreams.delete(deleted)
   await pass([first], 15_000)
   assert.notEqual(first.replication.home, deleted, first.notes.join('\n'))
-  const { reconnects } = first.way
+  const { reconnects } = first.link
   await pass([first], 30_000)
-  assert.equal(first.way.reconnects, reconnects)
+  assert.equal(first.link.reconnects, reconnects)
 })
 
 test('when the adopter dies too, a third node adopts both streams', async () => {
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 1_000)
-  first.way.isCut = true
-  third.way.isCut = true
+  first.link.isCut = true
+  third.link.isCut = true
   await pass([second], ADOPTED_MS)
   second.broker.channel('t', 'c')
   second.broker.publish('t', 'four')
   await pass([second], 1_000)
-  second.way.isCut = true
-  third.way.isCut = false
+  second.link.isCut = true
+  third.link.isCut = false
   await pass([third], ADOPTED_MS + 5_000)
   const reader = third.broker.subscribe('t', 'c')
   await pass([third], 1_000)

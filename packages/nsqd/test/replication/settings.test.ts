@@ -28,7 +28,7 @@ async function pair(): Promise<Pair> {
 /** The first node dies with its disk, and the other one takes over its topics. */
 async function lose({ first, second }: Pair): Promise<void> {
   await pass([first, second], 3_000)
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   assert.ok(second.replication.adopted.length > 0, second.notes.join('\n'))
 }
@@ -126,8 +126,8 @@ test('a replay skips messages that existed only on the lost disk', async () => {
     if (i % 100 === 0) await pass([first, second], 1_000)
   }
   await pass([first, second], 60_000)
-  const home = replicaStreams.byName.get(first.replication.home!)!
-  assert.ok(home.first > 10, 'the head of the home is gone')
+  const stream = replicaStreams.byName.get(first.replication.home!)!
+  assert.ok(stream.first > 10, 'the head of the stream was purged')
   consumer.leave()
   seek(first, 'beginning')
   first.broker.publish('t', 'new')
@@ -260,7 +260,7 @@ test('a publish that never reached the stream does not count as stored after a r
   const back = first.afterKill()
   replicaStreams.isAway = false
   // Lets only the claim through.
-  back.way.refuses = (home, before) => home === back.replication.home && before > last
+  back.link.refuses = (streamName, before) => streamName === back.replication.home && before > last
   await pass([back], 250)
   const ticket = back.broker.publish('t', 'one')
   await pass([back], 1_000)

@@ -26,13 +26,13 @@ describe('/stats of replicated topics', () => {
     const nsqd = await replicating(t)
     await post(nsqd, '/topic/create?topic=orders')
     await post(nsqd, '/topic/create?topic=clicks')
-    const answer = await stats(nsqd)
-    const told = (answer.topics ?? []).map((topic) => [topic.topic_name, topic.replicated])
-    assert.deepEqual(new Map(told as [string, boolean][]).get('orders'), true)
-    assert.deepEqual(new Map(told as [string, boolean][]).get('clicks'), false)
-    assert.equal(Object.keys(answer).at(-1), 'replication')
-    assert.equal(Object.keys(answer.topics![0]!).at(-1), 'replicated')
-    assert.deepEqual(answer.replication, {
+    const response = await stats(nsqd)
+    const logged = (response.topics ?? []).map((topic) => [topic.topic_name, topic.replicated])
+    assert.deepEqual(new Map(logged as [string, boolean][]).get('orders'), true)
+    assert.deepEqual(new Map(logged as [string, boolean][]).get('clicks'), false)
+    assert.equal(Object.keys(response).at(-1), 'replication')
+    assert.equal(Object.keys(response.topics![0]!).at(-1), 'replicated')
+    assert.deepEqual(response.replication, {
       home: '17_k3f9x2ab',
       state: 'open',
       error: '',
@@ -79,7 +79,7 @@ describe('/stats of replicated topics', () => {
 
   it('is also at the end of the text format', async (t) => {
     const silent = [
-      { home: '19_x', from: 'b3:4151', bytes: 7, why: 'no room', dueMs: undefined },
+      { streamName: '19_x', from: 'b3:4151', bytes: 7, why: 'no room', dueMs: undefined },
     ] as const
     const view = fakeReplication({ state: 'no quorum', error: 'insufficient storage', silent })
     const text = await get(await replicating(t, view), '/stats')
@@ -113,11 +113,11 @@ describe('/metrics of replicated topics', () => {
   })
 
   it('counts dead nodes that were not adopted, but not stopped or slow ones', () => {
-    const home = { home: 'h', from: 'b1:4151', bytes: 1, dueMs: undefined }
+    const stream = { streamName: 'h', from: 'b1:4151', bytes: 1, dueMs: undefined }
     const silent = [
-      { ...home, why: 'quiet' },
-      { ...home, why: 'stopped' },
-      { ...home, why: 'no room' },
+      { ...stream, why: 'quiet' },
+      { ...stream, why: 'stopped' },
+      { ...stream, why: 'no room' },
     ] as const
     const text = replicationMetricsText(fakeReplication({ silent }))
     assert.match(text, /^nsqd_replication_silent_homes 1$/m)
@@ -148,11 +148,11 @@ describe('an adopted stream', () => {
   it('is listed for an hour after it is settled, up to a limit', () => {
     const settled = new SettledStreams()
     settled.add(adoptedHome({ depth: 3 }), 0)
-    const [told] = settled.list(3_599_999)
-    assert.deepEqual([told?.state, told?.depth, told?.messageCount], ['settled', 0, 120_431])
+    const [logged] = settled.list(3_599_999)
+    assert.deepEqual([logged?.state, logged?.depth, logged?.messageCount], ['settled', 0, 120_431])
     assert.deepEqual(settled.list(3_600_000), [])
-    for (let i = 0; i < 50; i++) settled.add(adoptedHome({ home: `${i}_x` }), i)
-    const replicaStreams = settled.list(100).map(({ home }) => home)
+    for (let i = 0; i < 50; i++) settled.add(adoptedHome({ streamName: `${i}_x` }), i)
+    const replicaStreams = settled.list(100).map(({ streamName }) => streamName)
     assert.deepEqual([replicaStreams.length, replicaStreams[0]], [20, '49_x'])
   })
 })

@@ -36,7 +36,7 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
 
 export function adoptedHome(given: Partial<AdoptedStream> = {}): AdoptedStream {
   return {
-    home: '18_abcdefgh',
+    streamName: '18_abcdefgh',
     from: 'b1:4151',
     state: 'served',
     messageCount: 120_431,

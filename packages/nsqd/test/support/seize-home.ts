@@ -12,21 +12,21 @@ import { SystemClock } from '../../src/system/system-clock.ts'
  */
 export async function seizeHome(
   replicaStreams: ReplicaStreams,
-  home: string,
+  streamName: string,
   last: number,
 ): Promise<boolean> {
-  const owner = await lastOwnerOf(replicaStreams, home)
-  if (owner === undefined) throw new Error(`nobody owns home ${home}`)
-  const statement = { ...owner.statement, key: seededBytes(8).toString('hex') }
+  const owner = await lastOwnerOf(replicaStreams, streamName)
+  if (owner === undefined) throw new Error(`nobody owns home ${streamName}`)
+  const ownerRecord = { ...owner.ownerRecord, key: seededBytes(8).toString('hex') }
   const clock = new SystemClock()
   const { signal } = new AbortController()
   const claim = await claimStream(
     replicaStreams,
     clock,
-    home,
+    streamName,
     last,
     owner.term + 1,
-    statement,
+    ownerRecord,
     signal,
   )
   return claim !== undefined

@@ -6,7 +6,7 @@ import type { TestContext } from 'node:test'
 import { until } from '@tsq/testing'
 
 import type { CatalogStore } from '../../src/cluster/transport.ts'
-import { Feed } from '../../src/replication/reading/feed.ts'
+import { RecordFetcher } from '../../src/replication/reading/record-fetcher.ts'
 import {
   ENTRY,
   type EntryKind,
@@ -30,7 +30,7 @@ export interface StreamDamage {
 export interface ContractSubject {
   readonly streams: ReplicaStreams
   readonly catalog: CatalogStore
-  damage(home: string, damage: StreamDamage): Promise<void>
+  damage(streamName: string, damage: StreamDamage): Promise<void>
 }
 
 function markOf(number: number): string {
@@ -49,12 +49,13 @@ function range(from: number, to: number): number[] {
 
 export async function checkStreamContract(t: TestContext, subject: ContractSubject): Promise<void> {
   const { streams, catalog } = subject
-  const viewOf = async (home: string) => (await streams.list()).find((view) => view.home === home)
+  const viewOf = async (streamName: string) =>
+    (await streams.list()).find((view) => view.streamName === streamName)
 
   /** NATS cannot create a stream while it considers a server offline, as it does for a while after that server starts. */
-  async function create(home: string, nodeId: number): Promise<void> {
+  async function create(streamName: string, nodeId: number): Promise<void> {
     const isCreated = () =>
-      streams.create(home, nodeId, 'key').then(
+      streams.create(streamName, nodeId, 'key').then(
         () => true,
         (error: Error) => (error.message.includes('peer offline') ? false : Promise.reject(error)),
       )
@@ -62,21 +63,21 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
   }
 
   /** Records 1 and 3 are owner records. */
-  async function fill(home: string, count: number, bytes?: number): Promise<void> {
-    await create(home, 1)
+  async function fill(streamName: string, count: number, bytes?: number): Promise<void> {
+    await create(streamName, 1)
     for (const number of range(1, count)) {
       const isOwner = number === 1 || number === 3
       const record = isOwner ? recordOf(number, ENTRY.owner) : recordOf(number, ENTRY.batch, bytes)
-      assert.equal(await streams.stream(home).append(record, number - 1), number)
+      assert.equal(await streams.stream(streamName).append(record, number - 1), number)
     }
   }
 
-  async function readAll(home: string, last: number, onRecord?: () => Promise<void>) {
+  async function readAll(streamName: string, last: number, onRecord?: () => Promise<void>) {
     const world = { replicaStreams: streams, clock: impatientClock() }
-    const feed = new Feed(world, home, AbortSignal.timeout(120_000))
+    const feed = new RecordFetcher(world, streamName, AbortSignal.timeout(120_000))
     let read: number[] = []
     for await (const found of feed.read(1, last + 1)) {
-      if (found === 'anew') read = []
+      if (found === 'restart') read = []
       else read.push(found.number)
       await onRecord?.()
     }
@@ -87,8 +88,8 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
     await create('17_made', 17)
     await streams.create('17_made', 17, 'key')
     await assert.rejects(streams.create('17_made', 17, 'another'), /already in use/)
-    const view = { home: '17_made', nodeId: 17, key: 'key', first: 1, last: 0, bytes: 0 }
-    assert.deepEqual(await viewOf('17_made'), { ...view, isWhole: true, isLed: true })
+    const view = { streamName: '17_made', nodeId: 17, key: 'key', first: 1, last: 0, bytes: 0 }
+    assert.deepEqual(await viewOf('17_made'), { ...view, isContiguous: true, hasLeader: true })
     assert.equal(await streams.lastOwner('17_made'), undefined)
     assert.deepEqual(await streams.read('17_made', 1), [])
   })
@@ -116,8 +117,8 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
     await streams.purge('1_purged', 0)
     assert.equal((await viewOf('1_purged'))?.first, 1)
     await streams.purge('1_purged', 5)
-    const { first, last, isWhole } = (await viewOf('1_purged'))!
-    assert.deepEqual({ first, last, isWhole }, { first: 5, last: 6, isWhole: true })
+    const { first, last, isContiguous } = (await viewOf('1_purged'))!
+    assert.deepEqual({ first, last, isContiguous }, { first: 5, last: 6, isContiguous: true })
     assert.equal((await streams.stream('1_purged').firstFrom(2))?.number, 5)
     const isPurged = async (): Promise<boolean> => 'cause' in (await streams.recover('1_purged', 4))
     await until('every replica has purged', isPurged)
@@ -154,18 +155,21 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
   ] as const
   for (const [i, [what, numbers, isNoticed]] of damages.entries()) {
     await t.test(`${what} on the leader alone: nothing is lost`, async () => {
-      const home = `${i}_damaged`
-      await fill(home, LARGE.count, LARGE.bytes)
+      const streamName = `${i}_damaged`
+      await fill(streamName, LARGE.count, LARGE.bytes)
       const records = new Map(numbers.map((number) => [number, markOf(number)]))
-      await subject.damage(home, { records, on: 'leader', isNoticed })
-      const view = (await viewOf(home))!
-      assert.equal(view.first > 1 || !view.isWhole, isNoticed)
-      assert.equal((await streams.lastOwner(home))?.number, 3)
+      await subject.damage(streamName, { records, on: 'leader', isNoticed })
+      const view = (await viewOf(streamName))!
+      assert.equal(view.first > 1 || !view.isContiguous, isNoticed)
+      assert.equal((await streams.lastOwner(streamName))?.number, 3)
       for (const number of numbers) {
-        assert.ok('record' in (await streams.recover(home, number)), `record ${number}`)
+        assert.ok('record' in (await streams.recover(streamName, number)), `record ${number}`)
       }
-      assert.deepEqual(await readAll(home, LARGE.count), { read: range(1, LARGE.count), lost: [] })
-      await streams.delete(home)
+      assert.deepEqual(await readAll(streamName, LARGE.count), {
+        read: range(1, LARGE.count),
+        lost: [],
+      })
+      await streams.delete(streamName)
     })
   }
 

@@ -136,7 +136,7 @@ function applyOperation(target: Target, operation: Operation): void {
   target.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
 }
 
-/** A seek that every partition can apply. Undefined if the place names a channel or a message that this node does not have. */
+/** A seek that every partition can apply. Undefined if the position names a channel or a message that this node does not have. */
 export function seekOf(
   topic: Topic,
   channel: ChannelName,

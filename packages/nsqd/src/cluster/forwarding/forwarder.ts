@@ -41,7 +41,7 @@ class Batch {
   }
 }
 
-export interface ForwarderWorld {
+export interface ForwarderContext {
   readonly clock: Clock
   readonly peers: Peers
   readonly requests: Requests
@@ -54,7 +54,7 @@ export interface ForwarderWorld {
  */
 export class Forwarder implements ShardQueue {
   readonly #shard: number
-  readonly #world: ForwarderWorld
+  readonly #context: ForwarderContext
   readonly #batchBytes: number
   /** The last one takes new messages. */
   readonly #waiting: Batch[] = []
@@ -64,11 +64,11 @@ export class Forwarder implements ShardQueue {
   readonly #groupCommit: GroupCommit
   #onLeaderChange: (() => void) | undefined
 
-  constructor(shard: number, world: ForwarderWorld) {
+  constructor(shard: number, context: ForwarderContext) {
     this.#shard = shard
-    this.#world = world
-    this.#groupCommit = new GroupCommit(world.clock, () => this.#sendSoon())
-    this.#batchBytes = Math.min(MAX_BATCH_BYTES, world.requests.fragmentBytes)
+    this.#context = context
+    this.#groupCommit = new GroupCommit(context.clock, () => this.#sendSoon())
+    this.#batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
   }
 
   /** Resolves once the messages that were added so far are stored or have failed. */
@@ -93,7 +93,7 @@ export class Forwarder implements ShardQueue {
     let batch = this.#waiting.at(-1)
     const bytes = target.length + MESSAGE_HEADER_BYTES + end - start
     if (batch === undefined || batch.writer.length + bytes > this.#batchBytes) {
-      this.#waiting.push((batch = new Batch(this.#world.clock.now())))
+      this.#waiting.push((batch = new Batch(this.#context.clock.now())))
     }
     const { writer } = batch
     this.#waitingBytes -= writer.length
@@ -125,7 +125,7 @@ export class Forwarder implements ShardQueue {
   #sendSoon(): void {
     if (this.#isSending) return
     this.#isSending = true
-    this.#world.clock.soon(() => void this.#sendAll())
+    this.#context.clock.soon(() => void this.#sendAll())
   }
 
   /** Must be called when a node has announced itself. */
@@ -134,7 +134,7 @@ export class Forwarder implements ShardQueue {
   }
 
   async #sendAll(): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#context
     for (let batch = this.#next(); batch !== undefined; batch = this.#next()) {
       const startMs = clock.now()
       this.#current = batch
@@ -166,7 +166,7 @@ export class Forwarder implements ShardQueue {
   }
 
   async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {
-    const { clock, peers, quorumTimeoutMs } = this.#world
+    const { clock, peers, quorumTimeoutMs } = this.#context
     let reason = 'it has no leader'
     do {
       const leader = peers.leaderOf(this.#shard)
@@ -188,7 +188,7 @@ export class Forwarder implements ShardQueue {
 
   /** Stops waiting once the leader has fallen silent and another has taken over. */
   #send({ node, term }: Leader, body: Buffer): Promise<Buffer> {
-    const { peers, requests, quorumTimeoutMs } = this.#world
+    const { peers, requests, quorumTimeoutMs } = this.#context
     return new Promise((resolve, reject) => {
       const timeoutMs = quorumTimeoutMs + RESPONSE_MARGIN_MS
       let isAwaited = true
@@ -206,7 +206,7 @@ export class Forwarder implements ShardQueue {
   }
 
   #pause(tried: Leader | undefined): Promise<void> {
-    const { clock, peers } = this.#world
+    const { clock, peers } = this.#context
     return new Promise((resolve) => {
       const cancel = clock.after(RESEND_MS, resolve)
       this.#onLeaderChange = (): void => {

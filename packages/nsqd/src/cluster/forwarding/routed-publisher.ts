@@ -23,7 +23,7 @@ import type { Sender } from './sender.ts'
 const SIZE_BYTES = 4
 const PENDING = -1
 /** Results that were reported are dropped once there are this many. */
-const KEPT_RESULTS = 1_024
+const MAX_REPORTED_RESULTS = 1_024
 
 /** What a publisher needs of its topic's router. */
 export interface Routes {
@@ -123,7 +123,7 @@ export class RoutedPublisher implements Publisher, Sender {
   /** Must be asked in ascending order. The receipts of messages before `from` are forgotten. */
   outcomeOf(from: number, to: number): PublishOutcome {
     const reported = Math.min(from, this.#storedNumber) - this.#firstNumber
-    if (reported >= KEPT_RESULTS && 2 * reported >= this.#results.length) {
+    if (reported >= MAX_REPORTED_RESULTS && 2 * reported >= this.#results.length) {
       this.#results.splice(0, reported)
       this.#idPrefixes.splice(0, reported)
       this.#firstNumber += reported

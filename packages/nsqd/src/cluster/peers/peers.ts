@@ -68,7 +68,7 @@ export class Peers {
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #own: () => Status
-  readonly #heard = new Map<string, { readonly status: Status; readonly untilMs: number }>()
+  readonly #announced = new Map<string, { readonly status: Status; readonly untilMs: number }>()
   #last: Status | undefined
 
   constructor(bus: Bus, clock: Clock, own: () => Status) {
@@ -83,7 +83,7 @@ export class Peers {
       if (status === undefined || status.id === this.self.id) return
       const isNew = !this.others.some(({ id }) => id === status.id)
       const untilMs = this.#clock.now() + MISSED_LIMIT * status.intervalMs
-      this.#heard.set(status.id, { status, untilMs })
+      this.#announced.set(status.id, { status, untilMs })
       if (isNew) this.announce()
       this.onStatus(status)
     })
@@ -103,8 +103,8 @@ export class Peers {
 
   get others(): Status[] {
     const now = this.#clock.now()
-    for (const [id, { untilMs }] of this.#heard) if (untilMs <= now) this.#heard.delete(id)
-    return Array.from(this.#heard.values(), ({ status }) => status)
+    for (const [id, { untilMs }] of this.#announced) if (untilMs <= now) this.#announced.delete(id)
+    return Array.from(this.#announced.values(), ({ status }) => status)
   }
 
   get all(): Status[] {

@@ -34,7 +34,7 @@ const EMPTY = Buffer.alloc(0)
 /** @throws {NotDelivered} if it has done nothing, or any other error if the outcome is unknown. */
 export type Handler = (shard: number, body: Buffer) => Promise<Uint8Array | void>
 
-export interface RequestsWorld {
+export interface RequestsContext {
   readonly clock: Clock
   readonly random: () => number
   /** Ends retransmissions. */
@@ -43,7 +43,7 @@ export interface RequestsWorld {
 
 export class Requests {
   readonly #bus: Bus
-  readonly #world: RequestsWorld
+  readonly #context: RequestsContext
   readonly #ownId: string
   readonly #sender: number
   readonly #busySlots = new Set<number>()
@@ -52,11 +52,11 @@ export class Requests {
   readonly #responses = new LastResponses()
   readonly #fragments = new Map<string, { parts: Buffer[]; bytes: number; atMs: number }>()
 
-  constructor(bus: Bus, world: RequestsWorld, ownId: string) {
+  constructor(bus: Bus, context: RequestsContext, ownId: string) {
     this.#bus = bus
-    this.#world = world
+    this.#context = context
     this.#ownId = ownId
-    this.#sender = world.random()
+    this.#sender = context.random()
     bus.subscribe(
       subjectOf(ownId),
       (request, respond) =>
@@ -89,7 +89,7 @@ export class Requests {
   ): Promise<Buffer> {
     if (node === this.#ownId) {
       const response = this.#handlers.get(METHOD[method])!(shard, body)
-      return Buffer.from((await within(this.#world.clock, timeoutMs, response)) ?? EMPTY)
+      return Buffer.from((await within(this.#context.clock, timeoutMs, response)) ?? EMPTY)
     }
     let slot = 0
     while (this.#busySlots.has(slot)) slot += 1
@@ -121,7 +121,7 @@ export class Requests {
     timeoutMs: number,
     isWanted: () => boolean,
   ): Promise<Buffer> {
-    const { clock, signal } = this.#world
+    const { clock, signal } = this.#context
     const response = await retransmit(
       clock,
       timeoutMs,
@@ -160,7 +160,7 @@ export class Requests {
     this.#fragments.delete(slot)
     const parts = [...begun.parts, body]
     if ((flags & HAS_MORE) === 0) return handler(shard, Buffer.concat(parts))
-    const atMs = this.#world.clock.now()
+    const atMs = this.#context.clock.now()
     this.#fragments.set(slot, { parts, bytes: begun.bytes + body.length, atMs })
     this.#dropOldFragments(atMs)
     return undefined

@@ -16,9 +16,9 @@ import { within } from '../deadline.ts'
 import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
-import type { LedShard } from './led-shard.ts'
+import type { ShardLeader } from './shard-leader.ts'
 import { LocalCopy } from './local-copy.ts'
-import type { ShardWorld } from './world.ts'
+import type { ShardContext } from './context.ts'
 
 /** The successor responds after this long even if it is still reading. */
 const READ_MS = 1_000
@@ -36,7 +36,7 @@ export interface Successor {
 
 /** Returns false if the successor refuses or does not respond. */
 export function askToReadAhead(
-  led: LedShard,
+  led: ShardLeader,
   { id, requests, neededBytes }: Successor,
 ): Promise<boolean> {
   const prepare: Prepare = { key: led.copy.key, end: led.lastRecord + 1, neededBytes }
@@ -49,7 +49,7 @@ export function askToReadAhead(
 /** Lets the successor read ahead. Returns whether it caught up before `isOver`. */
 export async function prepareSuccessor(
   clock: Clock,
-  led: LedShard,
+  led: ShardLeader,
   successor: Successor,
   isOver: () => boolean,
 ): Promise<boolean> {
@@ -62,7 +62,7 @@ export async function prepareSuccessor(
 }
 
 /** Releases the shard and tells the successor. If that is lost, the nodes' polls find the released shard. */
-export async function handOver(led: LedShard, successor: Successor | undefined): Promise<void> {
+export async function handOver(led: ShardLeader, successor: Successor | undefined): Promise<void> {
   await led.release()
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
@@ -77,22 +77,22 @@ interface Prepared {
 
 /** The successor's side: the shards that it is reading ahead. */
 export class ReadAhead {
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   readonly #prepared = new Map<number, Prepared>()
 
-  constructor(world: ShardWorld) {
-    this.#world = world
+  constructor(context: ShardContext) {
+    this.#context = context
   }
 
   /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
   async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
-    const { clock, files, folder } = this.#world
+    const { clock, files, folder } = this.#context
     const known = this.#find(shard, key)
     const freeBytes = files.space?.(path.dirname(folder))?.freeBytes ?? Infinity
     if (known === undefined && freeBytes < neededBytes)
       throw new NotDelivered('too little disk space')
     const prepared = known ?? {
-      copy: new LocalCopy(shard, key, this.#world),
+      copy: new LocalCopy(shard, key, this.#context),
       atMs: 0,
     }
     this.#prepared.set(shard, prepared)
@@ -111,11 +111,11 @@ export class ReadAhead {
   take(shard: number, key: string): LocalCopy {
     const copy = this.#find(shard, key)?.copy
     this.#prepared.delete(shard)
-    return copy ?? new LocalCopy(shard, key, this.#world)
+    return copy ?? new LocalCopy(shard, key, this.#context)
   }
 
   dropAbandoned(olderThanMs = ABANDONED_MS): void {
-    const now = this.#world.clock.now()
+    const now = this.#context.clock.now()
     for (const [shard, { atMs }] of this.#prepared) if (now - atMs >= olderThanMs) this.#drop(shard)
   }
 

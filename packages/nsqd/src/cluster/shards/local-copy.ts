@@ -3,10 +3,10 @@ import path from 'node:path'
 import { HALF_MADE } from '@tsq/broker'
 
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
-import { Ledger } from '../../replication/compaction/ledger.ts'
+import { StreamIndex } from '../../replication/compaction/stream-index.ts'
 import type { Claim } from '../../replication/owners/claim.ts'
 import { StreamReader } from '../../replication/reading/reader.ts'
-import type { ShardWorld } from './world.ts'
+import type { ShardContext } from './context.ts'
 
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
 export class LocalCopy {
@@ -14,27 +14,27 @@ export class LocalCopy {
   /** Distinguishes the stream from a later one with the same name. */
   readonly key: string
   readonly folder: string
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   readonly #reader: StreamReader
   readonly #stopping = new AbortController()
-  #ledger = new Ledger()
+  #streamIndex = new StreamIndex()
   /** Reads run one after the other. */
   #reading: Promise<void> = Promise.resolve()
 
-  constructor(shard: number, key: string, world: ShardWorld) {
+  constructor(shard: number, key: string, context: ShardContext) {
     this.shard = shard
     this.key = key
-    this.#world = world
-    const suffix = Math.floor(world.broker.random() * 2 ** 32).toString(16)
-    this.folder = path.join(world.folder, `${shard}-${key}-${suffix}`)
+    this.#context = context
+    const suffix = Math.floor(context.broker.random() * 2 ** 32).toString(16)
+    this.folder = path.join(context.folder, `${shard}-${key}-${suffix}`)
     const watcher = {
       read: ({ number, bytes }: { number: number; bytes: Buffer }) =>
-        this.#ledger.add(number, bytes),
+        this.#streamIndex.add(number, bytes),
       clear: () => {
-        this.#ledger = new Ledger()
+        this.#streamIndex = new StreamIndex()
       },
     }
-    this.#reader = new StreamReader(String(shard), world, watcher, this.#stopping.signal)
+    this.#reader = new StreamReader(String(shard), context, watcher, this.#stopping.signal)
   }
 
   /** Reads the records below `end` while another node still leads the shard. */
@@ -44,15 +44,15 @@ export class LocalCopy {
   }
 
   /** Reads the remaining records before the claim. @throws what the file system reports, or when closed. */
-  async complete({ number, record }: Claim): Promise<Ledger> {
+  async complete({ number, record }: Claim): Promise<StreamIndex> {
     await this.#reading
     await this.#reader.readInto(this.folder, number)
     for (const [from, to] of this.#reader.lost) {
-      this.#world.metrics.lostRecords += to - from
-      this.#world.note('error', `records ${from}-${to - 1} of shard ${this.shard} are lost`)
+      this.#context.metrics.lostRecords += to - from
+      this.#context.note('error', `records ${from}-${to - 1} of shard ${this.shard} are lost`)
     }
-    this.#ledger.add(number, record)
-    return this.#ledger
+    this.#streamIndex.add(number, record)
+    return this.#streamIndex
   }
 
   /** Stops reading. A completed folder is left to {@link FormerCopies}. */
@@ -65,21 +65,21 @@ export class LocalCopy {
 
 /** Deletes the local copies of past terms once their stream is seen to be intact. */
 export class FormerCopies {
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   /** By folder name, the last record that the stream had. */
   readonly #folders = new Map<string, number>()
 
   /** @throws what the file system reports. */
-  constructor(world: ShardWorld) {
-    this.#world = world
-    for (const name of world.files.list(world.folder)) {
+  constructor(context: ShardContext) {
+    this.#context = context
+    for (const name of context.files.list(context.folder)) {
       if (name.startsWith(HALF_MADE)) this.#remove(name)
       else this.#folders.set(name, 0)
     }
   }
 
   add({ folder }: LocalCopy, lastRecord: number): void {
-    if (this.#world.files.list(folder).length === 0) return
+    if (this.#context.files.list(folder).length === 0) return
     this.#folders.set(path.basename(folder), lastRecord)
   }
 
@@ -87,8 +87,8 @@ export class FormerCopies {
   check(names: readonly string[], views: readonly StreamView[]): void {
     for (const name of names) {
       const [shard, key] = name.split('-')
-      const view = views.find(({ home }) => home === shard)
-      if (view?.isLed === false) continue
+      const view = views.find(({ streamName }) => streamName === shard)
+      if (view?.hasLeader === false) continue
       // A server that lags reports an older end, so that alone is no proof of a loss.
       if (view !== undefined && view.key === key && view.last < this.#folders.get(name)!) continue
       this.#folders.delete(name)
@@ -102,12 +102,12 @@ export class FormerCopies {
   }
 
   #remove(name: string): void {
-    this.#world.files.removeFolderLater(path.join(this.#world.folder, name))
+    this.#context.files.removeFolderLater(path.join(this.#context.folder, name))
   }
 
   #reportLoss(name: string): void {
-    const folder = path.join(this.#world.folder, name)
-    this.#world.note(
+    const folder = path.join(this.#context.folder, name)
+    this.#context.note(
       'error',
       `the stream of shard ${name.split('-')[0]} is gone from NATS. Its messages remain in ${folder}: ` +
         'to deliver them, move that folder and start an nsqd on it without --replicate-to',

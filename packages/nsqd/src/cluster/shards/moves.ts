@@ -1,9 +1,9 @@
 import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { askToReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
-import type { LedShard } from './led-shard.ts'
+import type { ShardLeader } from './shard-leader.ts'
 import { assign, nextMove } from './placement.ts'
-import type { ShardWorld } from './world.ts'
+import type { ShardContext } from './context.ts'
 
 /** How long successors may read ahead when this node stops, and otherwise. */
 const STOP_PREPARE_MS = 10_000
@@ -21,24 +21,24 @@ const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
 const ROOM_FACTOR = 2
 
 export interface MovesHost {
-  readonly led: ReadonlyMap<number, LedShard>
+  readonly led: ReadonlyMap<number, ShardLeader>
   /** Whether the operator has asked this node to give up its shards. */
   readonly isLeaving: boolean
 }
 
 /** Decides when this node hands a shard over, and to whom. */
 export class Moves {
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   readonly #peers: Peers
   readonly #requests: Requests
   readonly #host: MovesHost
-  readonly #running = new Map<LedShard, Promise<void>>()
+  readonly #running = new Map<ShardLeader, Promise<void>>()
   #stop: { readonly prepareEndMs: number; readonly graceEndMs: number } | undefined
   #nextMs = 0
   #nextOptionalMs = 0
 
-  constructor(world: ShardWorld, peers: Peers, requests: Requests, host: MovesHost) {
-    this.#world = world
+  constructor(context: ShardContext, peers: Peers, requests: Requests, host: MovesHost) {
+    this.#context = context
     this.#peers = peers
     this.#requests = requests
     this.#host = host
@@ -50,7 +50,7 @@ export class Moves {
 
   /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
   balance(): void {
-    const { broker, clock } = this.#world
+    const { broker, clock } = this.#context
     const { led, isLeaving } = this.#host
     if (this.#stop !== undefined || clock.now() < this.#nextMs) return
     if (!isLeaving && (this.isMoving || clock.now() < this.#nextOptionalMs)) return
@@ -70,14 +70,14 @@ export class Moves {
   /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */
   async stop(graceEndMs: number): Promise<void> {
     const { led } = this.#host
-    this.#stop = { prepareEndMs: this.#world.clock.now() + STOP_PREPARE_MS, graceEndMs }
+    this.#stop = { prepareEndMs: this.#context.clock.now() + STOP_PREPARE_MS, graceEndMs }
     // At once, so that every handler has the whole grace period.
     for (const one of led.values()) one.holdDeliveries()
     const successors = assign([...led.keys()], this.#peers.others)
     await Promise.all(Array.from(led.values(), (one) => this.#move(one, successors.get(one.shard))))
   }
 
-  #move(led: LedShard, id: string | undefined): Promise<void> {
+  #move(led: ShardLeader, id: string | undefined): Promise<void> {
     const moving =
       this.#running.get(led) ?? this.#run(led, id).finally(() => this.#running.delete(led))
     this.#running.set(led, moving)
@@ -88,8 +88,8 @@ export class Moves {
     return this.#stop === undefined && !this.#host.isLeaving
   }
 
-  async #run(led: LedShard, id: string | undefined): Promise<void> {
-    const { clock, note } = this.#world
+  async #run(led: ShardLeader, id: string | undefined): Promise<void> {
+    const { clock, note } = this.#context
     const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
     const successor = id === undefined ? undefined : { id, requests: this.#requests, neededBytes }
     const endMs = clock.now() + MOVE_PREPARE_MS
@@ -108,8 +108,8 @@ export class Moves {
    *
    * @param ready undefined if no successor has caught up.
    */
-  async #finishHandlers(led: LedShard, ready: Successor | undefined): Promise<boolean> {
-    const { clock } = this.#world
+  async #finishHandlers(led: ShardLeader, ready: Successor | undefined): Promise<boolean> {
+    const { clock } = this.#context
     const startMs = clock.now()
     let successor = ready
     for (;;) {
@@ -127,8 +127,8 @@ export class Moves {
     }
   }
 
-  #keep(led: LedShard, reason: string): false {
-    const { clock, note } = this.#world
+  #keep(led: ShardLeader, reason: string): false {
+    const { clock, note } = this.#context
     if (led.state === 'finishing') note('warn', `keeping shard ${led.shard} for now: ${reason}`)
     led.resumeDeliveries()
     this.#nextMs = clock.now() + BACKOFF_MS

@@ -16,10 +16,10 @@ export function assign(shards: readonly number[], nodes: readonly Status[]): Map
     .map(({ id, shards: led }) => ({ id, count: led.length }))
   const assigned = new Map<number, string>()
   for (const shard of shards.toSorted((a, b) => a - b)) {
-    const [least] = loads.toSorted((a, b) => a.count - b.count || (a.id < b.id ? -1 : 1))
-    if (least === undefined) break
-    least.count += 1
-    assigned.set(shard, least.id)
+    const [idlest] = loads.toSorted((a, b) => a.count - b.count || (a.id < b.id ? -1 : 1))
+    if (idlest === undefined) break
+    idlest.count += 1
+    assigned.set(shard, idlest.id)
   }
   return assigned
 }

@@ -1,20 +1,20 @@
 import * as json from '../../replication/json-codec.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/owners/claim.ts'
-import { FORMAT } from '../../replication/owners/owner.ts'
+import { FORMAT } from '../../replication/owners/owner-record.ts'
 import { lastOwnerOf } from '../../replication/owners/owners.ts'
 import { PREPARE, SYNC_REQUEST, TAKE, type Take } from '../peers/messages.ts'
 import type { Peers, ShardStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../transport.ts'
 import { ReadAhead } from './handover.ts'
-import { LEASE_MS, LedShard } from './led-shard.ts'
+import { LEASE_MS, ShardLeader } from './shard-leader.ts'
 import { FormerCopies } from './local-copy.ts'
 import { Moves } from './moves.ts'
 import { assign } from './placement.ts'
 import { ShardDisk } from './shard-disk.ts'
-import { Silence, type Silent } from './silence.ts'
-import type { ShardWorld } from './world.ts'
+import { ShardFailureDetector, type Silent } from './failure-detector.ts'
+import type { ShardContext } from './context.ts'
 
 export const POLL_MS = 1_000
 /** Polls without a new record before a shard is claimed. */
@@ -38,12 +38,12 @@ const BACKOFF_MS = 15_000
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards {
-  readonly led = new Map<number, LedShard>()
+  readonly led = new Map<number, ShardLeader>()
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   readonly #peers: Peers
-  readonly #silence = new Silence()
+  readonly #detector = new ShardFailureDetector()
   readonly #readAhead: ReadAhead
   readonly #formerCopies: FormerCopies
   readonly #claims = new Map<number, Promise<void>>()
@@ -56,14 +56,14 @@ export class Shards {
   #claimsAfterMs = 0
   #isPolling = false
 
-  constructor(given: Omit<ShardWorld, 'disk'>, peers: Peers, requests: Requests) {
+  constructor(given: Omit<ShardContext, 'disk'>, peers: Peers, requests: Requests) {
     const disk = new ShardDisk(given.broker, given.files)
-    const world = { ...given, disk, files: disk.files }
-    this.#world = world
+    const context = { ...given, disk, files: disk.files }
+    this.#context = context
     this.#peers = peers
-    this.#moves = new Moves(world, peers, requests, this)
-    this.#readAhead = new ReadAhead(world)
-    this.#formerCopies = new FormerCopies(world)
+    this.#moves = new Moves(context, peers, requests, this)
+    this.#readAhead = new ReadAhead(context)
+    this.#formerCopies = new FormerCopies(context)
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
     requests.handle('sync', async (shard, body) => {
       const { topic, version } = json.parse(SYNC_REQUEST, body)
@@ -80,7 +80,7 @@ export class Shards {
     })
   }
 
-  #leading(shard: number): LedShard {
+  #leading(shard: number): ShardLeader {
     const led = this.led.get(shard)
     if (led === undefined) throw new NotDelivered('its leader is changing')
     return led
@@ -91,16 +91,16 @@ export class Shards {
   }
 
   get isLeaving(): boolean {
-    return this.#stopping.signal.aborted || this.#world.broker.isDraining || this.standsDown()
+    return this.#stopping.signal.aborted || this.#context.broker.isDraining || this.standsDown()
   }
 
   get isAvailable(): boolean {
-    return this.#mayClaim && this.#world.broker.failure() === undefined
+    return this.#mayClaim && this.#context.broker.failure() === undefined
   }
 
   /** With a full disk it takes only shards that would otherwise have no leader. */
   get #mayClaim(): boolean {
-    const { disk, clock } = this.#world
+    const { disk, clock } = this.#context
     if (this.isLeaving || disk.isBroken || this.#closedPolls >= POLLS.closed) return false
     return clock.now() >= this.#claimsAfterMs
   }
@@ -124,14 +124,15 @@ export class Shards {
   /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
   async removeFormerCopies(): Promise<void> {
     const former = this.#formerCopies.names
-    if (former.length > 0) this.#formerCopies.check(former, await this.#world.replicaStreams.list())
+    if (former.length > 0)
+      this.#formerCopies.check(former, await this.#context.replicaStreams.list())
   }
 
   // ---- Claiming -------------------------------------------------------------------------------------------------
 
   /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
   async poll(used: readonly number[]): Promise<void> {
-    const closedBecause = this.#world.broker.copies?.closedBecause
+    const closedBecause = this.#context.broker.copies?.closedBecause
     this.#closedPolls = closedBecause === undefined ? 0 : this.#closedPolls + 1
     for (const led of this.led.values()) {
       if (this.#closedPolls >= POLLS.closed) led.end(`the topics are closed - ${closedBecause}`)
@@ -147,19 +148,19 @@ export class Shards {
     this.#isPolling = true
     try {
       const former = this.#formerCopies.names
-      const views = await this.#world.replicaStreams.list()
+      const views = await this.#context.replicaStreams.list()
       this.#formerCopies.check(former, views)
       this.#claimSilent(used, views)
     } catch {
-      this.#silence.pollFailed()
+      this.#detector.pollFailed()
     } finally {
       this.#isPolling = false
     }
   }
 
   #claimSilent(used: readonly number[], views: readonly StreamView[]): void {
-    const now = this.#world.clock.now()
-    const shards = [...new Set([...used, ...views.map(({ home }) => Number(home))])]
+    const now = this.#context.clock.now()
+    const shards = [...new Set([...used, ...views.map(({ streamName }) => Number(streamName))])]
     const nodes = this.#peers.all
     const isAnnounced = (shard: number): boolean =>
       nodes.some((node) => node.shards.some((one) => one.shard === shard))
@@ -168,8 +169,8 @@ export class Shards {
       nodes,
     )
     for (const shard of shards) {
-      const view = views.find(({ home }) => home === String(shard))
-      const silent = this.#silence.observe(shard, view, now)
+      const view = views.find(({ streamName }) => streamName === String(shard))
+      const silent = this.#detector.observe(shard, view, now)
       this.#checkStream(shard, view)
       const isNew = (view?.last ?? 0) === 0
       let polls = silent.polls
@@ -186,7 +187,7 @@ export class Shards {
   /** A stream that was deleted and created again has other records under the same numbers. */
   #checkStream(shard: number, view: StreamView | undefined): void {
     const led = this.led.get(shard)
-    if (view?.isLed === true && led !== undefined && led.copy.key !== view.key) {
+    if (view?.hasLeader === true && led !== undefined && led.copy.key !== view.key) {
       led.end('its stream was replaced')
     }
   }
@@ -198,17 +199,17 @@ export class Shards {
     polls: number,
     silent: Silent,
   ): Promise<Take | undefined> {
-    const { replicaStreams, broker } = this.#world
+    const { replicaStreams, broker } = this.#context
     if (view === undefined) {
       const key = Math.floor(broker.random() * 2 ** 48).toString(16)
       await replicaStreams.create(String(shard), broker.nodeId, key)
       return { key, last: 0, term: 0 }
     }
-    const owner = await lastOwnerOf(replicaStreams, view.home)
+    const owner = await lastOwnerOf(replicaStreams, view.streamName)
     if (owner === undefined && view.last === 0) return { key: view.key, last: 0, term: 0 }
     if (owner === undefined) throw new Error('its stream has no leader record')
-    if (owner.statement.format > FORMAT) throw new Error('it needs a newer tsq')
-    const isReleased = owner.statement.waitMs !== undefined && owner.number === view.last
+    if (owner.ownerRecord.format > FORMAT) throw new Error('it needs a newer tsq')
+    const isReleased = owner.ownerRecord.waitMs !== undefined && owner.number === view.last
     const hasExpired = polls >= POLLS.silent && silent.ms > LEASE_MS
     return isReleased || hasExpired
       ? { key: view.key, last: view.last, term: owner.term }
@@ -220,15 +221,15 @@ export class Shards {
     const claiming = this.#claim(shard, find)
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return
-        this.#world.note('warn', `cannot claim shard ${shard} yet - ${(error as Error).message}`)
+        this.#context.note('warn', `cannot claim shard ${shard} yet - ${(error as Error).message}`)
       })
       .finally(() => this.#claims.delete(shard))
     this.#claims.set(shard, claiming)
   }
 
   async #claim(shard: number, find: () => Promise<Take | undefined>): Promise<void> {
-    const world = this.#world
-    const { replicaStreams, clock } = world
+    const context = this.#context
+    const { replicaStreams, clock } = context
     const take = await find()
     if (take === undefined) return
     const { signal } = this.#stopping
@@ -240,12 +241,12 @@ export class Shards {
       name,
       last,
       term + 1,
-      world.statement(),
+      context.ownerRecord(),
       signal,
     )
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
-    const led = new LedShard(world, this.#readAhead.take(shard, key), claim)
+    const led = new ShardLeader(context, this.#readAhead.take(shard, key), claim)
     this.led.set(shard, led)
     led.onChange = () => {
       if (led.state === 'ended') {
@@ -258,11 +259,11 @@ export class Shards {
     void this.#restore(led)
   }
 
-  async #restore(led: LedShard): Promise<void> {
+  async #restore(led: ShardLeader): Promise<void> {
     const failure = await led.restore()
     if (failure === undefined) return
     this.#failures.set(led.shard, failure)
-    this.#claimsAfterMs = this.#world.clock.now() + BACKOFF_MS
+    this.#claimsAfterMs = this.#context.clock.now() + BACKOFF_MS
   }
 
   // ---- Handing over ---------------------------------------------------------------------------------------------
@@ -278,7 +279,7 @@ export class Shards {
 
   /** Resolves once all shards are handed over. Without {@link beginStop}, handlers get no time. */
   async stop(): Promise<void> {
-    this.beginStop(this.#world.clock.now())
+    this.beginStop(this.#context.clock.now())
     await this.#stopped
   }
 }

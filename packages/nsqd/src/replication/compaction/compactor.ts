@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 
 import { type Clock, type Note, type Steps, TimeSlicer } from '@tsq/broker'
 
-import { StreamLost } from '../stream/chain.ts'
-import { findDue, LIMITS, LIMITS_WHEN_FULL, type Limits } from './due.ts'
+import { StreamLost } from '../stream/fenced-appender.ts'
+import { findNextStep, LIMITS, LIMITS_WHEN_FULL, type Limits } from './due.ts'
 import { channelHead } from '../record/entries.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
-import type { Kept, Outgoing } from './kept.ts'
-import type { Ledger, Messages, Place, Stretch } from './ledger.ts'
+import type { ReplicationSource, EntrySink } from './source.ts'
+import type { StreamIndex, Messages, RecordLocation, PurgeRange } from './stream-index.ts'
 import { PendingMessages } from './pending-messages.ts'
 import { ENTRY } from '../record/record.ts'
 
@@ -15,16 +15,16 @@ const ROUND_MS = 10_000
 const ROUND_WHEN_FULL_MS = 1_000
 
 export interface CompactorParts {
-  readonly home: string
+  readonly streamName: string
   /**
    * Whether every topic and channel is rewritten before a purge. Otherwise their last entries may predate the purged messages,
    * and an owner that continues the log would reuse message ids.
    */
-  readonly restatesAll?: boolean
+  readonly rewritesAll?: boolean
   readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause'>
-  readonly ledger: Ledger
-  readonly kept: Kept
-  readonly outgoing: Outgoing
+  readonly streamIndex: StreamIndex
+  readonly source: ReplicationSource
+  readonly outgoing: EntrySink
   /** Records after `record` must not be purged, because the local disk may not have synced their content. */
   readonly file: { readonly record: number }
   readonly clock: Clock
@@ -52,7 +52,7 @@ export class Compactor {
     this.#parts = parts
     this.#usualLimits = limits
     this.#slicer = new TimeSlicer(parts.clock)
-    this.#pending = new PendingMessages(parts.kept, parts.outgoing, this.#slicer, limits)
+    this.#pending = new PendingMessages(parts.source, parts.outgoing, this.#slicer, limits)
   }
 
   /** The highest record for which a purge has been requested. */
@@ -64,7 +64,7 @@ export class Compactor {
   }
 
   get #isFull(): boolean {
-    return this.#parts.replicaStreams.fullBecause?.(this.#parts.home) !== undefined
+    return this.#parts.replicaStreams.fullBecause?.(this.#parts.streamName) !== undefined
   }
 
   get #limits(): Limits {
@@ -97,50 +97,52 @@ export class Compactor {
   }
 
   async #round(): Promise<void> {
-    const { ledger, kept, file } = this.#parts
+    const { streamIndex, source, file } = this.#parts
     for (;;) {
-      const due = await this.#slicer.run(findDue(ledger, file.record, kept, this.#limits))
+      const due = await this.#slicer.run(
+        findNextStep(streamIndex, file.record, source, this.#limits),
+      )
       if (due === undefined) return
       if (due.what === 'purge') await this.#purge(due.last)
-      else await this.#copyAll(due.stretches)
+      else await this.#copyAll(due.purgeRanges)
     }
   }
 
   // ---- Purging --------------------------------------------------------------------------------------------------
 
   async #purge(last: number): Promise<void> {
-    const { home, replicaStreams, ledger } = this.#parts
-    await this.#slicer.run(this.#stateAgain(last))
+    const { streamName, replicaStreams, streamIndex } = this.#parts
+    await this.#slicer.run(this.#rewriteMetadata(last))
     await this.#pending.settled()
     assert(
-      ledger.places().every(({ record }) => record > last),
+      streamIndex.locations().every(({ record }) => record > last),
       'all metadata was rewritten before the purge',
     )
     this.purgedRecord = last
-    await replicaStreams.purge(home, last + 1)
-    ledger.purged(last)
+    await replicaStreams.purge(streamName, last + 1)
+    streamIndex.purged(last)
   }
 
   /** Rewrites the metadata whose latest version is in a record up to `last`. Skips deleted objects, whose deletion is queued. */
-  *#stateAgain(last: number): Steps<void> {
-    const { ledger, kept, outgoing, restatesAll = false } = this.#parts
-    const isOld = (place: Place | undefined): boolean =>
-      place !== undefined && (restatesAll || place.record <= last)
-    if (isOld(ledger.owner)) outgoing.stateOwner()
-    for (const [epoch, { state, settings, channels }] of ledger.topics) {
-      const topic = kept.find(epoch)
+  *#rewriteMetadata(last: number): Steps<void> {
+    const { streamIndex, source, outgoing, rewritesAll = false } = this.#parts
+    const isOld = (location: RecordLocation | undefined): boolean =>
+      location !== undefined && (rewritesAll || location.record <= last)
+    if (isOld(streamIndex.owner)) outgoing.writeOwnerRecord()
+    for (const [epoch, { state, settings, channels }] of streamIndex.topics) {
+      const topic = source.find(epoch)
       if (topic !== undefined && isOld(state)) outgoing.add(ENTRY.topic, epoch, [topic.state()])
-      const said = isOld(settings) ? topic?.settings() : undefined
-      if (said !== undefined) outgoing.add(ENTRY.settings, epoch, [said])
-      for (const [name, place] of channels) {
-        if (isOld(place)) yield* this.#stateChannel(epoch, name)
+      const overrides = isOld(settings) ? topic?.settings() : undefined
+      if (overrides !== undefined) outgoing.add(ENTRY.settings, epoch, [overrides])
+      for (const [name, location] of channels) {
+        if (isOld(location)) yield* this.#rewriteChannel(epoch, name)
       }
       yield
     }
   }
 
-  *#stateChannel(epoch: number, name: string): Steps<void> {
-    const topic = this.#parts.kept.find(epoch)
+  *#rewriteChannel(epoch: number, name: string): Steps<void> {
+    const topic = this.#parts.source.find(epoch)
     if (topic === undefined) return
     const checkpoint = yield* topic.checkpoint(name)
     if (checkpoint === undefined) return
@@ -148,26 +150,26 @@ export class Compactor {
   }
 
   /** Copies only one purge's worth, so that the originals are purged before the stream holds the whole backlog twice. */
-  async #copyAll(stretches: readonly Stretch[]): Promise<void> {
+  async #copyAll(purgeRanges: readonly PurgeRange[]): Promise<void> {
     const enough = this.copiedBytes + this.#limits.purgeBytes
-    for (const stretch of stretches) {
-      await this.#copyForward(stretch)
+    for (const purgeRange of purgeRanges) {
+      await this.#copyForward(purgeRange)
       if (this.copiedBytes > enough) return
     }
   }
 
-  async #copyForward(stretch: Stretch): Promise<void> {
+  async #copyForward(purgeRange: PurgeRange): Promise<void> {
     const left: [epoch: number, messages: Messages][] = []
-    for (const [epoch, ranges] of stretch.messages) {
+    for (const [epoch, ranges] of purgeRange.messages) {
       for (const messages of ranges.values()) {
         for (const unread of await this.#pending.send(epoch, messages)) left.push([epoch, unread])
       }
     }
     await this.#pending.settled()
-    stretch.messages.clear()
+    purgeRange.messages.clear()
     if (left.length === 0) return
-    stretch.isOnlyCopy = true
-    for (const [epoch, messages] of left) stretch.add(epoch, messages)
+    purgeRange.isOnlyCopy = true
+    for (const [epoch, messages] of left) purgeRange.add(epoch, messages)
     this.#reportLoss()
   }
 

@@ -1,7 +1,7 @@
 import type { Steps } from '@tsq/broker'
 
-import type { Kept, KeptTopic } from './kept.ts'
-import { type Ledger, type Messages, Stretch } from './ledger.ts'
+import type { ReplicationSource, SourceTopic } from './source.ts'
+import { type StreamIndex, type Messages, PurgeRange } from './stream-index.ts'
 
 export interface Limits {
   /** A purge must free more than this. */
@@ -11,7 +11,7 @@ export interface Limits {
   /** Garbage is tolerated up to this size, or up to the size of the live data if that is larger. */
   readonly unneededBytes: number
   /** Smaller purge ranges are merged up to this size. */
-  readonly stretchBytes: number
+  readonly purgeRangeBytes: number
   /** The limit on unacknowledged copies. New messages of the same topic queue behind them. */
   readonly copiedBytes: number
   /** Finished messages between pending ones are copied too, up to this size, because skipping them would be slower. */
@@ -26,7 +26,7 @@ export const LIMITS: Limits = {
   purgeBytes: 16 * MIB,
   lastPurgeBytes: MIB,
   unneededBytes: 64 * MIB,
-  stretchBytes: 4 * MIB,
+  purgeRangeBytes: 4 * MIB,
   copiedBytes: MIB,
   gapBytes: 4 * 1024,
 }
@@ -43,18 +43,18 @@ export const LIMITS_WHEN_FULL: Limits = {
 /** Samples per message range when estimating its pending share. */
 const SAMPLES = 16
 
-export type Due =
+export type CompactionStep =
   /** The records up to `last` hold nothing live except metadata, which can be rewritten. */
   | { readonly what: 'purge'; readonly last: number }
   /** The pending messages in these ranges keep too much garbage from being purged. */
-  | { readonly what: 'copy'; readonly stretches: readonly Stretch[] }
+  | { readonly what: 'copy'; readonly purgeRanges: readonly PurgeRange[] }
 
-interface Share {
-  readonly stretch: Stretch
+interface RangeUsage {
+  readonly purgeRange: PurgeRange
   /** Bytes of pending messages. */
   readonly needed: number
   /** Bytes of metadata whose latest version is in this range. */
-  stated: number
+  metadataBytes: number
 }
 
 /**
@@ -62,68 +62,68 @@ interface Share {
  *
  * @param last the highest record that may be purged.
  */
-export function* findDue(
-  ledger: Ledger,
+export function* findNextStep(
+  streamIndex: StreamIndex,
   last: number,
-  kept: Kept,
+  source: ReplicationSource,
   limits = LIMITS,
-): Steps<Due | undefined> {
+): Steps<CompactionStep | undefined> {
   // Keep incomplete entries, and the last record, which marks the end of the stream.
-  const end = Math.min(last, ledger.endStretch(), ledger.last - 1)
-  ledger.stretches = joinSmall(ledger.stretches, end, limits.stretchBytes)
-  const shares: Share[] = []
-  for (const stretch of ledger.stretches) {
-    if (stretch.last > end) break
-    const needed = yield* neededBytes(stretch, kept)
+  const end = Math.min(last, streamIndex.endPurgeRange(), streamIndex.last - 1)
+  streamIndex.purgeRanges = joinSmall(streamIndex.purgeRanges, end, limits.purgeRangeBytes)
+  const usages: RangeUsage[] = []
+  for (const purgeRange of streamIndex.purgeRanges) {
+    if (purgeRange.last > end) break
+    const needed = yield* neededBytes(purgeRange, source)
     // Neither this range nor any later one can be purged.
-    if (stretch.isOnlyCopy && needed > 0) break
-    shares.push({ stretch, needed, stated: 0 })
+    if (purgeRange.isOnlyCopy && needed > 0) break
+    usages.push({ purgeRange, needed, metadataBytes: 0 })
   }
-  addStated(shares, ledger)
-  return findPurge(shares, limits) ?? findCopies(shares, limits)
+  addMetadataBytes(usages, streamIndex)
+  return findPurge(usages, limits) ?? findCopies(usages, limits)
 }
 
-function findPurge(shares: readonly Share[], limits: Limits): Due | undefined {
-  const firstNeeded = shares.findIndex(({ needed }) => needed > 0)
-  const head = firstNeeded === -1 ? shares : shares.slice(0, firstNeeded)
+function findPurge(usages: readonly RangeUsage[], limits: Limits): CompactionStep | undefined {
+  const firstNeeded = usages.findIndex(({ needed }) => needed > 0)
+  const head = firstNeeded === -1 ? usages : usages.slice(0, firstNeeded)
   let free = 0
-  let stated = 0
-  for (const share of head) {
-    free += freeBytes(share)
-    stated += share.stated
+  let metadataBytes = 0
+  for (const usage of head) {
+    free += freeBytes(usage)
+    metadataBytes += usage.metadataBytes
   }
-  const least = firstNeeded === -1 ? limits.lastPurgeBytes : limits.purgeBytes
+  const minBytes = firstNeeded === -1 ? limits.lastPurgeBytes : limits.purgeBytes
   // Otherwise an idle stream with large checkpoints would be rewritten forever.
-  if (free <= Math.max(least, stated)) return undefined
-  return { what: 'purge', last: head.at(-1)!.stretch.last }
+  if (free <= Math.max(minBytes, metadataBytes)) return undefined
+  return { what: 'purge', last: head.at(-1)!.purgeRange.last }
 }
 
 /** The ranges to copy forward so that the garbage between pending messages falls below the limit. */
-function findCopies(shares: readonly Share[], limits: Limits): Due | undefined {
+function findCopies(usages: readonly RangeUsage[], limits: Limits): CompactionStep | undefined {
   let needed = 0
   let free = 0
-  for (const share of shares) {
-    needed += share.needed
-    if (needed > 0) free += freeBytes(share)
+  for (const usage of usages) {
+    needed += usage.needed
+    if (needed > 0) free += freeBytes(usage)
   }
-  const most = Math.max(needed, limits.unneededBytes)
-  const stretches: Stretch[] = []
-  for (const share of shares) {
-    if (free <= most || share.needed > (limits.maxCopyBytes ?? Infinity)) break
-    if (share.needed > 0) stretches.push(share.stretch)
-    if (stretches.length > 0) free -= freeBytes(share)
+  const maxGarbage = Math.max(needed, limits.unneededBytes)
+  const purgeRanges: PurgeRange[] = []
+  for (const usage of usages) {
+    if (free <= maxGarbage || usage.needed > (limits.maxCopyBytes ?? Infinity)) break
+    if (usage.needed > 0) purgeRanges.push(usage.purgeRange)
+    if (purgeRanges.length > 0) free -= freeBytes(usage)
   }
-  return stretches.length === 0 ? undefined : { what: 'copy', stretches }
+  return purgeRanges.length === 0 ? undefined : { what: 'copy', purgeRanges }
 }
 
-function freeBytes({ stretch, needed, stated }: Share): number {
-  return stretch.bytes - needed - stated
+function freeBytes({ purgeRange, needed, metadataBytes }: RangeUsage): number {
+  return purgeRange.bytes - needed - metadataBytes
 }
 
-function* neededBytes(stretch: Stretch, kept: Kept): Steps<number> {
+function* neededBytes(purgeRange: PurgeRange, source: ReplicationSource): Steps<number> {
   let needed = 0
-  for (const [epoch, ranges] of stretch.messages) {
-    const topic = kept.find(epoch)
+  for (const [epoch, ranges] of purgeRange.messages) {
+    const topic = source.find(epoch)
     for (const [end, range] of ranges) {
       const bytes = topic === undefined ? 0 : pendingBytes(range, topic)
       if (bytes === 0) ranges.delete(end)
@@ -135,7 +135,7 @@ function* neededBytes(stretch: Stretch, kept: Kept): Steps<number> {
 }
 
 /** An estimate; 0 only if nothing is pending. */
-function pendingBytes({ from, to, bytes }: Messages, topic: KeptTopic): number {
+function pendingBytes({ from, to, bytes }: Messages, topic: SourceTopic): number {
   const step = Math.ceil((to - from) / SAMPLES)
   let pending = 0
   for (let at = from; at < to; at += step) {
@@ -145,26 +145,30 @@ function pendingBytes({ from, to, bytes }: Messages, topic: KeptTopic): number {
   return (bytes * pending) / (to - from)
 }
 
-function addStated(shares: readonly Share[], ledger: Ledger): void {
+function addMetadataBytes(usages: readonly RangeUsage[], streamIndex: StreamIndex): void {
   let at = 0
-  for (const { record, bytes } of ledger.places().toSorted((a, b) => a.record - b.record)) {
-    while (at < shares.length && shares[at]!.stretch.last < record) at += 1
-    if (at === shares.length) return
-    shares[at]!.stated += bytes
+  for (const { record, bytes } of streamIndex.locations().toSorted((a, b) => a.record - b.record)) {
+    while (at < usages.length && usages[at]!.purgeRange.last < record) at += 1
+    if (at === usages.length) return
+    usages[at]!.metadataBytes += bytes
   }
 }
 
 /** Merges adjacent ranges up to `last`. Otherwise a stream with little traffic would gain one every few seconds. */
-function joinSmall(stretches: readonly Stretch[], last: number, mostBytes: number): Stretch[] {
-  const groups: Stretch[][] = []
+function joinSmall(
+  purgeRanges: readonly PurgeRange[],
+  last: number,
+  maxBytes: number,
+): PurgeRange[] {
+  const groups: PurgeRange[][] = []
   let bytes = 0
-  for (const stretch of stretches) {
-    const size = stretch.isOnlyCopy ? Infinity : stretch.bytes
+  for (const purgeRange of purgeRanges) {
+    const size = purgeRange.isOnlyCopy ? Infinity : purgeRange.bytes
     bytes += size
-    if (stretch.last <= last && bytes <= mostBytes && groups.length > 0) {
-      groups.at(-1)!.push(stretch)
+    if (purgeRange.last <= last && bytes <= maxBytes && groups.length > 0) {
+      groups.at(-1)!.push(purgeRange)
     } else {
-      groups.push([stretch])
+      groups.push([purgeRange])
       bytes = size
     }
   }
@@ -172,13 +176,13 @@ function joinSmall(stretches: readonly Stretch[], last: number, mostBytes: numbe
 }
 
 /** Does not modify the originals, which may be in the middle of being saved to `.home`. */
-function joined(group: readonly Stretch[]): Stretch {
-  const whole = new Stretch(group.at(-1)!.last, 0)
+function joined(group: readonly PurgeRange[]): PurgeRange {
+  const merged = new PurgeRange(group.at(-1)!.last, 0)
   for (const { bytes, messages } of group) {
-    whole.bytes += bytes
+    merged.bytes += bytes
     for (const [epoch, ranges] of messages) {
-      for (const range of ranges.values()) whole.add(epoch, range)
+      for (const range of ranges.values()) merged.add(epoch, range)
     }
   }
-  return whole
+  return merged
 }

@@ -3,8 +3,8 @@ import { doAll, type TimeSlicer } from '@tsq/broker'
 import { Changes } from '../stream/changes.ts'
 import { channelHead } from '../record/entries.ts'
 import { ENTRY } from '../record/record.ts'
-import type { Kept, Outgoing } from './kept.ts'
-import type { Ledger, Messages } from './ledger.ts'
+import type { ReplicationSource, EntrySink } from './source.ts'
+import type { StreamIndex, Messages } from './stream-index.ts'
 import { PendingMessages } from './pending-messages.ts'
 
 /**
@@ -12,9 +12,9 @@ import { PendingMessages } from './pending-messages.ts'
  * messages that were never replicated. For a new stream that is everything. New publishes do not wait for it.
  */
 export class InitialSync {
-  readonly #kept: Kept
-  readonly #ledger: Ledger
-  readonly #outgoing: Outgoing
+  readonly #source: ReplicationSource
+  readonly #streamIndex: StreamIndex
+  readonly #outgoing: EntrySink
   readonly #slicer: TimeSlicer
   readonly #changes = new Changes()
   readonly #missing: (readonly [epoch: number, messages: Messages])[] = []
@@ -22,35 +22,40 @@ export class InitialSync {
   #missingBytes = 0
 
   /** Must be called before the first publish, because later messages are replicated by the normal write path. */
-  constructor(kept: Kept, ledger: Ledger, outgoing: Outgoing, slicer: TimeSlicer) {
-    this.#kept = kept
-    this.#ledger = ledger
+  constructor(
+    source: ReplicationSource,
+    streamIndex: StreamIndex,
+    outgoing: EntrySink,
+    slicer: TimeSlicer,
+  ) {
+    this.#source = source
+    this.#streamIndex = streamIndex
     this.#outgoing = outgoing
     this.#slicer = slicer
-    this.#pending = new PendingMessages(kept, outgoing, slicer)
-    this.#changes.addAll(kept)
-    for (const [epoch, { channels }] of ledger.topics) {
+    this.#pending = new PendingMessages(source, outgoing, slicer)
+    this.#changes.addAll(source)
+    for (const [epoch, { channels }] of streamIndex.topics) {
       for (const name of channels.keys()) this.#changes.addChannel(epoch, name)
       this.#changes.addTopic(epoch)
     }
-    for (const topic of kept.topics()) {
-      for (const [from, to] of ledger.missing(topic, topic.end)) {
+    for (const topic of source.topics()) {
+      for (const [from, to] of streamIndex.missing(topic, topic.end)) {
         const bytes = topic.bytes(from, to)
         if (bytes === 0) continue
         this.#missing.push([topic.epoch, { from, to, bytes }])
         this.#missingBytes += bytes
       }
     }
-    ledger.hasAll = this.#missing.length === 0
+    streamIndex.hasAll = this.#missing.length === 0
   }
 
   /**
    * Writes the channels that were created just before a crash and never reached the stream. Must run before another channel can
    * be created: a topic's first channel receives the topic's backlog, which would be lost if the stream had only a later channel.
    */
-  stateNewChannels(): void {
-    for (const topic of this.#kept.topics()) {
-      const known = this.#ledger.topics.get(topic.epoch)
+  writeNewChannels(): void {
+    for (const topic of this.#source.topics()) {
+      const known = this.#streamIndex.topics.get(topic.epoch)
       if (known === undefined) continue
       for (const name of topic.channels) {
         if (known.channels.has(name)) continue
@@ -68,7 +73,7 @@ export class InitialSync {
 
   /** Returns whether the stream now has every message; false if some were unreadable. @throws {StreamLost} */
   async run(): Promise<boolean> {
-    await this.#slicer.run(this.#changes.state(this.#kept, this.#outgoing))
+    await this.#slicer.run(this.#changes.writeAll(this.#source, this.#outgoing))
     let hasAll = true
     for (const [epoch, messages] of this.#missing) {
       const unread = await this.#pending.send(epoch, messages)
@@ -76,8 +81,8 @@ export class InitialSync {
     }
     await this.#pending.settled()
     this.#missingBytes = 0
-    if (hasAll !== this.#ledger.hasAll) this.#ledger.revision += 1
-    this.#ledger.hasAll = hasAll
+    if (hasAll !== this.#streamIndex.hasAll) this.#streamIndex.revision += 1
+    this.#streamIndex.hasAll = hasAll
     return hasAll
   }
 }

@@ -1,15 +1,15 @@
 import { emptyBatchHeader, Holes, readBatchHeader, type TimeSlicer } from '@tsq/broker'
 
 import { LIMITS } from './due.ts'
-import type { Kept, KeptTopic, Outgoing } from './kept.ts'
-import type { Messages } from './ledger.ts'
+import type { ReplicationSource, SourceTopic, EntrySink } from './source.ts'
+import type { Messages } from './stream-index.ts'
 import { ENTRY } from '../record/record.ts'
 
 /** Copies pending messages from the local log to the stream. */
 export class PendingMessages {
   sentBytes = 0
-  readonly #kept: Kept
-  readonly #outgoing: Outgoing
+  readonly #source: ReplicationSource
+  readonly #outgoing: EntrySink
   readonly #slicer: TimeSlicer
   readonly #limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'>
   /** Bytes sent since the last wait for acknowledgements. */
@@ -17,12 +17,12 @@ export class PendingMessages {
   readonly #header = emptyBatchHeader()
 
   constructor(
-    kept: Kept,
-    outgoing: Outgoing,
+    source: ReplicationSource,
+    outgoing: EntrySink,
     slicer: TimeSlicer,
     limits: Pick<typeof LIMITS, 'copiedBytes' | 'gapBytes'> = LIMITS,
   ) {
-    this.#kept = kept
+    this.#source = source
     this.#outgoing = outgoing
     this.#slicer = slicer
     this.#limits = limits
@@ -37,15 +37,15 @@ export class PendingMessages {
   async send(epoch: number, { from, to, bytes }: Messages): Promise<readonly Messages[]> {
     const { copiedBytes, gapBytes } = this.#limits
     const each = bytes / (to - from)
-    const most = Math.ceil(copiedBytes / each)
+    const limit = Math.ceil(copiedBytes / each)
     const gap = Math.floor(gapBytes / each)
     const unread: Messages[] = []
     let at = from
     for (;;) {
-      const topic = this.#kept.find(epoch)
+      const topic = this.#source.find(epoch)
       const start = topic === undefined ? to : firstPending(topic, at, to)
       if (topic === undefined || start === to) return unread
-      at = endOfPending(topic, start, Math.min(start + most, to), gap)
+      at = endOfPending(topic, start, Math.min(start + limit, to), gap)
       const read = new Holes()
       for (const batch of topic.batches(start, at)) {
         readBatchHeader(batch, 0, this.#header)
@@ -73,7 +73,7 @@ export class PendingMessages {
 
 /** The pending messages in `from`…`to` (exclusive) that were not read. Modifies `read`. */
 function* unreadIn(
-  topic: KeptTopic,
+  topic: SourceTopic,
   read: Holes,
   from: number,
   to: number,
@@ -85,7 +85,7 @@ function* unreadIn(
 }
 
 /** The first message from `from` on that is pending, or `to`. */
-function firstPending(topic: KeptTopic, from: number, to: number): number {
+function firstPending(topic: SourceTopic, from: number, to: number): number {
   if (from === to || !topic.hasPending(from, to)) return to
   let first = from
   let end = to
@@ -98,12 +98,12 @@ function firstPending(topic: KeptTopic, from: number, to: number): number {
 }
 
 /** The end of the run of pending messages that starts at `from`. The run may skip up to `gap` finished messages at a time. */
-function endOfPending(topic: KeptTopic, from: number, to: number, gap: number): number {
+function endOfPending(topic: SourceTopic, from: number, to: number, gap: number): number {
   let end = from + 1
   for (;;) {
-    const most = Math.min(end + gap + 1, to)
-    const next = firstPending(topic, end, most)
-    if (next === most) return end
+    const limit = Math.min(end + gap + 1, to)
+    const next = firstPending(topic, end, limit)
+    if (next === limit) return end
     end = next + 1
   }
 }

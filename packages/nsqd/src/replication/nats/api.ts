@@ -18,7 +18,7 @@ export interface NatsRequests {
     timeoutMs?: number,
   ): Promise<Buffer>
   /** A batch ends with an empty response, which is missing if the batch was cut short. */
-  readDirect(subject: string, query: DirectQuery): Promise<NatsAnswer[]>
+  readDirect(subject: string, query: DirectQuery): Promise<NatsResponse[]>
   /** Tries another server. */
   reconnect(): void
 }
@@ -32,7 +32,7 @@ export interface DirectQuery {
   readonly batch?: number
 }
 
-export interface NatsAnswer {
+export interface NatsResponse {
   /** 0 for a record. */
   readonly status: number
   readonly description: string

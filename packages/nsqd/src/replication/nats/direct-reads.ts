@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 
 import { createInbox, type Msg, type NatsConnection } from '@nats-io/transport-node'
 
-import type { DirectQuery, NatsAnswer } from './api.ts'
+import type { DirectQuery, NatsResponse } from './api.ts'
 import { ReadBudget } from './read-budget.ts'
 
 /** How long each attempt waits for its first response. */
@@ -35,7 +35,7 @@ export class DirectReads {
   }
 
   /** Returns the responses to a read, or their beginning if the replica fails meanwhile. */
-  async read(subject: string, query: DirectQuery): Promise<NatsAnswer[]> {
+  async read(subject: string, query: DirectQuery): Promise<NatsResponse[]> {
     for (const firstMs of ATTEMPT_MS) {
       const responses = await this.#attempt(subject, query, firstMs)
       if (responses[0]?.status === NO_RESPONDERS) throw new Error('no replica responds to reads')
@@ -44,10 +44,10 @@ export class DirectReads {
     throw new Error('NATS does not respond')
   }
 
-  async #attempt(subject: string, query: DirectQuery, firstMs: number): Promise<NatsAnswer[]> {
+  async #attempt(subject: string, query: DirectQuery, firstMs: number): Promise<NatsResponse[]> {
     const isBatch = query.batch !== undefined
     const grant = await (isBatch ? this.#budget.forBatch() : this.#budget.forRecord())
-    const responses: NatsAnswer[] = []
+    const responses: NatsResponse[] = []
     const startMs = this.#now()
     let lastMs = startMs
     try {
@@ -57,7 +57,7 @@ export class DirectReads {
       const subscription = this.#nats.subscribe(reply, {
         callback: (error, message) => {
           if (error !== null) return complete.reject(error)
-          const response = answerOf(message)
+          const response = responseOf(message)
           responses.push(response)
           this.#responseCount += 1
           lastMs = this.#now()
@@ -83,7 +83,7 @@ export class DirectReads {
   /** Resolves to false if the responses do not begin, or stall. */
   async #watch(
     complete: Promise<true>,
-    responses: readonly NatsAnswer[],
+    responses: readonly NatsResponse[],
     firstMs: number,
   ): Promise<boolean> {
     for (let silentMs = 0; ;) {
@@ -133,7 +133,7 @@ function deferred(): {
   return { promise, resolve, reject }
 }
 
-function answerOf({ headers, data }: Msg): NatsAnswer {
+function responseOf({ headers, data }: Msg): NatsResponse {
   return {
     status: headers?.code ?? 0,
     description: headers?.description ?? '',

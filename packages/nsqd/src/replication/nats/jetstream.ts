@@ -22,7 +22,7 @@ import { listStreams, rangeOf } from './stream-list.ts'
 import { StreamRecords } from './stream-records.ts'
 
 /** A server that accepted a record within this time is not cut off. Each node writes one every 3 s. */
-const WELL_MS = 4_000
+const HEALTHY_MS = 4_000
 
 /** Replica streams on JetStream. A record's number is its stream sequence. */
 export class JetStreamReplicas implements ReplicaStreams {
@@ -71,22 +71,22 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.#nats.presence
   }
 
-  fullBecause(home: string): string | undefined {
-    return this.reserve?.refusal ?? this.#limits.get(home)?.refusal
+  fullBecause(streamName: string): string | undefined {
+    return this.reserve?.refusal ?? this.#limits.get(streamName)?.refusal
   }
 
-  reserveStorage(home: string): void {
+  reserveStorage(streamName: string): void {
     if (!this.#isOfShards) this.#limits.clear()
-    const name = this.#isOfShards ? `the stream of shard ${home}` : 'the replica stream'
+    const name = this.#isOfShards ? `the stream of shard ${streamName}` : 'the replica stream'
     const limit = new StreamLimit(this.#note, name)
     limit.measured(0, this.#maxBytes)
-    this.#limits.set(home, limit)
-    this.#comparedLimits.delete(home)
-    if (!this.#isOfShards) this.reserve?.hold(home)
+    this.#limits.set(streamName, limit)
+    this.#comparedLimits.delete(streamName)
+    if (!this.#isOfShards) this.reserve?.hold(streamName)
   }
 
-  replicasOf(home: string): Replicas | undefined {
-    return this.#replicas.of(home)
+  replicasOf(streamName: string): Replicas | undefined {
+    return this.#replicas.of(streamName)
   }
 
   async list(): Promise<StreamView[]> {
@@ -95,15 +95,15 @@ export class JetStreamReplicas implements ReplicaStreams {
       const { led, leaderless } = await listStreams(this.#nats, this.#names.recordSubject('*'))
       const views: StreamView[] = []
       for (const stream of led) {
-        const home = this.#names.homeOf(stream.config.name)
-        if (home === undefined) continue
-        views.push(viewOf(home, stream))
-        clusters.set(home, stream.cluster)
-        this.#measure(home, stream)
+        const streamName = this.#names.streamNameOf(stream.config.name)
+        if (streamName === undefined) continue
+        views.push(viewOf(streamName, stream))
+        clusters.set(streamName, stream.cluster)
+        this.#measure(streamName, stream)
       }
       for (const name of leaderless) {
-        const home = this.#names.homeOf(name)
-        if (home !== undefined) views.push(leaderlessView(home))
+        const streamName = this.#names.streamNameOf(name)
+        if (streamName !== undefined) views.push(leaderlessView(streamName))
       }
       return views
     } finally {
@@ -111,11 +111,11 @@ export class JetStreamReplicas implements ReplicaStreams {
     }
   }
 
-  #measure(home: string, { config, state }: StreamInfo): void {
-    const limit = this.#limits.get(home)
+  #measure(streamName: string, { config, state }: StreamInfo): void {
+    const limit = this.#limits.get(streamName)
     limit?.measured(state.bytes, config.max_bytes)
-    if (limit === undefined || this.#comparedLimits.has(home)) return
-    this.#comparedLimits.add(home)
+    if (limit === undefined || this.#comparedLimits.has(streamName)) return
+    this.#comparedLimits.add(streamName)
     const wanted = this.#maxBytes === 0 ? Infinity : this.#maxBytes
     const actual = config.max_bytes > 0 ? config.max_bytes : Infinity
     if (wanted > actual) void this.#raiseLimit(config)
@@ -139,12 +139,12 @@ export class JetStreamReplicas implements ReplicaStreams {
     }
   }
 
-  async create(home: string, nodeId: number, key: string): Promise<void> {
-    const name = this.#names.stream(home)
+  async create(streamName: string, nodeId: number, key: string): Promise<void> {
+    const name = this.#names.stream(streamName)
     try {
       await this.#nats.streams.add({
         name,
-        subjects: [this.#names.recordSubject(home), this.#names.ownerSubject(home)],
+        subjects: [this.#names.recordSubject(streamName), this.#names.ownerSubject(streamName)],
         retention: 'limits',
         discard: 'new',
         storage: 'file',
@@ -171,66 +171,66 @@ export class JetStreamReplicas implements ReplicaStreams {
     }
   }
 
-  async delete(home: string): Promise<void> {
-    this.reserve?.discard(home)
+  async delete(streamName: string): Promise<void> {
+    this.reserve?.discard(streamName)
     try {
-      await this.#nats.streams.delete(this.#names.stream(home))
+      await this.#nats.streams.delete(this.#names.stream(streamName))
     } catch (error) {
       if (codeOf(error) !== ERROR.noStream) throw error
     }
   }
 
-  async purge(home: string, number: number): Promise<void> {
+  async purge(streamName: string, number: number): Promise<void> {
     // NATS treats 0 as "purge everything".
-    if (number > 0) await this.#nats.streams.purge(this.#names.stream(home), { seq: number })
+    if (number > 0) await this.#nats.streams.purge(this.#names.stream(streamName), { seq: number })
   }
 
-  stream(home: string): RecordStream {
+  stream(streamName: string): RecordStream {
     return {
-      append: (record, last) => this.#append(home, record, last),
-      firstFrom: (number) => this.#records(home).firstFrom(number),
+      append: (record, last) => this.#append(streamName, record, last),
+      firstFrom: (number) => this.#records(streamName).firstFrom(number),
       reconnect: () => {
         // One leaderless stream must not drop the connection that the other streams use.
-        if (this.#now() - this.#taken.ms >= WELL_MS) this.#nats.reconnect()
+        if (this.#now() - this.#taken.ms >= HEALTHY_MS) this.#nats.reconnect()
       },
     }
   }
 
-  lastOwner(home: string): Promise<StoredRecord | undefined> {
-    return this.#records(home).lastOn(this.#names.ownerSubject(home))
+  lastOwner(streamName: string): Promise<StoredRecord | undefined> {
+    return this.#records(streamName).lastOn(this.#names.ownerSubject(streamName))
   }
 
-  read(home: string, from: number): Promise<StoredRecord[]> {
-    return this.#records(home).read(from)
+  read(streamName: string, from: number): Promise<StoredRecord[]> {
+    return this.#records(streamName).read(from)
   }
 
-  recover(home: string, number: number): Promise<StoredRecord | Gap> {
-    return this.#records(home).recover(number)
+  recover(streamName: string, number: number): Promise<StoredRecord | Gap> {
+    return this.#records(streamName).recover(number)
   }
 
-  #records(home: string): StreamRecords {
-    return new StreamRecords(this.#nats, this.#names.stream(home))
+  #records(streamName: string): StreamRecords {
+    return new StreamRecords(this.#nats, this.#names.stream(streamName))
   }
 
-  async #append(home: string, record: Uint8Array, last: number): Promise<number | undefined> {
+  async #append(streamName: string, record: Uint8Array, last: number): Promise<number | undefined> {
     const subject = isOfOwner(record)
-      ? this.#names.ownerSubject(home)
-      : this.#names.recordSubject(home)
+      ? this.#names.ownerSubject(streamName)
+      : this.#names.recordSubject(streamName)
     const headers = {
-      'Nats-Expected-Stream': this.#names.stream(home),
+      'Nats-Expected-Stream': this.#names.stream(streamName),
       'Nats-Expected-Last-Sequence': String(last),
     }
     let number: number | undefined
     try {
-      const answer = parseResponse(await this.#nats.request(subject, record, headers))
-      number = (answer as { readonly seq: number }).seq
+      const response = parseResponse(await this.#nats.request(subject, record, headers))
+      number = (response as { readonly seq: number }).seq
       this.#taken.ms = this.#now()
-      this.#limits.get(home)?.appended(record.length)
+      this.#limits.get(streamName)?.appended(record.length)
     } catch (error) {
       const code = codeOf(error)
       if (code !== ERROR.wrongLastSequence && code !== ERROR.wrongLastSequenceSoon) {
         this.error = reasonOf(error)
-        if (error instanceof StorageFull) this.reserve?.release(home, error)
+        if (error instanceof StorageFull) this.reserve?.release(streamName, error)
         throw error
       }
     }
@@ -245,20 +245,29 @@ function isOfOwner(record: Uint8Array): boolean {
   return kind === ENTRY.owner || kind === ENTRY.stopped
 }
 
-function viewOf(home: string, { config: { metadata = {} }, state }: StreamInfo): StreamView {
+function viewOf(streamName: string, { config: { metadata = {} }, state }: StreamInfo): StreamView {
   const nodeId = Number(metadata['node_id'])
   return {
-    home,
+    streamName,
     nodeId,
     key: metadata['key'] ?? '',
     ...rangeOf(state),
     bytes: state.bytes,
-    isLed: true,
+    hasLeader: true,
   }
 }
 
 /** Only the name of a leaderless stream is known. It starts with the node id. */
-function leaderlessView(home: string): StreamView {
-  const nodeId = Number.parseInt(home, 10)
-  return { home, nodeId, key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
+function leaderlessView(streamName: string): StreamView {
+  const nodeId = Number.parseInt(streamName, 10)
+  return {
+    streamName,
+    nodeId,
+    key: '',
+    first: 1,
+    last: 0,
+    bytes: 0,
+    isContiguous: true,
+    hasLeader: false,
+  }
 }

@@ -31,22 +31,22 @@ export class Names {
     return `${this.#base}.bus.${subject}`
   }
 
-  stream(home: string): string {
-    return this.#streamPrefix + home
+  stream(streamName: string): string {
+    return this.#streamPrefix + streamName
   }
 
   /** Undefined for a stream that is not a replica stream of this cluster. */
-  homeOf(stream: string): string | undefined {
+  streamNameOf(stream: string): string | undefined {
     return stream.startsWith(this.#streamPrefix)
       ? stream.slice(this.#streamPrefix.length)
       : undefined
   }
 
-  recordSubject(home: string): string {
-    return `${this.#subjectPrefix}.home.${home}`
+  recordSubject(streamName: string): string {
+    return `${this.#subjectPrefix}.home.${streamName}`
   }
 
-  ownerSubject(home: string): string {
-    return `${this.#subjectPrefix}.owner.${home}`
+  ownerSubject(streamName: string): string {
+    return `${this.#subjectPrefix}.owner.${streamName}`
   }
 }

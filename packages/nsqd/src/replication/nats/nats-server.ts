@@ -14,7 +14,7 @@ const MONITOR_MS = 5_000
 const OLDEST = [2, 15, 3]
 export const OLDEST_NATS_SERVER = OLDEST.join('.')
 /** A smaller payload limit would leave too little room for records. */
-export const LEAST_PAYLOAD_BYTES = 64 * 1024
+export const MIN_PAYLOAD_BYTES = 64 * 1024
 
 export interface NatsAddress {
   readonly host: string
@@ -131,8 +131,8 @@ export function checkServer(
 /** Whether this version of nats-server is too old for replication. */
 export function isTooOld(version: string): boolean {
   const parts = version.split(/[.-]/).map(Number)
-  const place = OLDEST.findIndex((wanted, i) => parts[i] !== wanted)
-  return place !== -1 && !(parts[place]! > OLDEST[place]!)
+  const differing = OLDEST.findIndex((wanted, i) => parts[i] !== wanted)
+  return differing !== -1 && !(parts[differing]! > OLDEST[differing]!)
 }
 
 /**
@@ -148,7 +148,7 @@ export async function checkSyncing(
   tls?: SecureContextOptions,
 ): Promise<true | undefined> {
   const client = new HttpClient({ connectTimeoutMs: MONITOR_MS, requestTimeoutMs: MONITOR_MS, tls })
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     monitors.map(async (monitor) => {
       const url = new URL('/varz', monitor.includes('://') ? monitor : `http://${monitor}`)
       const isSyncing = await askIfSyncing(client, url, logger)
@@ -159,7 +159,7 @@ export async function checkSyncing(
       )
     }),
   )
-  return answers.length > 0 && answers.every(Boolean) ? true : undefined
+  return responses.length > 0 && responses.every(Boolean) ? true : undefined
 }
 
 interface Monitored {

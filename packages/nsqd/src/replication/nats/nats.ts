@@ -15,7 +15,7 @@ import {
 import { withTrust } from '@tsq/protocol/tls'
 
 import type { ClusterTransport } from '../../cluster/transport.ts'
-import { type DirectQuery, type NatsAnswer, type NatsRequests, reasonOf } from './api.ts'
+import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from './api.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
 import { DirectReads } from './direct-reads.ts'
@@ -26,7 +26,7 @@ import {
   checkServer,
   checkSyncing,
   type Greeting,
-  LEAST_PAYLOAD_BYTES,
+  MIN_PAYLOAD_BYTES,
   type NatsAddress,
   parseNatsAddress,
   readGreeting,
@@ -214,7 +214,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return `$JS.${domain}.API.${subject.slice(API_PREFIX.length)}`
   }
 
-  async readDirect(subject: string, query: DirectQuery): Promise<NatsAnswer[]> {
+  async readDirect(subject: string, query: DirectQuery): Promise<NatsResponse[]> {
     this.#connected()
     return this.#reads!.read(this.#routed(subject), query)
   }
@@ -333,7 +333,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     const authenticator = authenticatorsFor(address, this.#options)
     const greeting = await this.#greetingOf(address)
     const check = (maxPayload: number): void => {
-      const wanted = this.#maxPayload || LEAST_PAYLOAD_BYTES
+      const wanted = this.#maxPayload || MIN_PAYLOAD_BYTES
       checkServer(address, { ...greeting, max_payload: maxPayload }, wanted, domain !== '')
     }
     check(greeting.max_payload)

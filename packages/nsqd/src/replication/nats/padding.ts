@@ -22,9 +22,9 @@ export class StreamPadding implements Padding {
     this.#messageBytes = messageBytes
   }
 
-  async store(home: string, wasFull: boolean): Promise<void> {
-    const name = PREFIX + home
-    const subject = `tsq.reserve.${home}`
+  async store(streamName: string, wasFull: boolean): Promise<void> {
+    const name = PREFIX + streamName
+    const subject = `tsq.reserve.${streamName}`
     const keep = Math.floor(RESERVE_BYTES / this.#messageBytes)
     const count = wasFull ? Math.floor(RESUME_BYTES / this.#messageBytes) : keep
     try {
@@ -50,9 +50,9 @@ export class StreamPadding implements Padding {
     }
   }
 
-  async remove(home: string): Promise<void> {
+  async remove(streamName: string): Promise<void> {
     try {
-      await this.#nats.streams.delete(PREFIX + home)
+      await this.#nats.streams.delete(PREFIX + streamName)
     } catch (error) {
       if (codeOf(error) !== ERROR.noStream) throw classify(error as Error)
     }

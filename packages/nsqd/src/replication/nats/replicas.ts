@@ -15,14 +15,16 @@ export class ReplicaHealth {
   /** @param streams all that have a leader, by stream; none if the poll failed. */
   update(streams: ReadonlyMap<string, ClusterInfo | undefined>): void {
     this.#previous = this.#latest
-    this.#latest = new Map([...streams].map(([home, cluster]) => [home, replicasIn(cluster)]))
+    this.#latest = new Map(
+      [...streams].map(([streamName, cluster]) => [streamName, replicasIn(cluster)]),
+    )
   }
 
   /** A replica counts as unavailable after two consecutive polls, because a new leader has not contacted any replica yet. */
-  of(home: string): Replicas | undefined {
-    const latest = this.#latest.get(home)
+  of(streamName: string): Replicas | undefined {
+    const latest = this.#latest.get(streamName)
     if (latest === undefined || latest.available >= REPLICAS) return latest
-    const previous = this.#previous.get(home)
+    const previous = this.#previous.get(streamName)
     return previous !== undefined && previous.available < REPLICAS ? latest : previous
   }
 }

@@ -12,8 +12,8 @@ export interface Padding {
    * @param wasFull whether to demand spare room as well, so that NATS is not full again at once.
    * @throws {StorageFull | PaddingUnavailable}, or when NATS does not respond.
    */
-  store(home: string, wasFull: boolean): Promise<void>
-  remove(home: string): Promise<void>
+  store(streamName: string, wasFull: boolean): Promise<void>
+  remove(streamName: string): Promise<void>
 }
 
 /** NATS refused a request because of a server's or the account's storage limit. */
@@ -48,13 +48,13 @@ export class Reserve {
   }
 
   /** Stores padding for this node's replica stream, in the background. */
-  hold(home: string): void {
-    this.#own = home
+  hold(streamName: string): void {
+    this.#own = streamName
     this.#workAfter(0)
   }
 
   /** NATS refused a write to this stream, which may be an adopted one. */
-  release(home: string, { message }: StorageFull): void {
+  release(streamName: string, { message }: StorageFull): void {
     if (this.refusal === undefined) {
       this.refusal = `NATS storage is full (${message})`
       this.#note(
@@ -63,13 +63,13 @@ export class Reserve {
       )
     }
     this.#stored = undefined
-    this.#toRemove.add(this.#own ?? home)
-    this.discard(home)
+    this.#toRemove.add(this.#own ?? streamName)
+    this.discard(streamName)
   }
 
   /** Removes the padding of a stream, in the background. */
-  discard(home: string): void {
-    this.#toRemove.add(home)
+  discard(streamName: string): void {
+    this.#toRemove.add(streamName)
     this.#workAfter(0)
   }
 
@@ -107,21 +107,21 @@ export class Reserve {
     else if (this.#own !== this.#stored) this.#workAfter(RETRY_MS)
   }
 
-  async #store(home: string): Promise<void> {
+  async #store(streamName: string): Promise<void> {
     try {
-      await this.#padding.store(home, this.refusal !== undefined)
+      await this.#padding.store(streamName, this.refusal !== undefined)
     } catch (error) {
       // A reserve that cannot exist must not block publishes for ever.
       if (error instanceof PaddingUnavailable) this.refusal = undefined
       if (!(error instanceof StorageFull)) throw error
-      this.release(home, error)
+      this.release(streamName, error)
     }
-    if (this.#toRemove.has(home)) return
+    if (this.#toRemove.has(streamName)) return
     this.#note(
       'info',
       `reserved storage in NATS${this.refusal === undefined ? '' : ', accepting publishes again'}`,
     )
-    this.#stored = home
+    this.#stored = streamName
     this.refusal = undefined
   }
 }

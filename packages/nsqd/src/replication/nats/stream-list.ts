@@ -75,8 +75,8 @@ export function rangeOf({
   messages,
   first_seq: first,
   last_seq: last,
-}: StreamInfo['state']): Pick<StreamView, 'first' | 'last' | 'isWhole'> {
+}: StreamInfo['state']): Pick<StreamView, 'first' | 'last' | 'isContiguous'> {
   // A stream that never had a message reports 0 as its first sequence.
-  if (messages === 0) return { first: last + 1, last, isWhole: true }
-  return { first, last, isWhole: messages === last - first + 1 }
+  if (messages === 0) return { first: last + 1, last, isContiguous: true }
+  return { first, last, isContiguous: messages === last - first + 1 }
 }

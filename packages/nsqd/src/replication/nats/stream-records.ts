@@ -58,7 +58,7 @@ export class StreamRecords {
       mayAskLeader ? this.#fromLeader(query) : undefined,
     ])
     if (state.last_seq === 0) return undefined
-    if (found !== undefined && isIntact(found) && rangeOf(state).isWhole) return found
+    if (found !== undefined && isIntact(found) && rangeOf(state).isContiguous) return found
     const all = await this.#sample(query, READS_FOR_EVERY_REPLICA)
     if (found !== undefined) all.push(found)
     return all.toSorted((a, b) => b.number - a.number || +isIntact(b) - +isIntact(a))[0]
@@ -96,7 +96,7 @@ export class StreamRecords {
     const seen: StoredRecord[] = []
     let [open, answered, isOver] = [0, 0, false]
     await new Promise<void>((resolve, reject) => {
-      const onAnswer = ([stored]: StoredRecord[]): void => {
+      const onResponse = ([stored]: StoredRecord[]): void => {
         open -= 1
         answered += 1
         if (isOver) return
@@ -107,7 +107,7 @@ export class StreamRecords {
       // The first read mostly suffices. Later ones overlap, since each that goes to a failed replica waits for its timeout.
       const ask = (): void => {
         for (; open < Math.min(4 ** answered, PARALLEL_READS); open++) {
-          this.#direct(query).then(onAnswer, reject)
+          this.#direct(query).then(onResponse, reject)
         }
       }
       ask()
@@ -116,7 +116,7 @@ export class StreamRecords {
   }
 
   async #direct(query: DirectQuery): Promise<StoredRecord[]> {
-    const answers = await this.#nats
+    const responses = await this.#nats
       .readDirect(`$JS.API.DIRECT.GET.${this.#name}`, query)
       .catch(async (error: unknown) => {
         // For a deleted stream, NATS reports only "no responders".
@@ -124,7 +124,7 @@ export class StreamRecords {
         throw error
       })
     const records: StoredRecord[] = []
-    for (const { status, description, number, bytes } of answers) {
+    for (const { status, description, number, bytes } of responses) {
       if (status === 0) records.push({ number, record: bytes })
       else if (status !== END_OF_BATCH && status !== NOT_FOUND) {
         throw new Error(`NATS refuses to read ${this.#name}: ${description}`)

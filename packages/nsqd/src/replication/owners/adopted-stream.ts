@@ -3,12 +3,17 @@ import path from 'node:path'
 import { AdoptedTopics, type Broker, type Copies, type LogFiles } from '@tsq/broker'
 
 import type { Claim } from './claim.ts'
-import { KeptTopics } from '../compaction/kept-topics.ts'
-import { Ledger } from '../compaction/ledger.ts'
-import type { OwnTopics } from './own-topics.ts'
-import { type StreamWorld, OwnedStream } from '../stream/owned-stream.ts'
-import { encodeOwnerRecord, type OwnerStatement, readStatement, withAdoption } from './owner.ts'
-import { persist } from '../persistence.ts'
+import { BrokerSource } from '../compaction/broker-source.ts'
+import { StreamIndex } from '../compaction/stream-index.ts'
+import type { PrimaryStream } from './primary-stream.ts'
+import { type StreamContext, OwnedStream } from '../stream/owned-stream.ts'
+import {
+  encodeOwnerRecord,
+  type OwnerRecord,
+  decodeOwnerRecord,
+  withAdoption,
+} from './owner-record.ts'
+import { retryForever } from '../retry.ts'
 import { StreamReader } from '../reading/reader.ts'
 import { type AdoptedStream as AdoptedView, messagesLeft } from '../stats.ts'
 
@@ -17,24 +22,24 @@ const OWNER_FILE = 'owner.json'
 
 /** A stream that is about to be restored and served. */
 export interface TakenStream {
-  readonly home: string
+  readonly streamName: string
   readonly nodeId: number
   readonly bytes: number
   /** The previous owner. */
-  readonly owner: OwnerStatement
+  readonly owner: OwnerRecord
   /** Undefined if the stream has been deleted from NATS. Its messages then exist only in the local folder. */
   readonly claim: Claim | undefined
 }
 
 /** The previous owner of the stream that was restored to a folder; undefined if the restore is incomplete. */
-export function ownerIn(files: LogFiles, folder: string): OwnerStatement | undefined {
+export function ownerIn(files: LogFiles, folder: string): OwnerRecord | undefined {
   const content = files.readWhole(path.join(folder, OWNER_FILE))
-  return content && readStatement(content)
+  return content && decodeOwnerRecord(content)
 }
 
 /** The stream of a dead node, which this node has claimed in order to deliver its backlog. */
 export class AdoptedStream implements AdoptedView {
-  readonly home: string
+  readonly streamName: string
   readonly bytes: number
   /** The HTTP address of the dead node. */
   readonly from: string
@@ -42,11 +47,11 @@ export class AdoptedStream implements AdoptedView {
   messageCount: number | undefined
   /** Called once, when this node stops serving the stream. */
   onGone: ((why: 'settled' | 'lost' | 'unreadable') => void) | undefined
-  readonly #own: OwnTopics
+  readonly #own: PrimaryStream
   readonly #broker: Broker
-  readonly #world: StreamWorld
+  readonly #context: StreamContext
   readonly #folder: string
-  #owner: OwnerStatement
+  #owner: OwnerRecord
   readonly #stopping = new AbortController()
   /** Aborts restoring and opening. */
   readonly #signal: AbortSignal
@@ -61,26 +66,26 @@ export class AdoptedStream implements AdoptedView {
    * @param signal aborted on shutdown, which must happen before the broker is closed.
    */
   constructor(
-    own: OwnTopics,
+    own: PrimaryStream,
     broker: Broker,
-    world: StreamWorld,
+    context: StreamContext,
     folder: string,
-    { home, nodeId, bytes, owner, claim }: TakenStream,
+    { streamName, nodeId, bytes, owner, claim }: TakenStream,
     signal: AbortSignal,
   ) {
     this.#signal = AbortSignal.any([signal, this.#stopping.signal])
     this.#own = own
     this.#broker = broker
-    this.#world = world
+    this.#context = context
     this.#folder = folder
-    this.home = home
+    this.streamName = streamName
     this.bytes = bytes
     this.#nodeId = nodeId
     this.from = owner.from ?? owner.http
     this.#owner = { ...owner, from: this.from }
     if (claim !== undefined) {
-      this.#owned = new OwnedStream(world, claim, () => ({
-        ...this.#own.statement(this.#owner),
+      this.#owned = new OwnedStream(context, claim, () => ({
+        ...this.#own.ownerRecord(this.#owner),
         from: this.from,
       }))
       this.#owned.onLost = () => void this.#lost()
@@ -116,15 +121,15 @@ export class AdoptedStream implements AdoptedView {
   }
 
   async #serve(claim: Claim | undefined): Promise<void> {
-    const { clock, note } = this.#world
+    const { clock, note } = this.#context
     const signal = this.#signal
-    const tell = (error: Error): void => {
-      note('error', `cannot serve replica stream ${this.home}, will retry - ${error.message}`)
+    const logFailure = (error: Error): void => {
+      note('error', `cannot serve replica stream ${this.streamName}, will retry - ${error.message}`)
     }
     const startMs = clock.now()
     try {
-      const ledger = claim && (await this.#read(claim))
-      await persist(clock, signal, () => this.#open(ledger), tell)
+      const streamIndex = claim && (await this.#read(claim))
+      await retryForever(clock, signal, () => this.#open(streamIndex), logFailure)
     } catch (error) {
       // An abort means that the stream was lost or the node is shutting down.
       if (!signal.aborted) await this.#leaveToOthers(error as Error)
@@ -134,33 +139,34 @@ export class AdoptedStream implements AdoptedView {
     const seconds = Math.round((clock.now() - startMs) / 1_000)
     note(
       'info',
-      `adopted ${this.home}: ${topics} topics, ${this.messageCount} messages, ${seconds} s`,
+      `adopted ${this.streamName}: ${topics} topics, ${this.messageCount} messages, ${seconds} s`,
     )
   }
 
-  async #read(claim: Claim): Promise<Ledger> {
-    let ledger = new Ledger()
+  async #read(claim: Claim): Promise<StreamIndex> {
+    let streamIndex = new StreamIndex()
     const watcher = {
-      read: ({ number, bytes }: { number: number; bytes: Buffer }) => ledger.add(number, bytes),
+      read: ({ number, bytes }: { number: number; bytes: Buffer }) =>
+        streamIndex.add(number, bytes),
       clear: () => {
-        ledger = new Ledger()
+        streamIndex = new StreamIndex()
       },
     }
-    const reader = new StreamReader(this.home, this.#world, watcher, this.#signal)
+    const reader = new StreamReader(this.streamName, this.#context, watcher, this.#signal)
     this.#reader = reader
     await reader.readInto(this.#folder, claim.number)
-    if (reader.reportLost(this.#world.metrics)) {
-      this.#owner = withAdoption(this.#owner, this.home, 0)
+    if (reader.reportLost(this.#context.metrics)) {
+      this.#owner = withAdoption(this.#owner, this.streamName, 0)
       this.#owned!.isPreserved = true
-      this.#owned!.writer.stateOwner()
+      this.#owned!.writer.writeOwnerRecord()
     }
-    ledger.add(claim.number, claim.record)
+    streamIndex.add(claim.number, claim.record)
     const owner = encodeOwnerRecord(this.#owner)
-    this.#world.files.replace(path.join(this.#folder, OWNER_FILE), owner, false)
-    return ledger
+    this.#context.files.replace(path.join(this.#folder, OWNER_FILE), owner, false)
+    return streamIndex
   }
 
-  async #open(ledger: Ledger | undefined): Promise<void> {
+  async #open(streamIndex: StreamIndex | undefined): Promise<void> {
     const adopted = new AdoptedTopics(this.#broker, {
       dataPath: this.#folder,
       nodeId: this.#nodeId,
@@ -171,7 +177,8 @@ export class AdoptedStream implements AdoptedView {
     await adopted.opened
     // All topics must be open first, or the initial sync would record the others as deleted.
     this.#signal.throwIfAborted()
-    if (ledger !== undefined) this.#owned?.begin(ledger, new KeptTopics(() => adopted.topics))
+    if (streamIndex !== undefined)
+      this.#owned?.begin(streamIndex, new BrokerSource(() => adopted.topics))
     this.messageCount = this.depth
   }
 
@@ -187,44 +194,44 @@ export class AdoptedStream implements AdoptedView {
 
   /** Called when the whole backlog has been delivered. */
   async #settled(): Promise<void> {
-    const { replicaStreams, clock, note } = this.#world
-    const { home } = this
+    const { replicaStreams, clock, note } = this.#context
+    const { streamName } = this
     const preserved = this.#owned?.isPreserved === true ? this.#owned : undefined
     const attempt = async (): Promise<void> => {
-      await this.#own.inherit({ ...this.#owner, settled: [...this.#owner.settled, home] })
-      await (preserved?.retire() ?? replicaStreams.delete(home))
+      await this.#own.inherit({ ...this.#owner, settled: [...this.#owner.settled, streamName] })
+      await (preserved?.retire() ?? replicaStreams.delete(streamName))
     }
     try {
-      await persist(clock, this.#stopping.signal, attempt, (error) => {
-        note('warn', `cannot delete replica stream ${home} yet - ${error.message}`)
+      await retryForever(clock, this.#stopping.signal, attempt, (error) => {
+        note('warn', `cannot delete replica stream ${streamName} yet - ${error.message}`)
       })
     } catch {
       return
     }
-    if (preserved === undefined) note('info', `replica stream ${home} is settled and deleted`)
+    if (preserved === undefined) note('info', `replica stream ${streamName} is settled and deleted`)
     else
       note(
         'warn',
-        `replica stream ${home} is delivered except for its lost records, and stays in NATS`,
+        `replica stream ${streamName} is delivered except for its lost records, and stays in NATS`,
       )
     this.#isSettled = true
     await this.#leave('settled')
   }
 
   async #lost(): Promise<void> {
-    this.#world.note(
+    this.#context.note(
       'error',
-      `replica stream ${this.home}, adopted from ${this.from}, was taken over by another node`,
+      `replica stream ${this.streamName}, adopted from ${this.from}, was taken over by another node`,
     )
     await this.#leave('lost')
   }
 
   /** Another node may succeed, for example if only this disk is full. */
   async #leaveToOthers({ message }: Error): Promise<void> {
-    const { home } = this
-    this.#world.note(
+    const { streamName } = this
+    this.#context.note(
       'error',
-      `cannot restore replica stream ${home}, leaving it to other nodes - ${message}`,
+      `cannot restore replica stream ${streamName}, leaving it to other nodes - ${message}`,
     )
     await this.#leave('unreadable')
   }
@@ -233,7 +240,7 @@ export class AdoptedStream implements AdoptedView {
     this.#stopping.abort()
     this.#owned?.close()
     await this.#topics?.close()
-    this.#world.files.removeFolderLater(this.#folder)
+    this.#context.files.removeFolderLater(this.#folder)
     this.onGone?.(why)
   }
 

@@ -5,17 +5,17 @@ import type { Broker } from '@tsq/broker'
 import { AdoptedStream, ownerIn, type TakenStream } from './adopted-stream.ts'
 import { claimStream } from './claim.ts'
 import type { StreamView } from '../stream/replica-streams.ts'
-import { POLL_EVERY_MS, Polls, type QuietStream } from './polls.ts'
-import type { OwnTopics } from './own-topics.ts'
-import type { StreamWorld } from '../stream/owned-stream.ts'
-import { FORMAT, NO_LEGACY, withAdoption } from './owner.ts'
+import { POLL_EVERY_MS, FailureDetector, type QuietStream } from './failure-detector.ts'
+import type { PrimaryStream } from './primary-stream.ts'
+import type { StreamContext } from '../stream/owned-stream.ts'
+import { FORMAT, NO_INHERITED_STATE, withAdoption } from './owner-record.ts'
 import { type LastOwner, lastOwnerOf } from './owners.ts'
-import { pause, untilAborted } from '../persistence.ts'
+import { pause, untilAborted } from '../retry.ts'
 import { SettledStreams } from './settled.ts'
 import type { SilentStream } from '../stats.ts'
 
 /** The shortest pause between polls. A poll takes 4 s while any stream has no leader, which includes every new stream. */
-const LEAST_PAUSE_MS = 1_000
+const MIN_PAUSE_MS = 1_000
 /** Each adopted stream delays a node's next claim by this much, which spreads streams over the nodes. */
 const WAIT_PER_STREAM_MS = 500
 
@@ -46,34 +46,38 @@ export class Adoptions {
   readonly #unreadable = new Set<string>()
   /** Streams with a claim in progress. */
   readonly #taking = new Set<string>()
-  readonly #own: OwnTopics
+  readonly #own: PrimaryStream
   readonly #broker: Broker
-  readonly #world: StreamWorld
+  readonly #context: StreamContext
   readonly #options: AdoptionOptions
   readonly #signal: AbortSignal
-  readonly #polls: Polls
+  readonly #detector: FailureDetector
   /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
   #unasked: Set<string> | undefined
   /** The folders of streams that an earlier process adopted, by ascending term. */
-  readonly #leftovers: { readonly name: string; readonly home: string; readonly term: number }[]
+  readonly #leftovers: {
+    readonly name: string
+    readonly streamName: string
+    readonly term: number
+  }[]
 
   /** @throws what the file system reports. */
   constructor(
-    own: OwnTopics,
+    own: PrimaryStream,
     broker: Broker,
-    world: StreamWorld,
+    context: StreamContext,
     options: AdoptionOptions,
     signal: AbortSignal,
   ) {
     this.#own = own
     this.#broker = broker
-    this.#world = world
+    this.#context = context
     this.#options = options
     this.#signal = signal
-    this.#polls = new Polls(options.adoptAfterMs)
-    this.#leftovers = world.files.list(options.folder).map((name) => {
-      const [home = '', term] = name.split('-')
-      return { name, home, term: Number(term) }
+    this.#detector = new FailureDetector(options.adoptAfterMs)
+    this.#leftovers = context.files.list(options.folder).map((name) => {
+      const [streamName = '', term] = name.split('-')
+      return { name, streamName, term: Number(term) }
     })
     this.#leftovers.sort((a, b) => a.term - b.term)
   }
@@ -84,13 +88,13 @@ export class Adoptions {
 
   /** Polls every three seconds until stopped. */
   async run(): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#context
     try {
       for (;;) {
         const startMs = clock.now()
         await this.#poll()
         const leftMs = startMs + POLL_EVERY_MS - clock.now()
-        await pause(clock, Math.max(leftMs, LEAST_PAUSE_MS), this.#signal)
+        await pause(clock, Math.max(leftMs, MIN_PAUSE_MS), this.#signal)
       }
     } catch {
       // Stopped.
@@ -98,7 +102,7 @@ export class Adoptions {
   }
 
   async #poll(): Promise<void> {
-    const { replicaStreams, clock } = this.#world
+    const { replicaStreams, clock } = this.#context
     const last = this.#own.owned?.writer.last ?? 0
     const askedMs = clock.now()
     let views: StreamView[]
@@ -107,7 +111,7 @@ export class Adoptions {
       await this.#clearLeftovers(views)
       await this.#takeBack(views)
     } catch {
-      this.#polls.failed()
+      this.#detector.failed()
       return
     }
     this.#own.poll(views, last)
@@ -117,15 +121,17 @@ export class Adoptions {
       this.#silent.clear()
       return
     }
-    const quiet = this.#polls.poll(
-      views.filter(({ home }) => !this.#isOurs(home)),
+    const quiet = this.#detector.poll(
+      views.filter(({ streamName }) => !this.#isOurs(streamName)),
       askedMs,
     )
-    const names = new Set(quiet.map(({ view }) => view.home))
-    for (const home of this.#silent.keys()) if (!names.has(home)) this.#silent.delete(home)
-    for (const home of quiet) {
-      const { view } = home
-      if (!this.#taking.has(view.home)) void this.#whileTaking(view, () => this.#consider(home))
+    const names = new Set(quiet.map(({ view }) => view.streamName))
+    for (const streamName of this.#silent.keys())
+      if (!names.has(streamName)) this.#silent.delete(streamName)
+    for (const stream of quiet) {
+      const { view } = stream
+      if (!this.#taking.has(view.streamName))
+        void this.#whileTaking(view, () => this.#consider(stream))
     }
   }
 
@@ -134,138 +140,160 @@ export class Adoptions {
     return untilAborted(request, this.#signal)
   }
 
-  #isOurs(home: string): boolean {
-    return home === this.#own.owned?.name || this.adopted.has(home)
+  #isOurs(streamName: string): boolean {
+    return streamName === this.#own.owned?.name || this.adopted.has(streamName)
   }
 
   /** Deletes an earlier process's folders, since their streams are restored again. Serves a folder whose stream was deleted. */
   async #clearLeftovers(views: readonly StreamView[]): Promise<void> {
     // Any stream's owner record may list a folder's stream as settled.
-    if (!views.every(({ isLed }) => isLed)) return
-    const { files, note } = this.#world
+    if (!views.every(({ hasLeader }) => hasLeader)) return
+    const { files, note } = this.#context
     for (; this.#leftovers.length > 0; this.#leftovers.pop()) {
-      const { name, home } = this.#leftovers.at(-1)!
+      const { name, streamName } = this.#leftovers.at(-1)!
       const folder = path.join(this.#options.folder, name)
-      const isElsewhere = this.#isOurs(home) || views.some((view) => view.home === home)
+      const isElsewhere =
+        this.#isOurs(streamName) || views.some((view) => view.streamName === streamName)
       const owner = isElsewhere ? undefined : ownerIn(files, folder)
-      if (owner === undefined || (await this.#response(this.#own.isSettled(home)))) {
+      if (owner === undefined || (await this.#response(this.#own.isSettled(streamName)))) {
         files.removeFolderLater(folder)
         continue
       }
-      note('error', `replica stream ${home} is gone: its pending messages are on this disk alone`)
-      const nodeId = Number.parseInt(home, 10)
-      this.#serve(folder, { home, nodeId, bytes: 0, owner, claim: undefined })
+      note(
+        'error',
+        `replica stream ${streamName} is gone: its pending messages are on this disk alone`,
+      )
+      const nodeId = Number.parseInt(streamName, 10)
+      this.#serve(folder, { streamName, nodeId, bytes: 0, owner, claim: undefined })
     }
   }
 
   /** Reclaims the streams that this node had adopted before its restart, without waiting for the failure detector. */
   async #takeBack(views: readonly StreamView[]): Promise<void> {
-    const unasked = (this.#unasked ??= new Set(views.map(({ home }) => home)))
+    const unasked = (this.#unasked ??= new Set(views.map(({ streamName }) => streamName)))
     for (const view of unasked.size === 0 ? [] : views) {
-      const { home, isLed } = view
+      const { streamName, hasLeader } = view
       // The owner of a leaderless stream cannot be read. It is checked in a later poll.
-      if (!isLed || !unasked.has(home)) continue
-      const isKnown = this.#isOurs(home) || this.#taking.has(home)
+      if (!hasLeader || !unasked.has(streamName)) continue
+      const isKnown = this.#isOurs(streamName) || this.#taking.has(streamName)
       const owner = isKnown
         ? undefined
-        : await this.#response(lastOwnerOf(this.#world.replicaStreams, home))
+        : await this.#response(lastOwnerOf(this.#context.replicaStreams, streamName))
       if (
         owner !== undefined &&
-        !owner.statement.isRetired &&
-        this.#own.hasKey(owner.statement.key)
+        !owner.ownerRecord.isRetired &&
+        this.#own.hasKey(owner.ownerRecord.key)
       ) {
         void this.#whileTaking(view, () => this.#take(view, owner))
       }
-      unasked.delete(home)
+      unasked.delete(streamName)
     }
   }
 
   /** Polling continues meanwhile, because NATS may respond slowly or never for one stream. */
-  async #whileTaking({ home }: StreamView, taking: () => Promise<void>): Promise<void> {
-    this.#taking.add(home)
+  async #whileTaking({ streamName }: StreamView, taking: () => Promise<void>): Promise<void> {
+    this.#taking.add(streamName)
     try {
       await taking()
     } catch (error) {
       if (this.#signal.aborted) return
-      this.#world.note(
+      this.#context.note(
         'warn',
-        `cannot adopt replica stream ${home} yet - ${(error as Error).message}`,
+        `cannot adopt replica stream ${streamName} yet - ${(error as Error).message}`,
       )
     } finally {
-      this.#taking.delete(home)
+      this.#taking.delete(streamName)
     }
   }
 
   /** Adopts a quiet stream if it is due and this node can serve it. */
   async #consider(quiet: QuietStream): Promise<void> {
     const { view } = quiet
-    const { home, bytes } = view
-    const now = this.#world.clock.now()
-    const known = this.#silent.get(home)
-    const owner = known?.owner ?? (await lastOwnerOf(this.#world.replicaStreams, home))
+    const { streamName, bytes } = view
+    const now = this.#context.clock.now()
+    const known = this.#silent.get(streamName)
+    const owner = known?.owner ?? (await lastOwnerOf(this.#context.replicaStreams, streamName))
     if (owner === undefined) {
-      if (view.last === 0 && quiet.leftMs === 0) await this.#removeEmpty(home)
+      if (view.last === 0 && quiet.leftMs === 0) await this.#removeEmpty(streamName)
       return
     }
     const sinceMs = known?.sinceMs ?? now
     const plan = this.#plan(quiet, owner, now - sinceMs)
     const { why } = plan
-    const { http, from: origin = http } = owner.statement
+    const { http, from: origin = http } = owner.ownerRecord
     const from = why === 'damaged' ? origin : http
-    this.#silent.set(home, { home, from, bytes, ...plan, sinceMs, owner })
-    if (why !== known?.why) this.#tell(view, owner, why)
+    this.#silent.set(streamName, { streamName, from, bytes, ...plan, sinceMs, owner })
+    if (why !== known?.why) this.#log(view, owner, why)
     if (why !== 'due') return
-    const isLast = this.#unreadable.has(home)
+    const isLast = this.#unreadable.has(streamName)
     const waitMs = isLast
       ? OTHERS_FIRST_MS
       : (this.adopted.size + this.#broker.random()) * WAIT_PER_STREAM_MS
-    await pause(this.#world.clock, waitMs, this.#signal)
+    await pause(this.#context.clock, waitMs, this.#signal)
     await this.#take(view, owner)
   }
 
   /** Deletes a stream whose node died before its first record. If that node is alive, its claim fails and it creates another. */
-  async #removeEmpty(home: string): Promise<void> {
-    const { replicaStreams, clock } = this.#world
-    const statement = this.#own.statement(NO_LEGACY)
-    const claim = await claimStream(replicaStreams, clock, home, 0, 1, statement, this.#signal)
-    if (claim !== undefined) await replicaStreams.delete(home)
+  async #removeEmpty(streamName: string): Promise<void> {
+    const { replicaStreams, clock } = this.#context
+    const ownerRecord = this.#own.ownerRecord(NO_INHERITED_STATE)
+    const claim = await claimStream(
+      replicaStreams,
+      clock,
+      streamName,
+      0,
+      1,
+      ownerRecord,
+      this.#signal,
+    )
+    if (claim !== undefined) await replicaStreams.delete(streamName)
   }
 
   /** @param quietMs how long it has been known to be quiet. */
   #plan(
     { view, leftMs }: QuietStream,
-    { statement }: LastOwner,
+    { ownerRecord }: LastOwner,
     quietMs: number,
   ): Pick<SilentStream, 'why' | 'dueMs'> {
-    if (statement.isRetired) return { why: 'damaged', dueMs: undefined }
-    const waitMs = (statement.waitMs ?? 0) - quietMs
+    if (ownerRecord.isRetired) return { why: 'damaged', dueMs: undefined }
+    const waitMs = (ownerRecord.waitMs ?? 0) - quietMs
     if (waitMs > 0) return { why: 'stopped', dueMs: Math.max(waitMs, leftMs) }
     if (leftMs > 0) return { why: 'quiet', dueMs: leftMs }
-    if (statement.format > FORMAT) return { why: 'needs a newer tsq', dueMs: undefined }
+    if (ownerRecord.format > FORMAT) return { why: 'needs a newer tsq', dueMs: undefined }
     const free = this.#options.freeBytes() ?? Infinity
     if (view.bytes > free) return { why: 'no room', dueMs: undefined }
     return { why: 'due', dueMs: 0 }
   }
 
-  #tell({ home, bytes }: StreamView, { statement }: LastOwner, why: SilentStream['why']): void {
-    const { note } = this.#world
+  #log(
+    { streamName, bytes }: StreamView,
+    { ownerRecord }: LastOwner,
+    why: SilentStream['why'],
+  ): void {
+    const { note } = this.#context
     const seconds = Math.round(this.#options.adoptAfterMs / 1_000)
     const size = `${(bytes / 1024 ** 2).toFixed(1)} MiB`
-    const whose = `${statement.node}'s replica stream ${home} (${size})`
-    if (why === 'due' && statement.waitMs !== undefined) {
-      note('info', `${statement.node} has stopped: adopting its replica stream ${home} (${size})`)
+    const whose = `${ownerRecord.node}'s replica stream ${streamName} (${size})`
+    if (why === 'due' && ownerRecord.waitMs !== undefined) {
+      note(
+        'info',
+        `${ownerRecord.node} has stopped: adopting its replica stream ${streamName} (${size})`,
+      )
     } else if (why === 'due') {
       note(
         'warn',
-        `${statement.node} has been silent for ${seconds} s: adopting its replica stream ${home} (${size})`,
+        `${ownerRecord.node} has been silent for ${seconds} s: adopting its replica stream ${streamName} (${size})`,
       )
     } else if (why === 'stopped') {
       note(
         'info',
-        `${statement.node} has stopped and may come back: its replica stream is left alone for now`,
+        `${ownerRecord.node} has stopped and may come back: its replica stream is left alone for now`,
       )
     } else if (why === 'damaged') {
-      note('warn', `replica stream ${home} (${size}) has lost records and is kept for inspection`)
+      note(
+        'warn',
+        `replica stream ${streamName} (${size}) has lost records and is kept for inspection`,
+      )
     } else if (why === 'no room') {
       note('error', `no room on this disk for ${whose}`)
     } else if (why === 'needs a newer tsq') {
@@ -274,50 +302,50 @@ export class Adoptions {
   }
 
   async #take(view: StreamView, owner: LastOwner): Promise<void> {
-    const { replicaStreams, clock } = this.#world
-    const { home, last } = view
-    const from = owner.statement.from ?? owner.statement.http
-    const previous = withAdoption(owner.statement, home, view.isWhole ? last : 0)
-    const statement = { ...this.#own.statement(previous), from }
+    const { replicaStreams, clock } = this.#context
+    const { streamName, last } = view
+    const from = owner.ownerRecord.from ?? owner.ownerRecord.http
+    const previous = withAdoption(owner.ownerRecord, streamName, view.isContiguous ? last : 0)
+    const ownerRecord = { ...this.#own.ownerRecord(previous), from }
     const claim = await claimStream(
       replicaStreams,
       clock,
-      home,
+      streamName,
       last,
       owner.term + 1,
-      statement,
+      ownerRecord,
       this.#signal,
     )
     // The owner is alive, or another node was faster.
     if (claim === undefined) return
-    this.#silent.delete(home)
-    this.#world.metrics.adoptions += 1
+    this.#silent.delete(streamName)
+    this.#context.metrics.adoptions += 1
     // Each term gets its own folder, because that of an earlier term may still be being deleted.
-    const folder = path.join(this.#options.folder, `${home}-${claim.term.number}`)
+    const folder = path.join(this.#options.folder, `${streamName}-${claim.term.number}`)
     const { nodeId, bytes } = view
-    this.#serve(folder, { home, nodeId, bytes, owner: previous, claim })
+    this.#serve(folder, { streamName, nodeId, bytes, owner: previous, claim })
   }
 
   #serve(folder: string, taken: TakenStream): void {
-    const { home } = taken
+    const { streamName } = taken
     const adopted = new AdoptedStream(
       this.#own,
       this.#broker,
-      this.#world,
+      this.#context,
       folder,
       taken,
       this.#signal,
     )
-    this.adopted.set(home, adopted)
+    this.adopted.set(streamName, adopted)
     adopted.onGone = (why) => {
-      this.adopted.delete(home)
-      if (why === 'unreadable') this.#unreadable.add(home)
-      if (why === 'settled') this.settled.add(adopted, this.#world.clock.now())
+      this.adopted.delete(streamName)
+      if (why === 'unreadable') this.#unreadable.add(streamName)
+      if (why === 'settled') this.settled.add(adopted, this.#context.clock.now())
     }
   }
 
   /** Ends all terms on shutdown. The topics must be closed. */
   async stop(waitMs: number): Promise<void> {
-    await Promise.all([...this.adopted.values()].map((home) => home.stop(waitMs)))
+    await Promise.all([...this.adopted.values()].map((stream) => stream.stop(waitMs)))
   }
 }

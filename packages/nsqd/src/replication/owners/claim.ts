@@ -2,18 +2,18 @@ import { randomBytes } from 'node:crypto'
 
 import type { Clock } from '@tsq/broker'
 
-import { Chain, StreamLost } from '../stream/chain.ts'
+import { FencedAppender, StreamLost } from '../stream/fenced-appender.ts'
 import type { Term } from '../stream/writer.ts'
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
-import { encodeOwnerRecord, type OwnerStatement } from './owner.ts'
+import { encodeOwnerRecord, type OwnerRecord } from './owner-record.ts'
 import { ENTRY, RecordBuffer, WRITER_BYTES } from '../record/record.ts'
 
-const STATEMENT_BYTES = 64 * 1024
+const OWNER_RECORD_BYTES = 64 * 1024
 
 /** The result of a successful claim. */
 export interface Claim {
-  readonly home: string
-  readonly chain: Chain
+  readonly streamName: string
+  readonly appender: FencedAppender
   readonly term: Term
   /** The owner record that starts the term, and its number. */
   readonly record: Buffer
@@ -31,22 +31,22 @@ export interface Claim {
 export async function claimStream(
   replicaStreams: Pick<ReplicaStreams, 'stream'>,
   clock: Clock,
-  home: string,
+  streamName: string,
   last: number,
   term: number,
-  statement: OwnerStatement,
+  ownerRecord: OwnerRecord,
   signal: AbortSignal,
 ): Promise<Claim | undefined> {
   signal.throwIfAborted()
   const writer = randomBytes(WRITER_BYTES)
-  const chain = new Chain(replicaStreams.stream(home), clock, last)
-  const buffer = new RecordBuffer(STATEMENT_BYTES)
-  buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(statement)], false)
+  const appender = new FencedAppender(replicaStreams.stream(streamName), clock, last)
+  const buffer = new RecordBuffer(OWNER_RECORD_BYTES)
+  buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(ownerRecord)], false)
   const record = buffer.finish(term, writer)
-  const giveUp = (): void => chain.close()
+  const giveUp = (): void => appender.close()
   signal.addEventListener('abort', giveUp)
   try {
-    await chain.write(record, true)
+    await appender.write(record, true)
   } catch (error) {
     signal.throwIfAborted()
     if (error instanceof StreamLost) return undefined
@@ -55,5 +55,5 @@ export async function claimStream(
     signal.removeEventListener('abort', giveUp)
   }
   signal.throwIfAborted()
-  return { home, chain, term: { number: term, writer }, record, number: chain.last }
+  return { streamName, appender, term: { number: term, writer }, record, number: appender.last }
 }

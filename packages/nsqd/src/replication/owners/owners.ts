@@ -1,5 +1,5 @@
 import { type ReplicaStreams, StreamGone } from '../stream/replica-streams.ts'
-import { type OwnerStatement, readStatement } from './owner.ts'
+import { type OwnerRecord, decodeOwnerRecord } from './owner-record.ts'
 import { readRecord } from '../record/record.ts'
 
 const MAX_POLLS = 10
@@ -8,21 +8,21 @@ export interface LastOwner {
   /** The number of the owner record. */
   readonly number: number
   readonly term: number
-  readonly statement: OwnerStatement
+  readonly ownerRecord: OwnerRecord
 }
 
 /** The last owner of a stream; undefined if it never had one or has been deleted. */
 export async function lastOwnerOf(
   replicaStreams: ReplicaStreams,
-  home: string,
+  streamName: string,
 ): Promise<LastOwner | undefined> {
-  const stored = await replicaStreams.lastOwner(home).catch((error: unknown) => {
+  const stored = await replicaStreams.lastOwner(streamName).catch((error: unknown) => {
     if (error instanceof StreamGone) return undefined
     throw error
   })
   const record = stored && readRecord(stored.record)
-  const statement = record?.entries[0] && readStatement(record.entries[0].body)
-  return statement && { number: stored!.number, term: record.term, statement }
+  const ownerRecord = record?.entries[0] && decodeOwnerRecord(record.entries[0].body)
+  return ownerRecord && { number: stored!.number, term: record.term, ownerRecord }
 }
 
 /**
@@ -33,12 +33,12 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwn
   let names = await ledStreams(replicaStreams)
   for (let polls = 0; polls < MAX_POLLS; polls++) {
     const owners: LastOwner[] = []
-    for (const home of names) {
-      const owner = await lastOwnerOf(replicaStreams, home)
+    for (const streamName of names) {
+      const owner = await lastOwnerOf(replicaStreams, streamName)
       if (owner !== undefined) owners.push(owner)
     }
     const now = await ledStreams(replicaStreams)
-    if (names.every((home) => now.includes(home))) return owners
+    if (names.every((streamName) => now.includes(streamName))) return owners
     names = now
   }
   throw new Error('the list of replica streams keeps changing')
@@ -47,9 +47,9 @@ export async function allOwners(replicaStreams: ReplicaStreams): Promise<LastOwn
 /** The names of all streams. @throws if one has no leader, because its owner cannot be read then. */
 async function ledStreams(replicaStreams: ReplicaStreams): Promise<string[]> {
   const views = await replicaStreams.list()
-  const silent = views.find(({ isLed }) => !isLed)
-  if (silent === undefined) return views.map(({ home }) => home)
+  const silent = views.find(({ hasLeader }) => !hasLeader)
+  if (silent === undefined) return views.map(({ streamName }) => streamName)
   throw new Error(
-    `stream TSQ_${silent.home} has no leader: two of the three NATS servers that have it must be up`,
+    `stream TSQ_${silent.streamName} has no leader: two of the three NATS servers that have it must be up`,
   )
 }

@@ -1,22 +1,24 @@
 import type { AdoptedStream } from '../stats.ts'
 
 /** How long a settled stream stays in `/stats`. */
-const KEPT_MS = 3_600_000
-const MAX_KEPT = 20
+const RETENTION_MS = 3_600_000
+const MAX_LISTED = 20
 
 /** Adopted streams that have been fully delivered, newest first. */
 export class SettledStreams {
-  #replicaStreams: readonly { readonly atMs: number; readonly home: AdoptedStream }[] = []
+  #settled: readonly { readonly atMs: number; readonly stream: AdoptedStream }[] = []
 
-  add({ home, from, messageCount, bytes }: AdoptedStream, nowMs: number): void {
-    const settled = { home, from, messageCount, bytes, readBytes: bytes, depth: 0 }
-    this.#replicaStreams = [
-      { atMs: nowMs, home: { ...settled, state: 'settled' } as const },
-      ...this.#replicaStreams,
-    ].slice(0, MAX_KEPT)
+  add({ streamName, from, messageCount, bytes }: AdoptedStream, nowMs: number): void {
+    const settled = { streamName, from, messageCount, bytes, readBytes: bytes, depth: 0 }
+    this.#settled = [
+      { atMs: nowMs, stream: { ...settled, state: 'settled' } as const },
+      ...this.#settled,
+    ].slice(0, MAX_LISTED)
   }
 
   list(nowMs: number): AdoptedStream[] {
-    return this.#replicaStreams.filter(({ atMs }) => nowMs - atMs < KEPT_MS).map(({ home }) => home)
+    return this.#settled
+      .filter(({ atMs }) => nowMs - atMs < RETENTION_MS)
+      .map(({ stream }) => stream)
   }
 }

@@ -10,8 +10,8 @@ import {
   readBatchHeader,
 } from '@tsq/broker'
 
-import { EntryJoiner, type WholeEntry } from '../record/entries.ts'
-import { ENTRY, type HomeRecord } from '../record/record.ts'
+import { EntryJoiner, type CompleteEntry } from '../record/entries.ts'
+import { ENTRY, type StreamRecord } from '../record/record.ts'
 
 /** Receives the messages of a stream while it is read. */
 export interface BatchSink {
@@ -76,11 +76,11 @@ export class Contents {
   }
 
   /** Must be called in record order. */
-  take(number: number, record: HomeRecord): void {
+  take(number: number, record: StreamRecord): void {
     for (const entry of this.#joiner.take(number, record)) this.#takeEntry(entry)
   }
 
-  #takeEntry({ kind, topic, body }: WholeEntry): void {
+  #takeEntry({ kind, topic, body }: CompleteEntry): void {
     switch (kind) {
       case ENTRY.batch:
         this.#takeBatch(topic, body)

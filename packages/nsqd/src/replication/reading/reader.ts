@@ -3,18 +3,18 @@ import path from 'node:path'
 import { HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
 
 import { Contents } from './contents.ts'
-import { type FedRecord, Feed, type FeedWorld } from './feed.ts'
+import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
 import { RestoredTopics } from './restored-topics.ts'
 import { completeTopics, makeTopics } from './read-topics.ts'
 
-export interface ReaderWorld extends FeedWorld {
+export interface ReaderContext extends FetcherContext {
   readonly files: LogFiles
 }
 
 /** Observes the records that are read, for example to index them. */
 export interface ReadingWatcher {
   /** Called in record order. */
-  read(record: FedRecord): void
+  read(record: FetchedRecord): void
   /** Reading restarts from the first remaining record. */
   clear(): void
   /** Called after the last record and before any topic is changed. Throwing cancels the changes. */
@@ -37,38 +37,43 @@ interface Progress {
  * The methods retry NATS without a timeout. They throw {@link StreamGone}, file system errors or the abort reason.
  */
 export class StreamReader {
-  readonly #home: string
-  readonly #world: ReaderWorld
+  readonly #streamName: string
+  readonly #context: ReaderContext
   readonly #watcher: ReadingWatcher
   readonly #signal: AbortSignal
-  readonly #feed: Feed
+  readonly #fetcher: RecordFetcher
   #progress: Progress | undefined
 
-  constructor(home: string, world: ReaderWorld, watcher: ReadingWatcher, signal: AbortSignal) {
-    this.#home = home
-    this.#world = world
+  constructor(
+    streamName: string,
+    context: ReaderContext,
+    watcher: ReadingWatcher,
+    signal: AbortSignal,
+  ) {
+    this.#streamName = streamName
+    this.#context = context
     this.#watcher = watcher
     this.#signal = signal
-    this.#feed = new Feed(world, home, signal)
+    this.#fetcher = new RecordFetcher(context, streamName, signal)
   }
 
   /** Bytes read so far. */
   get bytes(): number {
-    return this.#feed.bytes
+    return this.#fetcher.bytes
   }
 
   /** Ranges of records (end exclusive) that were not purged but are missing from every server. */
   get lost(): readonly (readonly [from: number, to: number])[] {
-    return this.#feed.lost.ranges()
+    return this.#fetcher.lost.ranges()
   }
 
   /** Logs and counts {@link lost}. Returns whether there are any. */
   reportLost(metrics: { lostRecords: number }): boolean {
     for (const [from, to] of this.lost) {
       metrics.lostRecords += to - from
-      this.#world.note?.(
+      this.#context.note?.(
         'error',
-        `records ${from}-${to - 1} of replica stream ${this.#home} are lost`,
+        `records ${from}-${to - 1} of replica stream ${this.#streamName} are lost`,
       )
     }
     return this.lost.length > 0
@@ -86,7 +91,7 @@ export class StreamReader {
    * @param end the record to stop at, exclusive.
    */
   async readInto(folder: string, end: number): Promise<void> {
-    const { files } = this.#world
+    const { files } = this.#context
     await this.#read(path.dirname(folder), 1, end, async (contents, topics, slicer, scratch) => {
       const whole = path.join(scratch, 'whole')
       await makeTopics(path.join(whole, 'topics'), contents, topics, files, slicer)
@@ -104,7 +109,7 @@ export class StreamReader {
    * @returns the problems found in the topics.
    */
   complete(folder: string, from: number, end: number): Promise<readonly string[]> {
-    const { files } = this.#world
+    const { files } = this.#context
     const root = path.join(folder, 'topics')
     return this.#read(root, from, end, (contents, topics, slicer) =>
       completeTopics(root, contents, topics, files, slicer),
@@ -137,17 +142,17 @@ export class StreamReader {
   #begin(parent: string, next: number): Progress {
     if (this.#progress !== undefined) return this.#progress
     const scratch = this.#unusedFolder(parent)
-    const topics = new RestoredTopics(scratch, this.#world)
-    const slicer = new TimeSlicer(this.#world.clock, this.#signal)
+    const topics = new RestoredTopics(scratch, this.#context)
+    const slicer = new TimeSlicer(this.#context.clock, this.#signal)
     return (this.#progress = { scratch, topics, contents: new Contents(topics), slicer, next })
   }
 
   async #readUpTo(progress: Progress, end: number): Promise<void> {
     const { contents, topics, slicer, scratch } = progress
     // Created first, because the logs may fill the disk.
-    this.#world.files.makeFolder(path.join(scratch, 'whole', 'topics'))
-    for await (const found of this.#feed.read(progress.next, end)) {
-      if (found === 'anew') {
+    this.#context.files.makeFolder(path.join(scratch, 'whole', 'topics'))
+    for await (const found of this.#fetcher.read(progress.next, end)) {
+      if (found === 'restart') {
         contents.clear()
         this.#watcher.clear()
         continue
@@ -164,15 +169,15 @@ export class StreamReader {
   close(): void {
     if (this.#progress === undefined) return
     this.#progress.topics.close()
-    this.#world.files.removeFolderLater(this.#progress.scratch)
+    this.#context.files.removeFolderLater(this.#progress.scratch)
     this.#progress = undefined
   }
 
   /** The folder of an earlier attempt may still be being deleted. */
   #unusedFolder(parent: string): string {
-    const used = this.#world.files.list(parent)
+    const used = this.#context.files.list(parent)
     let number = 0
-    while (used.includes(`${HALF_MADE}${this.#home}-${number}`)) number += 1
-    return path.join(parent, `${HALF_MADE}${this.#home}-${number}`)
+    while (used.includes(`${HALF_MADE}${this.#streamName}-${number}`)) number += 1
+    return path.join(parent, `${HALF_MADE}${this.#streamName}-${number}`)
   }
 }

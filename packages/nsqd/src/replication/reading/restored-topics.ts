@@ -27,9 +27,9 @@ export class RestoredTopics implements BatchSink {
   #made = 0
 
   /** @param folder a scratch folder for the logs. */
-  constructor(folder: string, world: { files: LogFiles; clock: Clock }) {
+  constructor(folder: string, context: { files: LogFiles; clock: Clock }) {
     this.#folder = folder
-    this.#context = draftContext({ ...world, maxBytesPerFile: SEGMENT_BYTES })
+    this.#context = draftContext({ ...context, maxBytesPerFile: SEGMENT_BYTES })
   }
 
   /** Whether a topic has messages. */

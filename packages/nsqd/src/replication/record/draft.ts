@@ -42,8 +42,8 @@ export class Draft {
   }
 
   /** Calls back once the record is acknowledged. */
-  whenAcked(tell: () => void): void {
-    this.#waiting.push(tell)
+  whenAcked(notify: () => void): void {
+    this.#waiting.push(notify)
   }
 
   /** Notifies the waiters and resets the draft. */
@@ -51,7 +51,7 @@ export class Draft {
     for (const { copy, end } of this.#marks) copy.acked(end)
     const waiting = this.#waiting
     this.clear()
-    for (const tell of waiting) tell()
+    for (const notify of waiting) notify()
   }
 
   clear(): void {

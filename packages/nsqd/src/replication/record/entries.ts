@@ -1,6 +1,6 @@
 import { isValidName } from '@tsq/protocol'
 
-import type { Entry, HomeRecord } from './record.ts'
+import type { Entry, StreamRecord } from './record.ts'
 
 interface Unfinished {
   /** The record in which it begins. */
@@ -10,7 +10,7 @@ interface Unfinished {
 }
 
 /** An entry reassembled from its fragments. */
-export interface WholeEntry {
+export interface CompleteEntry {
   /** May be one that this version does not know. */
   readonly kind: number
   readonly topic: number
@@ -28,12 +28,12 @@ export interface WholeEntry {
  */
 export class EntryJoiner {
   readonly #unfinished = new Map<string, Unfinished>()
-  readonly #keptBytes: number
+  readonly #prefixBytes: number
   #term = 0
 
-  /** @param keptBytes how much of the start of a fragmented entry to keep. */
-  constructor(keptBytes = Infinity) {
-    this.#keptBytes = keptBytes
+  /** @param prefixBytes how much of the start of a fragmented entry to keep. */
+  constructor(prefixBytes = Infinity) {
+    this.#prefixBytes = prefixBytes
   }
 
   /** The first record with a fragment of an incomplete entry; Infinity if there is none. */
@@ -44,16 +44,16 @@ export class EntryJoiner {
   }
 
   /** The entries that end in this record, in order. Unfragmented bodies share the record's buffer. */
-  *take(number: number, record: HomeRecord): Iterable<WholeEntry> {
+  *take(number: number, record: StreamRecord): Iterable<CompleteEntry> {
     if (record.term !== this.#term) this.#unfinished.clear()
     this.#term = record.term
     for (const entry of record.entries) {
-      const whole = this.#join(number, entry)
-      if (whole !== undefined) yield whole
+      const complete = this.#join(number, entry)
+      if (complete !== undefined) yield complete
     }
   }
 
-  #join(number: number, { kind, topic, body, isMore }: Entry): WholeEntry | undefined {
+  #join(number: number, { kind, topic, body, isMore }: Entry): CompleteEntry | undefined {
     const key = `${kind} ${topic}`
     const begun = this.#unfinished.get(key)
     if (!isMore && begun === undefined) {
@@ -61,7 +61,7 @@ export class EntryJoiner {
     }
     const entry = begun ?? { begunIn: number, parts: [], bytes: 0 }
     // The record's buffer may be reused before the next fragment arrives.
-    const missing = Math.max(this.#keptBytes - entry.bytes, 0)
+    const missing = Math.max(this.#prefixBytes - entry.bytes, 0)
     entry.parts.push(Buffer.from(body.subarray(0, missing)))
     entry.bytes += body.length
     if (isMore) {

@@ -110,7 +110,7 @@ export class RecordBuffer {
 }
 
 /** A decoded record. The bodies share its buffer. */
-export interface HomeRecord {
+export interface StreamRecord {
   readonly term: number
   readonly writer: Buffer
   readonly entries: readonly Entry[]
@@ -132,7 +132,7 @@ export function isSameRecord(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /** Decodes a record; undefined if it is invalid or damaged. */
-export function readRecord(bytes: Buffer): HomeRecord | undefined {
+export function readRecord(bytes: Buffer): StreamRecord | undefined {
   if (bytes.length < RECORD_HEADER_BYTES || readUint32(bytes, 0) !== MAGIC) return undefined
   if (readUint32(bytes, CRC_OFFSET) !== crc32c(bytes.subarray(CHECKED_OFFSET))) return undefined
   if (bytes[CHECKED_OFFSET] !== VERSION) return undefined

@@ -2,8 +2,8 @@
 
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { Kept, KeptTopic } from '../compaction/kept.ts'
-import type { Ledger, TopicPlaces } from '../compaction/ledger.ts'
+import type { ReplicationSource, SourceTopic } from '../compaction/source.ts'
+import type { StreamIndex, TopicIndex } from '../compaction/stream-index.ts'
 
 /** The stream held every pending message of a topic below `end`, for these channels. */
 export interface TopicCoverage {
@@ -22,25 +22,27 @@ export interface Coverage {
 }
 
 /** Whether the stream holds all pending messages of a topic. It does not during the initial sync or a replay of local history. */
-export function isCovered(ledger: Ledger, topic: KeptTopic): boolean {
-  const places = ledger.topics.get(topic.epoch)
-  if (!ledger.hasAll || places?.state === undefined) return false
-  return ledger.missing(topic, places.end).length === 0
+export function isCovered(streamIndex: StreamIndex, topic: SourceTopic): boolean {
+  const topicIndex = streamIndex.topics.get(topic.epoch)
+  if (!streamIndex.hasAll || topicIndex?.state === undefined) return false
+  return streamIndex.missing(topic, topicIndex.end).length === 0
 }
 
-export function topicCoverage(name: string | undefined, places: TopicPlaces): TopicCoverage {
-  const channels = [...places.channels].map(([key, place]) => [key, place.channelEpoch] as const)
-  return { name, end: places.end, channels: new Map(channels) }
+export function topicCoverage(name: string | undefined, topicIndex: TopicIndex): TopicCoverage {
+  const channels = [...topicIndex.channels].map(
+    ([key, location]) => [key, location.channelEpoch] as const,
+  )
+  return { name, end: topicIndex.end, channels: new Map(channels) }
 }
 
 /** The current coverage of open topics. */
-export function coverageOf(ledger: Ledger, kept: Kept): Coverage {
+export function coverageOf(streamIndex: StreamIndex, source: ReplicationSource): Coverage {
   const topics = new Map<number, TopicCoverage>()
-  for (const topic of kept.topics()) {
-    if (!isCovered(ledger, topic)) continue
-    topics.set(topic.epoch, topicCoverage(topic.name, ledger.topics.get(topic.epoch)!))
+  for (const topic of source.topics()) {
+    if (!isCovered(streamIndex, topic)) continue
+    topics.set(topic.epoch, topicCoverage(topic.name, streamIndex.topics.get(topic.epoch)!))
   }
-  return { topics, lastRecord: ledger.last }
+  return { topics, lastRecord: streamIndex.last }
 }
 
 /**

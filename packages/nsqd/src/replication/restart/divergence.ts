@@ -1,9 +1,9 @@
 import type { ClosedTopic } from '@tsq/broker'
 
-import type { SavedState } from '../stream/home-file.ts'
-import type { TopicPlaces } from '../compaction/ledger.ts'
+import type { SavedState } from '../stream/state-file.ts'
+import type { TopicIndex } from '../compaction/stream-index.ts'
 import type { Contents, TopicContents } from '../reading/contents.ts'
-import type { FedRecord } from '../reading/feed.ts'
+import type { FetchedRecord } from '../reading/record-fetcher.ts'
 import { channelEpochIn } from '../record/entries.ts'
 import { ENTRY } from '../record/record.ts'
 
@@ -38,7 +38,7 @@ export class DivergenceCheck {
   }
 
   /** Takes the records after the saved position, in order. */
-  checkRecord({ number, record: { term, entries } }: FedRecord): void {
+  checkRecord({ number, record: { term, entries } }: FetchedRecord): void {
     const kind = entries[0]?.kind
     // Older versions did not save the term.
     if (number <= this.#saved.coverage.lastRecord) this.#term = term
@@ -50,7 +50,7 @@ export class DivergenceCheck {
 
   /** @param tail the content of those records. */
   checkTopics(tail: Contents, local: Iterable<ClosedTopic>): void {
-    const known = this.#saved.ledger.topics
+    const known = this.#saved.streamIndex.topics
     const found = new Set<number>()
     for (const topic of local) {
       const { name, epoch } = topic.folder
@@ -69,7 +69,7 @@ export class DivergenceCheck {
   #metadataProblem(
     topic: ClosedTopic,
     remote: TopicContents | undefined,
-    known: TopicPlaces | undefined,
+    known: TopicIndex | undefined,
   ): string | undefined {
     if (remote === undefined) return undefined
     const { name, state } = topic.folder
@@ -81,8 +81,8 @@ export class DivergenceCheck {
     }
     for (const [channel, checkpoint] of remote.channels) {
       const epoch = channelEpochIn(checkpoint)
-      const place = known?.channels.get(channel)
-      if (place !== undefined && (place.channelEpoch ?? epoch) === epoch) continue
+      const location = known?.channels.get(channel)
+      if (location !== undefined && (location.channelEpoch ?? epoch) === epoch) continue
       if (!topic.checkpoints.has(channel)) return `has no channel ${channel} locally`
       const localEpoch = topic.checkpoints.get(channel)?.epoch ?? epoch
       if (localEpoch !== epoch) return `has another position for channel ${channel}`
@@ -93,10 +93,10 @@ export class DivergenceCheck {
   #logProblem(
     topic: ClosedTopic,
     hasTail: boolean,
-    known: TopicPlaces | undefined,
+    known: TopicIndex | undefined,
   ): string | undefined {
     let syncedEnd = 0
-    for (const { messages } of this.#saved.ledger.stretches) {
+    for (const { messages } of this.#saved.streamIndex.purgeRanges) {
       for (const { to } of messages.get(topic.folder.epoch)?.values() ?? [])
         syncedEnd = Math.max(syncedEnd, to)
     }

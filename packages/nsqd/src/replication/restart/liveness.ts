@@ -5,8 +5,8 @@ import { StartupError } from '@tsq/daemon'
 
 import type { ReplicaStreams } from '../stream/replica-streams.ts'
 import { lastOwnerOf } from '../owners/owners.ts'
-import type { OwnerStatement } from '../owners/owner.ts'
-import { pause } from '../persistence.ts'
+import type { OwnerRecord } from '../owners/owner-record.ts'
+import { pause } from '../retry.ts'
 
 /** A running owner writes at least every three seconds. */
 const SILENT_POLLS = 5
@@ -14,16 +14,16 @@ const POLL_MS = 1_000
 /** One record may be the last request of a dead process, arriving late. */
 const RECORDS_OF_A_LIVE_OWNER = 2
 
-interface World {
+interface Context {
   readonly replicaStreams: ReplicaStreams
   readonly clock: Clock
 }
 
 /** Whether the process that wrote an owner record still writes the stream. Takes up to 10 s if it may be connected. */
 export async function isOwnerRunning(
-  { replicaStreams, clock }: World,
-  home: string,
-  owner: OwnerStatement,
+  { replicaStreams, clock }: Context,
+  streamName: string,
+  owner: OwnerRecord,
   signal: AbortSignal,
 ): Promise<boolean> {
   if (owner.waitMs !== undefined) return false
@@ -32,16 +32,18 @@ export async function isOwnerRunning(
   let first: number | undefined
   let last: number | undefined
   for (let silent = 0; ; silent++) {
-    const view = (await replicaStreams.list()).find((candidate) => candidate.home === home)
+    const view = (await replicaStreams.list()).find(
+      (candidate) => candidate.streamName === streamName,
+    )
     if (view === undefined) return false
-    if (!view.isLed) throw new Error(`replica stream ${home} has no leader yet`)
+    if (!view.hasLeader) throw new Error(`replica stream ${streamName} has no leader yet`)
     if (view.last !== last) silent = 0
     if (silent === SILENT_POLLS) return false
     last = view.last
     first ??= last
     if (last - first >= RECORDS_OF_A_LIVE_OWNER) {
       // It may have been adopted, or shut down, in the meantime.
-      const now = (await lastOwnerOf(replicaStreams, home))?.statement
+      const now = (await lastOwnerOf(replicaStreams, streamName))?.ownerRecord
       return now?.key === owner.key && now.waitMs === undefined
     }
     await pause(clock, POLL_MS, signal)
@@ -50,17 +52,19 @@ export async function isOwnerRunning(
 
 /** @throws {StartupError} if a running node has this id. Their message ids would not be unique. */
 export async function checkNodeId(
-  world: World,
+  context: Context,
   nodeId: number,
   signal: AbortSignal,
 ): Promise<void> {
   const checked = new Set<string>()
-  for (const { home, isLed } of await world.replicaStreams.list()) {
+  for (const { streamName, hasLeader } of await context.replicaStreams.list()) {
     // No stream can be created until all have a leader, and this check is repeated with each attempt.
-    const owner = isLed ? (await lastOwnerOf(world.replicaStreams, home))?.statement : undefined
+    const owner = hasLeader
+      ? (await lastOwnerOf(context.replicaStreams, streamName))?.ownerRecord
+      : undefined
     if (owner?.nodeId !== nodeId || checked.has(owner.key)) continue
     checked.add(owner.key)
-    if (!(await isOwnerRunning(world, home, owner, signal))) continue
+    if (!(await isOwnerRunning(context, streamName, owner, signal))) continue
     throw new StartupError(
       `node id ${nodeId} is in use by ${owner.node}; give each node its own --node-id`,
     )

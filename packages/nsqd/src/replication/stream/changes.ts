@@ -1,7 +1,7 @@
 import type { Steps } from '@tsq/broker'
 
 import { channelHead } from '../record/entries.ts'
-import type { Kept, Outgoing } from '../compaction/kept.ts'
+import type { ReplicationSource, EntrySink } from '../compaction/source.ts'
 import { ENTRY } from '../record/record.ts'
 
 /** The topics and channels that must be rewritten. Holds only their names, and reads their state when it writes them. */
@@ -24,18 +24,18 @@ export class Changes {
   }
 
   /** Adds all topics with all their channels. */
-  addAll(kept: Kept): void {
-    for (const { epoch, channels } of kept.topics()) {
+  addAll(source: ReplicationSource): void {
+    for (const { epoch, channels } of source.topics()) {
       const added = this.addTopic(epoch)
       for (const name of channels) added.add(name)
     }
   }
 
   /** Writes all of them, including those added meanwhile. Deleted ones are written as deletions. */
-  *state(kept: Kept, outgoing: Outgoing): Steps<void> {
+  *writeAll(source: ReplicationSource, outgoing: EntrySink): Steps<void> {
     for (const [epoch, channels] of this.#topics) {
       this.#topics.delete(epoch)
-      const topic = kept.find(epoch)
+      const topic = source.find(epoch)
       if (topic === undefined) {
         outgoing.add(ENTRY.topicGone, epoch, [])
         continue
@@ -53,7 +53,7 @@ export class Changes {
         yield
       }
       // A topic that was deleted meanwhile has written its deletion, and this would bring it back.
-      if (kept.find(epoch) === undefined) continue
+      if (source.find(epoch) === undefined) continue
       const settings = topic.settings()
       if (settings !== undefined) outgoing.add(ENTRY.settings, epoch, [settings])
       // Written last, because it lists the channels: a listed channel without a checkpoint would start at the oldest message.

@@ -8,16 +8,16 @@ import {
 } from '@tsq/broker'
 
 import type { Claim } from '../owners/claim.ts'
-import { CopiedTopic } from './copied-topic.ts'
+import { ReplicatedTopic } from './replicated-topic.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
 import { LIMITS, type Limits } from '../compaction/due.ts'
 import { StreamWriter } from './writer.ts'
-import { HomeFile } from './home-file.ts'
+import { StreamStateFile } from './state-file.ts'
 import type { ReplicaStreams, StreamView } from './replica-streams.ts'
-import type { Kept } from '../compaction/kept.ts'
-import type { Ledger, Stretch } from '../compaction/ledger.ts'
+import type { ReplicationSource } from '../compaction/source.ts'
+import type { StreamIndex, PurgeRange } from '../compaction/stream-index.ts'
 import { Compactor } from '../compaction/compactor.ts'
-import type { OwnerStatement } from '../owners/owner.ts'
+import type { OwnerRecord } from '../owners/owner-record.ts'
 import { type Coverage, coverageOf } from '../restart/coverage.ts'
 import { InitialSync } from '../compaction/initial-sync.ts'
 
@@ -27,7 +27,7 @@ const REPORT_AGAIN_MS = 600_000
 const MAX_STOP_MS = 8_000
 
 /** What the streams of a node share. */
-export interface StreamWorld {
+export interface StreamContext {
   readonly replicaStreams: ReplicaStreams
   /** Set for the streams of shards, whose next owner appends to the same logs. */
   readonly role?: 'shard'
@@ -45,7 +45,7 @@ export interface StreamWorld {
 }
 
 /** Where `.home` is written, and its initial values. */
-export interface HomePlace {
+export interface StateFileOptions {
   /** The id of the data path. */
   readonly key: string
   /** `--replicated-topics` */
@@ -65,37 +65,37 @@ export class OwnedStream {
   isPreserved = false
   /** Called after each acknowledged record. */
   onRecord: (() => void) | undefined
-  readonly #world: StreamWorld
-  readonly #statement: () => OwnerStatement
+  readonly #context: StreamContext
+  readonly #ownerRecord: () => OwnerRecord
   readonly #slicer: TimeSlicer
   /** Records that were acknowledged before {@link begin} provided the index. */
   #early: [number: number, record: Buffer][] = []
-  #ledger: Ledger | undefined
-  #kept: Kept | undefined
+  #streamIndex: StreamIndex | undefined
+  #source: ReplicationSource | undefined
   #initialSync: InitialSync | undefined
-  #whole = Promise.resolve(false)
-  #file: HomeFile | undefined
+  #synced = Promise.resolve(false)
+  #file: StreamStateFile | undefined
   #compactor: Compactor | undefined
   /** The first record at the first poll. An earlier term may have purged part of the oldest purge range. */
   #first: number | undefined
   /** The last failure that was logged. */
-  #told = { message: '', ms: 0 }
+  #lastLogged = { message: '', ms: 0 }
   /** The bytes copied forward that the metrics already include. */
   #countedCopies = 0
 
   /** Starts the heartbeats. Metadata that must be read from the topics is written only after {@link begin}. */
-  constructor(world: StreamWorld, claim: Claim, statement: () => OwnerStatement) {
-    this.name = claim.home
-    this.#world = world
-    this.#statement = statement
-    this.#slicer = new TimeSlicer(world.clock)
+  constructor(context: StreamContext, claim: Claim, ownerRecord: () => OwnerRecord) {
+    this.name = claim.streamName
+    this.#context = context
+    this.#ownerRecord = ownerRecord
+    this.#slicer = new TimeSlicer(context.clock)
     this.writer = new StreamWriter(
-      world,
-      { ...claim, statement },
+      context,
+      { ...claim, ownerRecord },
       {
         onRecord: (number, record) => {
-          if (this.#ledger === undefined) this.#early.push([number, Buffer.from(record)])
-          else this.#ledger.add(number, record)
+          if (this.#streamIndex === undefined) this.#early.push([number, Buffer.from(record)])
+          else this.#streamIndex.add(number, record)
           this.#countCopies()
           this.#file?.refresh()
           this.onRecord?.()
@@ -117,11 +117,11 @@ export class OwnedStream {
 
   /** What the stream holds of the open topics. Call after {@link begin}. */
   coverage(): Coverage {
-    return coverageOf(this.#ledger!, this.#kept!)
+    return coverageOf(this.#streamIndex!, this.#source!)
   }
 
   get bytes(): number {
-    return this.#ledger?.bytes ?? 0
+    return this.#streamIndex?.bytes ?? 0
   }
 
   /** Bytes that exist only on this node's disk. */
@@ -131,7 +131,7 @@ export class OwnedStream {
 
   #countCopies(): void {
     const copied = this.#compactor?.copiedBytes ?? 0
-    this.#world.metrics.copiedForwardBytes += copied - this.#countedCopies
+    this.#context.metrics.copiedForwardBytes += copied - this.#countedCopies
     this.#countedCopies = copied
   }
 
@@ -143,28 +143,30 @@ export class OwnedStream {
    */
   isDamaged(view: StreamView | undefined, last: number): boolean {
     if (view === undefined) return true
-    if (!view.isLed) return false
+    if (!view.hasLeader) return false
     this.#first ??= Math.min(view.first, this.#purgeableEnd())
     const first = Math.max(this.#first, (this.#compactor?.purgedRecord ?? 0) + 1)
-    return !view.isWhole || view.last < last || view.first > first
+    return !view.isContiguous || view.last < last || view.first > first
   }
 
   /** Where an earlier term's purges may have ended. `.home` can predate them, above all on a full disk. */
   #purgeableEnd(): number {
-    if (this.#ledger === undefined) return Infinity
-    const { stretches } = this.#ledger
-    const needed = this.#ledger
-      .places()
+    if (this.#streamIndex === undefined) return Infinity
+    const { purgeRanges } = this.#streamIndex
+    const needed = this.#streamIndex
+      .locations()
       .reduce((min, { record }) => Math.min(min, record), Infinity)
-    const isNeeded = ({ last, messages }: Stretch): boolean =>
+    const isNeeded = ({ last, messages }: PurgeRange): boolean =>
       last >= needed ||
       [...messages].some(([epoch, ranges]) =>
-        [...ranges.values()].some(({ from, to }) => this.#kept!.find(epoch)?.hasPending(from, to)),
+        [...ranges.values()].some(({ from, to }) =>
+          this.#source!.find(epoch)?.hasPending(from, to),
+        ),
       )
-    let end = stretches[0]?.last ?? Infinity
-    for (const stretch of stretches) {
-      if (isNeeded(stretch)) break
-      end = stretch.last
+    let end = purgeRanges[0]?.last ?? Infinity
+    for (const purgeRange of purgeRanges) {
+      if (isNeeded(purgeRange)) break
+      end = purgeRange.last
     }
     return end + 1
   }
@@ -175,46 +177,46 @@ export class OwnedStream {
    */
   get isStuckFull(): boolean {
     if (
-      this.#world.replicaStreams.fullBecause?.(this.name) === undefined ||
+      this.#context.replicaStreams.fullBecause?.(this.name) === undefined ||
       !this.writer.isWaitingLong ||
-      this.#kept === undefined
+      this.#source === undefined
     )
       return false
     return (
       this.bytes > LIMITS.lastPurgeBytes &&
-      ![...this.#kept.topics()].some((topic) => topic.hasPending(1, topic.end))
+      ![...this.#source.topics()].some((topic) => topic.hasPending(1, topic.end))
     )
   }
 
   /** @param endAtStart the sequence number after the topic's last message in the stream. */
-  copyOf(epoch: number, events: CopyEvents, endAtStart = Infinity): CopiedTopic {
-    return new CopiedTopic(this.writer, epoch, events, endAtStart)
+  copyOf(epoch: number, events: CopyEvents, endAtStart = Infinity): ReplicatedTopic {
+    return new ReplicatedTopic(this.writer, epoch, events, endAtStart)
   }
 
   /**
    * Starts the initial sync and compaction. The topics must be open, and nothing may have been published yet.
    *
    * @param streamIndex has all records up to the claim.
-   * @param location undefined if the stream is restored in full at each start, and so needs no `.home`.
+   * @param options undefined if the stream is restored in full at each start, and so needs no `.home`.
    * @throws what the file system reports.
    */
-  begin(ledger: Ledger, kept: Kept, place?: HomePlace): void {
-    const { replicaStreams, clock, limits, role } = this.#world
-    for (const [number, record] of this.#early) ledger.add(number, record)
+  begin(streamIndex: StreamIndex, source: ReplicationSource, options?: StateFileOptions): void {
+    const { replicaStreams, clock, limits, role } = this.#context
+    for (const [number, record] of this.#early) streamIndex.add(number, record)
     this.#early = []
-    ledger.dropOriginals()
-    this.#ledger = ledger
-    this.#kept = kept
-    this.#initialSync = new InitialSync(kept, ledger, this.writer, this.#slicer)
-    this.#initialSync.stateNewChannels()
-    this.#file = place && this.#makeFile(ledger, kept, place)
+    streamIndex.dropOriginals()
+    this.#streamIndex = streamIndex
+    this.#source = source
+    this.#initialSync = new InitialSync(source, streamIndex, this.writer, this.#slicer)
+    this.#initialSync.writeNewChannels()
+    this.#file = options && this.#makeFile(streamIndex, source, options)
     this.#compactor = new Compactor(
       {
-        home: this.name,
-        restatesAll: role === 'shard',
+        streamName: this.name,
+        rewritesAll: role === 'shard',
         replicaStreams,
-        ledger,
-        kept,
+        streamIndex,
+        source,
         outgoing: this.writer,
         file: this.#file ?? { record: Infinity },
         clock,
@@ -224,32 +226,36 @@ export class OwnedStream {
       limits,
     )
     if (!this.isPreserved) this.#compactor.start()
-    if (role === 'shard' || this.#statement().from === undefined)
+    if (role === 'shard' || this.#ownerRecord().from === undefined)
       replicaStreams.reserveStorage?.(this.name)
-    this.#whole = this.#state(this.#initialSync)
+    this.#synced = this.#runInitialSync(this.#initialSync)
     void this.#catchUp()
   }
 
-  #makeFile(ledger: Ledger, kept: Kept, place: HomePlace): HomeFile {
-    const { files, clock, syncTimeoutMs } = this.#world
-    const { key, patterns, record, file } = place
-    const homeFile = new HomeFile(
-      { files, clock, file, syncTimeoutMs, kept, onFailure: this.#onFailure },
-      { home: this.name, key, patterns, term: this.writer.term, record, ledger },
+  #makeFile(
+    streamIndex: StreamIndex,
+    source: ReplicationSource,
+    options: StateFileOptions,
+  ): StreamStateFile {
+    const { files, clock, syncTimeoutMs } = this.#context
+    const { key, patterns, record, file } = options
+    const stateFile = new StreamStateFile(
+      { files, clock, file, syncTimeoutMs, source, onFailure: this.#onFailure },
+      { streamName: this.name, key, patterns, term: this.writer.term, record, streamIndex },
     )
-    homeFile.start()
-    return homeFile
+    stateFile.start()
+    return stateFile
   }
 
   /** Names the stream, because a node may own several. */
   readonly #note: Note = (level, text) =>
-    this.#world.note(level, `${this.#world.role ?? 'replica stream'} ${this.name}: ${text}`)
+    this.#context.note(level, `${this.#context.role ?? 'replica stream'} ${this.name}: ${text}`)
 
   readonly #onFailure = (error: unknown): void => {
     const { message } = error as Error
-    const now = this.#world.clock.now()
-    if (message === this.#told.message && now - this.#told.ms < REPORT_AGAIN_MS) return
-    this.#told = { message, ms: now }
+    const now = this.#context.clock.now()
+    if (message === this.#lastLogged.message && now - this.#lastLogged.ms < REPORT_AGAIN_MS) return
+    this.#lastLogged = { message, ms: now }
     this.#note('warn', `will try again - ${message}`)
   }
 
@@ -260,11 +266,11 @@ export class OwnedStream {
   }
 
   /** Resolves to true when the initial sync is complete; to false if some messages are unreadable or the term ends first. */
-  whole(): Promise<boolean> {
-    return this.#whole
+  synced(): Promise<boolean> {
+    return this.#synced
   }
 
-  async #state(initialSync: InitialSync): Promise<boolean> {
+  async #runInitialSync(initialSync: InitialSync): Promise<boolean> {
     const { withoutCopyBytes } = initialSync
     try {
       const hasAll = await initialSync.run()
@@ -287,8 +293,8 @@ export class OwnedStream {
     try {
       while (!this.writer.accept()) {
         // The topics are not open yet. `begin` calls this again.
-        if (this.#kept === undefined) return
-        await this.#slicer.run(this.writer.changes.state(this.#kept, this.writer))
+        if (this.#source === undefined) return
+        await this.#slicer.run(this.writer.changes.writeAll(this.#source, this.writer))
       }
     } catch (error) {
       this.#failed(error)
@@ -318,7 +324,7 @@ export class OwnedStream {
   async stop(waitMs: number): Promise<void> {
     this.#compactor?.stop()
     this.#slicer.stop()
-    const isWritten = await this.#written({ ...this.#statement(), waitMs })
+    const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs })
     this.writer.close()
     if (isWritten) this.#file?.stop()
     else this.#file?.abandon()
@@ -327,23 +333,23 @@ export class OwnedStream {
   /** Ends the term and leaves the stream in NATS for an operator. Waits for the quorum without a timeout. */
   async retire(): Promise<void> {
     // Older versions know only the delay.
-    const statement = {
-      ...this.#statement(),
+    const ownerRecord = {
+      ...this.#ownerRecord(),
       waitMs: Number.MAX_SAFE_INTEGER,
       isRetired: true,
     } as const
     this.onLost = undefined
-    await this.writer.end(statement).catch(() => undefined)
+    await this.writer.end(ownerRecord).catch(() => undefined)
     this.close()
   }
 
-  async #written(statement: OwnerStatement): Promise<boolean> {
-    const { clock, quorumTimeoutMs } = this.#world
+  async #written(ownerRecord: OwnerRecord): Promise<boolean> {
+    const { clock, quorumTimeoutMs } = this.#context
     let cancel: (() => void) | undefined
     const late = new Promise<boolean>((resolve) => {
       cancel = clock.after(Math.min(quorumTimeoutMs, MAX_STOP_MS), () => resolve(false))
     })
-    const written = this.writer.end(statement).then(
+    const written = this.writer.end(ownerRecord).then(
       () => true,
       () => false,
     )

@@ -8,7 +8,7 @@ export class StreamGone extends Error {
 
 /** What a listing reports about a stream. */
 export interface StreamView {
-  readonly home: string
+  readonly streamName: string
   /** The node that created it. */
   readonly nodeId: number
   /** The id of the data path that created it. */
@@ -18,9 +18,9 @@ export interface StreamView {
   readonly last: number
   readonly bytes: number
   /** Whether no record between `first` and `last` is missing. */
-  readonly isWhole: boolean
+  readonly isContiguous: boolean
   /** Whether NATS has a leader for it. Otherwise `last` is not up to date. */
-  readonly isLed: boolean
+  readonly hasLeader: boolean
 }
 
 export interface StoredRecord {
@@ -73,35 +73,35 @@ export interface RecordStream {
 export interface ReplicaStreams {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
-  fullBecause?(home: string): string | undefined
+  fullBecause?(streamName: string): string | undefined
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
   readonly error?: string
   /** As of the last `list`; undefined if that did not show the stream. */
-  replicasOf?(home: string): Replicas | undefined
+  replicasOf?(streamName: string): Replicas | undefined
   /** Sets storage aside for the records that precede a purge of this node's own stream, or of a shard's. */
-  reserveStorage?(home: string): void
+  reserveStorage?(streamName: string): void
   list(): Promise<StreamView[]>
   /** Creates an empty stream. Succeeds if it exists with the same key. */
-  create(home: string, nodeId: number, key: string): Promise<void>
+  create(streamName: string, nodeId: number, key: string): Promise<void>
   /** Does nothing if the stream does not exist. */
-  delete(home: string): Promise<void>
+  delete(streamName: string): Promise<void>
   /** Removes the records with numbers below `number`. */
-  purge(home: string, number: number): Promise<void>
+  purge(streamName: string, number: number): Promise<void>
   /** Where the records of a stream are written. */
-  stream(home: string): RecordStream
+  stream(streamName: string): RecordStream
   /** The latest owner record; undefined if there is none. @throws {StreamGone} */
-  lastOwner(home: string): Promise<StoredRecord | undefined>
+  lastOwner(streamName: string): Promise<StoredRecord | undefined>
   /**
    * Records from `from` on, ascending, up to 16 MiB or so at a time. Any replica may answer, so the newest may be missing, and
    * so may those that its disk has damaged.
    *
    * @throws {StreamGone}
    */
-  read(home: string, from: number): Promise<StoredRecord[]>
+  read(streamName: string, from: number): Promise<StoredRecord[]>
   /**
    * One record, intact, from whichever replica has it.
    *
    * @throws {StreamGone}, or while the available replicas lack it and another one is unavailable.
    */
-  recover(home: string, number: number): Promise<StoredRecord | Gap>
+  recover(streamName: string, number: number): Promise<StoredRecord | Gap>
 }

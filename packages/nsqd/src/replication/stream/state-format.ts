@@ -6,14 +6,14 @@
 
 import { crc32c } from '@node-rs/crc32'
 
-import type { Messages, Place } from '../compaction/ledger.ts'
+import type { Messages, RecordLocation } from '../compaction/stream-index.ts'
 import * as json from '../json-codec.ts'
 
 export const STATE_VERSION = 1
 
-export interface SavedHome {
+export interface SavedStream {
   readonly version: number
-  readonly home: string
+  readonly streamName: string
   readonly key: string
   readonly patterns?: string | undefined
   readonly term?: number | undefined
@@ -21,7 +21,7 @@ export interface SavedHome {
   readonly hasAll: boolean
   /** The last acknowledged record. Missing in files of older versions. */
   readonly last?: number
-  readonly owner: Place | undefined
+  readonly owner: RecordLocation | undefined
 }
 
 export interface SavedTopic {
@@ -30,18 +30,18 @@ export interface SavedTopic {
   /** Both are missing in files of older versions, where `hasAll` applies to every topic. */
   readonly name?: string | undefined
   readonly isCovered?: boolean
-  readonly state: Place | undefined
-  readonly settings?: Place | undefined
-  readonly channels: readonly (readonly [name: string, place: Place])[]
+  readonly state: RecordLocation | undefined
+  readonly settings?: RecordLocation | undefined
+  readonly channels: readonly (readonly [name: string, location: RecordLocation])[]
 }
 
-export interface SavedStretch {
+export interface SavedPurgeRange {
   readonly last: number
   readonly bytes: number
   readonly messages: readonly (readonly [epoch: number, ranges: readonly Messages[]])[]
 }
 
-const LOCATION = json.object<Place>({
+const LOCATION = json.object<RecordLocation>({
   record: ['record', json.number],
   bytes: ['bytes', json.number],
   channelEpoch: ['channelEpoch', json.optional(json.number)],
@@ -53,9 +53,9 @@ const MESSAGES = json.object<Messages>({
   bytes: ['bytes', json.number],
 })
 
-const STREAM = json.object<SavedHome>({
+const STREAM = json.object<SavedStream>({
   version: ['version', json.number],
-  home: ['home', json.string],
+  streamName: ['home', json.string],
   key: ['key', json.string],
   patterns: ['patterns', json.optional(json.string)],
   term: ['term', json.optional(json.number)],
@@ -75,7 +75,7 @@ const TOPIC = json.object<SavedTopic>({
   channels: ['channels', json.array(json.pair(json.string, LOCATION))],
 })
 
-const PURGE_RANGE = json.object<SavedStretch>({
+const PURGE_RANGE = json.object<SavedPurgeRange>({
   last: ['last', json.number],
   bytes: ['bytes', json.number],
   messages: ['messages', json.array(json.pair(json.number, json.array(MESSAGES)))],
@@ -85,12 +85,12 @@ export function topicLine(topic: SavedTopic): string {
   return json.stringify(TOPIC, topic)
 }
 
-export function purgeRangeLine(stretch: SavedStretch): string {
-  return json.stringify(PURGE_RANGE, stretch)
+export function purgeRangeLine(purgeRange: SavedPurgeRange): string {
+  return json.stringify(PURGE_RANGE, purgeRange)
 }
 
 /** @param lines from {@link topicLine}, followed by those from {@link purgeRangeLine}. */
-export function encodeStateFile(head: SavedHome, lines: readonly string[]): Buffer {
+export function encodeStateFile(head: SavedStream, lines: readonly string[]): Buffer {
   const text = `${[json.stringify(STREAM, head), ...lines].join('\n')}\n`
   return Buffer.from(`${text}${crc32c(text)}\n`)
 }
@@ -98,7 +98,7 @@ export function encodeStateFile(head: SavedHome, lines: readonly string[]): Buff
 /** Undefined if the file is damaged or has another version. */
 export function decodeStateFile(
   content: Buffer,
-): { head: SavedHome; lines: (SavedTopic | SavedStretch)[] } | undefined {
+): { head: SavedStream; lines: (SavedTopic | SavedPurgeRange)[] } | undefined {
   const texts = content.toString().trimEnd().split('\n')
   const crc = Number(texts.pop())
   if (crc !== crc32c(`${texts.join('\n')}\n`)) return undefined

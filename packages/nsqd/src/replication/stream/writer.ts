@@ -2,17 +2,17 @@
 
 import type { Clock, Pumper, Turn } from '@tsq/broker'
 
-import { type Chain, StreamLost } from './chain.ts'
+import { type FencedAppender, StreamLost } from './fenced-appender.ts'
 import { Changes } from './changes.ts'
 import { CheckpointSpacing } from './checkpoint-spacing.ts'
 import { GroupCommit } from './group-commit.ts'
 import type { ReplicaStreams } from './replica-streams.ts'
 import { Draft, type Mark } from '../record/draft.ts'
 import { channelNameIn } from '../record/entries.ts'
-import type { Outgoing } from '../compaction/kept.ts'
-import { encodeOwnerRecord, type OwnerStatement } from '../owners/owner.ts'
+import type { EntrySink } from '../compaction/source.ts'
+import { encodeOwnerRecord, type OwnerRecord } from '../owners/owner-record.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
-import { Parcels } from '../record/parcels.ts'
+import { FragmentQueue } from '../record/fragment-queue.ts'
 import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
 
 const POLL_MS = 1_000
@@ -20,11 +20,11 @@ const POLL_MS = 1_000
 const HEARTBEAT_MS = 3_000
 const SHARD_HEARTBEAT_MS = 1_000
 /** A missing acknowledgement is logged after this long. */
-const WORRY_MS = 5_000
+const WARN_AFTER_MS = 5_000
 /** With more waiting than this, publishes are refused. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
 /** The size of the pool of reusable drafts. */
-const KEPT_DRAFTS = 4
+const MAX_FREE_DRAFTS = 4
 
 /** One period of ownership. */
 export interface Term {
@@ -55,11 +55,11 @@ export interface WriterEvents {
  * next, so all topics share one round trip.
  *
  * ```
- *   entries ──► open draft ──► sealed drafts ──► chain ──► JetStream
- *         └───► parcels (too large for one go) ──┘
+ *   entries ──► open draft ──► sealed drafts ──► appender ──► JetStream
+ *         └───► fragment queue (large entries) ──┘
  * ```
  */
-export class StreamWriter implements Outgoing, Pumper {
+export class StreamWriter implements EntrySink, Pumper {
   isDirty = false
   /** The topics and channels to rewrite later: those that changed without a quorum, and those with a delayed checkpoint. */
   readonly changes = new Changes()
@@ -79,18 +79,18 @@ export class StreamWriter implements Outgoing, Pumper {
   readonly #quorumTimeoutMs: number
   readonly #events: WriterEvents
   readonly topics = new Set<WriterTopic>()
-  readonly #chain: Chain
+  readonly #appender: FencedAppender
   readonly #term: Term
-  readonly #statement: () => OwnerStatement
+  readonly #ownerRecord: () => OwnerRecord
   #open: Draft
   #sealed: Draft[] = []
   readonly #free: Draft[] = []
   readonly #partBytes: number
-  readonly #parcels: Parcels
+  readonly #fragments: FragmentQueue
   /** How many drafts have been sent. */
   #sent = 0
   #draftBytes = 0
-  #hadParcels = false
+  #hadFragments = false
   /** When the record in flight was first sent, on the broker's clock. */
   #writingSinceMs: number | undefined
   /** Why publishes are refused, as long as there is no quorum. */
@@ -104,7 +104,7 @@ export class StreamWriter implements Outgoing, Pumper {
 
   /** @param owner the claim that started the term. `ownerRecord` builds the current owner record for rewriting it. */
   constructor(
-    world: {
+    context: {
       clock: Clock
       turn: Turn
       replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error'>
@@ -115,27 +115,32 @@ export class StreamWriter implements Outgoing, Pumper {
       quorumTimeoutMs: number
       metrics: ReplicationMetrics
     },
-    owner: { home: string; chain: Chain; term: Term; statement: () => OwnerStatement },
+    owner: {
+      streamName: string
+      appender: FencedAppender
+      term: Term
+      ownerRecord: () => OwnerRecord
+    },
     events: WriterEvents,
   ) {
-    this.#clock = world.clock
-    this.#heartbeatMs = world.role === 'shard' ? SHARD_HEARTBEAT_MS : HEARTBEAT_MS
-    this.spacing = new CheckpointSpacing(world.clock)
-    this.#replicaStreams = world.replicaStreams
-    this.#name = owner.home
-    this.#groupCommit = new GroupCommit(world.clock, () => this.#wake())
-    this.#turn = world.turn
-    this.#metrics = world.metrics
-    this.#recordBytes = world.recordBytes
-    this.#quorumTimeoutMs = world.quorumTimeoutMs
-    this.#chain = owner.chain
+    this.#clock = context.clock
+    this.#heartbeatMs = context.role === 'shard' ? SHARD_HEARTBEAT_MS : HEARTBEAT_MS
+    this.spacing = new CheckpointSpacing(context.clock)
+    this.#replicaStreams = context.replicaStreams
+    this.#name = owner.streamName
+    this.#groupCommit = new GroupCommit(context.clock, () => this.#wake())
+    this.#turn = context.turn
+    this.#metrics = context.metrics
+    this.#recordBytes = context.recordBytes
+    this.#quorumTimeoutMs = context.quorumTimeoutMs
+    this.#appender = owner.appender
     this.#term = owner.term
-    this.#statement = owner.statement
+    this.#ownerRecord = owner.ownerRecord
     this.#events = events
-    this.#open = new Draft(world.recordBytes)
-    this.#partBytes = Math.min(world.partBytes ?? MAX_PART_BYTES, this.#open.record.room)
-    this.#parcels = new Parcels(this.#partBytes)
-    this.lastAckedMs = world.clock.now()
+    this.#open = new Draft(context.recordBytes)
+    this.#partBytes = Math.min(context.partBytes ?? MAX_PART_BYTES, this.#open.record.room)
+    this.#fragments = new FragmentQueue(this.#partBytes)
+    this.lastAckedMs = context.clock.now()
     this.#pollLater()
   }
 
@@ -145,12 +150,12 @@ export class StreamWriter implements Outgoing, Pumper {
 
   /** The number of the last record. */
   get last(): number {
-    return this.#chain.last
+    return this.#appender.last
   }
 
   /** Bytes that are not in the stream yet. */
   get waitingBytes(): number {
-    return this.#draftBytes + this.#parcels.bytes
+    return this.#draftBytes + this.#fragments.bytes
   }
 
   /** Whether an acknowledgement has been overdue for several seconds. */
@@ -191,12 +196,12 @@ export class StreamWriter implements Outgoing, Pumper {
     if (this.#isOver) return
     let bytes = 0
     for (const part of parts) bytes += part.length
-    if (bytes > this.#partBytes || this.#parcels.holdsBack(kind, topic)) {
+    if (bytes > this.#partBytes || this.#fragments.holdsBack(kind, topic)) {
       if (kind === ENTRY.channel && bytes > this.#partBytes) {
         this.spacing.sent(topic, channelNameIn(Buffer.from(parts[0]!))!, bytes)
       }
       const before = this.#sent + this.#sealed.length
-      this.#parcels.add(kind, topic, parts, mark, this.#open.isEmpty ? before : before + 1)
+      this.#fragments.add(kind, topic, parts, mark, this.#open.isEmpty ? before : before + 1)
     } else {
       if (this.#open.record.room < bytes) this.#seal()
       this.#open.add(kind, topic, parts, false, mark)
@@ -205,14 +210,14 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#wake()
   }
 
-  stateOwner(): void {
-    this.#addStatement(ENTRY.owner, this.#statement())
+  writeOwnerRecord(): void {
+    this.#addOwnerRecord(ENTRY.owner, this.#ownerRecord())
   }
 
   /** An owner record has its own subject, so it shares its record with no other entry. */
-  #addStatement(kind: EntryKind, statement: OwnerStatement): void {
+  #addOwnerRecord(kind: EntryKind, ownerRecord: OwnerRecord): void {
     if (!this.#open.isEmpty) this.#seal()
-    this.put(kind, 0, [encodeOwnerRecord(statement)], undefined)
+    this.put(kind, 0, [encodeOwnerRecord(ownerRecord)], undefined)
     this.#seal()
   }
 
@@ -223,14 +228,14 @@ export class StreamWriter implements Outgoing, Pumper {
         return
       }
       let left = 1
-      const tell = (): void => {
+      const notify = (): void => {
         left -= 1
         if (left > 0) return
         this.#waiting.delete(reject)
         resolve()
       }
-      left += this.#parcels.whenAcked(tell)
-      this.#open.whenAcked(tell)
+      left += this.#fragments.whenAcked(notify)
+      this.#open.whenAcked(notify)
       this.#waiting.add(reject)
       this.#wake()
     })
@@ -272,7 +277,7 @@ export class StreamWriter implements Outgoing, Pumper {
       this.#writingSinceMs = this.#clock.now()
       const record = draft.record.finish(this.#term.number, this.#term.writer)
       try {
-        await this.#chain.write(record)
+        await this.#appender.write(record)
       } catch (error) {
         this.#lose(error as Error)
         return
@@ -288,15 +293,15 @@ export class StreamWriter implements Outgoing, Pumper {
   #next(): Draft | undefined {
     if (this.#isOver) return undefined
     const hasDraft = this.#sealed.length > 0 || !this.#open.isEmpty
-    if (!this.#parcels.isEmpty && !(hasDraft && this.#hadParcels)) {
+    if (!this.#fragments.isEmpty && !(hasDraft && this.#hadFragments)) {
       const draft = this.#freshDraft()
-      this.#parcels.fill(draft, this.#sent)
+      this.#fragments.fill(draft, this.#sent)
       this.#draftBytes += draft.bytes
-      this.#hadParcels = true
+      this.#hadFragments = true
       if (!draft.isEmpty) return draft
       this.#free.push(draft)
     }
-    this.#hadParcels = false
+    this.#hadFragments = false
     if (!hasDraft) return undefined
     if (this.#sealed.length === 0) {
       if (this.#groupCommit.shouldWait(this.#draftBytes)) return undefined
@@ -317,7 +322,7 @@ export class StreamWriter implements Outgoing, Pumper {
     this.#draftBytes -= draft.bytes
     this.#events.onRecord(this.last, record)
     draft.acked()
-    if (this.#free.length < KEPT_DRAFTS) this.#free.push(draft)
+    if (this.#free.length < MAX_FREE_DRAFTS) this.#free.push(draft)
     if (this.#isWaitingLong) {
       this.#isWaitingLong = false
       this.#events.onNote('info', 'quorum restored')
@@ -348,7 +353,7 @@ export class StreamWriter implements Outgoing, Pumper {
       return
     }
     const waitedMs = now - this.#writingSinceMs
-    if (waitedMs >= WORRY_MS && !this.#isWaitingLong) {
+    if (waitedMs >= WARN_AFTER_MS && !this.#isWaitingLong) {
       this.#isWaitingLong = true
       const text = `no quorum for ${seconds(waitedMs)} s`
       this.#events.onNote('warn', this.#isAdopted ? text : `${text}: publishes wait`)
@@ -364,7 +369,7 @@ export class StreamWriter implements Outgoing, Pumper {
 
   /** Adopted topics take no publishes. */
   get #isAdopted(): boolean {
-    return this.#statement().from !== undefined
+    return this.#ownerRecord().from !== undefined
   }
 
   /** Accepts publishes again if there is a quorum. Returns false if {@link changes} must be written first. */
@@ -389,8 +394,8 @@ export class StreamWriter implements Outgoing, Pumper {
   }
 
   /** Writes the owner record of a graceful shutdown, and waits for everything that is queued. */
-  async end(statement: OwnerStatement): Promise<void> {
-    this.#addStatement(ENTRY.stopped, statement)
+  async end(ownerRecord: OwnerRecord): Promise<void> {
+    this.#addOwnerRecord(ENTRY.stopped, ownerRecord)
     await this.settled()
   }
 
@@ -398,7 +403,7 @@ export class StreamWriter implements Outgoing, Pumper {
   close(): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#chain.close()
+    this.#appender.close()
     this.#groupCommit.stop()
     this.#cancelPoll?.()
     this.#noQuorum = 'this node is starting a new replica stream'

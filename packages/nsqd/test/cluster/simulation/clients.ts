@@ -17,7 +17,7 @@ const RECONNECT_MS = 500
 const QUICK_MS = [1, 20, 300]
 const SLOW_MS = [300, 1_500, MSG_TIMEOUT_MS - 500]
 
-export interface ClientWorld {
+export interface ClientContext {
   readonly timeline: Timeline
   readonly random: Random
   readonly history: History
@@ -29,7 +29,7 @@ export interface ClientWorld {
 /** Pipelines a few messages on one connection. After an error or a timeout it repeats those with an id on another node. */
 export class Producer {
   isSending = true
-  readonly #world: ClientWorld
+  readonly #world: ClientContext
   readonly #name: string
   readonly #hasIds: boolean
   readonly #timeoutMs: number
@@ -37,7 +37,7 @@ export class Producer {
   #connection: Connection | undefined
   #heardMs = 0
 
-  constructor(world: ClientWorld, name: string, hasIds: boolean) {
+  constructor(world: ClientContext, name: string, hasIds: boolean) {
     this.#world = world
     this.#name = name
     this.#hasIds = hasIds
@@ -86,7 +86,7 @@ export class Producer {
 
 /** Stays subscribed on every node. */
 function subscribeEverywhere(
-  world: ClientWorld,
+  world: ClientContext,
   target: string,
   eventsFor: (node: SimulatedNode, send: (line: string) => void) => Partial<ConnectionEvents>,
 ): void {
@@ -104,7 +104,7 @@ function subscribeEverywhere(
 }
 
 /** @param onCreated called when the first SUB is answered. */
-export function consume(world: ClientWorld, channel: string, onCreated?: () => void): void {
+export function consume(world: ClientContext, channel: string, onCreated?: () => void): void {
   const { history, timeline, random } = world
   let created = onCreated
   subscribeEverywhere(world, `${TOPIC} ${channel}`, (node, send) => ({
@@ -135,7 +135,7 @@ export function consume(world: ClientWorld, channel: string, onCreated?: () => v
   }))
 }
 
-export function consumeDeadLetters(world: ClientWorld): void {
+export function consumeDeadLetters(world: ClientContext): void {
   subscribeEverywhere(world, `${TOPIC}.${FIRST_CHANNEL}.dead kept`, (_, send) => ({
     onMessage: (id, body) => {
       world.history.deadLetter(id, body)

@@ -4,9 +4,9 @@ import { Random } from '@tsq/testing'
 
 import type { Change } from '../../../src/cluster/catalog/changes.ts'
 import { allPartitions } from '../../../src/cluster/catalog/entry.ts'
-import { readStatement } from '../../../src/replication/owners/owner.ts'
+import { decodeOwnerRecord } from '../../../src/replication/owners/owner-record.ts'
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
-import { type ClientWorld, TOPIC } from './clients.ts'
+import { type ClientContext, TOPIC } from './clients.ts'
 import { Volume } from './disk.ts'
 import { History } from './history.ts'
 import { SimulatedNats } from './nats.ts'
@@ -14,7 +14,7 @@ import { type Flags, SimulatedNode } from './node.ts'
 import { Timeline } from './timeline.ts'
 
 /** Nodes, NATS and clients on one simulated clock, driven by one seed. */
-export class SimulatedCluster implements ClientWorld {
+export class SimulatedCluster implements ClientContext {
   readonly timeline = new Timeline()
   readonly history = new History()
   readonly random: Random
@@ -75,7 +75,7 @@ export class SimulatedCluster implements ClientWorld {
     for (let number = stream?.last ?? 0; number >= (stream?.first ?? 1); number--) {
       const record = stream!.records.get(number)!
       if (record[24] !== ENTRY.owner) continue
-      return readStatement(readRecord(record)!.entries[0]!.body)?.node
+      return decodeOwnerRecord(readRecord(record)!.entries[0]!.body)?.node
     }
     return undefined
   }

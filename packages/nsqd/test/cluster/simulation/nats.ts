@@ -91,17 +91,18 @@ export class Link implements Bus {
       presence: { id: 'any', mayBeConnected: async () => false },
       list: () => this.#call(() => replicaStreams.list()),
       create: (...args) => this.#call(() => replicaStreams.create(...args)),
-      delete: (home) => this.#call(() => replicaStreams.delete(home)),
+      delete: (streamName) => this.#call(() => replicaStreams.delete(streamName)),
       purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
-      lastOwner: (home) => this.#call(() => replicaStreams.lastOwner(home)),
+      lastOwner: (streamName) => this.#call(() => replicaStreams.lastOwner(streamName)),
       read: (...args) => this.#call(() => replicaStreams.read(...args)),
       recover: (...args) => this.#call(() => replicaStreams.recover(...args)),
-      stream: (home) => ({
+      stream: (streamName) => ({
         append: (record, last) => {
           const copy = Buffer.from(record)
-          return this.#call(() => replicaStreams.stream(home).append(copy, last))
+          return this.#call(() => replicaStreams.stream(streamName).append(copy, last))
         },
-        firstFrom: (number) => this.#call(() => replicaStreams.stream(home).firstFrom(number)),
+        firstFrom: (number) =>
+          this.#call(() => replicaStreams.stream(streamName).firstFrom(number)),
         reconnect: () => undefined,
       }),
     }

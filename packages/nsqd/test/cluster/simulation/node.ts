@@ -29,7 +29,7 @@ const LIMITS = {
   purgeBytes: 1_024,
   lastPurgeBytes: 512,
   unneededBytes: 2_048,
-  stretchBytes: 512,
+  purgeRangeBytes: 512,
   copiedBytes: 2_048,
   gapBytes: 64,
 }
@@ -56,7 +56,7 @@ export class SimulatedNode {
   hasFailed = false
   readonly #sessions: Sessions
 
-  /** @param onDefect told of what must never be logged. */
+  /** @param onDefect called for log lines that must never occur. */
   constructor(
     nats: SimulatedNats,
     nodeId: number,

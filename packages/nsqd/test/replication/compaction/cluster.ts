@@ -5,7 +5,7 @@ import type { StoredRecord, RecordStream } from '../../../src/replication/stream
 import { channelNameIn } from '../../../src/replication/record/entries.ts'
 import { ENTRY, readRecord, RECORD_HEADER_BYTES } from '../../../src/replication/record/record.ts'
 
-const ANSWER_MS = 2_000
+const RESPONSE_MS = 2_000
 
 /** What the network does to a request. */
 export type Fate = 'arrives' | 'is lost' | 'is not answered' | 'arrives twice' | 'is refused'
@@ -25,19 +25,19 @@ export class Cluster {
   last = 0
   purges = 0
   /** Records other than heartbeats. */
-  statements = 0
+  ownerRecords = 0
   /** If unset, everything arrives in order. */
   trouble: Random | undefined
   /** Receives a trace of the events. */
-  story: string[] | undefined
+  trace: string[] | undefined
   readonly #travelling: (() => void)[] = []
 
   append(record: Uint8Array, last: number): number | undefined {
     if (this.last !== last) return undefined
     this.last += 1
     this.records.set(this.last, record as Buffer)
-    if (record.length > RECORD_HEADER_BYTES) this.statements += 1
-    this.story?.push(`        ${this.last}: ${describe(record as Buffer)}`)
+    if (record.length > RECORD_HEADER_BYTES) this.ownerRecords += 1
+    this.trace?.push(`        ${this.last}: ${describe(record as Buffer)}`)
     return this.last
   }
 
@@ -49,7 +49,7 @@ export class Cluster {
 
   purge(number: number): void {
     this.purges += 1
-    this.story?.push(`        purged below ${number}`)
+    this.trace?.push(`        purged below ${number}`)
     for (; this.first < Math.min(number, this.last + 1); this.first++) {
       this.records.delete(this.first)
     }
@@ -64,19 +64,19 @@ export class Cluster {
   ask<T>(door: Door, serve: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       const fate = this.trouble?.weighted(FATES) ?? 'arrives'
-      const answer = (run: () => void): void => {
+      const response = (run: () => void): void => {
         this.#travelling.push(() => {
           if (!door.isClosed) run()
         })
       }
       if (fate === 'is lost') return
       if (fate === 'is refused') {
-        answer(() => reject(new Error('no responders')))
+        response(() => reject(new Error('no responders')))
         return
       }
       const arrive = (): void => {
         const served = serve()
-        if (fate !== 'is not answered') answer(() => resolve(served))
+        if (fate !== 'is not answered') response(() => resolve(served))
       }
       this.#travelling.push(arrive)
       if (fate === 'arrives twice') this.#travelling.push(arrive)
@@ -120,7 +120,7 @@ export class Door implements RecordStream {
 
   purge(number: number): Promise<void> {
     const late = new Promise<void>((_, reject) => {
-      this.#clock.after(ANSWER_MS, () => reject(new Error('no answer')))
+      this.#clock.after(RESPONSE_MS, () => reject(new Error('no answer')))
     })
     return Promise.race([this.#cluster.ask(this, () => this.#cluster.purge(number)), late])
   }

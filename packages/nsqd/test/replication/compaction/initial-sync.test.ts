@@ -3,13 +3,17 @@ import { test } from 'node:test'
 
 import { ManualClock, TimeSlicer } from '@tsq/broker'
 
-import type { Kept, KeptTopic, Outgoing } from '../../../src/replication/compaction/kept.ts'
-import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import type {
+  ReplicationSource,
+  SourceTopic,
+  EntrySink,
+} from '../../../src/replication/compaction/source.ts'
+import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
 import { InitialSync } from '../../../src/replication/compaction/initial-sync.ts'
-import { batchOf } from '../reading/made-entries.ts'
+import { batchOf } from '../reading/entry-builders.ts'
 
 /** Messages 1 to 3 are pending, and all later sequence numbers were skipped. */
-const TOPIC: KeptTopic = {
+const TOPIC: SourceTopic = {
   name: 't',
   epoch: 1,
   channels: [],
@@ -27,16 +31,16 @@ const TOPIC: KeptTopic = {
   batches: () => [batchOf(1, Array<Buffer>(3).fill(Buffer.alloc(10)))],
 }
 
-function stateTo(ledger: Ledger, topic: KeptTopic): Promise<boolean> {
-  const kept: Kept = { topics: () => [topic], find: () => topic }
-  const outgoing = { add: () => {}, stateOwner: () => {}, settled: async () => {} }
-  return new InitialSync(kept, ledger, outgoing, new TimeSlicer(new ManualClock())).run()
+function stateTo(streamIndex: StreamIndex, topic: SourceTopic): Promise<boolean> {
+  const source: ReplicationSource = { topics: () => [topic], find: () => topic }
+  const outgoing = { add: () => {}, writeOwnerRecord: () => {}, settled: async () => {} }
+  return new InitialSync(source, streamIndex, outgoing, new TimeSlicer(new ManualClock())).run()
 }
 
 test('sequence numbers skipped by an unclean shutdown are not scanned one by one', async () => {
   let polls = 0
   const read: [number, number][] = []
-  await stateTo(new Ledger(), {
+  await stateTo(new StreamIndex(), {
     ...TOPIC,
     hasPending: () => {
       polls++
@@ -53,18 +57,18 @@ test('sequence numbers skipped by an unclean shutdown are not scanned one by one
 
 // Otherwise an adopter would be assumed to have them, or another replica would be deleted.
 test('the initial sync is incomplete if some messages are unreadable on disk', async () => {
-  const ledger = new Ledger()
-  assert.equal(await stateTo(ledger, { ...TOPIC, batches: () => [] }), false)
-  assert.equal(ledger.hasAll, false)
-  assert.equal(await stateTo(ledger, TOPIC), true)
-  assert.equal(ledger.hasAll, true)
+  const streamIndex = new StreamIndex()
+  assert.equal(await stateTo(streamIndex, { ...TOPIC, batches: () => [] }), false)
+  assert.equal(streamIndex.hasAll, false)
+  assert.equal(await stateTo(streamIndex, TOPIC), true)
+  assert.equal(streamIndex.hasAll, true)
 })
 
 // It may have received the topic's backlog, which would be lost if the stream had only a later channel.
 test('a channel created just before a crash is written before another can be created', () => {
-  const ledger = new Ledger()
-  ledger.topics.set(1, { end: 1, state: undefined, settings: undefined, channels: new Map() })
-  const topic: KeptTopic = {
+  const streamIndex = new StreamIndex()
+  streamIndex.topics.set(1, { end: 1, state: undefined, settings: undefined, channels: new Map() })
+  const topic: SourceTopic = {
     ...TOPIC,
     channels: ['made'],
     *checkpoint(name) {
@@ -72,14 +76,19 @@ test('a channel created just before a crash is written before another can be cre
       return [Buffer.from(` of ${name}`)]
     },
   }
-  const stated: string[] = []
-  const outgoing: Outgoing = {
-    add: (kind, _, parts) => void stated.push(`${kind}: ${Buffer.concat(parts).toString()}`),
-    stateOwner: () => {},
+  const written: string[] = []
+  const outgoing: EntrySink = {
+    add: (kind, _, parts) => void written.push(`${kind}: ${Buffer.concat(parts).toString()}`),
+    writeOwnerRecord: () => {},
     settled: async () => {},
   }
-  const kept: Kept = { topics: () => [topic], find: () => topic }
-  new InitialSync(kept, ledger, outgoing, new TimeSlicer(new ManualClock())).stateNewChannels()
-  assert.equal(stated.length, 1)
-  assert.match(stated[0]!, /made of made$/)
+  const source: ReplicationSource = { topics: () => [topic], find: () => topic }
+  new InitialSync(
+    source,
+    streamIndex,
+    outgoing,
+    new TimeSlicer(new ManualClock()),
+  ).writeNewChannels()
+  assert.equal(written.length, 1)
+  assert.match(written[0]!, /made of made$/)
 })

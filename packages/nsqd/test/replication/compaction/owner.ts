@@ -1,16 +1,16 @@
 import { ManualClock, MemoryFiles, Turn } from '@tsq/broker'
 
-import { Chain } from '../../../src/replication/stream/chain.ts'
+import { FencedAppender } from '../../../src/replication/stream/fenced-appender.ts'
 import type { Limits } from '../../../src/replication/compaction/due.ts'
 import { channelHead } from '../../../src/replication/record/entries.ts'
 import { ReplicationMetrics } from '../../../src/replication/metrics.ts'
 import type { StreamWriter } from '../../../src/replication/stream/writer.ts'
 import type { ReplicaStreams } from '../../../src/replication/stream/replica-streams.ts'
-import type { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import type { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
 import { OwnedStream } from '../../../src/replication/stream/owned-stream.ts'
-import type { OwnerStatement } from '../../../src/replication/owners/owner.ts'
+import type { OwnerRecord } from '../../../src/replication/owners/owner-record.ts'
 import { ENTRY, type EntryKind, RecordBuffer } from '../../../src/replication/record/record.ts'
-import { breathe } from '../stream/chain.schedules.ts'
+import { breathe } from '../stream/fenced-appender.schedules.ts'
 import { Cluster, Door } from './cluster.ts'
 import {
   batchOfMessages,
@@ -19,15 +19,15 @@ import {
   ModelTopic,
   type ModelTopics,
 } from './topics.ts'
-import { Truth } from './truth.ts'
+import { Model } from './model.ts'
 
 /** Small enough that fragmentation, new purge ranges and copying forward occur within some dozens of messages. */
-export const STRETCH_BYTES = 1_500
+export const PURGE_RANGE_BYTES = 1_500
 export const LIMITS: Limits = {
   purgeBytes: 2_000,
   lastPurgeBytes: 1_500,
   unneededBytes: 3_000,
-  stretchBytes: STRETCH_BYTES,
+  purgeRangeBytes: PURGE_RANGE_BYTES,
   copiedBytes: 1_500,
   gapBytes: 0,
 }
@@ -44,7 +44,7 @@ const WRITER = Buffer.from('a-writer')
 export class Setting {
   readonly clock = new WorkingClock()
   readonly cluster = new Cluster()
-  readonly truth = new Truth()
+  readonly model = new Model()
   /** The current term of the stream. */
   term = 0
   readonly metrics = new ReplicationMetrics()
@@ -53,7 +53,7 @@ export class Setting {
   take(): number {
     this.term += 1
     const record = new RecordBuffer(RECORD_BYTES)
-    record.add(ENTRY.owner, 0, [Buffer.from(JSON.stringify(STATEMENT))], false)
+    record.add(ENTRY.owner, 0, [Buffer.from(JSON.stringify(OWNER_RECORD))], false)
     return this.cluster.append(record.finish(this.term, WRITER), this.cluster.last)!
   }
 
@@ -93,7 +93,7 @@ export class Owner {
   constructor(
     setting: Setting,
     topics: ModelTopics,
-    ledger: Ledger,
+    streamIndex: StreamIndex,
     disk?: { readonly files: MemoryFiles; readonly record: number },
   ) {
     const { cluster, clock, term, metrics } = setting
@@ -117,23 +117,23 @@ export class Owner {
     }
     const number = cluster.last
     const claim = {
-      home: 'home',
-      chain: new Chain(this.#door, clock, number),
+      streamName: 'stream',
+      appender: new FencedAppender(this.#door, clock, number),
       term: { number: term, writer: WRITER },
       record: cluster.records.get(number)!,
       number,
     }
-    this.#owned = new OwnedStream(world, claim, () => STATEMENT)
+    this.#owned = new OwnedStream(world, claim, () => OWNER_RECORD)
     this.#owned.onLost = () => (this.isOver = true)
-    const place = disk && { key: 'key', patterns: '*', record: disk.record, file: FILE }
-    this.#owned.begin(ledger, topics, place)
+    const location = disk && { key: 'key', patterns: '*', record: disk.record, file: FILE }
+    this.#owned.begin(streamIndex, topics, location)
   }
 
   get isWriting(): boolean {
-    return this.#home.waitingBytes > 0
+    return this.#writer.waitingBytes > 0
   }
 
-  get #home(): StreamWriter {
+  get #writer(): StreamWriter {
     return this.#owned.writer
   }
 
@@ -142,13 +142,13 @@ export class Owner {
     return this.term === this.#setting.term
   }
 
-  #tell(text: string): void {
-    this.#setting.cluster.story?.push(`${this.term}: ${text}`)
+  #log(text: string): void {
+    this.#setting.cluster.trace?.push(`${this.term}: ${text}`)
   }
 
   /** Ends the process. Its requests may still arrive. */
   kill(): void {
-    this.#tell('dies')
+    this.#log('dies')
     this.isOver = true
     this.#door.isClosed = true
     this.#owned.close()
@@ -157,113 +157,117 @@ export class Owner {
   // ---- Client and operator actions ------------------------------------------------------------------------------
 
   makeTopic(epoch: number): void {
-    this.#tell(`makes topic ${epoch}`)
+    this.#log(`makes topic ${epoch}`)
     const topic = new ModelTopic(`t${epoch}`, epoch)
     this.topics.byEpoch.set(epoch, topic)
     this.#saveState(
       topic,
-      this.#truly(({ truth }) => truth.make(epoch)),
+      this.#updateModel(({ model }) => model.make(epoch)),
     )
   }
 
   deleteTopic(topic: ModelTopic): void {
-    this.#tell(`deletes topic ${topic.epoch}`)
+    this.#log(`deletes topic ${topic.epoch}`)
     this.topics.byEpoch.delete(topic.epoch)
     topic.channelsByName.clear()
-    const tell = this.#truly(({ truth }) => truth.topics.get(topic.epoch)!.change(undefined))
-    this.#put(ENTRY.topicGone, topic, [], tell)
+    const onAck = this.#updateModel(({ model }) => model.topics.get(topic.epoch)!.change(undefined))
+    this.#put(ENTRY.topicGone, topic, [], onAck)
   }
 
   publish(topic: ModelTopic, count: number, bytes: number, dueMs: number): void {
-    this.#tell(`publishes ${count} of ${bytes} bytes to ${topic.epoch}, from ${topic.end} on`)
-    if (this.#home.refusal !== undefined) return
+    this.#log(`publishes ${count} of ${bytes} bytes to ${topic.epoch}, from ${topic.end} on`)
+    if (this.#writer.refusal !== undefined) return
     const from = topic.end
     const message: Message = { bytes, dueMs, writtenMs: this.#setting.clock.now() }
-    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).publish(from, from + count))
+    const onAck = this.#updateModel(({ model }) =>
+      model.topic(topic.epoch).publish(from, from + count),
+    )
     // An adopter reuses these sequence numbers. The messages are never delivered, so they are never finished.
-    if (tell !== undefined) topic.publish(count, message)
-    this.#put(ENTRY.batch, topic, [batchOfMessages(from, count, message)], tell)
+    if (onAck !== undefined) topic.publish(count, message)
+    this.#put(ENTRY.batch, topic, [batchOfMessages(from, count, message)], onAck)
   }
 
   makeChannel(topic: ModelTopic, name: string): void {
-    this.#tell(`makes channel ${topic.epoch}/${name}`)
+    this.#log(`makes channel ${topic.epoch}/${name}`)
     const channel = topic.channel(name)
-    const hasPending = (sequence: number): boolean => topic.owesTo(name, sequence)
-    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).make(name, hasPending))
-    this.#saveChannel(topic, channel, tell)
+    const hasPending = (sequence: number): boolean => topic.pendingFor(name, sequence)
+    const onAck = this.#updateModel(({ model }) => model.topic(topic.epoch).make(name, hasPending))
+    this.#saveChannel(topic, channel, onAck)
     channel.synced = channel.saved
     topic.hasUnnamedChannel = true
   }
 
   deleteChannel(topic: ModelTopic, { name }: ModelChannel): void {
-    this.#tell(`deletes channel ${topic.epoch}/${name}`)
+    this.#log(`deletes channel ${topic.epoch}/${name}`)
     topic.channelsByName.delete(name)
     this.#saveState(topic)
-    const tell = this.#truly(({ truth }) =>
-      truth.topic(topic.epoch).channel(name).change(undefined),
+    const onAck = this.#updateModel(({ model }) =>
+      model.topic(topic.epoch).channel(name).change(undefined),
     )
-    this.#put(ENTRY.channelGone, topic, [Buffer.from(name)], tell)
+    this.#put(ENTRY.channelGone, topic, [Buffer.from(name)], onAck)
     topic.deleteUnneeded()
   }
 
   setPaused(topic: ModelTopic, isPaused: boolean): void {
-    this.#tell(`${isPaused ? 'pauses' : 'unpauses'} topic ${topic.epoch}`)
+    this.#log(`${isPaused ? 'pauses' : 'unpauses'} topic ${topic.epoch}`)
     topic.setPaused(isPaused)
     this.#saveState(topic)
   }
 
   changeSettings(topic: ModelTopic): void {
     topic.set += 1
-    this.#tell(`sets topic ${topic.epoch} for the ${topic.set}. time`)
-    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).set.change(topic.set))
-    this.#put(ENTRY.settings, topic, [topic.settings()!], tell)
+    this.#log(`sets topic ${topic.epoch} for the ${topic.set}. time`)
+    const onAck = this.#updateModel(({ model }) => model.topic(topic.epoch).set.change(topic.set))
+    this.#put(ENTRY.settings, topic, [topic.settings()!], onAck)
   }
 
   emptyTopic(topic: ModelTopic): void {
-    this.#tell(`empties topic ${topic.epoch}`)
+    this.#log(`empties topic ${topic.epoch}`)
     const { released, end } = topic
     topic.empty()
-    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).empty(released, end))
-    this.#saveState(topic, tell)
+    const onAck = this.#updateModel(({ model }) => model.topic(topic.epoch).empty(released, end))
+    this.#saveState(topic, onAck)
     topic.deleteUnneeded()
   }
 
   emptyChannel(topic: ModelTopic, channel: ModelChannel): void {
-    this.#tell(`empties channel ${topic.epoch}/${channel.name}`)
+    this.#log(`empties channel ${topic.epoch}/${channel.name}`)
     topic.emptyChannel(channel)
-    this.#truly(({ truth }) => truth.topic(topic.epoch).emptyChannel(channel.name, topic.released))
+    this.#updateModel(({ model }) =>
+      model.topic(topic.epoch).emptyChannel(channel.name, topic.released),
+    )
     this.checkpoint(topic, channel)
     topic.deleteUnneeded()
   }
 
   finish(topic: ModelTopic, channel: ModelChannel, sequence: number): void {
-    this.#tell(`finishes ${topic.epoch}/${channel.name}/${sequence}`)
+    this.#log(`finishes ${topic.epoch}/${channel.name}/${sequence}`)
     channel.unsettled.delete(sequence)
-    this.#setting.truth.finish(topic.epoch, channel.name, sequence, this.isCurrent)
+    this.#setting.model.finish(topic.epoch, channel.name, sequence, this.isCurrent)
   }
 
   checkpoint(topic: ModelTopic, channel: ModelChannel): void {
-    this.#tell(`checkpoint of ${topic.epoch}/${channel.name}`)
-    const tell = this.#truly(({ truth }) => truth.topic(topic.epoch).state(channel.name))
-    this.#saveChannel(topic, channel, tell)
+    this.#log(`checkpoint of ${topic.epoch}/${channel.name}`)
+    const onAck = this.#updateModel(({ model }) => model.topic(topic.epoch).state(channel.name))
+    this.#saveChannel(topic, channel, onAck)
     if (topic.hasUnnamedChannel) this.#saveState(topic)
     topic.deleteUnneeded()
   }
 
   /** The size limit of an idle stream. */
-  get mostBytes(): number {
+  get maxBytes(): number {
     let needed = 0
-    let stated = 500
+    let metadataBytes = 500
     for (const topic of this.topics.topics()) {
-      stated += topic.state().length + (topic.settings()?.length ?? 0) + 50
+      metadataBytes += topic.state().length + (topic.settings()?.length ?? 0) + 50
       for (const { name } of topic.channelsByName.values()) {
-        stated += topic.channelsByName.get(name)!.encode().length + 50
+        metadataBytes += topic.channelsByName.get(name)!.encode().length + 50
       }
       for (const [sequence, { bytes }] of topic.log) {
         if (topic.hasPending(sequence, sequence + 1)) needed += bytes + MESSAGE_BYTES
       }
     }
-    return 2 * needed + 2 * stated + LIMITS.unneededBytes + LIMITS.purgeBytes
+    return 2 * needed + 2 * metadataBytes + LIMITS.unneededBytes + LIMITS.purgeBytes
   }
 
   checkpointAll(): void {
@@ -273,37 +277,40 @@ export class Owner {
   }
 
   /** Updates the model, unless this owner has been replaced and so can acknowledge nothing. */
-  #truly<T>(change: (setting: Setting) => T): T | undefined {
+  #updateModel<T>(change: (setting: Setting) => T): T | undefined {
     return this.isCurrent ? change(this.#setting) : undefined
   }
 
-  #saveState(topic: ModelTopic, tell = this.#truly(({ truth }) => truth.state(topic.epoch))): void {
-    this.#put(ENTRY.topic, topic, [topic.saveState()], tell)
+  #saveState(
+    topic: ModelTopic,
+    onAck = this.#updateModel(({ model }) => model.state(topic.epoch)),
+  ): void {
+    this.#put(ENTRY.topic, topic, [topic.saveState()], onAck)
   }
 
-  #saveChannel(topic: ModelTopic, channel: ModelChannel, tell?: () => void): void {
+  #saveChannel(topic: ModelTopic, channel: ModelChannel, onAck?: () => void): void {
     channel.saved = channel.encode()
-    this.#put(ENTRY.channel, topic, [channelHead(channel.name), channel.saved], tell)
+    this.#put(ENTRY.channel, topic, [channelHead(channel.name), channel.saved], onAck)
   }
 
   #put(
     kind: EntryKind,
     { epoch }: ModelTopic,
     parts: readonly Uint8Array[],
-    tell: (() => void) | undefined,
+    onAck: (() => void) | undefined,
   ): void {
-    const home = this.#home
-    if (!home.isRefusing || kind === ENTRY.batch) {
-      home.put(kind, epoch, parts, tell && { copy: { acked: tell }, end: 0 })
+    const writer = this.#writer
+    if (!writer.isRefusing || kind === ENTRY.batch) {
+      writer.put(kind, epoch, parts, onAck && { copy: { acked: onAck }, end: 0 })
       return
     }
-    const channels = home.changes.addTopic(epoch)
+    const channels = writer.changes.addTopic(epoch)
     for (const name of this.topics.find(epoch)?.channels ?? []) channels.add(name)
     if (kind === ENTRY.channelGone) channels.add(Buffer.from(parts[0]!).toString())
   }
 }
 
-export const STATEMENT: OwnerStatement = {
+export const OWNER_RECORD: OwnerRecord = {
   key: 'k',
   node: 'n',
   nodeId: 1,

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { breathe } from '../stream/chain.schedules.ts'
-import { readHomeFile } from '../../../src/replication/stream/home-file.ts'
+import { breathe } from '../stream/fenced-appender.schedules.ts'
+import { readStateFile } from '../../../src/replication/stream/state-file.ts'
 import { FILE, type Owner, Setting } from './owner.ts'
 import { Adoption, startAgain, startNew } from './starting.ts'
 import type { ModelChannel, ModelTopic } from './topics.ts'
@@ -14,7 +14,7 @@ const DEFERRED_MS = 1e9
 const PAUSES = 20
 
 /** One stream and its current owner. */
-class Story {
+class Scenario {
   readonly setting = new Setting()
   owner: Owner = startNew(this.setting)
 
@@ -54,14 +54,14 @@ class Story {
   }
 
   /** Delivers requests and responses. The clock advances only for a record that waits for a group commit. */
-  async deliver(most = Infinity): Promise<void> {
+  async deliver(max = Infinity): Promise<void> {
     const { cluster, clock } = this.setting
     let delivered = 0
-    for (let idle = 0; idle < PAUSES && delivered <= most; idle++) {
+    for (let idle = 0; idle < PAUSES && delivered <= max; idle++) {
       clock.run()
       await breathe()
       if (cluster.isStill && this.owner.isWriting) clock.advance(2)
-      if (cluster.isStill || delivered === most) continue
+      if (cluster.isStill || delivered === max) continue
       cluster.step()
       delivered += 1
       idle = 0
@@ -96,226 +96,226 @@ class Story {
 
 test('a large batch survives a purge of its first range while it is half sent', async () => {
   for (let parts = 1; parts < 16; parts++) {
-    const story = new Story()
+    const scenario = new Scenario()
     // An adopter has no `.home` that limits purges.
-    story.takeOver()
-    await story.traffic(1, 10)
-    await story.deliver()
-    story.publish(1, 10, 400)
-    await story.deliver(2 * parts)
-    story.setting.clock.advance(10_000)
-    await story.deliver()
-    assert.ok(story.setting.cluster.purges > 0)
-    story.takeOver()
+    scenario.takeOver()
+    await scenario.traffic(1, 10)
+    await scenario.deliver()
+    scenario.publish(1, 10, 400)
+    await scenario.deliver(2 * parts)
+    scenario.setting.clock.advance(10_000)
+    await scenario.deliver()
+    assert.ok(scenario.setting.cluster.purges > 0)
+    scenario.takeOver()
   }
 })
 
 test('a large batch that spans two purge ranges is kept', async () => {
   for (let before = 10; before < 20; before++) {
-    const story = new Story()
-    await story.traffic(1, before)
-    story.publish(1, 10, 400)
-    await story.traffic(2, 10)
-    await story.setting.calm(400)
-    assert.ok(story.setting.cluster.purges > 0)
-    story.takeOver()
+    const scenario = new Scenario()
+    await scenario.traffic(1, before)
+    scenario.publish(1, 10, 400)
+    await scenario.traffic(2, 10)
+    await scenario.setting.calm(400)
+    assert.ok(scenario.setting.cluster.purges > 0)
+    scenario.takeOver()
   }
 })
 
 test('a channel that is deleted while its checkpoint is half sent stays deleted', async () => {
-  const story = new Story()
-  story.publish(1, 40, 10, DEFERRED_MS)
-  const channel = story.channel(1, 'a')
-  await story.deliver(6)
-  story.owner.deleteChannel(story.topic(1), channel)
-  await story.deliver()
-  story.takeOver()
-  assert.deepEqual([...story.topic(1).channels], [])
+  const scenario = new Scenario()
+  scenario.publish(1, 40, 10, DEFERRED_MS)
+  const channel = scenario.channel(1, 'a')
+  await scenario.deliver(6)
+  scenario.owner.deleteChannel(scenario.topic(1), channel)
+  await scenario.deliver()
+  scenario.takeOver()
+  assert.deepEqual([...scenario.topic(1).channels], [])
 })
 
 test('deferred messages are not lost wherever the first checkpoint is fragmented', async () => {
   for (let steps = 0; steps < 30; steps++) {
-    const story = new Story()
-    story.publish(1, 40, 10, DEFERRED_MS)
-    await story.deliver()
-    story.channel(1, 'a')
-    story.owner.setPaused(story.topic(1), true)
-    await story.deliver(steps)
-    story.takeOver()
-    assert.ok(story.topic(1).hasPending(1, 2))
+    const scenario = new Scenario()
+    scenario.publish(1, 40, 10, DEFERRED_MS)
+    await scenario.deliver()
+    scenario.channel(1, 'a')
+    scenario.owner.setPaused(scenario.topic(1), true)
+    await scenario.deliver(steps)
+    scenario.takeOver()
+    assert.ok(scenario.topic(1).hasPending(1, 2))
   }
 })
 
 test('.home does not cover a batch that is half sent', async () => {
-  const story = new Story()
-  await story.traffic(1, 5)
-  await story.deliver()
-  const { cluster } = story.setting
+  const scenario = new Scenario()
+  await scenario.traffic(1, 5)
+  await scenario.deliver()
+  const { cluster } = scenario.setting
   const { last } = cluster
-  story.publish(1, 10, 400)
-  await story.deliver(4)
+  scenario.publish(1, 10, 400)
+  await scenario.deliver(4)
   assert.ok(cluster.last > last)
-  await story.wait(12)
-  const { record } = readHomeFile(story.owner.files!, FILE)!
+  await scenario.wait(12)
+  const { record } = readStateFile(scenario.owner.files!, FILE)!
   assert.ok(record > 1 && record <= last)
 })
 
 // ---- Metadata that exists only in the head ----------------------------------------------------------------------
 
 test('rewriting the state of a topic keeps its earlier messages', async () => {
-  const story = new Story()
-  story.topic(1)
-  await story.traffic(2, 8)
-  story.publish(1, 3, 100)
-  await story.traffic(2, 8)
-  await story.setting.calm(30)
-  assert.ok(story.setting.cluster.purges > 0)
-  story.takeOver()
-  assert.ok(story.topic(1).hasPending(3, 4))
+  const scenario = new Scenario()
+  scenario.topic(1)
+  await scenario.traffic(2, 8)
+  scenario.publish(1, 3, 100)
+  await scenario.traffic(2, 8)
+  await scenario.setting.calm(30)
+  assert.ok(scenario.setting.cluster.purges > 0)
+  scenario.takeOver()
+  assert.ok(scenario.topic(1).hasPending(3, 4))
 })
 
 test('messages that only a deleted channel needed are kept until the deletion is in the stream', async () => {
-  const story = new Story()
-  await story.traffic(1, 10)
-  const slow = story.channel(1, 'slow')
-  story.publish(1, 10, 400)
-  story.consume(1, 'busy')
-  await story.setting.calm(10)
-  story.owner.deleteChannel(story.topic(1), slow)
-  await story.wait(12)
-  story.takeOver()
-  await story.deliver()
-  story.takeOver()
+  const scenario = new Scenario()
+  await scenario.traffic(1, 10)
+  const slow = scenario.channel(1, 'slow')
+  scenario.publish(1, 10, 400)
+  scenario.consume(1, 'busy')
+  await scenario.setting.calm(10)
+  scenario.owner.deleteChannel(scenario.topic(1), slow)
+  await scenario.wait(12)
+  scenario.takeOver()
+  await scenario.deliver()
+  scenario.takeOver()
 })
 
 test('changes made just before a crash reach the stream after the restart', async () => {
-  const story = new Story()
-  story.channel(1, 'a')
-  await story.deliver()
-  story.channel(1, 'b')
-  story.channel(2, 'a')
-  story.startAgain(false)
-  const ends = [1, 2].map((epoch) => story.topic(epoch).end) as [number, number]
-  story.publish(1, 1, 10)
-  story.publish(2, 1, 10)
-  await story.deliver()
-  story.takeOver()
-  assert.ok(story.topic(1).owesTo('b', ends[0]))
-  assert.ok(story.topic(2).owesTo('a', ends[1]))
+  const scenario = new Scenario()
+  scenario.channel(1, 'a')
+  await scenario.deliver()
+  scenario.channel(1, 'b')
+  scenario.channel(2, 'a')
+  scenario.startAgain(false)
+  const ends = [1, 2].map((epoch) => scenario.topic(epoch).end) as [number, number]
+  scenario.publish(1, 1, 10)
+  scenario.publish(2, 1, 10)
+  await scenario.deliver()
+  scenario.takeOver()
+  assert.ok(scenario.topic(1).pendingFor('b', ends[0]))
+  assert.ok(scenario.topic(2).pendingFor('a', ends[1]))
 })
 
 test('a topic that is deleted during the initial sync stays deleted', async () => {
-  const story = new Story()
-  story.publish(1, 1, 10)
-  story.channel(1, 'a')
-  await story.deliver()
-  story.takeOver()
-  story.owner.deleteTopic(story.topic(1))
-  await story.deliver()
-  story.takeOver()
-  assert.equal(story.owner.topics.find(1), undefined)
+  const scenario = new Scenario()
+  scenario.publish(1, 1, 10)
+  scenario.channel(1, 'a')
+  await scenario.deliver()
+  scenario.takeOver()
+  scenario.owner.deleteTopic(scenario.topic(1))
+  await scenario.deliver()
+  scenario.takeOver()
+  assert.equal(scenario.owner.topics.find(1), undefined)
 })
 
 // ---- Copying forward --------------------------------------------------------------------------------------------
 
 test('a message is not purged before it is synced locally, even if it was copied forward', async () => {
-  const story = new Story()
-  const { clock } = story.setting
-  story.channel(1, 'busy')
-  await story.setting.calm(8)
+  const scenario = new Scenario()
+  const { clock } = scenario.setting
+  scenario.channel(1, 'busy')
+  await scenario.setting.calm(8)
   clock.advance(1_000)
-  await story.traffic(1, 30, [1, 30])
-  await story.deliver()
+  await scenario.traffic(1, 30, [1, 30])
+  await scenario.deliver()
   // A round begins.
   clock.advance(1_500)
-  await story.deliver()
-  story.startAgain(true)
-  assert.ok(story.topic(1).hasPending(1, 2))
+  await scenario.deliver()
+  scenario.startAgain(true)
+  assert.ok(scenario.topic(1).hasPending(1, 2))
 })
 
 test('a stream stays small while a few messages are held and many are finished', async () => {
-  const story = new Story()
+  const scenario = new Scenario()
   const held: number[] = []
   for (let round = 0; round < 20; round++) {
-    const { end } = story.topic(1)
+    const { end } = scenario.topic(1)
     held.push(end, end + 20)
-    await story.traffic(1, 40, held)
-    await story.setting.calm(400)
-    const { bytes } = story.setting.cluster
-    assert.ok(bytes <= story.owner.mostBytes, `${bytes} bytes in round ${round}`)
+    await scenario.traffic(1, 40, held)
+    await scenario.setting.calm(400)
+    const { bytes } = scenario.setting.cluster
+    assert.ok(bytes <= scenario.owner.maxBytes, `${bytes} bytes in round ${round}`)
   }
-  assert.ok(story.setting.metrics.copiedForwardBytes > 0)
-  story.takeOver()
+  assert.ok(scenario.setting.metrics.copiedForwardBytes > 0)
+  scenario.takeOver()
 })
 
 test('copying forward keeps few messages in the stream twice', async () => {
-  const story = new Story()
-  const { cluster } = story.setting
+  const scenario = new Scenario()
+  const { cluster } = scenario.setting
   const append = cluster.append.bind(cluster)
-  let mostBytes = 0
+  let maxBytes = 0
   cluster.append = (record, last) => {
     const number = append(record, last)
-    mostBytes = Math.max(mostBytes, cluster.bytes)
+    maxBytes = Math.max(maxBytes, cluster.bytes)
     return number
   }
-  story.channel(1, 'slow')
+  scenario.channel(1, 'slow')
   for (let i = 0; i < 50; i++) {
-    story.publish(1, 1, 400)
-    await story.deliver(1)
+    scenario.publish(1, 1, 400)
+    await scenario.deliver(1)
   }
-  await story.setting.calm(30)
+  await scenario.setting.calm(30)
   const neededBytes = cluster.bytes
   for (let i = 0; i < 10; i++) {
-    await story.traffic(2, 10)
-    await story.setting.calm(400)
+    await scenario.traffic(2, 10)
+    await scenario.setting.calm(400)
   }
-  assert.ok(mostBytes < 2.6 * neededBytes, `${mostBytes} bytes for ${neededBytes}`)
+  assert.ok(maxBytes < 2.6 * neededBytes, `${maxBytes} bytes for ${neededBytes}`)
 })
 
 test('a message that the local disk has lost stays in the stream', async () => {
-  const story = new Story()
-  const { cluster, metrics } = story.setting
-  await story.traffic(1, 30, [3, 10])
-  story.topic(1).unreadable.add(3)
-  await story.setting.calm(100)
+  const scenario = new Scenario()
+  const { cluster, metrics } = scenario.setting
+  await scenario.traffic(1, 30, [3, 10])
+  scenario.topic(1).unreadable.add(3)
+  await scenario.setting.calm(100)
   assert.equal(cluster.purges, 0)
   // Nothing is copied for a stream that cannot get smaller.
   const { copiedForwardBytes } = metrics
-  await story.traffic(1, 30, [3, 10])
-  await story.setting.calm(100)
+  await scenario.traffic(1, 30, [3, 10])
+  await scenario.setting.calm(100)
   assert.equal(metrics.copiedForwardBytes, copiedForwardBytes)
-  story.consume(1, 'busy')
-  await story.setting.calm(100)
-  assert.ok(cluster.bytes <= story.owner.mostBytes, `${cluster.bytes} bytes`)
+  scenario.consume(1, 'busy')
+  await scenario.setting.calm(100)
+  assert.ok(cluster.bytes <= scenario.owner.maxBytes, `${cluster.bytes} bytes`)
 })
 
 test('the next owner counts messages that were copied forward once', async () => {
-  const story = new Story()
+  const scenario = new Scenario()
   const held = Array.from({ length: 20 }, (_, i) => 1 + 5 * i)
-  await story.traffic(1, 100, held)
-  const { clock, cluster, metrics } = story.setting
+  await scenario.traffic(1, 100, held)
+  const { clock, cluster, metrics } = scenario.setting
   // The purges arrive too late, so the next owner finds every message twice.
   const purge = cluster.purge.bind(cluster)
   cluster.purge = () => undefined
   while (metrics.copiedForwardBytes < 400 * held.length) {
     if (cluster.isStill) clock.advance(1_000)
-    await story.deliver(1)
+    await scenario.deliver(1)
   }
-  story.takeOver()
+  scenario.takeOver()
   cluster.purge = purge
-  await story.setting.calm(600)
-  assert.ok(cluster.bytes <= story.owner.mostBytes, `${cluster.bytes} bytes`)
+  await scenario.setting.calm(600)
+  assert.ok(cluster.bytes <= scenario.owner.maxBytes, `${cluster.bytes} bytes`)
 })
 
 test('an idle stream with more metadata than the purge threshold is not rewritten', async () => {
-  const story = new Story()
-  for (let i = 0; i < 60; i++) story.channel(1, `channel-${i}`)
-  await story.setting.calm(60)
-  const { statements } = story.setting.cluster
-  await story.setting.calm(60)
-  assert.equal(story.setting.cluster.statements, statements)
+  const scenario = new Scenario()
+  for (let i = 0; i < 60; i++) scenario.channel(1, `channel-${i}`)
+  await scenario.setting.calm(60)
+  const { ownerRecords } = scenario.setting.cluster
+  await scenario.setting.calm(60)
+  assert.equal(scenario.setting.cluster.ownerRecords, ownerRecords)
   // A purge would free more than the threshold, but less than it would have to rewrite.
-  await story.traffic(2, 4)
-  await story.setting.calm(60)
-  assert.equal(story.setting.cluster.purges, 0)
+  await scenario.traffic(2, 4)
+  await scenario.setting.calm(60)
+  assert.equal(scenario.setting.cluster.purges, 0)
 })

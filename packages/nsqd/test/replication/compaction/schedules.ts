@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { breathe } from '../stream/chain.schedules.ts'
+import { breathe } from '../stream/fenced-appender.schedules.ts'
 import { type Owner, Setting } from './owner.ts'
-import { Adoption, readHome, startAgain, startNew } from './starting.ts'
+import { Adoption, readStream, startAgain, startNew } from './starting.ts'
 import type { ModelChannel, ModelTopic } from './topics.ts'
 
 const STEPS = 150
@@ -16,7 +16,7 @@ const CHANNELS = ['a', 'b', 'c']
 const HELD = 8
 /** A schedule ends with steps of ten seconds: this many without a data record, and at most this many in total. */
 const SILENT_TIMES = 4
-const MOST_TIMES = 100
+const MAX_TIMES = 100
 
 /** The local disk loses messages in one of this many schedules. */
 const DAMAGED = 5
@@ -39,9 +39,9 @@ class Schedule {
   #hasFailedCopying = false
 
   /** @param trace is filled with the events. */
-  constructor(seed: number, story?: string[]) {
+  constructor(seed: number, trace?: string[]) {
     this.#seed = seed
-    this.#setting.cluster.story = story
+    this.#setting.cluster.trace = trace
     this.#random = new Random(seed)
     this.#owner = startNew(this.#setting)
   }
@@ -87,7 +87,7 @@ class Schedule {
     else if (what < 0.985) this.#operate()
     else this.#fail()
     clock.run()
-    if (random.chance(0.05)) this.#setting.truth.check(readHome(this.#setting))
+    if (random.chance(0.05)) this.#setting.model.check(readStream(this.#setting))
   }
 
   #operate(): void {
@@ -179,30 +179,30 @@ class Schedule {
 
   /** Lets all pending work finish. The stream must then be small, and receive only heartbeats. */
   async #end(): Promise<void> {
-    const { cluster, truth } = this.#setting
+    const { cluster, model } = this.#setting
     cluster.trouble = undefined
     while (this.#adoption !== undefined) this.#read()
     this.#owner!.checkpointAll()
     // Heartbeats also fill a stream, so one more round may be due. The next one is then far off.
     for (let silent = 0, time = 0; silent < SILENT_TIMES; time++) {
-      assert.ok(time < MOST_TIMES, 'an idle home is written again and again')
-      const { statements } = cluster
+      assert.ok(time < MAX_TIMES, 'an idle stream keeps being rewritten')
+      const { ownerRecords } = cluster
       await this.#setting.calm(10)
-      silent = cluster.statements === statements ? silent + 1 : 0
+      silent = cluster.ownerRecords === ownerRecords ? silent + 1 : 0
     }
-    truth.settled()
-    truth.check(readHome(this.#setting))
-    const isSmall = cluster.bytes <= this.#owner!.mostBytes
-    assert.ok(isSmall || this.#hasDamage, `a home of ${cluster.bytes} bytes`)
+    model.settled()
+    model.check(readStream(this.#setting))
+    const isSmall = cluster.bytes <= this.#owner!.maxBytes
+    assert.ok(isSmall || this.#hasDamage, `a stream of ${cluster.bytes} bytes`)
   }
 }
 
 const ALL: readonly number[] = Array.from({ length: STEPS }, (_, step) => step)
 
 /** Returns the failure, if any. */
-async function play(seed: number, steps = ALL, story?: string[]): Promise<unknown> {
+async function play(seed: number, steps = ALL, trace?: string[]): Promise<unknown> {
   try {
-    await new Schedule(seed, story).play(steps)
+    await new Schedule(seed, trace).play(steps)
     return undefined
   } catch (error) {
     return error
@@ -233,9 +233,9 @@ if (process.argv[1] === import.meta.filename) {
   for (let i = 0; i < schedules; i++) {
     const error = await play(first + i)
     if (error === undefined) continue
-    const story: string[] = []
-    await play(first + i, await shorten(first + i, error), story)
-    console.error([`seed ${first + i}:`, ...story].join('\n  '))
+    const trace: string[] = []
+    await play(first + i, await shorten(first + i, error), trace)
+    console.error([`seed ${first + i}:`, ...trace].join('\n  '))
     throw error
   }
   console.log(JSON.stringify({ first, schedules, ...seen }))

@@ -1,19 +1,19 @@
 import { type BatchHeader, decodeCheckpoint, type MemoryFiles } from '@tsq/broker'
 
 import { Contents } from '../../../src/replication/reading/contents.ts'
-import { readHomeFile } from '../../../src/replication/stream/home-file.ts'
-import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { readStateFile } from '../../../src/replication/stream/state-file.ts'
+import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
 import { readRecord } from '../../../src/replication/record/record.ts'
 import { emptyDisk, HARSHEST_CUT } from '../disks.ts'
-import { FILE, Owner, type Setting, STRETCH_BYTES, SYNC_TIMEOUT_MS } from './owner.ts'
+import { FILE, Owner, type Setting, PURGE_RANGE_BYTES, SYNC_TIMEOUT_MS } from './owner.ts'
 import { type Message, ModelTopics, openTopic, ReadMessages } from './topics.ts'
 
 /** Starts a new node with a new stream. */
 export function startNew(setting: Setting): Owner {
-  const ledger = new Ledger(STRETCH_BYTES)
+  const streamIndex = new StreamIndex(PURGE_RANGE_BYTES)
   const number = setting.take()
-  ledger.add(number, setting.cluster.records.get(number)!)
-  return new Owner(setting, new ModelTopics(), ledger, {
+  streamIndex.add(number, setting.cluster.records.get(number)!)
+  return new Owner(setting, new ModelTopics(), streamIndex, {
     files: emptyDisk(setting.clock),
     record: number,
   })
@@ -24,7 +24,7 @@ export class Adoption {
   readonly term: number
   readonly #setting: Setting
   readonly #own: number
-  #ledger = new Ledger(STRETCH_BYTES)
+  #streamIndex = new StreamIndex(PURGE_RANGE_BYTES)
   readonly #messages = new ReadMessages()
   readonly #contents = new Contents(this.#messages)
   #next: number
@@ -42,12 +42,12 @@ export class Adoption {
     if (this.#next < cluster.first) {
       // A purge from the previous owner arrived late.
       this.#contents.clear()
-      this.#ledger = new Ledger(STRETCH_BYTES)
+      this.#streamIndex = new StreamIndex(PURGE_RANGE_BYTES)
       this.#next = cluster.first
     }
     for (let i = 0; i < count && this.#next <= this.#own; i++, this.#next++) {
       const record = cluster.records.get(this.#next)!
-      this.#ledger.add(this.#next, record)
+      this.#streamIndex.add(this.#next, record)
       this.#contents.take(this.#next, readRecord(record)!)
     }
     return this.#next > this.#own ? this.#open() : undefined
@@ -55,10 +55,10 @@ export class Adoption {
 
   #open(): Owner {
     const topics = topicsIn(this.#contents, this.#messages)
-    const { truth } = this.#setting
-    truth.check(topics)
-    truth.found(topics, true)
-    return new Owner(this.#setting, topics, this.#ledger)
+    const { model } = this.#setting
+    model.check(topics)
+    model.found(topics, true)
+    return new Owner(this.#setting, topics, this.#streamIndex)
   }
 }
 
@@ -75,7 +75,7 @@ export function topicsIn(contents: Contents, messages: ReadMessages): ModelTopic
   return topics
 }
 
-export function readHome({ cluster }: Setting): ModelTopics {
+export function readStream({ cluster }: Setting): ModelTopics {
   const messages = new ReadMessages()
   const contents = new Contents(messages)
   for (const [number, record] of cluster.records) contents.take(number, readRecord(record)!)
@@ -106,9 +106,9 @@ export function startAgain(
   disk: MemoryFiles,
   isPowerCut: boolean,
 ): Owner {
-  const { cluster, truth, clock } = setting
+  const { cluster, model, clock } = setting
   const files = isPowerCut ? disk.afterPowerCut(HARSHEST_CUT) : disk.clone()
-  const known = readHomeFile(files, FILE, new Ledger(STRETCH_BYTES))!
+  const known = readStateFile(files, FILE, new StreamIndex(PURGE_RANGE_BYTES))!
   const syncedMs = isPowerCut ? clock.now() - SYNC_TIMEOUT_MS : Infinity
   const logs = new Map<number, Map<number, Message>>()
   const ends = new Map<number, number>()
@@ -122,7 +122,7 @@ export function startAgain(
   const own = setting.take()
   for (let number = Math.max(known.record + 1, cluster.first); number <= own; number++) {
     const record = cluster.records.get(number)!
-    known.ledger.add(number, record)
+    known.streamIndex.add(number, record)
     contents.take(number, readRecord(record)!)
   }
   const topics = new ModelTopics()
@@ -139,9 +139,9 @@ export function startAgain(
     topic.skipTo(old.end + 1)
     topics.byEpoch.set(epoch, topic)
   }
-  truth.check(topics)
-  truth.found(topics, false)
-  return new Owner(setting, topics, known.ledger, { files, record: known.record })
+  model.check(topics)
+  model.found(topics, false)
+  return new Owner(setting, topics, known.streamIndex, { files, record: known.record })
 }
 
 /** A power cut may have left an old one on disk. */

@@ -14,8 +14,8 @@ import {
 import { frameBytesAt, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
 import type { BatchSink } from '../../../src/replication/reading/contents.ts'
-import type { Kept, KeptTopic } from '../../../src/replication/compaction/kept.ts'
-import { batchOf } from '../reading/made-entries.ts'
+import type { ReplicationSource, SourceTopic } from '../../../src/replication/compaction/source.ts'
+import { batchOf } from '../reading/entry-builders.ts'
 
 /** Messages per segment. */
 const SEGMENT = 4
@@ -56,8 +56,8 @@ export class ModelChannel {
       unsettled.push(sequence, dueMs, 1)
     }
     const { cursor, absorbed, isPaused } = this
-    const place = { cursor, absorbed, isPaused, epoch: 0 }
-    return Buffer.concat(encodeCheckpoint({ ...place, unsettled, dropped: [] }))
+    const location = { cursor, absorbed, isPaused, epoch: 0 }
+    return Buffer.concat(encodeCheckpoint({ ...location, unsettled, dropped: [] }))
   }
 
   restore(content: Buffer): void {
@@ -73,7 +73,7 @@ export class ModelChannel {
   }
 }
 
-export class ModelTopic implements KeptTopic {
+export class ModelTopic implements SourceTopic {
   readonly name: string
   readonly epoch: number
   isPaused = false
@@ -200,11 +200,11 @@ export class ModelTopic implements KeptTopic {
   // ---- The replication source -------------------------------------------------------------------------------------
 
   hasPending(from: number, to: number): boolean {
-    for (let sequence = from; sequence < to; sequence++) if (this.#isOwed(sequence)) return true
+    for (let sequence = from; sequence < to; sequence++) if (this.#isPending(sequence)) return true
     return false
   }
 
-  #isOwed(sequence: number): boolean {
+  #isPending(sequence: number): boolean {
     const message = this.log.get(sequence)
     if (message === undefined) return false
     if (this.channelsByName.size === 0) return sequence >= this.released
@@ -215,7 +215,7 @@ export class ModelTopic implements KeptTopic {
   }
 
   /** Whether a channel has yet to receive or finish it. */
-  owesTo(name: string, sequence: number): boolean {
+  pendingFor(name: string, sequence: number): boolean {
     const message = this.log.get(sequence)
     return (
       message !== undefined && this.channelsByName.get(name)?.hasPending(sequence, message) === true
@@ -335,7 +335,7 @@ export function openTopic({ state, set, channels, log }: TopicFiles): ModelTopic
 }
 
 /** The topics of one process. */
-export class ModelTopics implements Kept {
+export class ModelTopics implements ReplicationSource {
   readonly byEpoch = new Map<number, ModelTopic>()
 
   topics(): Iterable<ModelTopic> {

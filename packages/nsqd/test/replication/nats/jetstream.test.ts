@@ -3,15 +3,15 @@ import { test } from 'node:test'
 
 import { StreamGone } from '../../../src/replication/stream/replica-streams.ts'
 import {
-  type NatsAnswer,
+  type NatsResponse,
   type NatsRequests,
   parseResponse,
 } from '../../../src/replication/nats/api.ts'
 import { JetStreamReplicas } from '../../../src/replication/nats/jetstream.ts'
 
 /** Answers each request with the next of these. */
-function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []): NatsRequests {
-  const left = [...answers]
+function natsWith(responses: readonly object[], many: readonly NatsResponse[] = []): NatsRequests {
+  const left = [...responses]
   const request = () => Promise.resolve(Buffer.from(JSON.stringify(left.shift())))
   const call = async () => parseResponse(await request()) as never
   return {
@@ -24,8 +24,8 @@ function natsWith(answers: readonly object[], many: readonly NatsAnswer[] = []):
   }
 }
 
-function streamOf(home: string): object {
-  const config = { name: `TSQ_${home}`, metadata: { node_id: '7', key: 'k' } }
+function streamOf(streamName: string): object {
+  const config = { name: `TSQ_${streamName}`, metadata: { node_id: '7', key: 'k' } }
   return { config, state: { messages: 2, bytes: 100, first_seq: 4, last_seq: 5 } }
 }
 
@@ -35,20 +35,20 @@ test('a leaderless stream is listed as such, whatever state NATS reports for it'
   const replicaStreams = new JetStreamReplicas(
     natsWith([{ total: 4, limit: 256, streams, missing }]),
   )
-  const unknown = { key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
+  const unknown = { key: '', first: 1, last: 0, bytes: 0, isContiguous: true, hasLeader: false }
   assert.deepEqual(await replicaStreams.list(), [
     {
-      home: '7_well',
+      streamName: '7_well',
       nodeId: 7,
       key: 'k',
       first: 4,
       last: 5,
       bytes: 100,
-      isWhole: true,
-      isLed: true,
+      isContiguous: true,
+      hasLeader: true,
     },
-    { ...unknown, home: '7_offline', nodeId: 7 },
-    { ...unknown, home: '8_silent', nodeId: 8 },
+    { ...unknown, streamName: '7_offline', nodeId: 7 },
+    { ...unknown, streamName: '8_silent', nodeId: 8 },
   ])
 })
 

@@ -32,8 +32,8 @@ void test('publishes stop at three quarters of max_bytes, and resume a little be
 
 function poll(health: ReplicaHealth, ...peers: readonly Partial<PeerInfo>[]): unknown {
   const replicas = peers.map((peer, i) => ({ name: `n${i}`, current: true, active: 1e6, ...peer }))
-  health.update(new Map([['home', { replicas } as ClusterInfo]]))
-  return health.of('home')
+  health.update(new Map([['stream', { replicas } as ClusterInfo]]))
+  return health.of('stream')
 }
 
 void test('a replica counts as unavailable after two polls: offline, silent, far behind or removed', () => {
@@ -52,6 +52,6 @@ void test('a replica counts as unavailable after two polls: offline, silent, far
     assert.deepEqual(poll(health, {}), { available: 2, unavailable: [] })
     assert.deepEqual(poll(health, {}, {}), whole)
     health.update(new Map())
-    assert.equal(health.of('home'), undefined)
+    assert.equal(health.of('stream'), undefined)
   }
 })

@@ -34,12 +34,12 @@ test('the largest possible responses stay within the budget, and every read gets
   }
 })
 
-for (const [mbit, least, most] of [
+for (const [mbit, min, max] of [
   [10_000, 16, 16],
   [200, 5, 16],
   [10, 1, 1],
 ] as const) {
-  test(`at ${mbit} Mbit/s batches settle at ${least} to ${most} MiB`, async () => {
+  test(`at ${mbit} Mbit/s batches settle at ${min} to ${max} MiB`, async () => {
     const budget = new ReadBudget()
     let bytes = 0
     for (let i = 0; i < 20; i++) {
@@ -47,6 +47,6 @@ for (const [mbit, least, most] of [
       bytes = grant.maxBytes
       grant.release(bytes, (bytes * 8) / mbit / 1_000)
     }
-    assert.ok(bytes >= least * MIB && bytes <= most * MIB, `${bytes} bytes`)
+    assert.ok(bytes >= min * MIB && bytes <= max * MIB, `${bytes} bytes`)
   })
 }

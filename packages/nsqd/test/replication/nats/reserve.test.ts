@@ -14,13 +14,13 @@ function setUp() {
     stored: new Set<string>(),
     storeError: undefined as Error | undefined,
     removeError: undefined as Error | undefined,
-    async store(home: string) {
+    async store(streamName: string) {
       if (this.storeError) throw this.storeError
-      this.stored.add(home)
+      this.stored.add(streamName)
     },
-    async remove(home: string) {
+    async remove(streamName: string) {
       if (this.removeError) throw this.removeError
-      this.stored.delete(home)
+      this.stored.delete(streamName)
     },
   }
   const wait = async () => {

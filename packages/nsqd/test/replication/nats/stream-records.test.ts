@@ -5,7 +5,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import type { NatsRequests } from '../../../src/replication/nats/api.ts'
 import { StreamRecords } from '../../../src/replication/nats/stream-records.ts'
-import { recordBytes } from '../reading/made-entries.ts'
+import { recordBytes } from '../reading/entry-builders.ts'
 
 const INTACT = recordBytes([])
 const CORRUPT = Buffer.from(INTACT).fill(0xff, 12, 13)

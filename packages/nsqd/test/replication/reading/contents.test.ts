@@ -13,7 +13,7 @@ import {
   type MadeEntry,
   recordOf,
   stateOf,
-} from './made-entries.ts'
+} from './entry-builders.ts'
 
 class Taken implements BatchSink {
   /** Topic, first sequence number and count of each batch. */

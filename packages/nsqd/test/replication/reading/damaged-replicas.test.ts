@@ -11,10 +11,10 @@ async function loseRecord({ replicaStreams, first, second }: Nodes): Promise<str
     first.broker.publish('t', body)
     await pass([first, second], 250)
   }
-  const home = first.replication.home!
-  const { records } = replicaStreams.byName.get(home)!
+  const streamName = first.replication.home!
+  const { records } = replicaStreams.byName.get(streamName)!
   records.delete([...records].find(([, record]) => record.includes('four'))![0])
-  return home
+  return streamName
 }
 
 async function deliverAll(node: TestNode): Promise<string[]> {
@@ -28,27 +28,27 @@ async function deliverAll(node: TestNode): Promise<string[]> {
 for (const isNoticed of [false, true]) {
   test(`an adopter reads around a damaged replica (noticed by NATS: ${isNoticed})`, async () => {
     const { replicaStreams, first, second } = await twoNodes()
-    first.way.isCut = true
-    const home = first.replication.home!
-    const numbers = new Set(replicaStreams.byName.get(home)!.records.keys())
-    replicaStreams.damage(home, { numbers, isNoticed })
+    first.link.isCut = true
+    const streamName = first.replication.home!
+    const numbers = new Set(replicaStreams.byName.get(streamName)!.records.keys())
+    replicaStreams.damage(streamName, { numbers, isNoticed })
     await pass([second], ADOPTED_MS)
     assert.deepEqual(await deliverAll(second), ['one', 'two', 'three'])
     assert.equal(second.replication.totals.lostRecords, 0)
-    assert.equal(replicaStreams.byName.has(home), false)
+    assert.equal(replicaStreams.byName.has(streamName), false)
   })
 }
 
 test('an adopter waits, and logs why, while the only replica with a record is unavailable', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   replicaStreams.damage(first.replication.home!, { numbers: new Set([1, 2, 3]), isNoticed: false })
-  const { recover } = second.way
-  second.way.recover = () => Promise.reject(new Error('waiting for nats-2'))
+  const { recover } = second.link
+  second.link.recover = () => Promise.reject(new Error('waiting for nats-2'))
   await pass([second], ADOPTED_MS + 60_000)
   assert.equal(second.replication.adopted[0]?.state, 'reading')
   assert.equal(second.notes.filter((text) => text.includes('waiting for nats-2')).length, 1)
-  second.way.recover = recover
+  second.link.recover = recover
   await pass([second], 2_000)
   assert.deepEqual(await deliverAll(second), ['one', 'two', 'three'])
 })
@@ -56,12 +56,12 @@ test('an adopter waits, and logs why, while the only replica with a record is un
 test('an adopted stream with lost records is neither purged, deleted nor adopted again', async () => {
   const nodes = await twoNodes()
   const { replicaStreams, first, second } = nodes
-  const home = await loseRecord(nodes)
-  first.way.isCut = true
+  const streamName = await loseRecord(nodes)
+  first.link.isCut = true
   await pass([second], ADOPTED_MS + 5_000)
   assert.deepEqual(await deliverAll(second), ['one', 'two', 'three', 'five'])
   assert.equal(second.replication.totals.lostRecords, 1)
-  assert.equal(replicaStreams.byName.get(home)?.first, 1)
+  assert.equal(replicaStreams.byName.get(streamName)?.first, 1)
 
   const [restarted, third] = [second.afterKill(), new TestNode(3, replicaStreams)]
   await pass([restarted, third], 2 * ADOPTED_MS)
@@ -72,7 +72,7 @@ test('an adopted stream with lost records is neither purged, deleted nor adopted
   }
 
   // Its node's disk is the last copy.
-  await replicaStreams.delete(home)
+  await replicaStreams.delete(streamName)
   const back = first.afterKill()
   await pass([back, restarted, third], 10_000)
   assert.ok((await deliverAll(back)).includes('four'), back.notes.join('\n'))
@@ -81,24 +81,24 @@ test('an adopted stream with lost records is neither purged, deleted nor adopted
 test('a node that finds lost records in its own stream starts a new one, and keeps the old', async () => {
   const nodes = await twoNodes()
   const { replicaStreams, first, second } = nodes
-  const home = await loseRecord(nodes)
+  const streamName = await loseRecord(nodes)
   const back = first.afterKill()
   await pass([back, second], 2 * ADOPTED_MS)
   assert.equal(back.replication.totals.lostRecords, 1)
-  assert.notEqual(back.replication.home, home)
-  assert.equal(replicaStreams.byName.get(home)?.first, 1)
+  assert.notEqual(back.replication.home, streamName)
+  assert.equal(replicaStreams.byName.get(streamName)?.first, 1)
   assert.equal(second.replication.totals.adoptions, 0)
 
-  back.way.isCut = true
+  back.link.isCut = true
   await pass([second], ADOPTED_MS)
   assert.deepEqual(await deliverAll(second), ['one', 'two', 'three', 'four', 'five'])
 })
 
 test('after a power cut a node restores its messages around a damaged replica', async () => {
   const { replicaStreams, first } = await twoNodes()
-  const home = first.replication.home!
-  const numbers = new Set(replicaStreams.byName.get(home)!.records.keys())
-  replicaStreams.damage(home, { numbers, isNoticed: false })
+  const streamName = first.replication.home!
+  const numbers = new Set(replicaStreams.byName.get(streamName)!.records.keys())
+  replicaStreams.damage(streamName, { numbers, isNoticed: false })
   const back = first.afterPowerCut()
   await pass([back], 2_000)
   assert.deepEqual(await deliverAll(back), ['one', 'two', 'three'])

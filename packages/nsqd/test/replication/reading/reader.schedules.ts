@@ -9,20 +9,20 @@ import { MemoryBroker } from '@tsq/broker/testing'
 import { Random, SEED } from '@tsq/testing'
 
 import { StreamReader } from '../../../src/replication/reading/reader.ts'
-import { CopiedBroker } from '../copied-broker.ts'
-import { everythingOwed } from '../pending.ts'
+import { ReplicatedBroker } from '../replicated-broker.ts'
+import { allPending } from '../pending.ts'
 import { doSomething, impatientClock } from '../random-use.ts'
 import { UnsteadyStreams } from '../stream/unsteady-streams.ts'
 
-const HOME = '7_aaaaaaaa'
+const STREAM_NAME = '7_aaaaaaaa'
 const ADOPTED = '/data/adopted'
-const MOST_STEPS = 150
+const MAX_STEPS = 150
 export const NO_WATCHER = { read: () => undefined, clear: () => undefined }
 
 /** A node that was used for a while and then killed. */
 class KilledNode {
   readonly replicaStreams: UnsteadyStreams
-  readonly copied: CopiedBroker
+  readonly copied: ReplicatedBroker
   readonly #random: Random
   /** The number after the last record of its stream. */
   end = 0
@@ -30,22 +30,22 @@ class KilledNode {
   constructor(random: Random) {
     this.#random = random
     this.replicaStreams = new UnsteadyStreams(random)
-    this.copied = new CopiedBroker(this.replicaStreams, HOME, random)
+    this.copied = new ReplicatedBroker(this.replicaStreams, STREAM_NAME, random)
   }
 
   async use(): Promise<void> {
     const { copied, replicaStreams } = this
     const random = this.#random
-    await replicaStreams.create(HOME, 7, 'key')
-    for (let i = random.below(MOST_STEPS); i > 0; i--) {
+    await replicaStreams.create(STREAM_NAME, 7, 'key')
+    for (let i = random.below(MAX_STEPS); i > 0; i--) {
       doSomething(copied.broker, random)
       if (random.chance(0.1)) copied.write()
       if (random.chance(0.03)) copied.copyForward(random.next())
       if (!random.chance(0.02)) continue
       // Only as far as the local disk has synced.
-      const needed = Math.min(copied.stateAll(), copied.synced + 1)
-      if (random.chance(0.5)) await replicaStreams.purge(HOME, needed)
-      else replicaStreams.late = () => replicaStreams.purge(HOME, needed)
+      const needed = Math.min(copied.rewriteAll(), copied.synced + 1)
+      if (random.chance(0.5)) await replicaStreams.purge(STREAM_NAME, needed)
+      else replicaStreams.late = () => replicaStreams.purge(STREAM_NAME, needed)
     }
     copied.broker.run()
     this.end = copied.write() + 1
@@ -53,7 +53,7 @@ class KilledNode {
 
   reader(files: MemoryFiles): StreamReader {
     const world = { replicaStreams: this.replicaStreams, files, clock: impatientClock() }
-    return new StreamReader(HOME, world, NO_WATCHER, new AbortController().signal)
+    return new StreamReader(STREAM_NAME, world, NO_WATCHER, new AbortController().signal)
   }
 
   /** The backlog that every restore must produce. */
@@ -70,7 +70,7 @@ class KilledNode {
       const end = ranges.at(-1)?.[1] ?? logs.get(epoch)?.firstSequence ?? 0
       return sequence >= end || ranges.some(([from, to]) => sequence >= from && sequence < to)
     }
-    assert.deepEqual(everythingOwed(reopened, isThere), everythingOwed(restarted, isThere))
+    assert.deepEqual(allPending(reopened, isThere), allPending(restarted, isThere))
     return notes
   }
 }
@@ -80,10 +80,10 @@ export async function adopt(random: Random): Promise<void> {
   const node = new KilledNode(random)
   await node.use()
   const files = new MemoryFiles(impatientClock())
-  const dataPath = `${ADOPTED}/${HOME}`
+  const dataPath = `${ADOPTED}/${STREAM_NAME}`
   await node.reader(files).readInto(dataPath, node.end)
   assert.equal(files.openCount, 0)
-  assert.deepEqual(files.list(ADOPTED), [HOME])
+  assert.deepEqual(files.list(ADOPTED), [STREAM_NAME])
   assert.deepEqual(node.check({ dataPath }, files), [])
 }
 

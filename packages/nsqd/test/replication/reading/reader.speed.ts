@@ -9,11 +9,11 @@ import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
 import { NodeFiles } from '../../../src/system/node-files.ts'
 import { SystemClock } from '../../../src/system/system-clock.ts'
-import { batchOf, type MadeEntry, recordBytes, stateOf } from './made-entries.ts'
+import { batchOf, type MadeEntry, recordBytes, stateOf } from './entry-builders.ts'
 import { MemoryStreams } from '../stream/memory-streams.ts'
 
 const MB = 1e6
-const HOME = '1_aaaaaaaa'
+const STREAM_NAME = '1_aaaaaaaa'
 
 interface Workload {
   readonly name: string
@@ -34,16 +34,16 @@ const WORKLOADS: readonly Workload[] = [
   { name: 'beside copies', topics: 1, batches: 4, messages: 200, bytes: 200, hasCopies: true },
 ]
 
-async function homeOf(workload: Workload, bytes: number): Promise<MemoryStreams> {
+async function streamNameOf(workload: Workload, bytes: number): Promise<MemoryStreams> {
   const { topics, batches, messages, hasCopies } = workload
   const replicaStreams = new MemoryStreams()
-  await replicaStreams.create(HOME, 1, 'key')
-  const home = replicaStreams.byName.get(HOME)!
+  await replicaStreams.create(STREAM_NAME, 1, 'key')
+  const stream = replicaStreams.byName.get(STREAM_NAME)!
   const bodies = Array.from({ length: messages }, () => Buffer.alloc(workload.bytes, 'x'))
   const ends = new Float64Array(topics + 1).fill(1)
   const add = (entries: readonly MadeEntry[]): number => {
     const record = recordBytes(entries)
-    home.records.set(++home.last, record)
+    stream.records.set(++stream.last, record)
     return record.length
   }
   for (let topic = 1; topic <= topics; topic++) {
@@ -66,15 +66,18 @@ async function homeOf(workload: Workload, bytes: number): Promise<MemoryStreams>
 
 async function measure(workload: Workload, bytes: number): Promise<void> {
   using folder = new TempFolder('reading')
-  const replicaStreams = await homeOf(workload, bytes)
+  const replicaStreams = await streamNameOf(workload, bytes)
   const world = { replicaStreams, files: new NodeFiles(), clock: new SystemClock() }
   const watcher = { read: () => undefined, clear: () => undefined }
-  const reader = new StreamReader(HOME, world, watcher, new AbortController().signal)
+  const reader = new StreamReader(STREAM_NAME, world, watcher, new AbortController().signal)
   const delay = monitorEventLoopDelay({ resolution: 1 })
   delay.enable()
   const startMs = performance.now()
   const cpu = process.cpuUsage()
-  await reader.readInto(folder.at('adopted', HOME), replicaStreams.byName.get(HOME)!.last + 1)
+  await reader.readInto(
+    folder.at('adopted', STREAM_NAME),
+    replicaStreams.byName.get(STREAM_NAME)!.last + 1,
+  )
   const seconds = (performance.now() - startMs) / 1_000
   const { user, system } = process.cpuUsage(cpu)
   delay.disable()

@@ -11,10 +11,10 @@ import { ENTRY } from '../../../src/replication/record/record.ts'
 import { emptyDisk } from '../disks.ts'
 import { MemoryStreams } from '../stream/memory-streams.ts'
 import { impatientClock } from '../random-use.ts'
-import { channelOf, checkpointOf, type MadeEntry, recordBytes, stateOf } from './made-entries.ts'
+import { channelOf, checkpointOf, type MadeEntry, recordBytes, stateOf } from './entry-builders.ts'
 import { NO_WATCHER, run } from './reader.schedules.ts'
 
-const HOME = '7_aaaaaaaa'
+const STREAM_NAME = '7_aaaaaaaa'
 
 /** With the second one a segment was deleted between others. */
 for (const seed of [1, 1_798_103_438_068, SEED + 3]) {
@@ -23,17 +23,17 @@ for (const seed of [1, 1_798_103_438_068, SEED + 3]) {
 }
 
 /** Loses its first two records as soon as the first one was read. */
-class PurgedHomes extends MemoryStreams {
-  override async read(home: string, from: number): Promise<StoredRecord[]> {
-    const [first] = await super.read(home, from)
-    await this.purge(home, 3)
+class PurgedStreams extends MemoryStreams {
+  override async read(streamName: string, from: number): Promise<StoredRecord[]> {
+    const [first] = await super.read(streamName, from)
+    await this.purge(streamName, 3)
     return first === undefined ? [] : [first]
   }
 }
 
 test('a channel whose deletion is purged during a restore stays deleted', async () => {
-  const replicaStreams = new PurgedHomes()
-  await replicaStreams.create(HOME, 7, 'key')
+  const replicaStreams = new PurgedStreams()
+  await replicaStreams.create(STREAM_NAME, 7, 'key')
   const made: MadeEntry = { kind: ENTRY.topic, topic: 1, body: stateOf('t', 1) }
   const channel: MadeEntry = {
     kind: ENTRY.channel,
@@ -42,15 +42,17 @@ test('a channel whose deletion is purged during a restore stays deleted', async 
   }
   const gone: MadeEntry = { kind: ENTRY.channelGone, topic: 1, body: Buffer.from('c') }
   for (const [at, entries] of [[made, channel], [gone], [made]].entries()) {
-    await replicaStreams.stream(HOME).append(recordBytes(entries), at)
+    await replicaStreams.stream(STREAM_NAME).append(recordBytes(entries), at)
   }
   const clock = impatientClock()
   const files = emptyDisk(clock)
   const { signal } = new AbortController()
-  await new StreamReader(HOME, { replicaStreams, files, clock }, NO_WATCHER, signal).readInto(
-    '/data/read',
-    4,
-  )
+  await new StreamReader(
+    STREAM_NAME,
+    { replicaStreams, files, clock },
+    NO_WATCHER,
+    signal,
+  ).readInto('/data/read', 4)
   // The signal may live as long as the process.
   assert.deepEqual(getEventListeners(signal, 'abort'), [])
   const broker = new MemoryBroker({ dataPath: '/data/read' }, files)

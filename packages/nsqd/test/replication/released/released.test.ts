@@ -12,20 +12,25 @@ import { ADOPTED_MS, bodies, pass, TestNode } from '../nodes.ts'
 const FIXTURES = path.resolve(import.meta.dirname, '../../../../test/replication/released')
 
 async function load(name: string) {
-  const { home, key, files, records } = JSON.parse(readFileSync(path.join(FIXTURES, name), 'utf8'))
+  const {
+    home: streamName,
+    key,
+    files,
+    records,
+  } = JSON.parse(readFileSync(path.join(FIXTURES, name), 'utf8'))
   const replicaStreams = new MemoryStreams()
-  await replicaStreams.create(home, 1, key)
+  await replicaStreams.create(streamName, 1, key)
   for (const [last, record] of records.entries())
-    await replicaStreams.stream(home).append(Buffer.from(record, 'base64'), last)
+    await replicaStreams.stream(streamName).append(Buffer.from(record, 'base64'), last)
   const disk = emptyDisk()
   disk.makeFolder('/data/topics')
   disk.makeFolder('/data/topics/t')
   for (const [file, content] of Object.entries<string>(files))
     disk.replace(`/data/topics/${file}`, Buffer.from(content, 'base64'), true)
-  return { home, replicaStreams, disk }
+  return { streamName, replicaStreams, disk }
 }
 
-async function assertWhole(node: TestNode) {
+async function assertComplete(node: TestNode) {
   await pass([node], ADOPTED_MS)
   const readers = ['c', 'idle'].map((channel) => node.broker.subscribe('t', channel))
   await pass([node], 1_000)
@@ -35,13 +40,13 @@ async function assertWhole(node: TestNode) {
 
 for (const name of readdirSync(FIXTURES).filter((file) => file.endsWith('.json'))) {
   test(`${name}: an upgraded node resumes its replica stream`, async () => {
-    const { home, replicaStreams, disk } = await load(name)
+    const { streamName, replicaStreams, disk } = await load(name)
     const node = new TestNode(1, replicaStreams, disk)
-    await assertWhole(node)
-    assert.equal(node.replication.home, home)
+    await assertComplete(node)
+    assert.equal(node.replication.home, streamName)
   })
 
   test(`${name}: another node adopts the stream`, async () => {
-    await assertWhole(new TestNode(2, (await load(name)).replicaStreams))
+    await assertComplete(new TestNode(2, (await load(name)).replicaStreams))
   })
 }

@@ -13,9 +13,11 @@ test('the in-memory streams behave like NATS', (t) => {
       firstFrom: async (revision) => catalog.firstFrom(revision),
       put: async (...args) => catalog.put(...args),
     },
-    async damage(home, { records, on, isNoticed }) {
-      if (on === 'leader') streams.damage(home, { numbers: new Set(records.keys()), isNoticed })
-      else for (const number of records.keys()) streams.byName.get(home)!.records.delete(number)
+    async damage(streamName, { records, on, isNoticed }) {
+      if (on === 'leader')
+        streams.damage(streamName, { numbers: new Set(records.keys()), isNoticed })
+      else
+        for (const number of records.keys()) streams.byName.get(streamName)!.records.delete(number)
     },
   })
 })

@@ -38,61 +38,70 @@ export class MemoryStreams implements ReplicaStreams {
   /** The number of reconnect requests. */
   reconnects = 0
 
-  #find(home: string): StoredStream | undefined {
-    if (this.isAway || this.leaderless.has(home)) throw new Error('no responders')
-    return this.byName.get(home)
+  #find(streamName: string): StoredStream | undefined {
+    if (this.isAway || this.leaderless.has(streamName)) throw new Error('no responders')
+    return this.byName.get(streamName)
   }
 
-  #existing(home: string): StoredStream {
-    const known = this.#find(home)
+  #existing(streamName: string): StoredStream {
+    const known = this.#find(streamName)
     if (known === undefined) throw new StreamGone('stream not found')
     return known
   }
 
   /** Damages records on one replica. As the worst case, that one leads the stream and gets every `read`. */
-  damage(home: string, damage: Damage): void {
-    this.byName.get(home)!.damage = damage
+  damage(streamName: string, damage: Damage): void {
+    this.byName.get(streamName)!.damage = damage
   }
 
   async list(): Promise<StreamView[]> {
     this.#find('')
-    return [...this.byName].map(([home, { nodeId, key, first, last, records, damage }]) => {
+    return [...this.byName].map(([streamName, { nodeId, key, first, last, records, damage }]) => {
       let bytes = 0
       for (const record of records.values()) bytes += record.length
       const missing = [...(damage?.isNoticed ? damage.numbers : [])].filter((at) => records.has(at))
       while (missing.includes(first)) first += 1
-      const isWhole = records.size - missing.length === last - first + 1
-      if (!this.leaderless.has(home)) {
-        return { home, nodeId, key, first, last, bytes, isWhole, isLed: true }
+      const isContiguous = records.size - missing.length === last - first + 1
+      if (!this.leaderless.has(streamName)) {
+        return { streamName, nodeId, key, first, last, bytes, isContiguous, hasLeader: true }
       }
-      return { home, nodeId, key: '', first: 1, last: 0, bytes: 0, isWhole: true, isLed: false }
+      return {
+        streamName,
+        nodeId,
+        key: '',
+        first: 1,
+        last: 0,
+        bytes: 0,
+        isContiguous: true,
+        hasLeader: false,
+      }
     })
   }
 
-  async create(home: string, nodeId: number, key: string): Promise<void> {
-    const known = this.#find(home)
+  async create(streamName: string, nodeId: number, key: string): Promise<void> {
+    const known = this.#find(streamName)
     if (known !== undefined && known.key !== key) throw new Error('name already in use')
     if (known === undefined) {
-      this.byName.set(home, { nodeId, key, first: 1, records: new Map(), last: 0 })
+      this.byName.set(streamName, { nodeId, key, first: 1, records: new Map(), last: 0 })
     }
   }
 
-  async delete(home: string): Promise<void> {
-    this.#find(home)
-    this.byName.delete(home)
+  async delete(streamName: string): Promise<void> {
+    this.#find(streamName)
+    this.byName.delete(streamName)
   }
 
-  async purge(home: string, number: number): Promise<void> {
-    const known = this.#existing(home)
+  async purge(streamName: string, number: number): Promise<void> {
+    const known = this.#existing(streamName)
     for (; known.first < Math.min(number, known.last + 1); known.first++) {
       known.records.delete(known.first)
     }
   }
 
-  stream(home: string): RecordStream {
+  stream(streamName: string): RecordStream {
     return {
       append: async (record, last) => {
-        const known = this.#find(home)
+        const known = this.#find(streamName)
         if (known === undefined) throw new Error('no responders')
         if (known.last !== last) return undefined
         known.last += 1
@@ -100,7 +109,7 @@ export class MemoryStreams implements ReplicaStreams {
         return known.last
       },
       firstFrom: async (number) => {
-        const known = this.#existing(home)
+        const known = this.#existing(streamName)
         for (let at = Math.max(number, known.first); at <= known.last; at++) {
           const record = known.records.get(at)
           if (record !== undefined) return { number: at, record }
@@ -113,8 +122,8 @@ export class MemoryStreams implements ReplicaStreams {
     }
   }
 
-  async lastOwner(home: string): Promise<StoredRecord | undefined> {
-    const { first, last, records } = this.#existing(home)
+  async lastOwner(streamName: string): Promise<StoredRecord | undefined> {
+    const { first, last, records } = this.#existing(streamName)
     for (let number = last; number >= first; number--) {
       const record = records.get(number)
       const kind = record && readRecord(record)?.entries[0]?.kind
@@ -123,8 +132,8 @@ export class MemoryStreams implements ReplicaStreams {
     return undefined
   }
 
-  async read(home: string, from: number): Promise<StoredRecord[]> {
-    const { first, last, records, damage } = this.#existing(home)
+  async read(streamName: string, from: number): Promise<StoredRecord[]> {
+    const { first, last, records, damage } = this.#existing(streamName)
     const read: StoredRecord[] = []
     let bytes = 0
     for (let number = Math.max(from, first); number <= last && bytes <= READ_BYTES; number++) {
@@ -136,8 +145,8 @@ export class MemoryStreams implements ReplicaStreams {
     return read
   }
 
-  async recover(home: string, number: number): Promise<StoredRecord | Gap> {
-    const { first, last, records } = this.#existing(home)
+  async recover(streamName: string, number: number): Promise<StoredRecord | Gap> {
+    const { first, last, records } = this.#existing(streamName)
     if (number < first) return { cause: 'purged', end: first }
     const record = records.get(number)
     if (record !== undefined) {

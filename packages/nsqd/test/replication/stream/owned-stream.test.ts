@@ -5,11 +5,11 @@ import { ManualClock, MemoryFiles, Turn } from '@tsq/broker'
 
 import { ReplicationMetrics } from '../../../src/replication/metrics.ts'
 import { OwnedStream } from '../../../src/replication/stream/owned-stream.ts'
-import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
 import { claimStream } from '../../../src/replication/owners/claim.ts'
-import { STATEMENT } from '../compaction/owner.ts'
+import { OWNER_RECORD } from '../compaction/owner.ts'
 import { ModelTopics } from '../compaction/topics.ts'
-import { breathe } from './chain.schedules.ts'
+import { breathe } from './fenced-appender.schedules.ts'
 import { MemoryStreams } from './memory-streams.ts'
 
 const NO_EVENTS = { onAcked: () => undefined, onFailed: () => undefined }
@@ -17,9 +17,9 @@ const NO_EVENTS = { onAcked: () => undefined, onFailed: () => undefined }
 test('changes made without a quorum while topics are opening are written once they are open', async () => {
   const clock = new ManualClock()
   const replicaStreams = new MemoryStreams()
-  await replicaStreams.create('home', 1, 'key')
+  await replicaStreams.create('stream', 1, 'key')
   const { signal } = new AbortController()
-  const claim = await claimStream(replicaStreams, clock, 'home', 0, 1, STATEMENT, signal)
+  const claim = await claimStream(replicaStreams, clock, 'stream', 0, 1, OWNER_RECORD, signal)
   const notes: string[] = []
   const world = {
     replicaStreams,
@@ -39,7 +39,7 @@ test('changes made without a quorum while topics are opening are written once th
       await breathe()
     }
   }
-  const owned = new OwnedStream(world, claim!, () => STATEMENT)
+  const owned = new OwnedStream(world, claim!, () => OWNER_RECORD)
   owned.onLost = () => assert.fail(notes.join('\n'))
   replicaStreams.isAway = true
   await pass(25)
@@ -47,7 +47,7 @@ test('changes made without a quorum while topics are opening are written once th
   replicaStreams.isAway = false
   await pass(5)
   assert.match(owned.writer.refusal!, /^no quorum/)
-  owned.begin(new Ledger(), new ModelTopics())
+  owned.begin(new StreamIndex(), new ModelTopics())
   await pass(1)
   assert.equal(owned.writer.refusal, undefined)
   owned.close()

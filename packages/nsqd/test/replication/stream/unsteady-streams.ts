@@ -14,14 +14,14 @@ export class UnsteadyStreams extends MemoryStreams {
     this.#random = random
   }
 
-  override async read(home: string, from: number): Promise<StoredRecord[]> {
+  override async read(streamName: string, from: number): Promise<StoredRecord[]> {
     const random = this.#random
     this.#loseAnswer()
     if (random.chance(0.3)) {
       await this.late?.()
       this.late = undefined
     }
-    const page = await super.read(home, from)
+    const page = await super.read(streamName, from)
     // So that there are many pages, and some lack the newest records.
     page.length = Math.min(page.length, random.below(20))
     if (page.length > 0 && random.chance(0.1)) page.splice(random.below(page.length), 1)
@@ -32,9 +32,9 @@ export class UnsteadyStreams extends MemoryStreams {
     })
   }
 
-  override async recover(home: string, number: number): Promise<StoredRecord | Gap> {
+  override async recover(streamName: string, number: number): Promise<StoredRecord | Gap> {
     this.#loseAnswer()
-    return super.recover(home, number)
+    return super.recover(streamName, number)
   }
 
   #loseAnswer(): void {

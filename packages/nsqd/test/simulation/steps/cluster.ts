@@ -46,14 +46,14 @@ export const CLUSTER_FAULTS: Operations = {
     isFor: isReplicated,
     run: async (sim, random) => {
       const { byName: replicaStreams, leaderless } = sim.replicaStreams!
-      const home = random.pick([...replicaStreams.keys()])
+      const streamName = random.pick([...replicaStreams.keys()])
       const ms = random.pick([100, 3_000, 8_000])
-      leaderless.add(home)
+      leaderless.add(streamName)
       for (const machine of sim.machines) machine.lastFaultMs = Infinity
       await sim.pass(ms)
-      leaderless.delete(home)
+      leaderless.delete(streamName)
       for (const machine of sim.machines) machine.lastFaultMs = sim.nowMs
-      return `NATS takes ${ms} ms to elect a leader for ${home}`
+      return `NATS takes ${ms} ms to elect a leader for ${streamName}`
     },
   },
 

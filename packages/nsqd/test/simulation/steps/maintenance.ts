@@ -5,7 +5,7 @@ import type { Random } from '@tsq/testing'
 
 import { importTopic } from '../../replication/disks.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
-import { Way } from '../../replication/way.ts'
+import { StreamLink } from '../../replication/stream-link.ts'
 import { makeMessage } from '../model/message.ts'
 import { type Flags, KILLED, type Machine } from '../system/machine.ts'
 import { Process } from '../system/process.ts'
@@ -77,7 +77,7 @@ export const MAINTENANCE: Operations = {
       files: machine.files.afterKill(),
       wallMs: original.clock.wallMs(),
       seed: number,
-      way: new Way(sim.replicaStreams!),
+      way: new StreamLink(sim.replicaStreams!),
       onDefect: (text) => sim.model.break('nothing in nsqd is broken', text),
     })
     for (let ms = 0; ms < 12_000; ms += 500) {

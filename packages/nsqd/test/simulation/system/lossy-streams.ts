@@ -18,14 +18,14 @@ export class LossyStreams extends MemoryStreams {
     return late.length
   }
 
-  override stream(home: string): RecordStream {
-    const stream = super.stream(home)
+  override stream(streamName: string): RecordStream {
+    const stream = super.stream(streamName)
     return {
       ...stream,
       append: async (record, last) => {
-        const isLed = !this.leaderless.has(home)
-        if (isLed && !this.random.chance(this.lossRate)) return stream.append(record, last)
-        if (isLed && this.random.chance(0.5)) {
+        const hasLeader = !this.leaderless.has(streamName)
+        if (hasLeader && !this.random.chance(this.lossRate)) return stream.append(record, last)
+        if (hasLeader && this.random.chance(0.5)) {
           await stream.append(record, last)
         } else {
           const copy = Buffer.from(record)

@@ -2,7 +2,7 @@ import { MemoryFiles, ManualClock } from '@tsq/broker'
 
 import type { NsqdOptions } from '../../../src/options/options.ts'
 import type { MemoryStreams } from '../../replication/stream/memory-streams.ts'
-import type { Way } from '../../replication/way.ts'
+import type { StreamLink } from '../../replication/stream-link.ts'
 import type { Process } from './process.ts'
 
 /** The longest time between a change and its checkpoint. */
@@ -35,7 +35,7 @@ export class Machine {
   readonly nodeId: number
   files = new MemoryFiles(new ManualClock())
   process: Process | undefined
-  way: Way | undefined
+  way: StreamLink | undefined
   crash = KILLED
   flags: Flags = {}
   /** An earlier copy of its disk. */

@@ -5,7 +5,7 @@ import { Random } from '@tsq/testing'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import type { Replication } from '../../../src/replication/replication.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
-import { replicationOver, type Way } from '../../replication/way.ts'
+import { replicationOver, type StreamLink } from '../../replication/stream-link.ts'
 import type { Connection } from './connection.ts'
 import { Disk } from './disk.ts'
 
@@ -25,7 +25,7 @@ export interface ProcessOptions {
   readonly options: Partial<NsqdOptions>
   readonly mostHeld: number
   /** Undefined if topics are not replicated. */
-  readonly way: Way | undefined
+  readonly way: StreamLink | undefined
   /** The process dies after this many disk changes. */
   readonly dieAfter?: readonly [calls: number, share: number]
   /** Called for log lines that indicate a bug. */
@@ -44,7 +44,7 @@ export class Process {
   readonly broker: Broker
   readonly replication: Replication | undefined
   readonly #sessions: Sessions
-  readonly #way: Way | undefined
+  readonly #way: StreamLink | undefined
 
   /** @throws {ProcessDied} when it dies in its start. */
   constructor(start: ProcessOptions) {

@@ -4,7 +4,7 @@ import { ManualClock, PublishFailure, type TopicRule } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 
-import { Way } from '../../replication/way.ts'
+import { StreamLink } from '../../replication/stream-link.ts'
 import { ConnectionModel } from '../model/connection-model.ts'
 import type { Message } from '../model/message.ts'
 import { Model } from '../model/model.ts'
@@ -259,7 +259,7 @@ export class Simulation {
     machine.startsMs = undefined
     machine.crash = KILLED
     const { nats = this.replicaStreams, ...flags } = machine.flags
-    machine.way = nats === undefined || nats === 'off' ? undefined : new Way(nats)
+    machine.way = nats === undefined || nats === 'off' ? undefined : new StreamLink(nats)
     try {
       machine.process = new Process({
         nodeId: flags.nodeId ?? nodeId,
@@ -301,8 +301,9 @@ export class Simulation {
     for (const connection of this.#connections) {
       if (connection.connectionModel.nodeId === nodeId) connection.cut()
     }
-    const isWhole = crash.cut === undefined || this.#isSynced(machine)
-    const rememberedMs = isWhole && machine.isRecovered(this.nowMs) ? this.nowMs - 1 : -Infinity
+    const isContiguous = crash.cut === undefined || this.#isSynced(machine)
+    const rememberedMs =
+      isContiguous && machine.isRecovered(this.nowMs) ? this.nowMs - 1 : -Infinity
     this.model.died(nodeId, {
       operatorSureMs: rememberedMs,
       keepsDeadLetters: this.replicaStreams !== undefined || this.settings.promised !== 'memory',

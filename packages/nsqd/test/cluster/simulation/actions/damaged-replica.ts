@@ -5,9 +5,9 @@ export const damageReplica: Action = (cluster, node, ms) => {
   const { shards, random } = cluster.nats
   const isNoticed = random.chance(0.5)
   const share = random.pick([0.02, 0.2])
-  for (const [home, { records, first }] of shards.byName) {
+  for (const [streamName, { records, first }] of shards.byName) {
     const numbers = [...records.keys()].filter((at) => random.chance(at < first + 3 ? 0.5 : share))
-    shards.damage(home, { numbers: new Set(numbers), isNoticed })
+    shards.damage(streamName, { numbers: new Set(numbers), isNoticed })
   }
   node.kill()
   cluster.timeline.after(ms, () => cluster.restart(node))

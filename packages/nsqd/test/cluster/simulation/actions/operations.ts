@@ -26,7 +26,7 @@ export const resize: Action = ({ history, listening, random }, node, ms) => {
 
 export const tombstone: Action = (_, node) => node.coordinator.departure.standDown(NAME)
 
-/** Runs the data path without `--replicate-to`, where somebody publishes and turns the guarantees off. */
+/** Runs the data path without `--replicate-to`, where a client publishes and turns the guarantees off. */
 export const restartUnreplicated: Action = (cluster, node, ms) => {
   node.kill()
   const alone = new MemoryBroker({ nodeId: node.nodeId }, node.files.afterKill())

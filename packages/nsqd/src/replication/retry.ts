@@ -35,13 +35,13 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
  * @param onFailure called for the first error, and whenever the message changes.
  * @throws {StartupError} for errors that an operator must fix, or the abort reason.
  */
-export async function persist<T>(
+export async function retryForever<T>(
   clock: Clock,
   signal: AbortSignal,
   attempt: () => Promise<T>,
   onFailure: (error: Error) => void,
 ): Promise<T> {
-  let told = ''
+  let lastMessage = ''
   for (;;) {
     try {
       return await attempt()
@@ -49,8 +49,8 @@ export async function persist<T>(
       signal.throwIfAborted()
       if (error instanceof StartupError) throw error
       const { message } = error as Error
-      if (message !== told) onFailure(error as Error)
-      told = message
+      if (message !== lastMessage) onFailure(error as Error)
+      lastMessage = message
     }
     await pause(clock, RETRY_MS, signal)
   }

@@ -9,7 +9,7 @@ void test('a restored node with the id of a dead one does not reuse its message 
   await pass([first, second], 1_000)
   const backup = first.files.afterKill()
   backup.remove('/data/topics/.home')
-  first.way.isCut = true
+  first.link.isCut = true
 
   const restored = new TestNode(1, replicaStreams, backup)
   await pass([restored, second], ADOPTED_MS)

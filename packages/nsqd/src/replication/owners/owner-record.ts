@@ -11,7 +11,7 @@ export const FORMAT = 2
 export type Epochs = Readonly<Record<string, number>>
 
 /** Identifies the owner of a stream. */
-export interface OwnerStatement {
+export interface OwnerRecord {
   /** A random id of the owner's data path. */
   readonly key: string
   /** The owner's name in logs: its TCP address. */
@@ -50,7 +50,7 @@ export interface OwnerStatement {
  * Only `format` and `epochs` are required. A record in a newer format must still be recognized, or its stream would appear to have
  * no owner.
  */
-const OWNER_RECORD = json.object<OwnerStatement>({
+const OWNER_RECORD = json.object<OwnerRecord>({
   key: ['key', json.withFallback(json.string, '')],
   nodeId: ['nodeId', json.withFallback(json.number, -1)],
   node: ['node', json.withFallback(json.string, '')],
@@ -69,12 +69,12 @@ const OWNER_RECORD = json.object<OwnerStatement>({
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
 })
 
-export function encodeOwnerRecord(statement: OwnerStatement): Buffer {
-  return json.toBytes(OWNER_RECORD, statement)
+export function encodeOwnerRecord(ownerRecord: OwnerRecord): Buffer {
+  return json.toBytes(OWNER_RECORD, ownerRecord)
 }
 
 /** Undefined if the body is not an owner record. */
-export function readStatement(body: Buffer): OwnerStatement | undefined {
+export function decodeOwnerRecord(body: Buffer): OwnerRecord | undefined {
   return json.tryParse(OWNER_RECORD, body)
 }
 
@@ -82,19 +82,24 @@ export function readStatement(body: Buffer): OwnerStatement | undefined {
 const MAX_SETTLED = 1_000
 
 /** Owner-record fields that a node copies into its own stream before it deletes an adopted one. */
-export type Legacy = Pick<OwnerStatement, 'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'>
+export type InheritedState = Pick<
+  OwnerRecord,
+  'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'
+>
 
-export const NO_LEGACY: Legacy = { epochs: {}, settled: [] }
+export const NO_INHERITED_STATE: InheritedState = { epochs: {}, settled: [] }
 
-export function mergeLegacies(...all: readonly Legacy[]): Legacy {
-  const settled = [...new Set(all.flatMap((legacy) => legacy.settled))].slice(-MAX_SETTLED)
+export function mergeInheritedStates(...all: readonly InheritedState[]): InheritedState {
+  const settled = [...new Set(all.flatMap((inherited) => inherited.settled))].slice(-MAX_SETTLED)
   const adoptedUpTo: Record<string, number> = {}
   const reselectedAt: Record<string, number> = {}
-  for (const home of settled) {
-    const first = Math.max(...all.map((legacy) => legacy.reselectedAt?.[home] ?? 0))
-    if (first > 0) reselectedAt[home] = first
-    const last = Math.min(...all.map((legacy) => legacy.adoptedUpTo?.[home] ?? Infinity))
-    if (last < Infinity) adoptedUpTo[home] = last
+  for (const streamName of settled) {
+    const first = Math.max(...all.map((inherited) => inherited.reselectedAt?.[streamName] ?? 0))
+    if (first > 0) reselectedAt[streamName] = first
+    const last = Math.min(
+      ...all.map((inherited) => inherited.adoptedUpTo?.[streamName] ?? Infinity),
+    )
+    if (last < Infinity) adoptedUpTo[streamName] = last
   }
   return {
     epochs: mergeEpochs(...all.map(({ epochs }) => epochs)),
@@ -106,17 +111,17 @@ export function mergeLegacies(...all: readonly Legacy[]): Legacy {
 
 /** Whether an owner record shows that a stream no longer had everything that it held at record `last`. */
 export function hasLostSince(
-  { adoptedUpTo, reselectedAt }: Legacy,
-  home: string,
+  { adoptedUpTo, reselectedAt }: InheritedState,
+  streamName: string,
   last: number,
 ): boolean {
-  return (adoptedUpTo?.[home] ?? Infinity) < last || (reselectedAt?.[home] ?? 0) > last
+  return (adoptedUpTo?.[streamName] ?? Infinity) < last || (reselectedAt?.[streamName] ?? 0) > last
 }
 
 /** Records that an adopter received a stream only up to record `last`. */
-export function withAdoption(owner: OwnerStatement, home: string, last: number): OwnerStatement {
-  const upTo = Math.min(last, owner.adoptedUpTo?.[home] ?? Infinity)
-  return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [home]: upTo } }
+export function withAdoption(owner: OwnerRecord, streamName: string, last: number): OwnerRecord {
+  const upTo = Math.min(last, owner.adoptedUpTo?.[streamName] ?? Infinity)
+  return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [streamName]: upTo } }
 }
 
 /** The higher reservation of each node. */

@@ -15,16 +15,16 @@ import type { Random } from '@tsq/testing'
 
 import { channelHead } from '../../src/replication/record/entries.ts'
 import { ENTRY, type EntryKind } from '../../src/replication/record/record.ts'
-import { type MadeEntry, recordBytes } from './reading/made-entries.ts'
+import { type MadeEntry, recordBytes } from './reading/entry-builders.ts'
 import type { MemoryStreams } from './stream/memory-streams.ts'
 
 const SYNC_TIMEOUT_MS = 500
 
-export class CopiedBroker implements Copies {
+export class ReplicatedBroker implements Copies {
   readonly closedBecause = undefined
   readonly broker: MemoryBroker
   readonly #replicaStreams: MemoryStreams
-  readonly #home: string
+  readonly #streamName: string
   readonly #random: Random
   /** By topic, since only the entries of a topic keep their order. */
   readonly #waiting = new Map<number, MadeEntry[]>()
@@ -33,9 +33,9 @@ export class CopiedBroker implements Copies {
   #checkpointed = 0
   readonly #written: { readonly ms: number; readonly record: number }[] = []
 
-  constructor(replicaStreams: MemoryStreams, home: string, random: Random) {
+  constructor(replicaStreams: MemoryStreams, streamName: string, random: Random) {
     this.#replicaStreams = replicaStreams
-    this.#home = home
+    this.#streamName = streamName
     this.#random = random
     const maxBytesPerFile = random.pick([2_000, 100_000])
     const options = { maxBytesPerFile, syncTimeoutMs: SYNC_TIMEOUT_MS }
@@ -121,10 +121,10 @@ export class CopiedBroker implements Copies {
   }
 
   #append(entries: readonly MadeEntry[]): number {
-    const home = this.#replicaStreams.byName.get(this.#home)!
-    home.last += 1
-    home.records.set(home.last, Buffer.from(recordBytes(entries)))
-    return home.last
+    const stream = this.#replicaStreams.byName.get(this.#streamName)!
+    stream.last += 1
+    stream.records.set(stream.last, Buffer.from(recordBytes(entries)))
+    return stream.last
   }
 
   /**
@@ -148,7 +148,7 @@ export class CopiedBroker implements Copies {
   }
 
   /** Rewrites everything that is pending. Returns the first record that is still needed. */
-  stateAll(): number {
+  rewriteAll(): number {
     const needed = this.write() + 1
     for (const topic of this.broker.list()) {
       topic.own.saver.saveState()

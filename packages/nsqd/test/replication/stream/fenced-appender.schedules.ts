@@ -1,18 +1,18 @@
 // Two writers compete for one stream over a network that delays, loses and repeats. In every schedule, the second must read all
 // that was acknowledged to the first.
-// Run: node packages/nsqd/dist/test/replication/stream/chain.schedules.js [schedules] [first seed]
+// Run: node packages/nsqd/dist/test/replication/stream/fenced-appender.schedules.js [schedules] [first seed]
 
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '@tsq/broker'
 import { Random, SEED } from '@tsq/testing'
 
-import { Chain, StreamLost } from '../../../src/replication/stream/chain.ts'
+import { FencedAppender, StreamLost } from '../../../src/replication/stream/fenced-appender.ts'
 import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { ENTRY, RecordBuffer } from '../../../src/replication/record/record.ts'
 
 const RECORDS = 4
-const MOST_STEPS = 60
+const MAX_STEPS = 60
 const SETTLED = Promise.resolve()
 
 export function recordOf(writer: string, number: number): Buffer {
@@ -59,9 +59,9 @@ class SimulatedStream {
         return
       }
       this.#travelling.push(() => {
-        const answer = serve()
+        const response = serve()
         // The answer may be lost, or late.
-        if (fate < 0.8) this.#travelling.push(() => resolve(answer))
+        if (fate < 0.8) this.#travelling.push(() => resolve(response))
       })
     })
   }
@@ -89,9 +89,9 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
   const acknowledged: Buffer[] = []
   let isLost = false
   const own = async (): Promise<void> => {
-    const chain = new Chain(stream.door, clock, 0)
+    const appender = new FencedAppender(stream.door, clock, 0)
     for (const record of OWN) {
-      await chain.write(record)
+      await appender.write(record)
       acknowledged.push(record)
     }
   }
@@ -99,9 +99,9 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
     assert.ok(error instanceof StreamLost)
     isLost = true
   })
-  const takeAt = random.between(1, MOST_STEPS)
+  const takeAt = random.between(1, MAX_STEPS)
   let taken = 0
-  for (let step = 0; step < MOST_STEPS; step++) {
+  for (let step = 0; step < MAX_STEPS; step++) {
     await breathe()
     if (step === takeAt) {
       // It saw the last record earlier, so its claim succeeds only if none was appended since.
@@ -118,7 +118,10 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
   }
   const read = taken === 0 ? stream.records : stream.records.slice(0, taken - 1)
   for (const record of acknowledged) {
-    assert.ok(read.includes(record), `seed ${seed}: acknowledged, and nobody reads it`)
+    assert.ok(
+      read.includes(record),
+      `seed ${seed}: acknowledged, and the next owner does not read it`,
+    )
   }
   if (taken > 0)
     assert.equal(stream.records.length, taken, `seed ${seed}: written after the takeover`)

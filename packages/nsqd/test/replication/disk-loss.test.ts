@@ -119,7 +119,7 @@ test('emptied messages do not return after their segments are deleted', async ()
   assert.ok(topic.log.firstSequence > 1)
   topic.setPaused(true)
   await pass([node, other], 250)
-  node.way.isCut = true
+  node.link.isCut = true
   await pass([other], ADOPTED_MS)
   assert.deepEqual(delivered(other, 't'), ['later'])
 })
@@ -131,7 +131,7 @@ test('epochs are not reused after an adoption followed by a disk loss', async ()
   await pass([node, other], 1_000)
   const { epoch } = node.broker.topic('t').own
   await pass([node, other], 1_000)
-  node.way.isCut = true
+  node.link.isCut = true
   await pass([other], ADOPTED_MS + 5_000)
   assert.equal(replicaStreams.byName.size, 1)
   const fresh = new TestNode(1, replicaStreams)
@@ -149,7 +149,7 @@ test('newly replicated topics survive the takeover of the others', async () => {
     node.broker.publish(topic, topic)
   }
   await pass([node, other], 15_000)
-  node.way.isCut = true
+  node.link.isCut = true
   await pass([other], ADOPTED_MS)
   assert.deepEqual(delivered(other, 'copied'), ['copied'])
   // `--replicated-topics` has changed.
@@ -172,12 +172,12 @@ test('a full disk is logged once, not every five seconds', async () => {
 })
 
 /** The first record is sent twice. */
-class RepeatingHomes extends MemoryStreams {
+class RepeatingStreams extends MemoryStreams {
   /** Delivers the duplicate. */
   repeat: (() => Promise<unknown>) | undefined
 
-  override stream(home: string): RecordStream {
-    const stream = super.stream(home)
+  override stream(streamName: string): RecordStream {
+    const stream = super.stream(streamName)
     const append = (record: Uint8Array, last: number): Promise<number | undefined> => {
       const copy = Buffer.from(record)
       this.repeat ??= () => stream.append(copy, last)
@@ -188,14 +188,14 @@ class RepeatingHomes extends MemoryStreams {
 }
 
 test('epochs are not reused after a delayed reservation followed by a disk loss', async () => {
-  const replicaStreams = new RepeatingHomes()
+  const replicaStreams = new RepeatingStreams()
   const node = await startNode(replicaStreams)
   const { copies } = node.replication
   // Most of what was reserved at the start is used up.
   copies.nextEpoch(1_000)
   await pass([node], 1_000)
   const epoch = copies.nextEpoch(2_000)
-  node.way.isCut = true
+  node.link.isCut = true
   await replicaStreams.repeat!()
   const fresh = new TestNode(1, replicaStreams)
   await pass([fresh], 10_000)

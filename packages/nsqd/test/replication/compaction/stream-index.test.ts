@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Ledger } from '../../../src/replication/compaction/ledger.ts'
+import { StreamIndex } from '../../../src/replication/compaction/stream-index.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
-import { batchOf, recordBytes } from '../reading/made-entries.ts'
+import { batchOf, recordBytes } from '../reading/entry-builders.ts'
 
 test('after a stream is read, each message is indexed only at its latest location', () => {
-  const ledger = new Ledger(1)
+  const streamIndex = new StreamIndex(1)
   const batches = [batchOf(1, ['a', 'b', 'c', 'd', 'e']), batchOf(6, ['f']), batchOf(2, ['b', 'c'])]
   for (const [at, body] of batches.entries()) {
-    ledger.add(at + 1, recordBytes([{ kind: ENTRY.batch, topic: 7, body }]))
+    streamIndex.add(at + 1, recordBytes([{ kind: ENTRY.batch, topic: 7, body }]))
   }
-  ledger.dropOriginals()
-  const ranges = ledger.stretches.map(({ messages }) =>
+  streamIndex.dropOriginals()
+  const ranges = streamIndex.purgeRanges.map(({ messages }) =>
     [...messages.get(7)!.values()].map(({ from, to }) => [from, to]),
   )
   assert.deepEqual(ranges, [

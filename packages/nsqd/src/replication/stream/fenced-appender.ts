@@ -4,7 +4,7 @@ import { type RecordStream, StreamGone, type StoredRecord } from './replica-stre
 import { isSameRecord } from '../record/record.ts'
 
 /** The timeout of one request. Electing a stream leader takes up to 8 s, which the retries cover. */
-const ANSWER_MS = 2_000
+const RESPONSE_MS = 2_000
 /** The retry interval. Short, because nothing responds during an election and every delay adds to the publishers' wait. */
 const RETRY_MS = 1_000
 /** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
@@ -24,7 +24,7 @@ export class StreamLost extends Error {
  * This is the fence: once another node has appended its owner record, the condition fails for all of ours. With two records in
  * flight, the second could still fit after the new owner's record, and be acknowledged although no node will read it.
  */
-export class Chain {
+export class FencedAppender {
   readonly #stream: RecordStream
   readonly #clock: Clock
   /** The last record that is known to be stored. */
@@ -69,7 +69,7 @@ export class Chain {
   async #writeUntilKnown(record: Uint8Array, isClaim: boolean): Promise<void> {
     const clock = this.#clock
     const startMs = clock.now()
-    let timeoutMs = ANSWER_MS
+    let timeoutMs = RESPONSE_MS
     let cancelReconnect: (() => void) | undefined
     try {
       while (!this.#isClosed) {
@@ -104,11 +104,13 @@ export class Chain {
   }
 
   async #try(record: Uint8Array, timeoutMs: number): Promise<'there' | 'unknown' | 'gone'> {
-    const place = this.#last + 1
-    let findMs = ANSWER_MS
+    const expected = this.#last + 1
+    let findMs = RESPONSE_MS
     try {
-      if ((await this.#answer(this.#stream.append(record, this.#last), timeoutMs)) === place) {
-        this.#last = place
+      if (
+        (await this.#withTimeout(this.#stream.append(record, this.#last), timeoutMs)) === expected
+      ) {
+        this.#last = expected
         return 'there'
       }
     } catch {
@@ -117,21 +119,21 @@ export class Chain {
     }
     let found: StoredRecord | undefined
     try {
-      found = await this.#answer(this.#stream.firstFrom(place), findMs)
+      found = await this.#withTimeout(this.#stream.firstFrom(expected), findMs)
     } catch (error) {
       return error instanceof StreamGone ? 'gone' : 'unknown'
     }
     if (found === undefined) return 'unknown'
     // A later record also means a new owner, which has purged the record at the expected position.
-    if (found.number !== place || !isSameRecord(found.record, record)) {
+    if (found.number !== expected || !isSameRecord(found.record, record)) {
       this.#isLost = true
       throw new StreamLost('another node has claimed the replica stream')
     }
-    this.#last = place
+    this.#last = expected
     return 'there'
   }
 
-  async #answer<T>(asked: Promise<T>, timeoutMs: number): Promise<T> {
+  async #withTimeout<T>(asked: Promise<T>, timeoutMs: number): Promise<T> {
     let cancel: (() => void) | undefined
     const late = new Promise<never>((_, reject) => {
       cancel = this.#clock.after(timeoutMs, () => reject(new Error('no answer')))

@@ -1,7 +1,7 @@
 import type { Draft, Mark } from './draft.ts'
 import { ENTRY, type EntryKind } from './record.ts'
 
-interface Parcel {
+interface QueuedEntry {
   readonly kind: EntryKind
   readonly topic: number
   readonly body: Buffer
@@ -19,8 +19,8 @@ interface Parcel {
  * Batches may overtake a large checkpoint and the entries queued behind it, or publishers would wait for megabytes. Nothing else
  * is reordered. For example, a pause that overtook the creation of the first channel would take that channel's messages away.
  */
-export class Parcels {
-  readonly #byTopic = new Map<number, Parcel[]>()
+export class FragmentQueue {
+  readonly #byTopic = new Map<number, QueuedEntry[]>()
   readonly #partBytes: number
   bytes = 0
 
@@ -48,18 +48,18 @@ export class Parcels {
     after: number,
   ): void {
     const body = Buffer.concat(parts)
-    const parcel = { kind, topic, body, mark, after, sentBytes: 0, waiting: [] }
-    this.bytes += parcel.body.length
+    const entry = { kind, topic, body, mark, after, sentBytes: 0, waiting: [] }
+    this.bytes += entry.body.length
     const queue = this.#byTopic.get(topic)
-    if (queue === undefined) this.#byTopic.set(topic, [parcel])
-    else queue.push(parcel)
+    if (queue === undefined) this.#byTopic.set(topic, [entry])
+    else queue.push(entry)
   }
 
   /** Calls back for each queued entry once it is acknowledged. Returns how many calls there will be. */
-  whenAcked(tell: () => void): number {
+  whenAcked(notify: () => void): number {
     let calls = 0
     for (const queue of this.#byTopic.values()) {
-      for (const parcel of queue) parcel.waiting.push(tell)
+      for (const entry of queue) entry.waiting.push(notify)
       calls += queue.length
     }
     return calls
@@ -84,30 +84,35 @@ export class Parcels {
   }
 
   /** Moves entries into the record in the order that `next` returns them, up to one fragment's size. */
-  #sendSome(draft: Draft, sent: number, queue: Parcel[], next: () => Parcel | undefined): void {
+  #sendSome(
+    draft: Draft,
+    sent: number,
+    queue: QueuedEntry[],
+    next: () => QueuedEntry | undefined,
+  ): void {
     let budget = this.#partBytes
-    for (let parcel = next(); parcel !== undefined; parcel = next()) {
+    for (let entry = next(); entry !== undefined; entry = next()) {
       const { room } = draft.record
-      if (budget === 0 || room <= 0 || parcel.after > sent) return
-      const { kind, topic, body, mark, sentBytes } = parcel
+      if (budget === 0 || room <= 0 || entry.after > sent) return
+      const { kind, topic, body, mark, sentBytes } = entry
       const end = Math.min(body.length, sentBytes + Math.min(room, budget))
       const isMore = end < body.length
       draft.add(kind, topic, [body.subarray(sentBytes, end)], isMore, isMore ? undefined : mark)
-      parcel.sentBytes = end
+      entry.sentBytes = end
       budget -= end - sentBytes
       this.bytes -= end - sentBytes
       if (isMore) return
-      queue.splice(queue.indexOf(parcel), 1)
-      for (const tell of parcel.waiting) draft.whenAcked(tell)
+      queue.splice(queue.indexOf(entry), 1)
+      for (const notify of entry.waiting) draft.whenAcked(notify)
     }
   }
 
   /** Whether batches may overtake the whole queue. */
-  #isPassable(queue: Parcel[]): boolean {
+  #isPassable(queue: QueuedEntry[]): boolean {
     return this.#isLargeCheckpoint(queue[0]!) && queue.every(({ kind }) => kind !== ENTRY.batch)
   }
 
-  #isLargeCheckpoint({ kind, body }: Parcel): boolean {
+  #isLargeCheckpoint({ kind, body }: QueuedEntry): boolean {
     return kind === ENTRY.channel && body.length > this.#partBytes
   }
 }

@@ -3,13 +3,13 @@ import type { Steps } from '@tsq/broker'
 import type { EntryKind } from '../record/record.ts'
 
 /** The topics that a stream replicates. */
-export interface Kept {
-  topics(): Iterable<KeptTopic>
+export interface ReplicationSource {
+  topics(): Iterable<SourceTopic>
   /** Undefined if the topic has been deleted. */
-  find(epoch: number): KeptTopic | undefined
+  find(epoch: number): SourceTopic | undefined
 }
 
-export interface KeptTopic {
+export interface SourceTopic {
   readonly epoch: number
   readonly name: string
   readonly channels: Iterable<string>
@@ -40,11 +40,11 @@ export interface KeptTopic {
 }
 
 /** Accepts entries for a stream. The entries of one topic are written in order. */
-export interface Outgoing {
+export interface EntrySink {
   /** Adds an entry of any size. Its bytes are copied. */
   add(kind: EntryKind, topic: number, parts: readonly Uint8Array[]): void
   /** Rewrites the owner record in the same term, after everything added so far. */
-  stateOwner(): void
+  writeOwnerRecord(): void
   /**
    * Resolves once everything added so far is acknowledged and indexed. There is no timeout.
    *

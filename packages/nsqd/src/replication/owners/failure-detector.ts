@@ -25,7 +25,7 @@ interface Seen {
  * It counts polls, not elapsed time. A node that was paused, lost NATS or had its clock jump made no polls, so it cannot wrongly
  * declare an owner dead.
  */
-export class Polls {
+export class FailureDetector {
   readonly #needed: number
   readonly #seen = new Map<string, Seen>()
   #askedMs = -Infinity
@@ -43,8 +43,9 @@ export class Polls {
   poll(replicaStreams: readonly StreamView[], askedMs: number): QuietStream[] {
     if (askedMs - this.#askedMs > MAX_GAP_MS) this.#seen.clear()
     this.#askedMs = askedMs
-    const names = new Set(replicaStreams.map(({ home }) => home))
-    for (const home of this.#seen.keys()) if (!names.has(home)) this.#seen.delete(home)
+    const names = new Set(replicaStreams.map(({ streamName }) => streamName))
+    for (const streamName of this.#seen.keys())
+      if (!names.has(streamName)) this.#seen.delete(streamName)
     return replicaStreams.flatMap((view) => {
       const count = this.#count(view)
       const leftMs = Math.max(0, this.#needed - count) * POLL_EVERY_MS
@@ -52,11 +53,11 @@ export class Polls {
     })
   }
 
-  #count({ home, last, isLed }: StreamView): number {
-    const seen = this.#seen.get(home)
+  #count({ streamName, last, hasLeader }: StreamView): number {
+    const seen = this.#seen.get(streamName)
     // A leaderless stream accepts no heartbeats, so its silence proves nothing.
-    if (seen === undefined || seen.last !== last || !isLed) {
-      this.#seen.set(home, { last, count: 0 })
+    if (seen === undefined || seen.last !== last || !hasLeader) {
+      this.#seen.set(streamName, { last, count: 0 })
       return 0
     }
     seen.count += 1

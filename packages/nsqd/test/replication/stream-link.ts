@@ -8,13 +8,13 @@ import type {
 } from '../../src/replication/stream/replica-streams.ts'
 import { Replication } from '../../src/replication/replication.ts'
 
-const WAYS = new WeakMap<ReplicaStreams, Way[]>()
+const WAYS = new WeakMap<ReplicaStreams, StreamLink[]>()
 
 /** One node's connection to the streams, which can be cut. */
-export class Way implements ReplicaStreams {
+export class StreamLink implements ReplicaStreams {
   isCut = false
   /** Whether the append after record `last` gets no response. */
-  refuses: (home: string, last: number) => boolean = () => false
+  refuses: (streamName: string, last: number) => boolean = () => false
   reconnects = 0
   presence: Presence
   readonly #replicaStreams: ReplicaStreams
@@ -30,28 +30,29 @@ export class Way implements ReplicaStreams {
   }
 
   get #open(): ReplicaStreams {
-    if (this.isCut) throw new Error('no way to NATS')
+    if (this.isCut) throw new Error('no link to NATS')
     return this.#replicaStreams
   }
 
   list = async (): ReturnType<ReplicaStreams['list']> => this.#open.list()
   create = async (...args: Parameters<ReplicaStreams['create']>): Promise<void> =>
     this.#open.create(...args)
-  delete = async (home: string): Promise<void> => this.#open.delete(home)
-  purge = async (home: string, number: number): Promise<void> => this.#open.purge(home, number)
-  lastOwner = async (home: string): ReturnType<ReplicaStreams['lastOwner']> =>
-    this.#open.lastOwner(home)
-  read = async (home: string, from: number): ReturnType<ReplicaStreams['read']> =>
-    this.#open.read(home, from)
-  recover = async (home: string, number: number): ReturnType<ReplicaStreams['recover']> =>
-    this.#open.recover(home, number)
+  delete = async (streamName: string): Promise<void> => this.#open.delete(streamName)
+  purge = async (streamName: string, number: number): Promise<void> =>
+    this.#open.purge(streamName, number)
+  lastOwner = async (streamName: string): ReturnType<ReplicaStreams['lastOwner']> =>
+    this.#open.lastOwner(streamName)
+  read = async (streamName: string, from: number): ReturnType<ReplicaStreams['read']> =>
+    this.#open.read(streamName, from)
+  recover = async (streamName: string, number: number): ReturnType<ReplicaStreams['recover']> =>
+    this.#open.recover(streamName, number)
 
-  stream(home: string): RecordStream {
-    const stream = this.#replicaStreams.stream(home)
+  stream(streamName: string): RecordStream {
+    const stream = this.#replicaStreams.stream(streamName)
     return {
       append: async (record, last) => {
         void this.#open
-        if (this.refuses(home, last)) throw new Error('no answer')
+        if (this.refuses(streamName, last)) throw new Error('no answer')
         return stream.append(record, last)
       },
       firstFrom: async (number) => {
@@ -67,7 +68,7 @@ export class Way implements ReplicaStreams {
 
 /** The replication of a node without a network. */
 export function replicationOver(
-  way: Way,
+  link: StreamLink,
   node: {
     nodeId: number
     dataPath: string
@@ -98,7 +99,7 @@ export function replicationOver(
     logger,
     freeBytes: () => undefined,
     connect: async () => ({
-      replicaStreams: way,
+      replicaStreams: link,
       maxRecordBytes,
       isSynced: true,
       error: '',

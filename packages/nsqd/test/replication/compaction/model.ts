@@ -65,12 +65,12 @@ class Account {
   }
 
   /** Describes how the restored state differs from this one; undefined if it does not. */
-  fault(acked: ReadonlySet<number>, isOwed: (sequence: number) => boolean): string | undefined {
+  fault(acked: ReadonlySet<number>, isPending: (sequence: number) => boolean): string | undefined {
     for (const sequence of this.pending) {
-      if (acked.has(sequence) && !isOwed(sequence)) return `message ${sequence} is lost`
+      if (acked.has(sequence) && !isPending(sequence)) return `message ${sequence} is lost`
     }
     for (const sequence of this.gone) {
-      if (isOwed(sequence)) return `message ${sequence} comes back`
+      if (isPending(sequence)) return `message ${sequence} comes back`
     }
     return undefined
   }
@@ -80,9 +80,13 @@ class Account {
    *
    * @param isRead whether all of it was read from the stream.
    */
-  found(published: Iterable<number>, isOwed: (sequence: number) => boolean, isRead: boolean): void {
-    this.pending = new Set([...this.pending].filter(isOwed))
-    this.settled = new Set([...published].filter((sequence) => !isOwed(sequence)))
+  found(
+    published: Iterable<number>,
+    isPending: (sequence: number) => boolean,
+    isRead: boolean,
+  ): void {
+    this.pending = new Set([...this.pending].filter(isPending))
+    this.settled = new Set([...published].filter((sequence) => !isPending(sequence)))
     this.gone = new Set(isRead ? this.settled : this.gone)
   }
 }
@@ -111,8 +115,8 @@ export class TrueTopic {
   /** Returns a callback for the acknowledgement of a channel's current state. */
   state(name: string): () => void {
     const changes = this.channel(name)
-    const tell = [changes.state(), changes.now?.state()]
-    return () => tell.forEach((each) => each?.())
+    const callbacks = [changes.state(), changes.now?.state()]
+    return () => callbacks.forEach((each) => each?.())
   }
 
   /** The existing channels. */
@@ -139,15 +143,15 @@ export class TrueTopic {
       made.claimed = [...this.held.pending]
       this.held.pending.clear()
     }
-    const tell = [this.channel(name).change(made), made.state()]
-    return () => tell.forEach((each) => each())
+    const callbacks = [this.channel(name).change(made), made.state()]
+    return () => callbacks.forEach((each) => each())
   }
 
   /** An operator drops the messages `from`…`to` (exclusive), which no channel has received yet. */
   empty(from: number, to: number): () => void {
     const sequences = [...this.published].filter((it) => it >= from && it < to)
-    const tell = [this.held, ...this.live()].map((account) => account.settle(sequences))
-    return () => tell.forEach((each) => each())
+    const callbacks = [this.held, ...this.live()].map((account) => account.settle(sequences))
+    return () => callbacks.forEach((each) => each())
   }
 
   /** An operator drops the messages of a channel below `to`. */
@@ -164,7 +168,7 @@ export class TrueTopic {
       const changes = this.channel(name)
       const possible = changes.possible()
       if (found.channelsByName.has(name)) {
-        const hasPending = (sequence: number): boolean => found.owesTo(name, sequence)
+        const hasPending = (sequence: number): boolean => found.pendingFor(name, sequence)
         const faults = possible.map((it) => (it ? it.fault(this.acked, hasPending) : 'it is back'))
         const isFine = faults.includes(undefined)
         assert.ok(isFine, `channel ${name} of topic ${found.epoch}: ${faults.join(', ')}`)
@@ -176,12 +180,12 @@ export class TrueTopic {
         const isRequired = changes.now!.pending.has(sequence) && this.acked.has(sequence)
         assert.ok(
           !isRequired || found.hasPending(sequence, sequence + 1),
-          `nobody gets ${sequence}`,
+          `no channel gets ${sequence}`,
         )
       }
     }
-    const isOwed = (sequence: number): boolean => found.hasPending(sequence, sequence + 1)
-    assert.equal(this.held.fault(this.acked, isOwed), undefined)
+    const isPending = (sequence: number): boolean => found.hasPending(sequence, sequence + 1)
+    assert.equal(this.held.fault(this.acked, isPending), undefined)
   }
 
   /** @param isRead whether it was read from the stream, so that all of it is acknowledged. */
@@ -189,7 +193,7 @@ export class TrueTopic {
     // The sequence numbers of unacknowledged messages are reused.
     for (const it of this.published) if (it >= found.end) this.published.delete(it)
     for (const [name, changes] of this.channels) {
-      const hasPending = (sequence: number): boolean => found.owesTo(name, sequence)
+      const hasPending = (sequence: number): boolean => found.pendingFor(name, sequence)
       const same = changes
         .possible()
         .findLast((it) => it !== undefined && it.fault(this.acked, hasPending) === undefined)
@@ -205,7 +209,7 @@ export class TrueTopic {
   }
 }
 
-export class Truth {
+export class Model {
   readonly topics = new Map<number, Changes<TrueTopic>>()
 
   make(epoch: number): () => void {
@@ -236,9 +240,9 @@ export class Truth {
       if (topic === undefined) {
         assert.ok(possible.includes(undefined), `topic ${epoch} is missing`)
       } else {
-        const truth = possible.find((it) => it !== undefined)
-        assert.ok(truth, `topic ${epoch} comes back`)
-        truth.check(topic)
+        const model = possible.find((it) => it !== undefined)
+        assert.ok(model, `topic ${epoch} comes back`)
+        model.check(topic)
       }
     }
   }
@@ -247,9 +251,9 @@ export class Truth {
   found(found: ModelTopics, isRead: boolean): void {
     for (const [epoch, changes] of this.topics) {
       const topic = found.find(epoch)
-      const truth = changes.possible().find((it) => it !== undefined)
-      if (topic !== undefined) truth!.found(topic, isRead)
-      if (isRead) changes.found(topic && truth)
+      const model = changes.possible().find((it) => it !== undefined)
+      if (topic !== undefined) model!.found(topic, isRead)
+      if (isRead) changes.found(topic && model)
     }
   }
 

@@ -3,15 +3,15 @@
 
 import { type Clock, doAll, isFull, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
 
-import { Ledger, Stretch } from '../compaction/ledger.ts'
-import type { Kept } from '../compaction/kept.ts'
+import { StreamIndex, PurgeRange } from '../compaction/stream-index.ts'
+import type { ReplicationSource } from '../compaction/source.ts'
 import { type Coverage, isCovered, type TopicCoverage, topicCoverage } from '../restart/coverage.ts'
 import {
   decodeStateFile,
   encodeStateFile,
   purgeRangeLine,
-  type SavedHome,
-  type SavedStretch,
+  type SavedStream,
+  type SavedPurgeRange,
   type SavedTopic,
   STATE_VERSION,
   topicLine,
@@ -23,20 +23,20 @@ const SOON_MS = 250
 /** Bounds the marks that accumulate while the local disk is not syncing. */
 const MAX_MARKS = 100
 
-export interface HomeFileParts {
+export interface StreamStateFileParts {
   readonly files: LogFiles
   readonly clock: Clock
   readonly file: string
   /** Checkpoints reach the local disk within twice this time. */
   readonly syncTimeoutMs: number
-  readonly kept: Pick<Kept, 'topics'>
+  readonly source: Pick<ReplicationSource, 'topics'>
   /** Called when the file could not be written. The write is retried. */
   onFailure(error: unknown): void
 }
 
 /** The content of the file. */
 export interface KnownStream {
-  readonly home: string
+  readonly streamName: string
   /** A random id of the data path. */
   readonly key: string
   /** The `--replicated-topics` that the stream was written with; undefined in files of older versions. */
@@ -46,7 +46,7 @@ export interface KnownStream {
   /** The local disk has synced the content of all records up to this one. */
   readonly record: number
   /** The caller must add the records after `record`. */
-  readonly ledger: Ledger
+  readonly streamIndex: StreamIndex
 }
 
 export interface SavedState extends KnownStream {
@@ -54,9 +54,9 @@ export interface SavedState extends KnownStream {
 }
 
 /** Keeps `.home` up to date. */
-export class HomeFile {
-  readonly #parts: HomeFileParts
-  readonly #home: KnownStream
+export class StreamStateFile {
+  readonly #parts: StreamStateFileParts
+  readonly #stream: KnownStream
   readonly #slicer: TimeSlicer
   /** Samples of the last record with only complete entries, oldest first. */
   #marks: { readonly ms: number; readonly record: number }[] = []
@@ -67,10 +67,10 @@ export class HomeFile {
   #isIdle = false
   #cancel: (() => void) | undefined
 
-  constructor(parts: HomeFileParts, home: KnownStream) {
+  constructor(parts: StreamStateFileParts, stream: KnownStream) {
     this.#parts = parts
-    this.#home = home
-    this.#record = home.record
+    this.#stream = stream
+    this.#record = stream.record
     this.#slicer = new TimeSlicer(parts.clock)
   }
 
@@ -82,7 +82,7 @@ export class HomeFile {
   /** Writes the file at once, and then every 5 s. @throws what the file system reports. */
   start(): void {
     // Without the file, a new stream would not be found again.
-    if (this.#home.term === 1) this.#replace(this.#record)
+    if (this.#stream.term === 1) this.#replace(this.#record)
     else this.#replaceIfRoom(this.#record)
     this.#later()
   }
@@ -91,7 +91,7 @@ export class HomeFile {
   stop(): void {
     this.abandon()
     const isSynced = this.#unsyncedSinceMs() === Infinity
-    this.#replaceIfRoom(isSynced ? this.#home.ledger.endStretch() : this.#record)
+    this.#replaceIfRoom(isSynced ? this.#stream.streamIndex.endPurgeRange() : this.#record)
   }
 
   /** Stops writing the file, because the stream has been lost. */
@@ -102,14 +102,14 @@ export class HomeFile {
 
   /** Writes the file early if the index has new topics or channels. */
   refresh(): void {
-    if (!this.#isIdle || this.#revision === this.#home.ledger.revision) return
+    if (!this.#isIdle || this.#revision === this.#stream.streamIndex.revision) return
     this.#cancel?.()
     this.#later()
   }
 
   #later(): void {
     if (this.#slicer.isStopped) return
-    this.#isIdle = this.#revision === this.#home.ledger.revision
+    this.#isIdle = this.#revision === this.#stream.streamIndex.revision
     this.#cancel = this.#parts.clock.after(
       this.#isIdle ? INTERVAL_MS : SOON_MS,
       () => void this.#run(),
@@ -131,7 +131,7 @@ export class HomeFile {
     const { clock, syncTimeoutMs } = this.#parts
     const now = clock.now()
     if (this.#marks.length === MAX_MARKS) this.#marks.pop()
-    this.#marks.push({ ms: now, record: this.#home.ledger.endStretch() })
+    this.#marks.push({ ms: now, record: this.#stream.streamIndex.endPurgeRange() })
     const unsyncedMs = this.#unsyncedSinceMs()
     const old = this.#marks.findLastIndex(
       ({ ms }) => ms <= now - 2 * syncTimeoutMs && ms < unsyncedMs,
@@ -143,7 +143,7 @@ export class HomeFile {
 
   #unsyncedSinceMs(): number {
     let sinceMs = Infinity
-    for (const topic of this.#parts.kept.topics()) {
+    for (const topic of this.#parts.source.topics()) {
       sinceMs = Math.min(sinceMs, topic.unsyncedSinceMs)
     }
     return sinceMs
@@ -176,19 +176,19 @@ export class HomeFile {
   }
 
   *#content(record: number): Steps<Buffer> {
-    const { home, key, patterns, term, ledger } = this.#home
-    const { hasAll, owner } = ledger
-    this.#revision = ledger.revision
+    const { streamName, key, patterns, term, streamIndex } = this.#stream
+    const { hasAll, owner } = streamIndex
+    this.#revision = streamIndex.revision
     const lines: string[] = []
-    const open = new Map([...this.#parts.kept.topics()].map((topic) => [topic.epoch, topic]))
-    const topics = [...ledger.topics]
-    const stretches = ledger.stretches.filter(({ last }) => last <= record)
+    const open = new Map([...this.#parts.source.topics()].map((topic) => [topic.epoch, topic]))
+    const topics = [...streamIndex.topics]
+    const purgeRanges = streamIndex.purgeRanges.filter(({ last }) => last <= record)
     for (const [epoch, { end, state, settings, channels }] of topics) {
-      const kept = open.get(epoch)
+      const source = open.get(epoch)
       const topic: SavedTopic = {
         epoch,
-        name: kept?.name,
-        isCovered: kept !== undefined && isCovered(ledger, kept),
+        name: source?.name,
+        isCovered: source !== undefined && isCovered(streamIndex, source),
         end,
         state,
         settings,
@@ -197,20 +197,20 @@ export class HomeFile {
       lines.push(topicLine(topic))
       yield
     }
-    for (const { last, bytes, messages } of stretches) {
+    for (const { last, bytes, messages } of purgeRanges) {
       const ranges = [...messages].map(([epoch, known]) => [epoch, [...known.values()]] as const)
-      const stretch: SavedStretch = { last, bytes, messages: ranges }
-      lines.push(purgeRangeLine(stretch))
+      const purgeRange: SavedPurgeRange = { last, bytes, messages: ranges }
+      lines.push(purgeRangeLine(purgeRange))
       yield
     }
-    const head: SavedHome = {
+    const head: SavedStream = {
       version: STATE_VERSION,
-      home,
+      streamName,
       key,
       patterns,
       term,
       record,
-      last: ledger.last,
+      last: streamIndex.last,
       hasAll,
       owner,
     }
@@ -230,39 +230,39 @@ async function synced(files: LogFiles, file: string): Promise<void> {
 }
 
 /** Returns undefined if the file is missing or damaged. @param streamIndex is filled from the file. */
-export function readHomeFile(
+export function readStateFile(
   files: LogFiles,
   file: string,
-  ledger = new Ledger(),
+  streamIndex = new StreamIndex(),
 ): SavedState | undefined {
   const content = files.readWhole(file)
   const saved = content && decodeStateFile(content)
   if (saved === undefined) return undefined
-  const { home, key, patterns, term, record, last, hasAll, owner } = saved.head
-  ledger.last = record
-  ledger.hasAll = hasAll
-  ledger.owner = owner
+  const { streamName, key, patterns, term, record, last, hasAll, owner } = saved.head
+  streamIndex.last = record
+  streamIndex.hasAll = hasAll
+  streamIndex.owner = owner
   const topics = new Map<number, TopicCoverage>()
   for (const line of saved.lines) {
-    addLine(ledger, line)
+    addLine(streamIndex, line)
     if (!('epoch' in line) || !(line.isCovered ?? hasAll)) continue
-    topics.set(line.epoch, topicCoverage(line.name, ledger.topics.get(line.epoch)!))
+    topics.set(line.epoch, topicCoverage(line.name, streamIndex.topics.get(line.epoch)!))
   }
   const lastRecord = last ?? Math.max(record, owner?.record ?? 0)
-  return { home, key, patterns, term, record, ledger, coverage: { topics, lastRecord } }
+  return { streamName, key, patterns, term, record, streamIndex, coverage: { topics, lastRecord } }
 }
 
-function addLine(ledger: Ledger, line: SavedTopic | SavedStretch): void {
+function addLine(streamIndex: StreamIndex, line: SavedTopic | SavedPurgeRange): void {
   if ('epoch' in line) {
     const { epoch, end, state, settings, channels } = line
-    ledger.topics.set(epoch, { end, state, settings, channels: new Map(channels) })
+    streamIndex.topics.set(epoch, { end, state, settings, channels: new Map(channels) })
     return
   }
-  const stretch = new Stretch(line.last, line.bytes)
+  const purgeRange = new PurgeRange(line.last, line.bytes)
   for (const [epoch, ranges] of line.messages) {
     // Older versions kept the ranges of topics that had been removed from the stream.
-    if (!ledger.topics.has(epoch)) continue
-    for (const range of ranges) stretch.add(epoch, range)
+    if (!streamIndex.topics.has(epoch)) continue
+    for (const range of ranges) purgeRange.add(epoch, range)
   }
-  ledger.stretches.push(stretch)
+  streamIndex.purgeRanges.push(purgeRange)
 }

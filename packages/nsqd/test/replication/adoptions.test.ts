@@ -8,13 +8,13 @@ import type { ChannelName } from '@tsq/protocol'
 import { ENTRY, readRecord } from '../../src/replication/record/record.ts'
 import { MemoryStreams } from './stream/memory-streams.ts'
 import { ADOPTED_MS, bodies, finishAll, pass, TestNode, twoNodes } from './nodes.ts'
-import { recordBytes } from './reading/made-entries.ts'
+import { recordBytes } from './reading/entry-builders.ts'
 
 test('the folders of earlier adoptions are removed, even late, and nothing else is', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
-  second.way.isCut = true
+  second.link.isCut = true
   const files = second.files.clone()
   const remove = files.removeFolderLater.bind(files)
   const doomed: string[] = []
@@ -31,11 +31,11 @@ test('the folders of earlier adoptions are removed, even late, and nothing else 
 
 test('deleting an adopted stream does not cause a reconnect to NATS', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   await replicaStreams.delete(first.replication.home!)
   await pass([second], 30_000)
-  assert.equal(second.way.reconnects, 0)
+  assert.equal(second.link.reconnects, 0)
   const reader = second.broker.subscribe('t', 'c')
   await pass([second], 1_000)
   assert.deepEqual(bodies(reader), ['one', 'two', 'three'])
@@ -46,18 +46,18 @@ test('emptying a channel is confirmed only once the adopted stream has it too', 
   first.broker.channel('t', 'another')
   first.broker.publish('t', 'four')
   await pass([first, second], 1_000)
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
-  const { replication, way } = second
+  const { replication, link } = second
   const adopted = replication.adoptedWith('t')
-  way.refuses = (home) => home === first.replication.home
+  link.refuses = (streamName) => streamName === first.replication.home
   const topic = second.broker.topic('t')
   topic.emptyChannel(topic.channels.get('c' as ChannelName)!)
   let isWritten: boolean | undefined
   void replication.written(adopted).then((outcome) => (isWritten = outcome))
   await pass([second], 5_000)
   assert.equal(isWritten, undefined)
-  way.refuses = () => false
+  link.refuses = () => false
   await pass([second], 2_000)
   assert.equal(isWritten, true)
   // The stream is then settled and deleted.
@@ -84,11 +84,11 @@ test('a stream whose node died before its first record is deleted', async () => 
 test('a node whose new stream is deleted before its first record creates another', async () => {
   const replicaStreams = new MemoryStreams()
   const node = new TestNode(1, replicaStreams)
-  const { create } = node.way
-  node.way.create = async (home, ...rest) => {
-    await create(home, ...rest)
-    node.way.create = create
-    await replicaStreams.delete(home)
+  const { create } = node.link
+  node.link.create = async (streamName, ...rest) => {
+    await create(streamName, ...rest)
+    node.link.create = create
+    await replicaStreams.delete(streamName)
   }
   await pass([node], 5_000)
   assert.deepEqual([...replicaStreams.byName.keys()], [node.replication.home])
@@ -96,16 +96,16 @@ test('a node whose new stream is deleted before its first record creates another
 
 test("the log names each stream without a quorum, and mentions publishes only for the node's own", async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   second.notes.length = 0
   replicaStreams.isAway = true
   await pass([second], 20_000)
-  const told = second.notes.map((text) => text.replaceAll(/\d+ s/g, '# s')).toSorted()
+  const logged = second.notes.map((text) => text.replaceAll(/\d+ s/g, '# s')).toSorted()
   const [adopted, own] = [first, second].map(
     ({ replication }) => `replica stream ${replication.home}`,
   )
-  assert.deepEqual(told, [
+  assert.deepEqual(logged, [
     `REPLICATION: ${adopted}: no quorum for # s`,
     `REPLICATION: ${own}: no quorum for # s: publishes wait`,
     `REPLICATION: ${own}: no quorum: NATS has not acknowledged for # s. Publishes are refused until it does`,
@@ -114,7 +114,7 @@ test("the log names each stream without a quorum, and mentions publishes only fo
 
 test('an adopted stream that was deleted from NATS is still served after a restart', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   await pass([second], ADOPTED_MS)
   await replicaStreams.delete(first.replication.home!)
   // The second restart finds the folder that the first one served.
@@ -135,7 +135,7 @@ test('an adopted stream that was deleted from NATS is still served after a resta
 
 test('a topic that an adopter could not open before it stopped is not lost', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
+  first.link.isCut = true
   const { files } = second
   const list = files.list.bind(files)
   files.list = (folder) => {
@@ -166,12 +166,12 @@ test('a stream that does not fit on one node is adopted by another', async () =>
   const { replicaStreams, first, second } = await twoNodes()
   const third = new TestNode(3, replicaStreams)
   await pass([first, second, third], 2_000)
-  first.way.isCut = true
+  first.link.isCut = true
   fill(second)
-  third.way.isCut = true
+  third.link.isCut = true
   await pass([second, third], ADOPTED_MS)
   assert.match(second.notes.join('\n'), /ENOSPC/)
-  third.way.isCut = false
+  third.link.isCut = false
   await pass([second, third], 2 * ADOPTED_MS)
   const reader = third.broker.subscribe('t', 'c')
   await pass([third], 1_000)
@@ -180,12 +180,12 @@ test('a stream that does not fit on one node is adopted by another', async () =>
 
 test('records that a former stream leader lacks are not treated as lost', async () => {
   const { first, second } = await twoNodes()
-  first.way.isCut = true
-  const { way } = second
-  const { recover } = way
+  first.link.isCut = true
+  const { link } = second
+  const { recover } = link
   let vain = 0
-  way.read = async () => []
-  way.recover = async (...args) =>
+  link.read = async () => []
+  link.recover = async (...args) =>
     ++vain <= 5 ? { cause: 'lost', end: Infinity } : recover(...args)
   await pass([second], ADOPTED_MS + 5_000)
   const reader = second.broker.subscribe('t', 'c')
@@ -196,10 +196,10 @@ test('records that a former stream leader lacks are not treated as lost', async 
 
 test('a stream that is deleted during the restore is abandoned', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
-  second.way.read = async (home, from) => {
-    await replicaStreams.delete(home)
-    return replicaStreams.read(home, from)
+  first.link.isCut = true
+  second.link.read = async (streamName, from) => {
+    await replicaStreams.delete(streamName)
+    return replicaStreams.read(streamName, from)
   }
   await pass([second], ADOPTED_MS + 10_000)
   assert.deepEqual(second.replication.adopted, [], second.notes.join('\n'))
@@ -207,12 +207,12 @@ test('a stream that is deleted during the restore is abandoned', async () => {
 
 test('a stream in a newer format is left intact for a newer node', async () => {
   const { replicaStreams, first, second } = await twoNodes()
-  first.way.isCut = true
-  const home = first.replication.home!
-  const stored = replicaStreams.byName.get(home)!
-  const { term, entries } = readRecord((await replicaStreams.lastOwner(home))!.record)!
-  const statement = JSON.parse(entries[0]!.body.toString()) as { format: number }
-  const newer = Buffer.from(JSON.stringify({ ...statement, format: statement.format + 1 }))
+  first.link.isCut = true
+  const streamName = first.replication.home!
+  const stored = replicaStreams.byName.get(streamName)!
+  const { term, entries } = readRecord((await replicaStreams.lastOwner(streamName))!.record)!
+  const ownerRecord = JSON.parse(entries[0]!.body.toString()) as { format: number }
+  const newer = Buffer.from(JSON.stringify({ ...ownerRecord, format: ownerRecord.format + 1 }))
   stored.last += 1
   const record = recordBytes([{ kind: ENTRY.owner, topic: 0, body: newer }], term)
   stored.records.set(stored.last, record)

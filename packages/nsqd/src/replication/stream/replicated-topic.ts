@@ -21,7 +21,7 @@ const MAX_FAILED_RANGES = 1_024
 const header = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES)
 
 /** Replicates one topic to a stream. */
-export class CopiedTopic implements TopicCopy, Acknowledged {
+export class ReplicatedTopic implements TopicCopy, Acknowledged {
   ackedSequence = Infinity
   readonly endAtStart: number
   #writer: StreamWriter
@@ -101,10 +101,10 @@ export class CopiedTopic implements TopicCopy, Acknowledged {
   }
 
   takeChannel(name: string, checkpoint: readonly Uint8Array[], isRoutine: boolean): void {
-    const home = this.#writer
-    if (home.isRefusing) home.changes.addChannel(this.#epoch, name)
-    else if (!isRoutine || !home.spacing.holdsBack(this.#epoch, name)) {
-      home.add(ENTRY.channel, this.#epoch, [channelHead(name), ...checkpoint])
+    const writer = this.#writer
+    if (writer.isRefusing) writer.changes.addChannel(this.#epoch, name)
+    else if (!isRoutine || !writer.spacing.holdsBack(this.#epoch, name)) {
+      writer.add(ENTRY.channel, this.#epoch, [channelHead(name), ...checkpoint])
     }
   }
 

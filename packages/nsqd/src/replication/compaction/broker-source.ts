@@ -1,10 +1,10 @@
 import { batchesBetween, type Steps, type TopicPart } from '@tsq/broker'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import type { Kept, KeptTopic } from './kept.ts'
+import type { ReplicationSource, SourceTopic } from './source.ts'
 
 /** Presents a broker's replicated topics as a {@link ReplicationSource}. */
-export class KeptTopics implements Kept {
+export class BrokerSource implements ReplicationSource {
   readonly #list: () => readonly TopicPart[]
   #byEpoch = new Map<number, TopicPart>()
 
@@ -13,22 +13,22 @@ export class KeptTopics implements Kept {
     this.#list = list
   }
 
-  *topics(): Iterable<KeptTopic> {
-    for (const topic of this.#list()) if (topic.isCopied) yield keptTopic(topic)
+  *topics(): Iterable<SourceTopic> {
+    for (const topic of this.#list()) if (topic.isCopied) yield sourceTopic(topic)
   }
 
-  find(epoch: number): KeptTopic | undefined {
+  find(epoch: number): SourceTopic | undefined {
     let topic = this.#byEpoch.get(epoch)
     if (topic === undefined || topic.isExiting) {
       const copied = this.#list().filter(({ isCopied }) => isCopied)
       this.#byEpoch = new Map(copied.map((each) => [each.epoch, each]))
       topic = this.#byEpoch.get(epoch)
     }
-    return topic && keptTopic(topic)
+    return topic && sourceTopic(topic)
   }
 }
 
-function keptTopic(topic: TopicPart): KeptTopic {
+function sourceTopic(topic: TopicPart): SourceTopic {
   return {
     epoch: topic.epoch,
     name: topic.name,

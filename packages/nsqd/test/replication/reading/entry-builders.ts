@@ -12,7 +12,7 @@ import { MESSAGE_BODY_OFFSET, writeMessageHeader } from '@tsq/protocol'
 
 import {
   type EntryKind,
-  type HomeRecord,
+  type StreamRecord,
   readRecord,
   RecordBuffer,
 } from '../../../src/replication/record/record.ts'
@@ -35,7 +35,7 @@ export function recordBytes(entries: readonly MadeEntry[], term = 1): Buffer {
   return buffer.finish(term, WRITER)
 }
 
-export function recordOf(entries: readonly MadeEntry[], term = 1): HomeRecord {
+export function recordOf(entries: readonly MadeEntry[], term = 1): StreamRecord {
   return readRecord(recordBytes(entries, term))!
 }
 
@@ -76,8 +76,8 @@ export function stateOf(name: string, epoch: number, state: Partial<TopicState> 
 export function checkpointOf(cursor: number, unsettled: readonly number[] = []): Buffer {
   const messages = new UnsettledMessages()
   for (const sequence of unsettled) messages.push(sequence, 0, 1)
-  const place = { cursor, absorbed: cursor, isPaused: false, epoch: 0 }
-  return Buffer.concat(encodeCheckpoint({ ...place, unsettled: messages, dropped: [] }))
+  const location = { cursor, absorbed: cursor, isPaused: false, epoch: 0 }
+  return Buffer.concat(encodeCheckpoint({ ...location, unsettled: messages, dropped: [] }))
 }
 
 export function channelOf(name: string, checkpoint: Uint8Array): Buffer {

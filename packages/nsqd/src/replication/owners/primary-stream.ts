@@ -14,22 +14,22 @@ import type { TopicName } from '@tsq/protocol'
 
 import { claimStream } from './claim.ts'
 import { Epochs } from './epochs.ts'
-import { readHomeFile, type SavedState } from '../stream/home-file.ts'
+import { readStateFile, type SavedState } from '../stream/state-file.ts'
 import type { StreamView } from '../stream/replica-streams.ts'
-import { KeptTopics } from '../compaction/kept-topics.ts'
-import { Ledger } from '../compaction/ledger.ts'
-import { type StreamWorld, OwnedStream } from '../stream/owned-stream.ts'
+import { BrokerSource } from '../compaction/broker-source.ts'
+import { StreamIndex } from '../compaction/stream-index.ts'
+import { type StreamContext, OwnedStream } from '../stream/owned-stream.ts'
 import {
   FORMAT,
   hasLostSince,
-  type Legacy,
-  mergeLegacies,
-  NO_LEGACY,
-  type OwnerStatement,
-} from './owner.ts'
+  type InheritedState,
+  mergeInheritedStates,
+  NO_INHERITED_STATE,
+  type OwnerRecord,
+} from './owner-record.ts'
 import { allOwners, type LastOwner, lastOwnerOf } from './owners.ts'
 import { listOf, topicFilter } from '../options.ts'
-import { persist } from '../persistence.ts'
+import { retryForever } from '../retry.ts'
 import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
 import { type Coverage, discardCovered } from '../restart/coverage.ts'
 import { Diverged, DivergenceCheck } from '../restart/divergence.ts'
@@ -39,35 +39,35 @@ import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
 /** A poll can race with a purge, so damage counts only after two consecutive polls. */
 const DAMAGED_POLLS = 2
 const NEVER_OPENED = 'there was no quorum of NATS servers since nsqd started'
-const LETTERS = 'abcdefghijklmnopqrstuvwxyz234567'
-const RANDOM_LETTERS = 8
+const NAME_ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
+const NAME_LENGTH = 8
 
 /** The identity that a node writes to its owner records. */
 export interface Node {
   readonly nodeId: number
   readonly dataPath: string
   /** The addresses may change, because ephemeral ports are known only after listening. */
-  identity(): Pick<OwnerStatement, 'node' | 'tcp' | 'http' | 'version'>
+  identity(): Pick<OwnerRecord, 'node' | 'tcp' | 'http' | 'version'>
 }
 
 /** This node's own replica stream: resumes or creates it at startup, and replaces it when it is lost or damaged. */
-export class OwnTopics implements Copies {
+export class PrimaryStream implements Copies {
   closedBecause: string | undefined = NEVER_OPENED
-  /** For `OwnerStatement.catalog`. */
+  /** For `OwnerRecord.catalog`. */
   catalogRevision: number | undefined
   readonly isCopied: (name: string) => boolean
   readonly #node: Node
   readonly #patterns: string
   readonly #signal: AbortSignal
   #broker!: Broker
-  #world!: StreamWorld
+  #context!: StreamContext
   #owned: OwnedStream | undefined
   #epochs: Epochs | undefined
   /** The index of the resumed stream, while its topics are being opened. */
-  #resumed: Ledger | undefined
-  #legacy = NO_LEGACY
-  /** The entry of the own stream in `OwnerStatement.reselectedAt`, if it has one. */
-  #reselectedAt: Legacy['reselectedAt']
+  #resumed: StreamIndex | undefined
+  #inherited = NO_INHERITED_STATE
+  /** The entry of the own stream in `OwnerRecord.reselectedAt`, if it has one. */
+  #reselectedAt: InheritedState['reselectedAt']
   #key = ''
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
@@ -101,12 +101,12 @@ export class OwnTopics implements Copies {
   }
 
   /** The label in `.running`. It attests that every publish to the selected topics goes through this stream. */
-  #runLabel(home: string): string {
-    return `replicating ${listOf(this.#patterns).join(',')} to ${home}`
+  #runLabel(streamName: string): string {
+    return `replicating ${listOf(this.#patterns).join(',')} to ${streamName}`
   }
 
-  #isContinuous(home: string): boolean {
-    return this.#broker.runLabel === this.#runLabel(home)
+  #isContinuous(streamName: string): boolean {
+    return this.#broker.runLabel === this.#runLabel(streamName)
   }
 
   // ---- Called by adoptions and shards ---------------------------------------------------------------------------
@@ -122,16 +122,16 @@ export class OwnTopics implements Copies {
   }
 
   /** Whether a stream was deleted because its backlog had been delivered. */
-  async isSettled(home: string): Promise<boolean> {
-    const owners = await allOwners(this.#world.replicaStreams)
-    return owners.some(({ statement }) => statement.settled.includes(home))
+  async isSettled(streamName: string): Promise<boolean> {
+    const owners = await allOwners(this.#context.replicaStreams)
+    return owners.some(({ ownerRecord }) => ownerRecord.settled.includes(streamName))
   }
 
   /** Builds this node's owner record. */
-  statement({ epochs, settled, adoptedUpTo, reselectedAt }: Legacy): OwnerStatement {
+  ownerRecord({ epochs, settled, adoptedUpTo, reselectedAt }: InheritedState): OwnerRecord {
     const { nodeId } = this.#node
     const identity = this.#node.identity()
-    const process = this.#world.replicaStreams.presence.id
+    const process = this.#context.replicaStreams.presence.id
     return {
       key: this.#key,
       nodeId,
@@ -146,40 +146,40 @@ export class OwnTopics implements Copies {
     }
   }
 
-  readonly #ownStatement = (): OwnerStatement => {
+  readonly #primaryOwnerRecord = (): OwnerRecord => {
     const epochs = { [this.#node.nodeId]: this.#epochs!.wanted }
-    const legacy = mergeLegacies(this.#legacy, { epochs, settled: [] })
-    return this.statement({
-      ...legacy,
-      reselectedAt: { ...legacy.reselectedAt, ...this.#reselectedAt },
+    const inherited = mergeInheritedStates(this.#inherited, { epochs, settled: [] })
+    return this.ownerRecord({
+      ...inherited,
+      reselectedAt: { ...inherited.reselectedAt, ...this.#reselectedAt },
     })
   }
 
   /** Saves the state of an adopted stream in this node's own, before the adopted one is deleted. @throws {StreamLost} */
-  async inherit(legacy: Legacy): Promise<void> {
-    this.#legacy = mergeLegacies(this.#legacy, legacy)
-    await this.#stateOwner()
+  async inherit(inherited: InheritedState): Promise<void> {
+    this.#inherited = mergeInheritedStates(this.#inherited, inherited)
+    await this.#writeOwnerRecord()
   }
 
-  async #stateOwner(): Promise<void> {
-    const home = this.#owned?.writer
-    if (home === undefined) throw new Error('there is no replica stream yet')
-    home.stateOwner()
-    await home.settled()
+  async #writeOwnerRecord(): Promise<void> {
+    const writer = this.#owned?.writer
+    if (writer === undefined) throw new Error('there is no replica stream yet')
+    writer.writeOwnerRecord()
+    await writer.settled()
   }
 
   // ---- Startup --------------------------------------------------------------------------------------------------
 
   /** Opens the topics as soon as their stream is writable. @throws {StartupError} or the abort reason. */
-  async open(broker: Broker, world: StreamWorld): Promise<void> {
+  async open(broker: Broker, context: StreamContext): Promise<void> {
     this.#broker = broker
-    this.#world = world
-    await this.#persist(() => this.#open())
+    this.#context = context
+    await this.#retry(() => this.#open())
   }
 
-  #persist(attempt: () => Promise<void>): Promise<void> {
-    return persist(this.#world.clock, this.#signal, attempt, (error) => {
-      this.#world.note('warn', `the topics stay closed for now - ${error.message}`)
+  #retry(attempt: () => Promise<void>): Promise<void> {
+    return retryForever(this.#context.clock, this.#signal, attempt, (error) => {
+      this.#context.note('warn', `the topics stay closed for now - ${error.message}`)
       this.failedToOpen(error.message)
     })
   }
@@ -196,45 +196,50 @@ export class OwnTopics implements Copies {
   }
 
   async #open(): Promise<void> {
-    const { replicaStreams, files, note } = this.#world
-    const known = readHomeFile(files, this.#file)
-    const view = (await replicaStreams.list()).find(({ home }) => home === known?.home)
-    if (view?.isLed === false) throw new Error(`stream TSQ_${view.home} has no leader yet`)
-    const owner = view && (await lastOwnerOf(replicaStreams, view.home))
-    if (known !== undefined && view !== undefined && owner?.statement.key === known.key) {
+    const { replicaStreams, files, note } = this.#context
+    const known = readStateFile(files, this.#file)
+    const view = (await replicaStreams.list()).find(
+      ({ streamName }) => streamName === known?.streamName,
+    )
+    if (view?.hasLeader === false)
+      throw new Error(`stream TSQ_${view.streamName} has no leader yet`)
+    const owner = view && (await lastOwnerOf(replicaStreams, view.streamName))
+    if (known !== undefined && view !== undefined && owner?.ownerRecord.key === known.key) {
       await this.#reopen(known, view, owner)
       return
     }
-    await checkNodeId(this.#world, this.#node.nodeId, this.#signal)
+    await checkNodeId(this.#context, this.#node.nodeId, this.#signal)
     if (known === undefined) {
       if (files.readWhole(this.#file) !== undefined) {
         note('error', `${this.#file} is damaged; starting a new replica stream from the local log`)
       }
       // In a restored backup, the topics have the epochs of a stream that another node may deliver.
       const owners = await allOwners(replicaStreams)
-      await this.#beginStream(owners.some(({ statement }) => this.#node.nodeId in statement.epochs))
-    } else if (owner !== undefined || (await this.isSettled(known.home))) {
+      await this.#beginStream(
+        owners.some(({ ownerRecord }) => this.#node.nodeId in ownerRecord.epochs),
+      )
+    } else if (owner !== undefined || (await this.isSettled(known.streamName))) {
       const what =
         owner === undefined
           ? 'was delivered by another node'
-          : `was taken over by ${owner.statement.node}`
+          : `was taken over by ${owner.ownerRecord.node}`
       note(
         'error',
-        `replica stream ${known.home} ${what} while this node was down; starting a new stream`,
+        `replica stream ${known.streamName} ${what} while this node was down; starting a new stream`,
       )
       await this.#leave(known)
     } else {
-      this.#reportDamage(known.home, 'is gone')
+      this.#reportDamage(known.streamName, 'is gone')
       await this.#beginStream()
     }
   }
 
   /** The stream was last written from this data path, or from a copy of it. */
   async #reopen(known: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
-    const { home, key } = known
-    if (await isOwnerRunning(this.#world, home, owner.statement, this.#signal)) {
+    const { streamName, key } = known
+    if (await isOwnerRunning(this.#context, streamName, owner.ownerRecord, this.#signal)) {
       throw new StartupError(
-        `this data path is a copy of the one that ${owner.statement.node} is running on. ` +
+        `this data path is a copy of the one that ${owner.ownerRecord.node} is running on. ` +
           'To inspect it, start without --replicate-to. ' +
           `To run it as another node, delete ${this.#file} and give it its own --node-id`,
       )
@@ -242,24 +247,24 @@ export class OwnTopics implements Copies {
     this.#key = key
     // NATS servers that sync late lose the newest records when all of them lose power.
     if (view.last < known.record) {
-      this.#reportDamage(home, 'has lost records')
+      this.#reportDamage(streamName, 'has lost records')
       await this.#beginStream()
-      void this.#discardOnceWhole(home, key)
+      void this.#discardOnceSynced(streamName, key)
       return
     }
     try {
-      if (owner.statement.nodeId !== this.#node.nodeId) await this.#checkNewNodeId()
+      if (owner.ownerRecord.nodeId !== this.#node.nodeId) await this.#checkNewNodeId()
       await this.#resume(known, view, owner)
     } catch (error) {
       if (!(error instanceof Diverged)) throw error
-      this.#world.note(
+      this.#context.note(
         'warn',
-        `cannot resume replica stream ${home} from this data path: ${error.message}. ` +
+        `cannot resume replica stream ${streamName} from this data path: ${error.message}. ` +
           'Adopting the stream and starting a new one; some messages may be delivered twice',
       )
       this.#formerKey = key
       const isIntact =
-        view.isWhole && !this.#hasLostRecords && view.last >= known.coverage.lastRecord
+        view.isContiguous && !this.#hasLostRecords && view.last >= known.coverage.lastRecord
       await (isIntact ? this.#leave(known) : this.#beginStream(true))
     }
   }
@@ -267,32 +272,37 @@ export class OwnTopics implements Copies {
   /** @throws {Diverged} if the topics need new epochs to keep their message ids unique. */
   async #checkNewNodeId(): Promise<void> {
     const { nodeId } = this.#node
-    await checkNodeId(this.#world, nodeId, this.#signal)
-    const owners = await allOwners(this.#world.replicaStreams)
-    if (owners.some(({ statement }) => nodeId in statement.epochs)) {
+    await checkNodeId(this.#context, nodeId, this.#signal)
+    const owners = await allOwners(this.#context.replicaStreams)
+    if (owners.some(({ ownerRecord }) => nodeId in ownerRecord.epochs)) {
       throw new Diverged(`the new node id ${nodeId} has been used before`)
     }
   }
 
   /** Leaves the messages in a stream to its next owner, and starts a new stream with all others. */
   async #leave({
-    home,
+    streamName,
     coverage,
     patterns,
   }: {
-    home: string
+    streamName: string
     coverage: Coverage
     patterns?: string | undefined
   }): Promise<void> {
-    const { replicaStreams, note } = this.#world
+    const { replicaStreams, note } = this.#context
     const owners = await allOwners(replicaStreams)
-    if (owners.some(({ statement }) => hasLostSince(statement, home, coverage.lastRecord))) {
-      note('warn', `replica stream ${home} has lost records or topics; keeping all local messages`)
+    if (
+      owners.some(({ ownerRecord }) => hasLostSince(ownerRecord, streamName, coverage.lastRecord))
+    ) {
+      note(
+        'warn',
+        `replica stream ${streamName} has lost records or topics; keeping all local messages`,
+      )
     } else {
       const wasSelected = topicFilter(patterns ?? this.#patterns)
       for (const topic of this.#broker.closedTopics()) {
         if (wasSelected(topic.folder.name))
-          discardCovered(topic, coverage, this.#isContinuous(home))
+          discardCovered(topic, coverage, this.#isContinuous(streamName))
       }
     }
     await this.#beginStream(true)
@@ -300,37 +310,37 @@ export class OwnTopics implements Copies {
 
   /** Resumes this data path's previous stream. @throws {Diverged} */
   async #resume(known: SavedState, view: StreamView, owner: LastOwner): Promise<void> {
-    const { replicaStreams, clock, note } = this.#world
+    const { replicaStreams, clock, note } = this.#context
     const { last } = view
-    this.#legacy = owner.statement
+    this.#inherited = owner.ownerRecord
     const isReselected = (known.patterns ?? this.#patterns) !== this.#patterns
-    const at = isReselected ? last + 1 : owner.statement.reselectedAt?.[known.home]
-    this.#reselectedAt = at === undefined ? undefined : { [known.home]: at }
-    this.#epochs = new Epochs(this.#broker.lastEpoch, 0, () => this.#stateOwner())
-    const statement = this.#ownStatement()
+    const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt?.[known.streamName]
+    this.#reselectedAt = at === undefined ? undefined : { [known.streamName]: at }
+    this.#epochs = new Epochs(this.#broker.lastEpoch, 0, () => this.#writeOwnerRecord())
+    const ownerRecord = this.#primaryOwnerRecord()
     const term = owner.term + 1
     const claim = await claimStream(
       replicaStreams,
       clock,
-      known.home,
+      known.streamName,
       last,
       term,
-      statement,
+      ownerRecord,
       this.#signal,
     )
     // The previous process may have had a record in flight.
     if (claim === undefined)
-      throw new Error(`replica stream ${known.home} received another record before the claim`)
+      throw new Error(`replica stream ${known.streamName} received another record before the claim`)
     this.#epochs.reserved()
-    const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
+    const owned = new OwnedStream(this.#context, claim, this.#primaryOwnerRecord)
     try {
       // Read a second index, because the divergence check needs the saved one unchanged.
-      const { ledger } = readHomeFile(this.#world.files, this.#file)!
-      const check = new DivergenceCheck(known, this.#isContinuous(known.home))
+      const { streamIndex } = readStateFile(this.#context.files, this.#file)!
+      const check = new DivergenceCheck(known, this.#isContinuous(known.streamName))
       const watcher: ReadingWatcher = {
         read: (record) => {
           check.checkRecord(record)
-          ledger.add(record.number, record.bytes)
+          streamIndex.add(record.number, record.bytes)
         },
         clear: () => {
           throw new Diverged('it was compacted after these files were written')
@@ -339,23 +349,28 @@ export class OwnTopics implements Copies {
       }
       // On a full disk the records are compared in memory. Usually the logs have all of them.
       const prefix = path.join(this.#node.dataPath, 'topics', HALF_MADE)
-      const files = new SpillFiles(this.#world.files, { clock, limitBytes: SPILL_BYTES, prefix })
-      const reader = new StreamReader(known.home, { ...this.#world, files }, watcher, this.#signal)
+      const files = new SpillFiles(this.#context.files, { clock, limitBytes: SPILL_BYTES, prefix })
+      const reader = new StreamReader(
+        known.streamName,
+        { ...this.#context, files },
+        watcher,
+        this.#signal,
+      )
       const first = known.record + 1
       const problems = await reader
         .complete(this.#node.dataPath, first, claim.number)
-        .finally(() => (this.#hasLostRecords = reader.reportLost(this.#world.metrics)))
+        .finally(() => (this.#hasLostRecords = reader.reportLost(this.#context.metrics)))
       for (const text of problems) note('warn', text)
       if (this.#hasLostRecords) {
-        this.#reportDamage(known.home, 'has lost records')
+        this.#reportDamage(known.streamName, 'has lost records')
         await this.#beginStream()
         // Until the new stream has everything, the old one must remain adoptable.
-        void this.#owned!.whole().then((isWhole) => (isWhole ? owned.retire() : owned.close()))
+        void this.#owned!.synced().then((isSynced) => (isSynced ? owned.retire() : owned.close()))
         return
       }
-      ledger.add(claim.number, claim.record)
-      this.#resumed = ledger
-      await this.#serve(owned, ledger, known.record, false)
+      streamIndex.add(claim.number, claim.record)
+      this.#resumed = streamIndex
+      await this.#serve(owned, streamIndex, known.record, false)
     } catch (error) {
       owned.close()
       throw error
@@ -366,12 +381,12 @@ export class OwnTopics implements Copies {
 
   /** @param renews whether the topics get new epochs, because their old logs are continued elsewhere. */
   async #beginStream(renews = false): Promise<void> {
-    const { replicaStreams, clock } = this.#world
+    const { replicaStreams, clock } = this.#context
     const { nodeId } = this.#node
-    const legacies = (await allOwners(replicaStreams)).map(({ statement }) => statement)
-    this.#legacy = mergeLegacies(this.#legacy, ...legacies)
-    const used = Math.max(this.#broker.lastEpoch, this.#legacy.epochs[nodeId] ?? 0)
-    this.#epochs = new Epochs(used, this.#broker.closedCount, () => this.#stateOwner())
+    const inheritedStates = (await allOwners(replicaStreams)).map(({ ownerRecord }) => ownerRecord)
+    this.#inherited = mergeInheritedStates(this.#inherited, ...inheritedStates)
+    const used = Math.max(this.#broker.lastEpoch, this.#inherited.epochs[nodeId] ?? 0)
+    this.#epochs = new Epochs(used, this.#broker.closedCount, () => this.#writeOwnerRecord())
     this.#key = randomBytes(8).toString('hex')
     const name = `${nodeId}_${randomName()}`
     await replicaStreams.create(name, nodeId, this.#key)
@@ -381,16 +396,16 @@ export class OwnTopics implements Copies {
       name,
       0,
       1,
-      this.#ownStatement(),
+      this.#primaryOwnerRecord(),
       this.#signal,
     )
     if (claim === undefined) throw new Error(`replica stream ${name} was claimed by another node`)
     this.#epochs.reserved()
-    const owned = new OwnedStream(this.#world, claim, this.#ownStatement)
-    const ledger = new Ledger()
-    ledger.add(claim.number, claim.record)
+    const owned = new OwnedStream(this.#context, claim, this.#primaryOwnerRecord)
+    const streamIndex = new StreamIndex()
+    streamIndex.add(claim.number, claim.record)
     try {
-      await this.#serve(owned, ledger, claim.number, renews)
+      await this.#serve(owned, streamIndex, claim.number, renews)
     } catch (error) {
       // Otherwise each attempt would leave a stream behind. If the deletion fails too, another node adopts the empty stream.
       await replicaStreams.delete(name).catch(() => undefined)
@@ -399,7 +414,12 @@ export class OwnTopics implements Copies {
   }
 
   /** Opens the topics on the stream, or moves them to it if they are open. */
-  async #serve(owned: OwnedStream, ledger: Ledger, record: number, renews: boolean): Promise<void> {
+  async #serve(
+    owned: OwnedStream,
+    streamIndex: StreamIndex,
+    record: number,
+    renews: boolean,
+  ): Promise<void> {
     this.#signal.throwIfAborted()
     // The stream may have been lost while it was being read, before `onLost` was set.
     if (owned.isGivenUp) throw new Error(`replica stream ${owned.name} was taken over meanwhile`)
@@ -410,8 +430,8 @@ export class OwnTopics implements Copies {
       this.closedBecause = undefined
       if (isOpen && before !== undefined) owned.inherit(before)
       else this.#broker.openCopied(renews)
-      const kept = new KeptTopics(() => this.#broker.list().map(({ own }) => own))
-      owned.begin(ledger, kept, {
+      const source = new BrokerSource(() => this.#broker.list().map(({ own }) => own))
+      owned.begin(streamIndex, source, {
         key: this.#key,
         patterns: this.#patterns,
         record,
@@ -427,9 +447,9 @@ export class OwnTopics implements Copies {
     owned.onLost = () => void this.#lost('was taken over by another node')
     this.#damagedPolls = 0
     const { term } = owned.writer
-    this.#world.note('info', `replica stream ${owned.name} open, term ${term}`)
+    this.#context.note('info', `replica stream ${owned.name} open, term ${term}`)
     if (owned.withoutCopyBytes > 0) {
-      this.#world.note('info', `${owned.withoutCopyBytes} bytes are not replicated yet`)
+      this.#context.note('info', `${owned.withoutCopyBytes} bytes are not replicated yet`)
     }
   }
 
@@ -451,10 +471,13 @@ export class OwnTopics implements Copies {
    * @param what completes the log line.
    */
   async #lost(what: string): Promise<void> {
-    this.#world.note('error', `replica stream ${this.#owned!.name} ${what}; starting a new stream`)
+    this.#context.note(
+      'error',
+      `replica stream ${this.#owned!.name} ${what}; starting a new stream`,
+    )
     this.closedBecause = 'this node is starting a new replica stream'
-    const lost = { home: this.#owned!.name, coverage: this.#owned!.coverage() }
-    await this.#again(async () => {
+    const lost = { streamName: this.#owned!.name, coverage: this.#owned!.coverage() }
+    await this.#retryLogged(async () => {
       await this.#broker.closeCopied()
       await this.#leave(lost)
     })
@@ -474,7 +497,7 @@ export class OwnTopics implements Copies {
       void this.#recreate(owned.name)
       return
     }
-    const view = views.find(({ home }) => home === owned.name)
+    const view = views.find(({ streamName }) => streamName === owned.name)
     this.#damagedPolls = owned.isDamaged(view, last) ? this.#damagedPolls + 1 : 0
     if (this.#damagedPolls < DAMAGED_POLLS) return
     this.#damagedPolls = -Infinity
@@ -482,56 +505,61 @@ export class OwnTopics implements Copies {
     void this.#replace(owned.name, view === undefined)
   }
 
-  async #recreate(home: string): Promise<void> {
-    const { replicaStreams, note } = this.#world
-    note('warn', `NATS is full: replacing replica stream ${home}, which has no pending messages`)
-    await this.#again(() => replicaStreams.delete(home))
-    await this.#again(() => this.#beginStream())
+  async #recreate(streamName: string): Promise<void> {
+    const { replicaStreams, note } = this.#context
+    note(
+      'warn',
+      `NATS is full: replacing replica stream ${streamName}, which has no pending messages`,
+    )
+    await this.#retryLogged(() => replicaStreams.delete(streamName))
+    await this.#retryLogged(() => this.#beginStream())
   }
 
-  async #replace(home: string, isGone: boolean): Promise<void> {
+  async #replace(streamName: string, isGone: boolean): Promise<void> {
     let isSettled = false
-    await this.#again(async () => {
-      isSettled = isGone && (await this.isSettled(home))
+    await this.#retryLogged(async () => {
+      isSettled = isGone && (await this.isSettled(streamName))
     })
     if (this.#signal.aborted) return
     if (isSettled) {
       await this.#lost('was delivered by another node')
       return
     }
-    this.#reportDamage(home, isGone ? 'is gone' : 'has lost records')
+    this.#reportDamage(streamName, isGone ? 'is gone' : 'has lost records')
     const key = this.#key
-    await this.#again(() => this.#beginStream())
-    if (!isGone) await this.#discardOnceWhole(home, key)
+    await this.#retryLogged(() => this.#beginStream())
+    if (!isGone) await this.#discardOnceSynced(streamName, key)
   }
 
-  async #discardOnceWhole(home: string, key: string): Promise<void> {
-    if ((await this.#owned?.whole()) === true) await this.#again(() => this.#discard(home, key))
+  async #discardOnceSynced(streamName: string, key: string): Promise<void> {
+    if ((await this.#owned?.synced()) === true)
+      await this.#retryLogged(() => this.#discard(streamName, key))
   }
 
   /** Deletes a replaced stream. Otherwise another node would adopt it and deliver its messages again. */
-  async #discard(home: string, key: string): Promise<void> {
-    const { replicaStreams } = this.#world
-    const owner = await lastOwnerOf(replicaStreams, home)
-    if (owner === undefined || owner.statement.key === key) await replicaStreams.delete(home)
+  async #discard(streamName: string, key: string): Promise<void> {
+    const { replicaStreams } = this.#context
+    const owner = await lastOwnerOf(replicaStreams, streamName)
+    if (owner === undefined || owner.ownerRecord.key === key)
+      await replicaStreams.delete(streamName)
   }
 
-  #reportDamage(home: string, what: 'is gone' | 'has lost records'): void {
-    const text = `replica stream ${home} ${what}; starting a new stream from the local log`
-    this.#world.note('error', text)
+  #reportDamage(streamName: string, what: 'is gone' | 'has lost records'): void {
+    const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
+    this.#context.note('error', text)
   }
 
-  async #again(attempt: () => Promise<void>): Promise<void> {
+  async #retryLogged(attempt: () => Promise<void>): Promise<void> {
     try {
-      await this.#persist(attempt)
+      await this.#retry(attempt)
     } catch (error) {
-      if (!this.#signal.aborted) this.#world.note('error', (error as Error).message)
+      if (!this.#signal.aborted) this.#context.note('error', (error as Error).message)
     }
   }
 }
 
 function randomName(): string {
   let name = ''
-  while (name.length < RANDOM_LETTERS) name += LETTERS[randomInt(LETTERS.length)]
+  while (name.length < NAME_LENGTH) name += NAME_ALPHABET[randomInt(NAME_ALPHABET.length)]
   return name
 }

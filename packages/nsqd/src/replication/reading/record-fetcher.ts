@@ -6,7 +6,7 @@ import {
   type StoredRecord,
   StreamGone,
 } from '../stream/replica-streams.ts'
-import { type HomeRecord, readRecord } from '../record/record.ts'
+import { type StreamRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000
 /** A restarted server needs a few seconds to serve reads, so records count as lost only after this many attempts. */
@@ -16,17 +16,17 @@ const TRIES_FOR_THE_END = 30
 /** A request that has failed this often is logged. */
 const REPORTED_FAILURES = 5
 
-export interface FeedWorld {
+export interface FetcherContext {
   readonly replicaStreams: ReplicaStreams
   readonly clock: Clock
   readonly note?: Note
 }
 
-export interface FedRecord {
+export interface FetchedRecord {
   readonly number: number
   /** The encoded record. */
   readonly bytes: Buffer
-  readonly record: HomeRecord
+  readonly record: StreamRecord
 }
 
 /**
@@ -34,22 +34,22 @@ export interface FedRecord {
  *
  * Each page comes from one replica, which may lag or be damaged. What it lacks is recovered from the others.
  */
-export class Feed {
+export class RecordFetcher {
   /** Bytes read so far. */
   bytes = 0
   /** Records that were not purged but are missing from every server. */
   readonly lost = new Holes()
-  readonly #world: FeedWorld
-  readonly #home: string
+  readonly #context: FetcherContext
+  readonly #streamName: string
   readonly #signal: AbortSignal
   /** Rejects when reading ends. */
   #stopped: Promise<never> | undefined
   #triesWithLoss = 0
 
   /** @param signal ends all waiting. */
-  constructor(world: FeedWorld, home: string, signal: AbortSignal) {
-    this.#world = world
-    this.#home = home
+  constructor(context: FetcherContext, streamName: string, signal: AbortSignal) {
+    this.#context = context
+    this.#streamName = streamName
     this.#signal = signal
   }
 
@@ -62,7 +62,7 @@ export class Feed {
    * @param end the number of a record that was acknowledged.
    * @throws {StreamGone}, or the abort reason.
    */
-  async *read(from: number, end: number): AsyncGenerator<FedRecord | 'anew'> {
+  async *read(from: number, end: number): AsyncGenerator<FetchedRecord | 'restart'> {
     const signal = this.#signal
     signal.throwIfAborted()
     let stop!: () => void
@@ -80,7 +80,7 @@ export class Feed {
     }
   }
 
-  async *#read(from: number, end: number): AsyncGenerator<FedRecord | 'anew'> {
+  async *#read(from: number, end: number): AsyncGenerator<FetchedRecord | 'restart'> {
     let ahead: Promise<StoredRecord[]> | undefined
     for (let next = from; next < end;) {
       const page = await (ahead ?? this.#page(next))
@@ -93,7 +93,7 @@ export class Feed {
         const own = readStored(next, page[i])
         const found = own ?? (await this.#recover(next))
         if ('cause' in found) {
-          if (found.cause === 'purged') yield 'anew'
+          if (found.cause === 'purged') yield 'restart'
           else this.lost.add(next, Math.min(found.end, end))
           next = found.end
         } else {
@@ -111,16 +111,16 @@ export class Feed {
   }
 
   #page(from: number): Promise<StoredRecord[]> {
-    const page = this.#answer(() => this.#world.replicaStreams.read(this.#home, from))
+    const page = this.#retry(() => this.#context.replicaStreams.read(this.#streamName, from))
     // A prefetched page is never awaited if reading ends first.
     page.catch(() => undefined)
     return page
   }
 
-  #recover(number: number): Promise<FedRecord | Gap> {
+  #recover(number: number): Promise<FetchedRecord | Gap> {
     let tries = 0
-    return this.#answer(async () => {
-      const found = await this.#world.replicaStreams.recover(this.#home, number)
+    return this.#retry(async () => {
+      const found = await this.#context.replicaStreams.recover(this.#streamName, number)
       if (!('cause' in found)) return readStored(number, found)!
       if (found.cause === 'purged') return found
       // A record after all of these was acknowledged.
@@ -132,8 +132,8 @@ export class Feed {
   }
 
   /** Retries until there is a response. */
-  async #answer<T>(ask: () => Promise<T>): Promise<T> {
-    const { clock, note } = this.#world
+  async #retry<T>(ask: () => Promise<T>): Promise<T> {
+    const { clock, note } = this.#context
     const stopped = this.#stopped!
     for (let failures = 1; ; failures++) {
       try {
@@ -141,7 +141,7 @@ export class Feed {
       } catch (error) {
         if (error instanceof StreamGone) throw error
         if (failures === REPORTED_FAILURES) {
-          note?.('warn', `cannot read stream ${this.#home} yet - ${(error as Error).message}`)
+          note?.('warn', `cannot read stream ${this.#streamName} yet - ${(error as Error).message}`)
         }
       }
       // Throws at once if reading has ended.
@@ -150,7 +150,7 @@ export class Feed {
   }
 }
 
-function readStored(number: number, stored: StoredRecord | undefined): FedRecord | undefined {
+function readStored(number: number, stored: StoredRecord | undefined): FetchedRecord | undefined {
   if (stored?.number !== number) return undefined
   const record = readRecord(stored.record)
   return record && { number, bytes: stored.record, record }

@@ -8,13 +8,13 @@ export interface Silent {
 }
 
 /** Counts the polls in which a shard's stream got no new record. Failed polls reset the count. */
-export class Silence {
+export class ShardFailureDetector {
   readonly #seen = new Map<number, { last: number; polls: number; sinceMs: number }>()
 
   /** @param view undefined for a shard that has no stream yet. */
   observe(shard: number, view: StreamView | undefined, nowMs: number): Silent {
     // A stream without a NATS leader accepts no heartbeats, so its silence proves nothing.
-    if (view?.isLed === false) {
+    if (view?.hasLeader === false) {
       this.#seen.delete(shard)
       return { polls: 0, ms: 0 }
     }

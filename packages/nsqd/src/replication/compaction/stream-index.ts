@@ -6,13 +6,18 @@
 
 import { BATCH_HEADER_BYTES, emptyBatchHeader, Holes, readBatchHeader } from '@tsq/broker'
 
-import { channelEpochIn, channelNameIn, EntryJoiner, type WholeEntry } from '../record/entries.ts'
+import {
+  channelEpochIn,
+  channelNameIn,
+  EntryJoiner,
+  type CompleteEntry,
+} from '../record/entries.ts'
 import { ENTRY, ENTRY_HEADER_BYTES, readRecord } from '../record/record.ts'
-import type { KeptTopic } from './kept.ts'
+import type { SourceTopic } from './source.ts'
 
-const STRETCH_BYTES = 4 * 1024 * 1024
+const PURGE_RANGE_BYTES = 4 * 1024 * 1024
 /** Enough of an entry for the header of a batch, or the name of a channel. */
-const KEPT_BYTES = 256
+const ENTRY_PREFIX_BYTES = 256
 
 /** A contiguous range of one topic's messages. */
 export interface Messages {
@@ -23,7 +28,7 @@ export interface Messages {
 }
 
 /** Adjacent records that are purged together. */
-export class Stretch {
+export class PurgeRange {
   /** The number of its last record. */
   last: number
   bytes: number
@@ -62,7 +67,7 @@ export class Stretch {
 }
 
 /** The record with the latest version of a topic's state, settings or checkpoint, or of the owner record. */
-export interface Place {
+export interface RecordLocation {
   readonly record: number
   readonly bytes: number
   /** Set for checkpoints, except in files of older versions. */
@@ -70,20 +75,20 @@ export interface Place {
 }
 
 /** What the stream holds of one topic. */
-export interface TopicPlaces {
+export interface TopicIndex {
   /** The sequence number after the newest replicated message. */
   end: number
-  state: Place | undefined
-  settings: Place | undefined
-  readonly channels: Map<string, Place>
+  state: RecordLocation | undefined
+  settings: RecordLocation | undefined
+  readonly channels: Map<string, RecordLocation>
 }
 
 /** Maps messages and metadata to the records that hold them, so that compaction knows what it may purge. */
-export class Ledger {
+export class StreamIndex {
   /** The latest owner record. */
-  owner: Place | undefined
+  owner: RecordLocation | undefined
   /** The topics that the stream has, by epoch. */
-  readonly topics = new Map<number, TopicPlaces>()
+  readonly topics = new Map<number, TopicIndex>()
   /** The last record that was added. */
   last = 0
   /** Whether the stream has every pending message. Otherwise some exist only on the local disk. */
@@ -91,18 +96,18 @@ export class Ledger {
   /** Increases when a topic or channel is added, a channel gets a new epoch, or the initial sync ends. */
   revision = 0
   /** Ascending. */
-  stretches: Stretch[] = []
-  #isStretchOpen = false
-  readonly #stretchBytes: number
-  readonly #entries = new EntryJoiner(KEPT_BYTES)
+  purgeRanges: PurgeRange[] = []
+  #isPurgeRangeOpen = false
+  readonly #purgeRangeBytes: number
+  readonly #entries = new EntryJoiner(ENTRY_PREFIX_BYTES)
   readonly #header = emptyBatchHeader()
 
-  constructor(stretchBytes = STRETCH_BYTES) {
-    this.#stretchBytes = stretchBytes
+  constructor(purgeRangeBytes = PURGE_RANGE_BYTES) {
+    this.#purgeRangeBytes = purgeRangeBytes
   }
 
   get bytes(): number {
-    return this.stretches.reduce((sum, { bytes }) => sum + bytes, 0)
+    return this.purgeRanges.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /**
@@ -112,11 +117,11 @@ export class Ledger {
    */
   add(number: number, record: Buffer): void {
     this.last = number
-    if (!this.#isStretchOpen) this.stretches.push(new Stretch(number, 0))
-    const stretch = this.stretches.at(-1)!
-    stretch.last = number
-    stretch.bytes += record.length
-    this.#isStretchOpen = stretch.bytes < this.#stretchBytes
+    if (!this.#isPurgeRangeOpen) this.purgeRanges.push(new PurgeRange(number, 0))
+    const purgeRange = this.purgeRanges.at(-1)!
+    purgeRange.last = number
+    purgeRange.bytes += record.length
+    this.#isPurgeRangeOpen = purgeRange.bytes < this.#purgeRangeBytes
     const read = readRecord(record)
     if (read === undefined) return
     for (const entry of this.#entries.take(number, read)) this.#addEntry(entry)
@@ -127,10 +132,10 @@ export class Ledger {
    *
    * @returns the end of the last range up to which all entries are complete; 0 if there is none.
    */
-  endStretch(): number {
-    this.#isStretchOpen = false
+  endPurgeRange(): number {
+    this.#isPurgeRangeOpen = false
     const unfinished = this.#entries.firstUnfinished
-    return this.stretches.findLast(({ last }) => last < unfinished)?.last ?? 0
+    return this.purgeRanges.findLast(({ last }) => last < unfinished)?.last ?? 0
   }
 
   /**
@@ -139,13 +144,13 @@ export class Ledger {
    */
   dropOriginals(): void {
     const later = new Map<number, Holes>()
-    for (const stretch of this.stretches.toReversed()) stretch.subtract(later)
+    for (const purgeRange of this.purgeRanges.toReversed()) purgeRange.subtract(later)
   }
 
   /** The ranges of a topic below `end` that have pending messages which the stream does not hold. */
-  missing(topic: KeptTopic, end: number): [from: number, to: number][] {
+  missing(topic: SourceTopic, end: number): [from: number, to: number][] {
     const known = new Holes()
-    for (const { messages } of this.stretches) {
+    for (const { messages } of this.purgeRanges) {
       for (const { from, to } of messages.get(topic.epoch)?.values() ?? []) known.add(from, to)
     }
     for (const [from, to] of topic.holes) known.add(from, to)
@@ -154,35 +159,35 @@ export class Ledger {
 
   /** Drops the ranges up to this record, which have been purged. */
   purged(last: number): void {
-    this.stretches = this.stretches.filter((stretch) => stretch.last > last)
+    this.purgeRanges = this.purgeRanges.filter((purgeRange) => purgeRange.last > last)
   }
 
   /** The locations of all metadata, which must be rewritten before its record is purged. */
-  places(): Place[] {
-    const places = this.owner === undefined ? [] : [this.owner]
+  locations(): RecordLocation[] {
+    const locations = this.owner === undefined ? [] : [this.owner]
     for (const { state, settings, channels } of this.topics.values()) {
-      if (state !== undefined) places.push(state)
-      if (settings !== undefined) places.push(settings)
-      places.push(...channels.values())
+      if (state !== undefined) locations.push(state)
+      if (settings !== undefined) locations.push(settings)
+      locations.push(...channels.values())
     }
-    return places
+    return locations
   }
 
-  #addEntry({ kind, topic: epoch, body, bytes, begunIn }: WholeEntry): void {
-    const place = { record: begunIn, bytes: bytes + ENTRY_HEADER_BYTES }
+  #addEntry({ kind, topic: epoch, body, bytes, begunIn }: CompleteEntry): void {
+    const location = { record: begunIn, bytes: bytes + ENTRY_HEADER_BYTES }
     switch (kind) {
       case ENTRY.owner:
       case ENTRY.stopped:
-        this.owner = place
+        this.owner = location
         break
       case ENTRY.topic:
-        this.#topic(epoch).state = place
+        this.#topic(epoch).state = location
         break
       case ENTRY.settings:
-        this.#topic(epoch).settings = place
+        this.#topic(epoch).settings = location
         break
       case ENTRY.batch:
-        this.#addBatch(epoch, body, place)
+        this.#addBatch(epoch, body, location)
         break
       case ENTRY.channel: {
         const name = channelNameIn(body)
@@ -190,7 +195,7 @@ export class Ledger {
         const { channels } = this.#topic(epoch)
         const channelEpoch = channelEpochIn(body.subarray(1 + name.length))
         if (channels.get(name)?.channelEpoch !== channelEpoch) this.revision += 1
-        channels.set(name, { ...place, channelEpoch })
+        channels.set(name, { ...location, channelEpoch })
         break
       }
       case ENTRY.channelGone:
@@ -199,12 +204,12 @@ export class Ledger {
       case ENTRY.topicGone:
         this.topics.delete(epoch)
         // Readers drop its messages here. The epoch returns if `--replicated-topics` selects the topic again.
-        for (const { messages } of this.stretches) messages.delete(epoch)
+        for (const { messages } of this.purgeRanges) messages.delete(epoch)
         break
     }
   }
 
-  #topic(epoch: number): TopicPlaces {
+  #topic(epoch: number): TopicIndex {
     let topic = this.topics.get(epoch)
     if (topic === undefined) {
       topic = { end: 0, state: undefined, settings: undefined, channels: new Map() }
@@ -214,7 +219,7 @@ export class Ledger {
     return topic
   }
 
-  #addBatch(epoch: number, body: Buffer, { record, bytes }: Place): void {
+  #addBatch(epoch: number, body: Buffer, { record, bytes }: RecordLocation): void {
     const header = this.#header
     // The tail of a fragmented entry whose start was purged is not a valid batch.
     if (body.length < BATCH_HEADER_BYTES || !readBatchHeader(body, 0, header)) return
@@ -222,13 +227,13 @@ export class Ledger {
     const to = from + count
     const topic = this.#topic(epoch)
     topic.end = Math.max(topic.end, to)
-    this.#stretchWith(record).add(epoch, { from, to, bytes })
+    this.#purgeRangeWith(record).add(epoch, { from, to, bytes })
   }
 
   /** The range that contains the record, nearly always the last one. */
-  #stretchWith(record: number): Stretch {
-    let at = this.stretches.length - 1
-    while (at > 0 && this.stretches[at - 1]!.last >= record) at -= 1
-    return this.stretches[at]!
+  #purgeRangeWith(record: number): PurgeRange {
+    let at = this.purgeRanges.length - 1
+    while (at > 0 && this.purgeRanges[at - 1]!.last >= record) at -= 1
+    return this.purgeRanges[at]!
   }
 }

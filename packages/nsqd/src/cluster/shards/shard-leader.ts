@@ -2,7 +2,7 @@ import { hasLetters, type Leadership, ShardTopics, TimeSlicer, type TopicPart } 
 import type { TopicName } from '@tsq/protocol'
 
 import { OwnedStream } from '../../replication/stream/owned-stream.ts'
-import { KeptTopics } from '../../replication/compaction/kept-topics.ts'
+import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/owners/claim.ts'
 import { finishHandlers } from '../../running-handlers.ts'
 import { ALWAYS, applyEntry, isDeleted, NEVER, UNLESS_USED_SINCE } from '../catalog/apply.ts'
@@ -10,7 +10,7 @@ import { appendBatch } from '../forwarding/append.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../transport.ts'
 import type { LocalCopy } from './local-copy.ts'
-import type { ShardWorld } from './world.ts'
+import type { ShardContext } from './context.ts'
 
 /** How long a leader may deliver after it sent a record that was then acknowledged. No other node claims the shard sooner. */
 export const LEASE_MS = 4_000
@@ -24,7 +24,7 @@ const CHECK_MS = 5
 export type ShardState = 'restoring' | 'serving' | 'finishing' | 'closing' | 'ended'
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on. */
-export class LedShard implements Leadership {
+export class ShardLeader implements Leadership {
   readonly shard: number
   readonly copy: LocalCopy
   state: ShardState = 'restoring'
@@ -32,7 +32,7 @@ export class LedShard implements Leadership {
   isReleased = false
   /** Called when {@link state} has changed. */
   onChange: () => void = () => undefined
-  readonly #world: ShardWorld
+  readonly #context: ShardContext
   readonly #claim: Claim
   readonly #stream: OwnedStream
   readonly #slicer: TimeSlicer
@@ -41,13 +41,13 @@ export class LedShard implements Leadership {
   #isDeliveryHeld = false
   #openBatches = 0
 
-  constructor(world: ShardWorld, copy: LocalCopy, claim: Claim) {
+  constructor(context: ShardContext, copy: LocalCopy, claim: Claim) {
     this.shard = copy.shard
     this.copy = copy
-    this.#world = world
+    this.#context = context
     this.#claim = claim
-    this.#slicer = new TimeSlicer(world.clock)
-    this.#stream = new OwnedStream(world, claim, () => world.statement())
+    this.#slicer = new TimeSlicer(context.clock)
+    this.#stream = new OwnedStream(context, claim, () => context.ownerRecord())
     this.#stream.onLost = () => this.end('another node has taken over')
     this.#stream.onRecord = () => {
       if (!this.#isDeliveryHeld) return
@@ -73,7 +73,7 @@ export class LedShard implements Leadership {
   }
 
   get #hasLease(): boolean {
-    const sinceMs = this.#world.clock.now() - this.#stream.writer.lastConfirmedMs
+    const sinceMs = this.#context.clock.now() - this.#stream.writer.lastConfirmedMs
     return sinceMs < LEASE_MS && !this.#hasFailed
   }
 
@@ -84,14 +84,14 @@ export class LedShard implements Leadership {
   }
 
   get takesDeadLetters(): boolean {
-    return this.#world.disk.takesDeadLetters
+    return this.#context.disk.takesDeadLetters
   }
 
   onStorageFailure(): void {
     if (this.#hasFailed) return
     this.#hasFailed = true
     const reason = this.#stream.writer.refusal ?? 'the local copy cannot be written'
-    this.#world.clock.soon(() => this.end(reason))
+    this.#context.clock.soon(() => this.end(reason))
   }
 
   find(topic: string): TopicPart | undefined {
@@ -107,27 +107,27 @@ export class LedShard implements Leadership {
 
   /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
   async restore(): Promise<string | undefined> {
-    const { broker, clock, note } = this.#world
+    const { broker, clock, note } = this.#context
     const startMs = clock.now()
     try {
-      const ledger = await this.copy.complete(this.#claim)
+      const streamIndex = await this.copy.complete(this.#claim)
       if (this.state !== 'restoring') return undefined
       const topics = new ShardTopics(broker, {
         label: `SHARD(${this.shard})`,
         dataPath: this.copy.folder,
-        files: this.#world.files,
+        files: this.#context.files,
         leadership: this,
         copies: {
           closedBecause: undefined,
           isCopied: () => true,
-          nextEpoch: (last) => Math.max(last, ...ledger.topics.keys()) + 1,
+          nextEpoch: (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
           copyOf: (_, epoch, events) => this.#stream.copyOf(epoch, events),
         },
       })
       this.#topics = topics
       await this.#slicer.run(topics.open())
       if (this.state !== 'restoring') return undefined
-      this.#stream.begin(ledger, new KeptTopics(() => topics.parts))
+      this.#stream.begin(streamIndex, new BrokerSource(() => topics.parts))
     } catch (error) {
       if (this.state !== 'restoring') return undefined
       const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
@@ -148,7 +148,7 @@ export class LedShard implements Leadership {
 
   updateAll(): void {
     if (!this.takesPublishes) return
-    const partitioned = this.#world.catalog.entries.filter(({ layout }) => layout !== undefined)
+    const partitioned = this.#context.catalog.entries.filter(({ layout }) => layout !== undefined)
     for (const { name } of [...this.#topics!.parts, ...partitioned]) this.update(name)
   }
 
@@ -157,16 +157,16 @@ export class LedShard implements Leadership {
     if (!this.takesPublishes || this.#hasFailed) return
     try {
       this.#update(this.#topics!, name)
-      if (this.#world.disk.isBroken) this.onStorageFailure()
+      if (this.#context.disk.isBroken) this.onStorageFailure()
     } catch (error) {
       const { message } = error as Error
-      this.#world.note('error', `cannot update topic ${name} in shard ${this.shard} - ${message}`)
+      this.#context.note('error', `cannot update topic ${name} in shard ${this.shard} - ${message}`)
       this.onStorageFailure()
     }
   }
 
   #update(topics: ShardTopics, name: TopicName): void {
-    const entry = this.#world.catalog.get(name)
+    const entry = this.#context.catalog.get(name)
     const may = hasLetters(name) ? UNLESS_USED_SINCE : ALWAYS
     let part = topics.find(name)
     if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
@@ -192,12 +192,12 @@ export class LedShard implements Leadership {
   }
 
   #isAhead({ name, catalogVersion = 0 }: TopicPart): boolean {
-    return catalogVersion > (this.#world.catalog.get(name)?.version ?? 0)
+    return catalogVersion > (this.#context.catalog.get(name)?.version ?? 0)
   }
 
   /** Resolves once the stream has this version of a topic's entry. @throws {NotDelivered} */
   async sync(topic: TopicName, version: number): Promise<void> {
-    const { catalog } = this.#world
+    const { catalog } = this.#context
     if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
     this.#checkServing()
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
@@ -230,7 +230,7 @@ export class LedShard implements Leadership {
   }
 
   #partitionOf({ topic, generation }: Target): TopicPart | undefined {
-    const { catalog } = this.#world
+    const { catalog } = this.#context
     const entry = catalog.get(topic)
     const part = this.#topics!.find(topic)
     const known = entry?.version ?? 0
@@ -257,7 +257,7 @@ export class LedShard implements Leadership {
   /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
   finishHandlers(endMs: number): Promise<number> {
     this.holdDeliveries()
-    return finishHandlers(this.#world.clock, () => this.#servedParts, endMs)
+    return finishHandlers(this.#context.clock, () => this.#servedParts, endMs)
   }
 
   get #servedParts(): readonly TopicPart[] {
@@ -268,7 +268,7 @@ export class LedShard implements Leadership {
   async release(): Promise<void> {
     if (this.state === 'closing' || this.state === 'ended') return
     this.#setState('closing')
-    await this.#waitFor(() => this.#openBatches === 0, this.#world.quorumTimeoutMs)
+    await this.#waitFor(() => this.#openBatches === 0, this.#context.quorumTimeoutMs)
     if (this.#hasEnded) return
     this.#close()
     await this.#stream.stop(0)
@@ -282,7 +282,7 @@ export class LedShard implements Leadership {
   }
 
   async #waitFor(isDone: () => boolean, limitMs: number): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#context
     const endMs = clock.now() + limitMs
     while (!this.#hasEnded && !isDone() && clock.now() < endMs) {
       await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve))
@@ -293,7 +293,7 @@ export class LedShard implements Leadership {
   end(reason: string): void {
     if (this.#hasEnded) return
     this.#hasFailed = true
-    this.#world.note('warn', `no longer leading shard ${this.shard}: ${reason}`)
+    this.#context.note('warn', `no longer leading shard ${this.shard}: ${reason}`)
     this.#stream.close()
     this.#close()
     this.#setState('ended')
