@@ -18,11 +18,11 @@ test('with two competing writers, the next owner reads everything that was ackno
   const program = path.join(import.meta.dirname, 'fenced-appender.schedules.js')
   const { stdout } = await promisify(execFile)(process.execPath, [program, String(SCHEDULES)])
   t.diagnostic(stdout.trim())
-  const { taken, source } = JSON.parse(stdout) as {
+  const { taken, kept } = JSON.parse(stdout) as {
     readonly taken: number
-    readonly source: number
+    readonly kept: number
   }
-  assert.ok(taken > SCHEDULES / 10 && source > SCHEDULES / 10)
+  assert.ok(taken > SCHEDULES / 10 && kept > SCHEDULES / 10)
 })
 
 test('another server is tried when this one has not answered for a while', async () => {
