@@ -1,4 +1,4 @@
-// Takes three messages, one by one, and leaves: node iterate.js HOST:PORT
+// Reads three messages, one at a time, and exits: node iterate.js HOST:PORT
 
 import { Consumer } from '../src/index.ts'
 

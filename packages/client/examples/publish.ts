@@ -1,4 +1,4 @@
-// Publishes one message, a batch, and one for later: node publish.js HOST:PORT
+// Publishes one message, a batch and a deferred message: node publish.js HOST:PORT
 
 import { Producer } from '../src/index.ts'
 

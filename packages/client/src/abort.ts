@@ -6,9 +6,10 @@ interface Listening {
 const bySignal = new WeakMap<AbortSignal, Listening>()
 
 /**
- * Calls `callback` when the signal aborts. All callbacks of a signal share one listener, since Node warns from 11 on.
+ * Calls `callback` when the signal aborts. All callbacks of a signal share one listener, because Node warns about more
+ * than 10.
  *
- * @param signal not aborted yet.
+ * @param signal must not be aborted yet.
  * @returns a function that removes the callback.
  */
 export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {

@@ -34,8 +34,8 @@ export interface ReconnectLimits {
 }
 
 /**
- * The wait before connection attempt `attempt` (0 is the first after a loss): full jitter over a span that doubles. It
- * is never zero, so that an nsqd that refuses is not retried in a tight loop.
+ * The delay before connection attempt `attempt` (0 is the first after a disconnect): exponential back-off with full
+ * jitter. It is never zero, so an nsqd that refuses connections is not retried in a tight loop.
  */
 export function reconnectDelayMs(
   attempt: number,

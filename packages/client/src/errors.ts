@@ -6,7 +6,7 @@ import { isFatalErrorCode, limitHint } from '@tsq/protocol'
  * @category Errors
  */
 export abstract class NsqError extends Error {
-  /** Never changes; see each class for the codes it uses. */
+  /** A stable identifier of the error; each class lists the codes it uses. */
   readonly code: string
   /** Whether the same call may succeed later. */
   readonly retryable: boolean
@@ -108,7 +108,7 @@ export class ConnectionError extends NsqError {
 }
 
 /**
- * `ERR_OUTCOME_UNKNOWN`: the connection was lost after a publish was sent and before its answer arrived. The message
+ * `ERR_OUTCOME_UNKNOWN`: the connection was lost after a publish was sent and before nsqd responded. The message
  * may have been queued; publishing it again may duplicate it.
  *
  * @category Errors
@@ -127,7 +127,7 @@ export type HandshakeErrorCode =
   'ERR_IDENTIFY' | 'ERR_FEATURE_REFUSED' | 'ERR_AUTH_REQUIRED' | 'ERR_AUTH'
 
 /**
- * nsqd answered, but refuses to serve this client with these options.
+ * nsqd responded, but refuses to serve this client with these options.
  *
  * @category Errors
  */
@@ -163,7 +163,7 @@ const RETRYABLE_SERVER_CODES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * `ERR_SERVER`: nsqd answered with an error frame.
+ * `ERR_SERVER`: nsqd responded with an error frame.
  *
  * @category Errors
  */
@@ -188,8 +188,8 @@ export class ServerError extends NsqError {
 }
 
 /**
- * `ERR_NOT_SUPPORTED`: the nsqd can't do what was asked, such as taking a message with headers or beginning a channel in the
- * past. Nothing was sent. A tsq nsqd can, NSQ's can't.
+ * `ERR_NOT_SUPPORTED`: the nsqd lacks a requested extension, such as message headers or starting a channel in the past.
+ * Nothing was sent. tsq's nsqd supports these extensions; NSQ's does not.
  *
  * @category Errors
  */
@@ -203,7 +203,7 @@ export class NotSupportedError extends NsqError {
 }
 
 /**
- * `ERR_QUEUE_FULL`: as many publishes are pending as the producer's options allow. Nothing was sent.
+ * `ERR_QUEUE_FULL`: the producer has reached `maxPendingMessages` or `maxPendingBytes`. Nothing was sent.
  *
  * @category Errors
  */
@@ -217,7 +217,7 @@ export class QueueFullError extends NsqError {
 }
 
 /**
- * `ERR_QUEUE_TIMEOUT`: no connection was made within the time that a publish may wait. Nothing was sent.
+ * `ERR_QUEUE_TIMEOUT`: no connection was made within `queueTimeoutMs`. Nothing was sent.
  *
  * @category Errors
  */
@@ -233,7 +233,7 @@ export class QueueTimeoutError extends NsqError {
 }
 
 /**
- * `ERR_CLOSED`: the producer or consumer is closed or closing, or the broker inside the program. Nothing was sent.
+ * `ERR_CLOSED`: the producer, consumer or embedded broker is closed or closing. Nothing was sent.
  *
  * @category Errors
  */
@@ -247,13 +247,13 @@ export class ClosedError extends NsqError {
 }
 
 /**
- * `ERR_LOOKUP`: an nsqlookupd did not give a usable answer.
+ * `ERR_LOOKUP`: a request to nsqlookupd failed or returned an invalid response.
  *
  * @category Errors
  */
 export class LookupError extends NsqError {
   override readonly name = 'LookupError'
-  /** The HTTP status, if there was an answer. 404 is normal for a topic that nobody has published to. */
+  /** The HTTP status, if there was a response. 404 is normal for a topic that does not exist yet. */
   readonly status: number | undefined
 
   /** @internal */

@@ -28,14 +28,13 @@ export type { Logger } from './logger.ts'
 export type { MessageStream } from './consumer/message-stream.ts'
 export type { Message, RequeueOptions } from './consumer/message.ts'
 export { Producer } from './producer/producer.ts'
+export type { ProducerOptions } from './producer/producer.ts'
+export type { ProducerEvents, ProducerStats } from './producer/producer-events.ts'
 export type {
-  ProducerEvents,
-  ProducerOptions,
-  ProducerStats,
+  MessageHeaders,
   PublishManyOptions,
   PublishOptions,
-} from './producer/producer.ts'
-export type { MessageHeaders } from './producer/headed-publish.ts'
+} from './producer/publish-options.ts'
 export { ProducerPool } from './producer/producer-pool.ts'
 export type { ProducerPoolEvents, ProducerPoolOptions } from './producer/producer-pool.ts'
 export type { AuthInfo, ServerInfo } from './connection/server-info.ts'

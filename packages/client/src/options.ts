@@ -1,11 +1,11 @@
-// Tables of options. Each option stands once, with its default, its check and a comment that documents it. The types
-// and the pages in docs/reference/client are made from these tables.
+// Option tables. Each option is declared once, with its default, its validation and its documentation. The types and
+// the pages in docs/reference/client are derived from these tables.
 
 import { OptionError } from './errors.ts'
 
 export interface OptionSpec<T> {
   readonly default: T
-  /** The values it takes, for the reference pages. */
+  /** The accepted values, for the reference pages. */
   readonly accepts: string
   /** Returns what is wrong with the value, or undefined. */
   check(given: unknown): string | undefined
@@ -100,10 +100,10 @@ export function custom<T>(rules: {
 }
 
 /**
- * Checks what was given against a table and fills in the defaults. The result is frozen.
+ * Validates the given options against a table and fills in the defaults. The result is frozen.
  *
- * @param rules returns problems between options, given all values.
- * @throws {OptionError} with every problem at once, unknown options among them.
+ * @param rules returns the problems that involve several options.
+ * @throws {OptionError} listing all problems, including unknown options.
  */
 export function resolveOptions<T extends OptionTable>(
   table: T,

@@ -5,7 +5,7 @@ import { Consumer } from '../src/consumer/consumer.ts'
 import { Producer } from '../src/producer/producer.ts'
 import { FakeNsqd } from './support/fake-nsqd.ts'
 
-void test('tracing hooks tell of connections, publishes and messages', async () => {
+void test('diagnostics channels report connections, publishes and messages', async () => {
   const seen: string[] = []
   const names = ['connect', 'disconnect', 'publish', 'message:start', 'message:end']
   const listeners = names.map((name) => {

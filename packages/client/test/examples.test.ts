@@ -30,7 +30,7 @@ void test('the publishing examples publish', async () => {
   assert.match(await run('pool', fake.address), /messagesPublished: 10/)
 })
 
-void test('the iterating example takes three messages and leaves', async () => {
+void test('the iterating example reads three messages and exits', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name === 'RDY') session.message('1', 'one')
@@ -41,7 +41,7 @@ void test('the iterating example takes three messages and leaves', async () => {
   assert.equal(await run('iterate', fake.address), 'one\nmore\nmore\n')
 })
 
-void test('the nsqjs example says hello to itself', async () => {
+void test('the nsqjs example receives its own message', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command) => {
       if (command.name !== 'PUB') return false
@@ -50,11 +50,11 @@ void test('the nsqjs example says hello to itself', async () => {
       return false
     },
   })
-  const said = await run('from-nsqjs', '127.0.0.1', String(fake.port))
-  assert.match(said, /"it":"really tied the room together"/)
+  const output = await run('from-nsqjs', '127.0.0.1', String(fake.port))
+  assert.match(output, /"it":"really tied the room together"/)
 })
 
-void test('the consuming example handles messages until it is told to end', async () => {
+void test('the consuming example handles messages until it is signalled', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name === 'RDY' && command.params[0] !== '0') session.message('1', '{"id":1}')
@@ -63,14 +63,14 @@ void test('the consuming example handles messages until it is told to end', asyn
   })
   const child = spawn(process.execPath, [pathOf('consume'), fake.address])
   const ended = once(child, 'exit')
-  let said = ''
+  let output = ''
   child.stdout.on('data', (bytes: Buffer) => {
-    said += bytes.toString()
+    output += bytes.toString()
   })
   await fake.until(() => fake.commands.some((command) => command.startsWith('FIN')), 'FIN', 20_000)
   child.kill('SIGTERM')
   assert.deepEqual(await ended, [0, null])
-  assert.match(said, /1 \{ id: 1 \}/)
+  assert.match(output, /1 \{ id: 1 \}/)
 })
 
 void test('every example was run', () => {

@@ -1,4 +1,4 @@
-// Servers that lie. Connections that are cut, split and delayed on the way to a real nsqd are in e2e/client.
+// Servers that violate the protocol. Network faults on the way to a real nsqd are tested in e2e/client.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +14,7 @@ const QUICK = { reconnectMinMs: 1, reconnectMaxMs: 5, heartbeatIntervalMs: 1_000
 
 const IDENTIFY_REPLY = encodeResponse('{"max_rdy_count":2500,"msg_timeout":60000}')
 
-void test('servers that lie give typed errors, and crash nobody', async () => {
+void test('protocol violations give typed errors and do not crash the process', async () => {
   const frame = fc.oneof(
     fc.uint8Array({ maxLength: 100 }).map((bytes) => Buffer.from(bytes)),
     fc
@@ -44,7 +44,7 @@ void test('servers that lie give typed errors, and crash nobody', async () => {
   )
 })
 
-void test('a flood of messages nobody asked for closes the connection', async () => {
+void test('a flood of messages beyond RDY closes the connection', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name !== 'RDY') return false

@@ -25,7 +25,7 @@ async function addressOfNone(): Promise<string> {
 }
 
 for (const Kind of [Producer, ProducerPool]) {
-  void test(`with nsqd down a ${Kind.name} says address and cause, and warns once`, async () => {
+  void test(`with nsqd down a ${Kind.name} reports the address and cause, and warns once`, async () => {
     const nsqd = await addressOfNone()
     const refused = `${nsqd} refused the connection (ECONNREFUSED)`
     await using producer = new Kind({ nsqd, queueTimeoutMs: 60, ...QUICK })
@@ -36,18 +36,18 @@ for (const Kind of [Producer, ProducerPool]) {
   })
 }
 
-void test('what a listener or a logger is told is no warning', async () => {
+void test('a failure that reaches a listener or logger prints no warning', async () => {
   const nsqd = await addressOfNone()
-  const told: string[] = []
-  const tell = (text: string): void => void told.push(text)
-  const logger = { debug: () => {}, info: () => {}, warn: tell, error: tell }
+  const reported: string[] = []
+  const record = (text: string): void => void reported.push(text)
+  const logger = { debug: () => {}, info: () => {}, warn: record, error: record }
   await using listened = new Producer({ nsqd, ...QUICK, keepConnected: true })
-  listened.on('error', (error) => tell(error.message))
+  listened.on('error', (error) => record(error.message))
   await using logged = new Producer({ nsqd, ...QUICK, keepConnected: true, logger })
   const refused = [listened, logged].map((producer) => assert.rejects(producer.connect()))
   await Promise.all(refused)
   await sleep(1)
-  assert.ok(told.length >= 2)
+  assert.ok(reported.length >= 2)
   assert.deepEqual(warnings, [])
 })
 

@@ -54,7 +54,7 @@ export async function allowed(consumer: Consumer, error: NsqError): Promise<stri
   return error.code
 }
 
-void test('the public names are there', async () => {
+void test('the public names are exported', async () => {
   const client = await import('../src/index.ts')
   assert.deepEqual(Object.keys(client).toSorted(), [
     'ArgumentError',

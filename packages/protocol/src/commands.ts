@@ -27,9 +27,9 @@ export function encodeAuth(secret: string): Buffer {
 }
 
 /**
- * SUB topic channel [from=place] LF
+ * SUB topic channel [from=position] LF
  *
- * @param from where nsqd begins the channel if it has none yet; without spaces.
+ * @param from start position of the channel, if nsqd does not have it yet; without spaces.
  */
 export function encodeSub(topic: TopicName, channel: ChannelName, from?: string): Buffer {
   return line(`SUB ${topic} ${channel}${from === undefined ? '' : ` from=${from}`}`)

@@ -18,7 +18,7 @@ export const ATTEMPTS_BYTES = 2
 export const MESSAGE_ID_BYTES = 16
 export const MESSAGE_HEADER_BYTES = TIMESTAMP_BYTES + ATTEMPTS_BYTES + MESSAGE_ID_BYTES
 
-// A whole message frame, as it stands in the log and on the wire.
+// A complete message frame, as stored in the log and sent on the wire.
 export const MESSAGE_FRAME_HEADER_BYTES = FRAME_HEADER_BYTES + MESSAGE_HEADER_BYTES
 export const TIMESTAMP_OFFSET = FRAME_HEADER_BYTES
 export const ATTEMPTS_OFFSET = TIMESTAMP_OFFSET + TIMESTAMP_BYTES

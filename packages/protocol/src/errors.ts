@@ -28,8 +28,8 @@ export function isFatalErrorCode(code: string): boolean {
 }
 
 /**
- * The peer broke the protocol, or what it asked for failed. When `fatal`, a server answers with the error
- * frame and then closes the connection.
+ * The peer violated the protocol, or its command failed. When `fatal`, a server sends the error frame and then closes
+ * the connection.
  */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'

@@ -25,10 +25,10 @@ export function encodeError(text: string | Uint8Array): Buffer {
   return encodeFrame(FRAME_TYPE_ERROR, text)
 }
 
-/** What {@link readFrame} found at an offset; reused by the caller, overwritten by each call. */
+/** The result of {@link readFrame}. The caller reuses it, and each call overwrites it. */
 export interface FrameView {
   type: number
-  /** Where the data begins, counted in the buffer that was read. */
+  /** Offset of the data in the buffer that was read. */
   start: number
   /** Where it ends; also where the next frame begins. */
   end: number
@@ -41,9 +41,9 @@ export class FrameError extends Error {
 }
 
 /**
- * Reads the frame at `offset`. Returns false while it is not whole yet; that is a value, not an error.
+ * Reads the frame at `offset`. Returns false if it is not complete yet.
  *
- * @param view is set to where the frame's data is.
+ * @param view receives the frame's type and the range of its data.
  * @param maxDataBytes limit of the data; checked before waiting for it.
  * @throws {FrameError} when the size is below 4 or above the limit.
  */

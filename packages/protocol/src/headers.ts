@@ -1,12 +1,12 @@
 // Hot: runs for every message with headers.
 //
-// Who asks for it in IDENTIFY gets messages with their headers, in the format of youzan's extension of NSQ. It follows the
-// message's id, and stands in the log like that:
+// A client that requests headers in IDENTIFY receives messages in the format of youzan's NSQ extension. The headers
+// follow the message id, and the log stores them in the same format:
 //
 // extended => 0(uint8) body
 //           | 4(uint8) length(uint16) JSON body
 //
-// The JSON is an object. It is read in place, without making one.
+// The JSON is an object. It is scanned in place, without allocating one.
 
 import { MESSAGE_BODY_OFFSET } from './constants.ts'
 
@@ -15,7 +15,7 @@ export const NO_HEADERS = 0
 export const JSON_HEADERS = 4
 export const HEADERS_KIND_BYTES = 1
 export const HEADERS_LENGTH_BYTES = 2
-/** Where the JSON begins, counted from the kind. */
+/** Offset of the JSON from the kind byte. */
 export const HEADERS_AT = HEADERS_KIND_BYTES + HEADERS_LENGTH_BYTES
 
 export const MAX_HEADERS_BYTES = 32 * 1024
@@ -39,13 +39,13 @@ const CLOSING_BRACKET = 0x5d
 const OPENING_BRACE = 0x7b
 const CLOSING_BRACE = 0x7d
 
-/** The bytes that a header's name may have. */
+/** The bytes allowed in a header name. */
 const NAME_BYTES = new Uint8Array(256)
-for (const letter of '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_#-') {
-  NAME_BYTES[letter.charCodeAt(0)] = 1
+for (const character of '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_#-') {
+  NAME_BYTES[character.charCodeAt(0)] = 1
 }
 
-/** Headers that a message can't have. The text says why, and fits behind the name of a command. */
+/** Invalid message headers. The error message is worded to follow a command name. */
 export class HeaderError extends Error {
   override readonly name = 'HeaderError'
   readonly code = 'E_BAD_HEADERS'
@@ -55,14 +55,14 @@ function malformed(): never {
   throw new HeaderError('headers are not a JSON object')
 }
 
-/** Goes through the members of a JSON object. */
-class HeaderWalk {
+/** Iterates over the members of a JSON object. */
+class HeaderScanner {
   nameStart = 0
   nameEnd = 0
   /** A string's quotes are included. */
   valueStart = 0
   valueEnd = 0
-  /** Whether the value is a string whose bytes stand for themselves. */
+  /** Whether the value is a string that needs no unescaping. */
   isPlain = false
   #source: Uint8Array = new Uint8Array(0)
   #at = 0
@@ -80,7 +80,7 @@ class HeaderWalk {
     if (source[this.#at] === CLOSING_BRACE) this.#finish()
   }
 
-  /** Moves to the next member. Returns false behind the last. */
+  /** Moves to the next member. Returns false after the last. */
   next(): boolean {
     if (this.#at === this.#end) return false
     this.#readName()
@@ -159,7 +159,7 @@ class HeaderWalk {
     return malformed()
   }
 
-  /** Skips what is no string, up to where it ends if it is right. */
+  /** Skips a non-string value, assuming that it is valid JSON. */
   #skipValue(): void {
     const source = this.#source
     let depth = 0
@@ -180,10 +180,10 @@ class HeaderWalk {
   }
 }
 
-const walk = new HeaderWalk()
+const scanner = new HeaderScanner()
 
 /**
- * Checks headers that a publisher sent: a JSON object of up to 64 names in 32 KiB. Returns how many there are.
+ * Validates a publisher's headers: a JSON object of up to 64 members in 32 KiB. Returns the number of headers.
  *
  * @param source borrowed for the call.
  * @throws {HeaderError}
@@ -194,11 +194,11 @@ export function checkHeaders(source: Buffer, start: number, end: number): number
   }
   let count = 0
   let seen = 0
-  walk.begin(source, start, end)
-  while (walk.next()) {
+  scanner.begin(source, start, end)
+  while (scanner.next()) {
     count += 1
-    if (!walk.isPlain) checkValue(source)
-    if (source[walk.nameStart] === HASH && source[walk.nameStart + 1] === HASH) {
+    if (!scanner.isPlain) checkValue(source)
+    if (source[scanner.nameStart] === HASH && source[scanner.nameStart + 1] === HASH) {
       seen = checkKnown(source, seen)
     }
   }
@@ -208,16 +208,16 @@ export function checkHeaders(source: Buffer, start: number, end: number): number
 
 function checkValue(source: Buffer): void {
   try {
-    JSON.parse(source.toString('utf8', walk.valueStart, walk.valueEnd))
+    JSON.parse(source.toString('utf8', scanner.valueStart, scanner.valueEnd))
   } catch {
     malformed()
   }
 }
 
-/** What nsqd itself reads: the check of each, as a string's bytes. */
+/** The headers that nsqd interprets. Each validator gets the raw bytes of the string value. */
 const KNOWN: readonly (readonly [
   name: string,
-  isRight: (text: string) => boolean,
+  isValid: (text: string) => boolean,
   rule: string,
 ])[] = [
   ['##key', isKey, `a string of 1 to ${MAX_KEY_BYTES} bytes`],
@@ -227,15 +227,15 @@ const KNOWN: readonly (readonly [
   ['##trace_id', isUint64, 'a 64-bit decimal string'],
 ]
 
-/** @param seen the known names so far, as bits. Which of two would count is not the same for every reader. */
+/** @param seen bit set of the known names so far. Duplicates are rejected, because JSON parsers disagree on which wins. */
 function checkKnown(source: Buffer, seen: number): number {
-  const name = source.toString('latin1', walk.nameStart, walk.nameEnd)
+  const name = source.toString('latin1', scanner.nameStart, scanner.nameEnd)
   const i = KNOWN.findIndex(([known]) => known === name)
   if (i === -1) return seen
-  const [, isRight, rule] = KNOWN[i]!
-  const isString = source[walk.valueStart] === QUOTE
-  const text = source.toString('latin1', walk.valueStart + 1, walk.valueEnd - 1)
-  if (!isString || !isRight(text)) throw new HeaderError(`header ${name} must be ${rule}`)
+  const [, isValid, rule] = KNOWN[i]!
+  const isString = source[scanner.valueStart] === QUOTE
+  const text = source.toString('latin1', scanner.valueStart + 1, scanner.valueEnd - 1)
+  if (!isString || !isValid(text)) throw new HeaderError(`header ${name} must be ${rule}`)
   if ((seen & (1 << i)) !== 0) throw new HeaderError(`header ${name} appears twice`)
   return seen | (1 << i)
 }
@@ -257,11 +257,10 @@ function isUint64(text: string): boolean {
 }
 
 /**
- * Finds the value of one header, in headers that have been checked. Make one for each name and keep it: looking costs
- * neither an object nor a string.
+ * Finds the value of one header in validated headers. Create one per name and reuse it: a search does not allocate.
  */
 export class HeaderFinder {
-  /** Where the value is that was found last. A string's quotes are left out; its escapes stand as they came. */
+  /** Range of the last value found. A string's quotes are excluded; its escapes are not decoded. */
   start = 0
   end = 0
   readonly #name: Buffer
@@ -270,20 +269,20 @@ export class HeaderFinder {
     this.#name = Buffer.from(name, 'latin1')
   }
 
-  /** Looks at the JSON from `start` to `end`. Returns whether the header is there. */
+  /** Searches the JSON from `start` to `end`. Returns whether the header is present. */
   find(source: Uint8Array, start: number, end: number): boolean {
-    walk.begin(source, start, end)
-    while (walk.next()) {
+    scanner.begin(source, start, end)
+    while (scanner.next()) {
       if (!this.#isNamed(source)) continue
-      const quote = source[walk.valueStart] === QUOTE ? 1 : 0
-      this.start = walk.valueStart + quote
-      this.end = walk.valueEnd - quote
+      const quote = source[scanner.valueStart] === QUOTE ? 1 : 0
+      this.start = scanner.valueStart + quote
+      this.end = scanner.valueEnd - quote
       return true
     }
     return false
   }
 
-  /** Looks at the extended message whose frame begins at `frameOffset`. */
+  /** Searches the extended message whose frame begins at `frameOffset`. */
   findInFrame(frames: Uint8Array, frameOffset: number): boolean {
     const at = frameOffset + MESSAGE_BODY_OFFSET
     if (frames[at] !== JSON_HEADERS) return false
@@ -292,20 +291,20 @@ export class HeaderFinder {
 
   #isNamed(source: Uint8Array): boolean {
     const name = this.#name
-    const from = walk.nameStart
-    if (walk.nameEnd - from !== name.length) return false
+    const from = scanner.nameStart
+    if (scanner.nameEnd - from !== name.length) return false
     for (let i = 0; i < name.length; i++) if (source[from + i] !== name[i]) return false
     return true
   }
 }
 
-/** The headers of a JSON object that has been checked: the name of each, and its value as JSON. */
+/** The entries of validated headers: each name with its value as JSON text. */
 export function headerEntries(source: Buffer, start: number, end: number): [string, string][] {
   const entries: [string, string][] = []
-  walk.begin(source, start, end)
-  while (walk.next()) {
-    const name = source.toString('latin1', walk.nameStart, walk.nameEnd)
-    entries.push([name, source.toString('utf8', walk.valueStart, walk.valueEnd)])
+  scanner.begin(source, start, end)
+  while (scanner.next()) {
+    const name = source.toString('latin1', scanner.nameStart, scanner.nameEnd)
+    entries.push([name, source.toString('utf8', scanner.valueStart, scanner.valueEnd)])
   }
   return entries
 }
@@ -316,7 +315,7 @@ export function extensionBytesAt(source: Uint8Array, offset: number): number {
   return HEADERS_AT + ((source[offset + 1]! << 8) | source[offset + 2]!)
 }
 
-/** What PUB_EXT sends, and MPUB_EXT for each message: length(uint16) JSON body. */
+/** Encodes one message of a PUB_EXT or MPUB_EXT: length(uint16) JSON body. */
 export function withHeaders(headers: Uint8Array, body: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(HEADERS_LENGTH_BYTES + headers.length + body.length)
   bytes.writeUInt16BE(headers.length, 0)

@@ -1,12 +1,12 @@
-// Hot: `record` runs for every FIN while latencies are asked for, and for every commit.
+// Hot: `record` runs for every FIN while latency tracking is enabled, and for every commit.
 
 const NS_PER_MS = 1e6
-/** Cells an octave. A value is known to within 1 / (2 * ROW_CELLS) of itself, 0.8 %. */
+/** Cells per power of two. The relative error of a value is at most 1 / (2 * ROW_CELLS), or 0.8 %. */
 const ROW_BITS = 6
 const ROW_CELLS = 1 << ROW_BITS
-/** How many mantissa bits in the upper half of a double don't choose a cell. */
+/** Mantissa bits in the upper half of a double that are not part of the cell index. */
 const DROPPED_BITS = 20 - ROW_BITS
-/** Values from 2^10 ns (a microsecond) to 2^53 ns (a hundred days) are told apart; others count as the nearest of these. */
+/** Values are clamped to the range from 2^10 ns (a microsecond) to 2^53 ns (a hundred days). */
 const SMALLEST_NS = 2 ** 10
 const LARGEST_NS = 2 ** 53 - 1
 const FIRST_CELL = (1023 + 10) << ROW_BITS
@@ -18,9 +18,9 @@ const halves = new Uint32Array(double.buffer)
 const HIGH = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? 1 : 0
 
 /**
- * Counts durations by size, with a cell for each 64th of an octave. The exponent and the first mantissa bits of a
- * double are the cell's number, so recording a value only increments one cell. Rows of cells are allocated when first
- * needed: a channel uses few.
+ * A log-linear histogram of durations, with 64 cells per power of two. The exponent and the leading mantissa bits of a
+ * double are the cell index, so recording a value only increments one cell. Rows of cells are allocated lazily, because
+ * a channel uses few.
  */
 export class Histogram {
   count = 0

@@ -18,7 +18,7 @@ const HEX_DIGITS = '0123456789abcdef'
 /** For each byte value its two hex digits, as two ASCII bytes. */
 const HIGH_DIGIT = new Uint8Array(256)
 const LOW_DIGIT = new Uint8Array(256)
-/** For each ASCII byte its value as a lower-case hex digit, or 0x80 where it is none. */
+/** For each ASCII byte its value as a lower-case hex digit, or 0x80 if it is not one. */
 const NIBBLE = new Uint8Array(256).fill(0x80)
 for (let i = 0; i < 256; i++) {
   HIGH_DIGIT[i] = HEX_DIGITS.charCodeAt(i >> 4)
@@ -27,16 +27,16 @@ for (let i = 0; i < 256; i++) {
 for (let i = 0; i < 16; i++) NIBBLE[HEX_DIGITS.charCodeAt(i)] = i
 
 /**
- * The 24 bits that open every id of one topic.
+ * The first 24 bits of every id in a topic.
  *
  * @param nodeId 0…1023, as `--node-id`.
- * @param epoch 0…16383; changes when a topic is created anew.
+ * @param epoch 0…16383; changes when a topic is recreated.
  */
 export function idPrefix(nodeId: number, epoch: number): number {
   return nodeId * EPOCH_LIMIT + epoch
 }
 
-/** Writes the 16 digits of an id at `offset`. `target` is the caller's. */
+/** Writes the 16 digits of an id to `target` at `offset`. */
 export function writeMessageId(
   target: Uint8Array,
   offset: number,
@@ -60,7 +60,7 @@ function writeByte(target: Uint8Array, offset: number, value: number): void {
   target[offset + 1] = LOW_DIGIT[value]!
 }
 
-/** The prefix of the id at `offset`, which must be one. `source` is borrowed for the call. */
+/** The prefix of the id at `offset`, which must be valid. `source` is borrowed for the call. */
 export function readIdPrefix(source: Uint8Array, offset: number): number {
   let prefix = 0
   for (let i = 0; i < 6; i++) prefix = (prefix << 4) | (NIBBLE[source[offset + i]!]! & 15)
@@ -98,7 +98,7 @@ export function readSequenceBits(source: Uint8Array, offset: number, prefix: num
 
 /**
  * The sequence number nearest to `reference` whose low 40 bits are `bits`. Correct when the number is within 2^39 of
- * the reference, as is that of every message that waits or is in flight.
+ * the reference, which holds for every queued or in-flight message.
  */
 export function sequenceNear(bits: number, reference: number): number {
   const base = Math.floor(reference / SEQUENCE_MODULUS) * SEQUENCE_MODULUS

@@ -17,7 +17,7 @@ const LIMITS: readonly (readonly [RegExp, string])[] = [
   [/ consumers for \S+ exceeds limit/, '--max-channel-consumers'],
 ]
 
-/** For the end of an error from nsqd: names the flag behind the limit that it reports. Empty for other errors. */
+/** A suffix for an nsqd error that names the flag behind the exceeded limit. Empty for other errors. */
 export function limitHint(errorText: string): string {
   const flags = LIMITS.find(([pattern]) => pattern.test(errorText))?.[1]
   return flags === undefined ? '' : ` (see nsqd's ${flags})`

@@ -12,7 +12,7 @@ import {
 } from './constants.ts'
 import { writeMessageId } from './ids.ts'
 
-/** A moment in Unix nanoseconds as two 32-bit halves, which doubles hold exactly. */
+/** A time in Unix nanoseconds as two 32-bit halves, which doubles hold exactly. */
 export interface TimestampNs {
   high: number
   low: number

@@ -1,8 +1,8 @@
 declare const brand: unique symbol
 
-/** A topic's name, checked: made only by {@link parseTopicName}. */
+/** A validated topic name. Only {@link parseTopicName} creates one. */
 export type TopicName = string & { readonly [brand]: 'TopicName' }
-/** A channel's name, checked: made only by {@link parseChannelName}. */
+/** A validated channel name. Only {@link parseChannelName} creates one. */
 export type ChannelName = string & { readonly [brand]: 'ChannelName' }
 
 /** Longest name in bytes, the `#ephemeral` suffix included. */
@@ -24,7 +24,7 @@ export function parseTopicName(text: string): TopicName | undefined {
   return isValidName(text) ? (text as TopicName) : undefined
 }
 
-/** The name, or undefined where `text` is none. */
+/** Returns the name, or undefined when `text` is not a valid one. */
 export function parseChannelName(text: string): ChannelName | undefined {
   return isValidName(text) ? (text as ChannelName) : undefined
 }

@@ -1,4 +1,4 @@
-// What a publisher gets instead of `OK` who asked for a receipt, by the header `##trace_id` of a PUB_EXT.
+// The response that replaces `OK` when a PUB_EXT requests a receipt with the header `##trace_id`.
 //
 // receipt => "OK"  id(8 bytes)  trace-id(uint64)  sequence(uint64)  frame-bytes(uint32)
 
@@ -15,7 +15,7 @@ const RECEIPT_BYTES = FRAME_BYTES_AT + 4
 export interface Receipt {
   /** 16 hex digits. */
   readonly id: string
-  /** What the publisher sent. */
+  /** The `##trace_id` that the publisher sent. */
   readonly traceId: bigint
   /** The message's number in its topic. */
   readonly sequence: number
@@ -34,7 +34,7 @@ export function encodeReceipt({ id, traceId, sequence, frameBytes }: Receipt): B
   return encodeFrame(FRAME_TYPE_RESPONSE, data)
 }
 
-/** Decodes the data of a response; undefined if it is no receipt. */
+/** Decodes the data of a response frame; undefined if it is not a receipt. */
 export function decodeReceipt(data: Buffer): Receipt | undefined {
   if (data.length !== RECEIPT_BYTES || data.toString('latin1', 0, ID_AT) !== RESPONSE_OK) {
     return undefined

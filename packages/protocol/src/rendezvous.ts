@@ -1,10 +1,10 @@
-// Rendezvous hashing: each text has its own order of all nsqd, and the first one that is there is its home. When one comes or
-// goes, only the texts move whose home it is.
+// Rendezvous hashing: each key ranks all nsqd in its own order, and belongs to the first available one. When a node
+// joins or leaves, only the keys that belong to it move.
 
 const FNV_OFFSET = 0x811c9dc5
 const FNV_PRIME = 0x01000193
 
-/** The one of `all` that is the text's home; undefined if there is none. */
+/** The node in `all` that owns the key `text`; undefined if `all` is empty. */
 export function homeOf<T extends { readonly address: string }>(
   text: string,
   all: readonly T[],
@@ -20,7 +20,7 @@ export function homeOf<T extends { readonly address: string }>(
   return best
 }
 
-/** FNV-1a, mixed at the end as in MurmurHash3, since texts that differ only in their last letter would score alike. */
+/** FNV-1a with MurmurHash3's finalizer. Without it, keys that differ only in their last character score alike. */
 function hash(text: string): number {
   let value = FNV_OFFSET
   for (let i = 0; i < text.length; i++) {

@@ -13,9 +13,9 @@ const IDENTIFIER = 0xff
 const FIRST_SKIPPABLE = 0x80
 const HEADER_BYTES = 4
 const CRC_BYTES = 4
-/** The most plain bytes in one chunk. */
+/** Maximum uncompressed size of a chunk. */
 export const MAX_SNAPPY_PLAIN_BYTES = 65_536
-/** The most bytes that they can take when compressed, plus the checksum. */
+/** Maximum compressed size of a chunk, including the checksum. */
 const MAX_DATA_BYTES =
   CRC_BYTES + 32 + MAX_SNAPPY_PLAIN_BYTES + Math.floor(MAX_SNAPPY_PLAIN_BYTES / 6)
 const MAX_VARINT_BYTES = 5
@@ -38,7 +38,7 @@ export interface SnappyCodec {
   crc32c(bytes: Uint8Array): number
 }
 
-/** A peer's snappy stream is broken. */
+/** A peer's snappy stream is corrupt. */
 export class SnappyError extends Error {
   override readonly name = 'SnappyError'
   readonly code = 'E_BAD_SNAPPY'
@@ -58,7 +58,7 @@ export class SnappyEncoder {
     this.#codec = codec
   }
 
-  /** @param plain borrowed for the call. The result is the caller's. */
+  /** @param plain borrowed for the call. The caller owns the result. */
   encode(plain: Uint8Array): Buffer[] {
     const chunks: Buffer[] = []
     if (!this.#isStarted) {
@@ -73,7 +73,7 @@ export class SnappyEncoder {
 
   #chunk(plain: Uint8Array): Buffer {
     const packed = plain.length < MIN_COMPRESS_BYTES ? plain : this.#codec.compress(plain)
-    // What hardly shrinks is sent uncompressed, which saves the peer work.
+    // Data that barely shrinks is sent uncompressed, which saves the peer work.
     const isPlain = packed.length >= plain.length - (plain.length >>> 3)
     const data = isPlain ? plain : packed
     const chunk = Buffer.allocUnsafe(HEADER_BYTES + CRC_BYTES + data.length)
@@ -100,11 +100,11 @@ export class SnappyDecoder {
   }
 
   /**
-   * Passes on the plain bytes of every complete chunk. Returns how many bytes it used. These are fewer than given only
-   * when `onPlain` wanted no more; then pass the rest again.
+   * Passes the uncompressed bytes of every complete chunk to `onPlain`. Returns the number of bytes consumed, which is
+   * less than given only if `onPlain` returned false; pass the rest again later.
    *
    * @param bytes borrowed for the call.
-   * @param onPlain gets bytes borrowed for its call; returns whether it wants more.
+   * @param onPlain receives bytes borrowed for its call; returns whether to continue.
    * @throws {SnappyError} when this is not a snappy stream, or a length or checksum in it is wrong.
    */
   decode(bytes: Buffer, onPlain: (plain: Buffer) => boolean): number {

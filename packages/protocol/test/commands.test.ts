@@ -28,7 +28,7 @@ function assertBytes(actual: Buffer, expected: string): void {
   assert.equal(actual.toString('latin1'), expected)
 }
 
-test('commands of one line have exactly these bytes', () => {
+test('single-line commands have exactly these bytes', () => {
   assertBytes(encodeSub(topic, channel), 'SUB orders mail#ephemeral\n')
   assertBytes(encodeRdy(0), 'RDY 0\n')
   assertBytes(encodeRdy(2_500), 'RDY 2500\n')
@@ -51,7 +51,7 @@ test('commands with a body carry its size in bytes', () => {
   assertBytes(encodeIdentify({ client_id: 'a' }), 'IDENTIFY\n\0\0\0\x11{"client_id":"a"}')
 })
 
-test('MPUB carries the size of all, the count and each with its size', () => {
+test('MPUB carries the total size, the count, and each body with its size', () => {
   assertBytes(encodeMpub(topic, []), 'MPUB orders\n\0\0\0\x04\0\0\0\0')
   const bodies = [Buffer.from('a'), Buffer.alloc(0), Buffer.from('xyz')]
   assertBytes(
@@ -60,7 +60,7 @@ test('MPUB carries the size of all, the count and each with its size', () => {
   )
 })
 
-test('a protocol error says its code and whether the connection ends', () => {
+test('a ProtocolError has its code and whether it is fatal', () => {
   const error = new ProtocolError('E_BAD_TOPIC', 'PUB topic name "a b" is not valid')
   assert.equal(error.message, 'E_BAD_TOPIC PUB topic name "a b" is not valid')
   assert.ok(error.fatal)

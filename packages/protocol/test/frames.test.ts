@@ -22,7 +22,7 @@ interface Frame {
   readonly data: string
 }
 
-/** Gathers what arrives and takes out whole frames, as a client does. */
+/** Buffers input and extracts complete frames, as a client does. */
 class FrameReader {
   readonly frames: Frame[] = []
   #held = Buffer.alloc(0)
@@ -97,7 +97,7 @@ test('frames are read whole and byte by byte', () => {
   )
 })
 
-test('frames are read over any split, and a part of one is kept', () => {
+test('frames are read over any split, and a partial frame is kept', () => {
   const cuts = fc.array(fc.nat({ max: 500 }), { maxLength: 10 })
   fc.assert(
     fc.property(fc.array(frame, { maxLength: 6 }), cuts, fc.nat(3), (frames, places, extra) => {
@@ -117,7 +117,7 @@ test('frames are read over any split, and a part of one is kept', () => {
   )
 })
 
-test('a size that cannot be is refused before its data arrives', () => {
+test('an invalid size is refused before its data arrives', () => {
   const view: FrameView = { type: 0, start: 0, end: 0 }
   for (const size of [3, 0, -1, -2_147_483_648, LIMIT + 5, 2_147_483_647]) {
     const head = Buffer.alloc(4)
@@ -129,7 +129,7 @@ test('a size that cannot be is refused before its data arrives', () => {
   assert.equal(view.end - view.start, LIMIT)
 })
 
-test('bytes past the length given do not count', () => {
+test('bytes past the given length are ignored', () => {
   const view: FrameView = { type: 0, start: 0, end: 0 }
   const buffer = Buffer.concat([Buffer.from('xx'), encodeResponse('OK')])
   assert.equal(readFrame(buffer, 2, buffer.length - 1, LIMIT, view), false)

@@ -80,12 +80,12 @@ test('headers are a JSON object with plain names', () => {
   }
 })
 
-/** So many headers. */
+/** The given number of headers. */
 function named(many: number): string {
   return JSON.stringify(Object.fromEntries(Array.from({ length: many }, (_, i) => [`h${i}`, i])))
 }
 
-/** Headers of so many bytes. */
+/** Headers of the given size in bytes. */
 function filled(bytes: number): string {
   return `{"a":"${'x'.repeat(bytes - 8)}"}`
 }
@@ -132,7 +132,7 @@ test('a header is found in place, without its quotes', () => {
   assert.equal(find('a', '{}'), undefined)
 })
 
-/** A frame that begins at 3, with this behind the id. */
+/** A frame at offset 3, with these bytes after the id. */
 function framed(rest: Buffer): Buffer {
   return Buffer.concat([Buffer.alloc(3 + MESSAGE_BODY_OFFSET), rest])
 }
@@ -146,7 +146,7 @@ test('a header is found in a frame', () => {
   assert.ok(!finder.findInFrame(framed(Buffer.from('\0hi')), 3))
 })
 
-test('what is taken for headers is what JSON.parse takes, damaged or not', () => {
+test('checkHeaders accepts exactly what JSON.parse accepts, for damaged input too', () => {
   const name = fc.stringMatching(/^[A-Za-z0-9_#-]{1,8}$/).filter((text) => !text.startsWith('##'))
   const headers = fc.dictionary(name, fc.jsonValue(), { maxKeys: 6, noNullPrototype: true })
   const damages = fc.array(
@@ -177,7 +177,7 @@ test('what is taken for headers is what JSON.parse takes, damaged or not', () =>
       }
       const names = Object.keys(parsed)
       if (names.some((one) => !/^(?!##)[A-Za-z0-9_#-]+$/.test(one))) return
-      // A damaged name may be written with an escape, or be there twice.
+      // A damaged name may contain an escape, or be a duplicate.
       if (found === undefined) assert.match(text, /\\/)
       else if (changes.length > 0) assert.ok(found >= names.length, text)
       else assert.equal(found, names.length, text)

@@ -22,7 +22,7 @@ const prefixes = fc
   })
   .map(({ nodeId, epoch }) => idPrefix(nodeId, epoch))
 
-/** Anything up to 2^53, and what stands close to where 40 bits are full. */
+/** Any number up to 2^53, and numbers close to a 40-bit wrap. */
 const sequences = fc.oneof(
   fc.nat({ max: Number.MAX_SAFE_INTEGER }),
   fc
@@ -47,7 +47,7 @@ test('an id is node, epoch and sequence number as 16 lower-case hex digits', () 
   assert.equal(idOf(idPrefix(0, 0), SEQUENCE_MODULUS + 5).toString(), '0000000000000005')
 })
 
-test('an id stands where it was written and nowhere else', () => {
+test('writeMessageId writes only its 16 bytes', () => {
   const target = Buffer.alloc(20, 0x21)
   writeMessageId(target, 2, idPrefix(512, 3), 77)
   assert.equal(target.toString(), '!!800003000000004d!!')
@@ -63,7 +63,7 @@ test('the sequence bits of an id are read back under its prefix', () => {
   )
 })
 
-test('an id under another prefix is none', () => {
+test('an id with another prefix is invalid', () => {
   fc.assert(
     fc.property(prefixes, prefixes, sequences, (written, asked, sequence) => {
       fc.pre(written !== asked)
@@ -72,7 +72,7 @@ test('an id under another prefix is none', () => {
   )
 })
 
-test('a byte that is no lower-case hex digit makes it none, wherever it stands', () => {
+test('an id with any byte that is not a lower-case hex digit is invalid', () => {
   const prefix = idPrefix(693, 0x0abc)
   const good = idOf(prefix, 0x12_3456_789a)
   for (let at = 0; at < MESSAGE_ID_BYTES; at++) {
@@ -86,7 +86,7 @@ test('a byte that is no lower-case hex digit makes it none, wherever it stands',
   }
 })
 
-test('an id that ends early is none', () => {
+test('a truncated id is invalid', () => {
   const prefix = idPrefix(5, 6)
   const good = idOf(prefix, 9)
   assert.equal(readSequenceBits(good.subarray(0, 15), 0, prefix), -1)

@@ -34,7 +34,7 @@ test('a message header has exactly these bytes', () => {
   assert.equal(frameBytesAt(frame, 0), MESSAGE_FRAME_HEADER_BYTES + 5)
 })
 
-test('attempts are written big-endian in their place', () => {
+test('attempts are written big-endian at their offset', () => {
   const frame = Buffer.alloc(50)
   writeMessageHeader(frame, 3, 0, { high: 0, low: 0 }, 0, 1)
   const before = Buffer.from(frame)
@@ -76,7 +76,7 @@ test('a message shorter than its header is refused', () => {
   assert.equal(decodeMessage(Buffer.alloc(26)).body.length, 0)
 })
 
-test('32-bit numbers are as Buffer has them', () => {
+test('readUint32 and writeUint32 match Buffer', () => {
   fc.assert(
     fc.property(fc.nat({ max: 0xffffffff }), (value) => {
       const target = Buffer.alloc(6)

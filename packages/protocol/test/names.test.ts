@@ -5,7 +5,7 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { isEphemeralName, isValidName, parseChannelName, parseTopicName } from '../src/index.ts'
 
-test('letters, digits, dot, underscore and hyphen make a name', () => {
+test('letters, digits, dot, underscore and hyphen are valid in a name', () => {
   for (const name of ['a', 'Z', '0', '.', '..', '-', '_', 'orders.v2_eu-west', 'x'.repeat(64)]) {
     assert.ok(isValidName(name), name)
     assert.equal(parseTopicName(name), name)
@@ -13,7 +13,7 @@ test('letters, digits, dot, underscore and hyphen make a name', () => {
   }
 })
 
-test('anything else makes none', () => {
+test('other characters are invalid', () => {
   const bad = ['', ' ', 'a b', 'a\n', '\na', 'ä', 'a/b', 'a*', 'a#b', 'a\0', '#', 'a:b', 'a\u2028']
   for (const name of bad) {
     assert.equal(isValidName(name), false, JSON.stringify(name))
@@ -38,7 +38,7 @@ test('only the suffix makes a name ephemeral', () => {
   assert.equal(isEphemeralName('a'), false)
 })
 
-test('whether text is a name is as the grammar says, for any text', () => {
+test('isValidName matches the grammar for any text', () => {
   const pieces = fc.constantFrom('a', 'Q', '7', '.', '_', '-', '#', '#ephemeral', ' ', '\n', 'é')
   const texts = fc.array(pieces, { maxLength: 70 }).map((parts) => parts.join(''))
   fc.assert(

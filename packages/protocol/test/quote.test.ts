@@ -48,7 +48,7 @@ test('bytes that are not UTF-8 are hex, one by one', () => {
   for (const [bytes, expected] of cases) assert.equal(quoteBytes(Uint8Array.from(bytes)), expected)
 })
 
-test('other characters that do not print are code points', () => {
+test('other unprintable characters are escaped as code points', () => {
   assert.equal(quoted('\u0080\u009f'), String.raw`"\u0080\u009f"`)
   assert.equal(quoted('\u00a0'), String.raw`"\u00a0"`)
   assert.equal(quoted('\u00ad'), String.raw`"\u00ad"`)
@@ -59,7 +59,7 @@ test('other characters that do not print are code points', () => {
   assert.equal(quoted('\u{10ffff}'), String.raw`"\U0010ffff"`)
 })
 
-test('what was quoted can be read back, whatever the bytes', () => {
+test('quoting round-trips for any bytes', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       assert.deepEqual(unquote(quoteBytes(bytes)), Buffer.from(bytes))

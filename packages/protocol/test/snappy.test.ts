@@ -7,7 +7,7 @@ import { type SnappyCodec, SnappyDecoder, SnappyEncoder, SnappyError } from '../
 
 const IDENTIFIER = Buffer.from('ff060000734e61507059', 'hex')
 
-/** Bit by bit, as the polynomial says. */
+/** A bitwise reference implementation. */
 function crc32c(bytes: Uint8Array): number {
   let crc = 0xffff_ffff
   for (const byte of bytes) {
@@ -66,7 +66,7 @@ function decode(parts: Iterable<Buffer>): Buffer {
   const decoder = new SnappyDecoder(codec)
   const plain: Buffer[] = []
   for (const part of parts) {
-    // What is handed on is borrowed: it is overwritten here after each call.
+    // The decoder only borrows its input, so it is overwritten after each call.
     const borrowed = Buffer.from(part)
     decoder.decode(borrowed, (bytes) => {
       plain.push(Buffer.from(bytes))
@@ -98,7 +98,7 @@ void test('an OK frame is what nsqd sends', () => {
   assert.deepEqual(sent, Buffer.concat([IDENTIFIER, Buffer.from('010e0000', 'hex'), crc]))
 })
 
-void test('every encoding is whole chunks, the identifier only before the first', () => {
+void test('the encoder emits complete chunks, with the identifier only before the first', () => {
   const encoder = new SnappyEncoder(codec)
   assert.equal(encoder.encode(Buffer.from('one')).length, 2)
   assert.equal(encoder.encode(Buffer.from('two')).length, 1)
@@ -106,14 +106,14 @@ void test('every encoding is whole chunks, the identifier only before the first'
   assert.equal(encoder.encode(Buffer.alloc(65_537)).length, 2)
 })
 
-void test('what shrinks is compressed, what does not is sent as it is', () => {
+void test('incompressible data is sent uncompressed', () => {
   const encoder = new SnappyEncoder(codec)
   encoder.encode(Buffer.from('x'))
   assert.equal(encoder.encode(Buffer.alloc(1_000, 'a'))[0]![0], 0)
   assert.equal(encoder.encode(Buffer.from('abc'.repeat(400)))[0]![0], 1)
 })
 
-void test('what was encoded comes back, however it is cut', () => {
+void test('a stream round-trips however it is split', () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 300 }),
     fc.tuple(fc.nat(200_000), fc.nat(255)).map(([length, byte]) => Buffer.alloc(length, byte)),
@@ -135,7 +135,7 @@ void test('what was encoded comes back, however it is cut', () => {
   )
 })
 
-void test('byte by byte', () => {
+void test('decodes byte by byte', () => {
   const encoder = new SnappyEncoder(codec)
   const plain = [Buffer.from('lone'), Buffer.alloc(500, 7), Buffer.from('abc'.repeat(50))]
   const stream = Buffer.concat(plain.flatMap((bytes) => encoder.encode(bytes)))
@@ -143,7 +143,7 @@ void test('byte by byte', () => {
   assert.deepEqual(back, Buffer.concat(plain))
 })
 
-void test('chunks to be passed over are, however long, and the identifier may come again', () => {
+void test('skippable chunks of any length and repeated identifiers are ignored', () => {
   const plain = Buffer.from('plain')
   const data = chunk(1, withCrc(crc32c(plain), plain))
   const padding = chunk(0xfe, Buffer.alloc(300_000))
@@ -153,7 +153,7 @@ void test('chunks to be passed over are, however long, and the identifier may co
   assert.equal(decode(cut).toString(), 'plainplain')
 })
 
-void test('who wants no more gets no more', () => {
+void test('decoding stops when the callback returns false', () => {
   const encoder = new SnappyEncoder(codec)
   const stream = Buffer.concat(['a', 'b', 'c'].flatMap((text) => encoder.encode(Buffer.from(text))))
   const seen: string[] = []
@@ -161,7 +161,7 @@ void test('who wants no more gets no more', () => {
   assert.deepEqual(seen, ['a', 'b'])
 })
 
-void test('streams that lie are refused', () => {
+void test('invalid streams are refused', () => {
   const plain = Buffer.from('plain')
   const good = withCrc(crc32c(plain), plain)
   const bad = withCrc(crc32c(plain) ^ 1, plain)
@@ -174,7 +174,7 @@ void test('streams that lie are refused', () => {
   refuses(begun(chunk(1, Buffer.alloc(3))), /no checksum/)
   refuses(begun(chunk(2, good)), /type 2 is unknown/)
   refuses(begun(chunk(0x7f, good)), /type 127 is unknown/)
-  // By their headers alone: the rest may never come.
+  // From the headers alone, because the rest may never arrive.
   refuses(chunk(1, Buffer.alloc(0), 100), /no identifier/)
   refuses(chunk(0xff, Buffer.alloc(0), 5), /identifier is wrong/)
   refuses(begun(chunk(0x37, Buffer.alloc(0), 26_438)), /type 55 is unknown/)

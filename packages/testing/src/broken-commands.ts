@@ -1,4 +1,4 @@
-// What a broken or hostile client of nsqd sends: commands good and bad, with bytes changed, cut out and doubled.
+// Fuzz input for nsqd: valid and invalid commands, with bytes changed, removed and duplicated.
 
 import { withHeaders } from '@tsq/protocol'
 
@@ -8,27 +8,27 @@ import type { Random } from './random.ts'
 /** Limits for the nsqd under test, so small that short commands can exceed them. */
 export const SMALL_LIMITS = { maxMsgSize: 4_096, maxBodySize: 16_384 }
 
-const MOST_COMMANDS = 40
-/** The largest false size, which is above all limits. */
-const LONGEST_LIE = 40_000
+const MAX_COMMANDS = 40
+/** The largest bogus size field; above all limits. */
+const MAX_BOGUS_SIZE = 40_000
 
 /** What one connection sends after the magic. */
 export function brokenCommands(random: Random): Buffer {
   return damage(random, Buffer.concat(oddCommands(random)))
 }
 
-/** Commands good and bad, each whole. */
+/** A mix of valid and invalid commands, each complete. */
 export function oddCommands(random: Random): Buffer[] {
   const first = random.pick([
     [],
     [line('SUB t c')],
     [line('IDENTIFY', sized(identifyBody(random)))],
   ])
-  const commands = Array.from({ length: random.between(1, MOST_COMMANDS) }, () => command(random))
+  const commands = Array.from({ length: random.between(1, MAX_COMMANDS) }, () => command(random))
   return [...first, ...commands]
 }
 
-/** Changes, cuts out or doubles a few bytes. Three quarters of the streams stay as they are. */
+/** Changes, removes or duplicates a few bytes. Three quarters of the streams stay unchanged. */
 export function damage(random: Random, whole: Buffer): Buffer {
   let bytes = whole
   for (let times = random.below(8) - 5; times > 0 && bytes.length > 0; times--) {
@@ -61,9 +61,9 @@ function goodCommand(random: Random): Buffer {
     () => line(`PUB ${topic}`, sized(body())),
     () => line(`DPUB ${topic} ${random.below(1_000)}`, sized(body())),
     () => line(`MPUB ${topic}`, sized(batch([body(), body(), 'x']))),
-    () => line(`PUB_EXT ${topic}`, sized(headed(headers(random), 'x'))),
+    () => line(`PUB_EXT ${topic}`, sized(extended(headers(random), 'x'))),
     () => {
-      const messages = [headed(headers(random), 'x'), headed('', 'y')]
+      const messages = [extended(headers(random), 'x'), extended('', 'y')]
       return line(`MPUB_EXT ${topic}`, sized(batch(messages)))
     },
     () => line(`SUB ${topic} ${random.pick(['c', 'd', 'e#ephemeral'])}`),
@@ -79,20 +79,20 @@ function badCommand(random: Random): Buffer {
   const topic = random.pick(['t', 'bad/name', ''])
   const body = random.bytes(random.below(random.pick([2, 50, SMALL_LIMITS.maxMsgSize + 10])))
   const number = random.pick(['', '-1', '99999999999999999999', 'x'])
-  const lie = int32(random.below(LONGEST_LIE))
+  const bogusSize = int32(random.below(MAX_BOGUS_SIZE))
   return random.pick([
     () => line(`PUB ${topic}`, sized(body)),
     () => line(`DPUB ${topic} ${number}`, sized(body)),
-    () => line(`MPUB ${topic}`, lie, int32(random.below(5_000)), body),
+    () => line(`MPUB ${topic}`, bogusSize, int32(random.below(5_000)), body),
     () => line(`PUB_EXT ${topic}`, sized(body)),
-    () => line(`MPUB_EXT ${topic}`, sized(batch([headed('{}', 'x'), body]))),
+    () => line(`MPUB_EXT ${topic}`, sized(batch([extended('{}', 'x'), body]))),
     () => line(`SUB ${topic} "`),
     () => line(`RDY ${number}`),
     () => line('FIN short'),
     () => line(`REQ 0123456789abcdef ${number}`),
     () => line('CLS'),
     () => line('IDENTIFY', sized(identifyBody(random))),
-    () => line('IDENTIFY', lie, body),
+    () => line('IDENTIFY', bogusSize, body),
     () => random.bytes(random.below(200)),
     () => Buffer.alloc(random.below(20_000), 'y'),
   ])()
@@ -108,7 +108,7 @@ function headers(random: Random): string {
   ])
 }
 
-function headed(json: string, body: string): Buffer {
+function extended(json: string, body: string): Buffer {
   return withHeaders(Buffer.from(json), Buffer.from(body))
 }
 

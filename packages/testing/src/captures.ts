@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process'
 
 import { missingTool } from './skip.ts'
 
-/** For the option `skip` of a test that captures. */
+/** The `skip` reason for a test that captures packets. */
 export function whyNoCapture(): string | false {
-  // It opens the interface, says how it would filter, and ends.
+  // With -d, tcpdump opens the interface, prints the compiled filter and exits.
   const { error, status } = spawnSync('tcpdump', ['-i', 'any', '-d', 'tcp port 1'])
   if (error !== undefined) return missingTool('tcpdump', 'apt-get install tcpdump')
   return status !== 0 && 'capturing is not permitted: run as root, or give tcpdump CAP_NET_RAW'

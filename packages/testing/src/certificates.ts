@@ -1,4 +1,4 @@
-// Certificates made when the tests run.
+// Certificates generated at test time.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,10 +12,10 @@ export interface Certificates {
   readonly cert: string
   readonly key: string
   readonly ca: string
-  /** A client's, signed by `ca`. */
+  /** A client certificate, signed by `ca`. */
   readonly clientCert: string
   readonly clientKey: string
-  /** A client's that signed itself. */
+  /** A self-signed client certificate. */
   readonly strangerCert: string
   readonly strangerKey: string
 }

@@ -26,11 +26,9 @@ export interface Frame {
   readonly timestampNs: bigint
 }
 
-/**
- * A bare connection to an nsqd: it sends what it is given and collects the frames that arrive. Every wait has a limit.
- */
+/** A raw connection to an nsqd: it sends what it is given and collects the frames that arrive. Every wait has a timeout. */
 export class Client implements Disposable {
-  /** Frames that nobody has taken yet. */
+  /** Frames that have not been taken yet. */
   readonly frames: Frame[] = []
   isEnded = false
   /** If set, receives messages instead of `frames`. */
@@ -62,7 +60,7 @@ export class Client implements Disposable {
     return client
   }
 
-  /** The messages that nobody has taken yet. */
+  /** The messages that have not been taken yet. */
   get messages(): Frame[] {
     return this.frames.filter(({ type }) => type === 'message')
   }
@@ -77,7 +75,7 @@ export class Client implements Disposable {
     this.send(`${line}\n`, ...(body === undefined ? [] : [sized(body)]))
   }
 
-  /** Sends a command and waits for the answer. */
+  /** Sends a command and waits for the response. */
   ask(line: string, body?: string | Uint8Array): Promise<string> {
     this.command(line, body)
     return this.answer()
@@ -97,7 +95,7 @@ export class Client implements Disposable {
     this.command(`FIN ${message.id}`)
   }
 
-  /** Ends the sending side. The client still reads. */
+  /** Half-closes the connection. The client still reads. */
   shut(): void {
     this.socket.end()
   }
@@ -161,12 +159,12 @@ export class Client implements Disposable {
     this.readFrames(bytes)
   }
 
-  /** @param most how many frames to read; the bytes after them are kept. */
-  protected readFrames(bytes: Buffer, most = Infinity): void {
+  /** @param maxFrames how many frames to read; the bytes after them are kept. */
+  protected readFrames(bytes: Buffer, maxFrames = Infinity): void {
     const unread = this.#unread.length === 0 ? bytes : Buffer.concat([this.#unread, bytes])
     const view = { type: 0, start: 0, end: 0 }
     let at = 0
-    for (let i = 0; i < most; i++) {
+    for (let i = 0; i < maxFrames; i++) {
       if (!readFrame(unread, at, unread.length, MAX_FRAME_BYTES, view)) break
       const frame = frameOf(view.type, unread.subarray(view.start, view.end))
       if (frame.type === 'message' && this.onMessage !== undefined) this.onMessage(frame)
@@ -192,7 +190,7 @@ export class Client implements Disposable {
     return this.frames.splice(at, 1)[0]!
   }
 
-  /** Nothing more comes from the socket. */
+  /** Called when the socket has ended. */
   protected receivedEnd(): void {
     this.isEnded = true
     this.socket.destroy()

@@ -13,18 +13,18 @@ export interface Ended {
 
 type Listener = 'TCP' | 'HTTP' | 'HTTPS'
 
-/** An nsqd, nsqlookupd or nsqadmin, ours or NSQ's. It is found by the addresses that it logs. */
+/** An nsqd, nsqlookupd or nsqadmin process, of tsq or NSQ. Its addresses are parsed from its log. */
 export class DaemonProcess implements AsyncDisposable {
   readonly #child: ChildProcess
   readonly #lines: string[] = []
   readonly #addresses = new Map<Listener, string>()
   readonly #awaited: readonly Listener[]
-  /** Resolves when the process is gone. */
+  /** Resolves when the process has exited. */
   readonly ended: Promise<Ended>
 
   /**
    * @param command program and arguments.
-   * @param awaited what it must listen for before {@link listening} resolves.
+   * @param awaited the listeners that must be up before {@link listening} resolves.
    */
   constructor(command: readonly string[], awaited: readonly Listener[] = ['TCP', 'HTTP']) {
     this.#awaited = awaited
@@ -71,7 +71,7 @@ export class DaemonProcess implements AsyncDisposable {
     return this.#lines.join('\n')
   }
 
-  /** @throws when it ends instead, or takes too long; then it is killed. */
+  /** @throws if the process exits instead, or times out; it is then killed. */
   async listening(): Promise<void> {
     if (this.#listens) return
     const limit = AbortSignal.timeout(START_TIMEOUT_MS)
@@ -93,17 +93,17 @@ export class DaemonProcess implements AsyncDisposable {
     this.#child.kill(signal)
   }
 
-  /** Ends it and waits until it is gone. */
+  /** Sends the signal and waits for the exit. */
   async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<Ended> {
     this.#child.kill(signal)
     return this.ended
   }
 
-  /** Asks it to end, and kills it when it takes too long. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. */
   async stop(): Promise<Ended> {
-    const insist = setTimeout(() => this.#child.kill('SIGKILL'), STOP_TIMEOUT_MS)
+    const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), STOP_TIMEOUT_MS)
     const ended = await this.end('SIGTERM')
-    clearTimeout(insist)
+    clearTimeout(killTimer)
     return ended
   }
 

@@ -5,21 +5,22 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 interface Progress {
-  /** Where the run goes on. */
+  /** The number at which the run resumes. */
   readonly next: number
   readonly done: number
   readonly ms: number
 }
 
 const START: Progress = { next: 1, done: 0, ms: 0 }
-/** How often a run says how far it is. */
-const TOLD_EVERY_MS = 60_000
+/** How often progress is printed. */
+const REPORT_EVERY_MS = 60_000
 
 /**
- * Does a long run by command, in parts: each call of the program goes on where the last one ended. Its flags are `--goal`,
- * `--minutes` for one part, and `--from` to begin anew at a number. Called with a number, and maybe how many, it does just those.
+ * Runs a long command-line job in resumable parts: each invocation continues where the last one ended. Its flags are
+ * `--goal`, `--minutes` for one part, and `--from` to restart at a number. Given a number and an optional count, it
+ * runs only those.
  *
- * @param step does one piece of the run, which a number names, such as a seed. Returns how much that was.
+ * @param step runs the step with the given number, such as a seed. Returns how many units it completed.
  */
 export async function runInParts(
   { name, unit, goal }: { name: string; unit: string; goal: number },
@@ -33,13 +34,13 @@ export async function runInParts(
     },
     allowPositionals: true,
   })
-  const tell = teller(unit)
+  const report = progressReporter(unit)
   if (positionals.length > 0) {
     const [first, count = 1] = positionals.map(Number) as [number, number?]
     let done = 0
     for (let next = first; next < first + count; next++) {
-      tell((done += await step(next)), next)
-      // Memory outside of JavaScript's heap is given back only between turns of the event loop.
+      report((done += await step(next)), next)
+      // Off-heap memory is freed only between turns of the event loop.
       await nextTurn()
     }
     process.stdout.write(`${done} ${unit}, ${first} to ${first + count - 1}\n`)
@@ -55,7 +56,7 @@ export async function runInParts(
   while (done < wanted && performance.now() < end) {
     done += await step(next)
     await nextTurn()
-    tell(done, next)
+    report(done, next)
     next += 1
     ms = performance.now() - start
     writeFileSync(file, JSON.stringify({ next, done, ms }))
@@ -65,12 +66,12 @@ export async function runInParts(
   process.stdout.write(`${text}${isDone ? '' : '; call again to go on'}\n`)
 }
 
-/** Says now and then how far a run is. */
-function teller(unit: string): (done: number, last: number) => void {
-  let toldMs = performance.now()
+/** Returns a function that prints the progress periodically. */
+function progressReporter(unit: string): (done: number, last: number) => void {
+  let reportedMs = performance.now()
   return (done, last) => {
-    if (performance.now() < toldMs + TOLD_EVERY_MS) return
-    toldMs = performance.now()
+    if (performance.now() < reportedMs + REPORT_EVERY_MS) return
+    reportedMs = performance.now()
     process.stderr.write(`${done} ${unit}, up to ${last}\n`)
   }
 }

@@ -1,4 +1,4 @@
-// What the tests of the packages share. Never published.
+// Test helpers shared by the packages. Never published.
 
 export { brokenCommands, damage, oddCommands, SMALL_LIMITS } from './broken-commands.ts'
 export { batch, int32, sized } from './bytes.ts'

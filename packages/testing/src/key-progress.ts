@@ -1,10 +1,10 @@
-/** What a message says: it is number `n` of its key, from 1 on. */
+/** A test message: number `n` of its key, counted from 1. */
 export interface Numbered {
   readonly key: number
   readonly n: number
 }
 
-/** How far the messages of each key have come, over all consumers and kills. */
+/** Checks per-key delivery order, across all consumers and restarts. */
 export class KeyProgress {
   failure: Error | undefined
   /** The highest number of each key that was delivered. */
@@ -12,7 +12,7 @@ export class KeyProgress {
   /** The highest number of each key that its consumer has finished. */
   readonly #finished = new Map<number, number>()
 
-  /** A message came. If for the first time, the one before it must have been finished. */
+  /** Records a delivery. On a first delivery, the key's previous message must have been finished. */
   delivered({ key, n }: Numbered): void {
     const last = this.#delivered.get(key) ?? 0
     if (n <= last) return

@@ -22,15 +22,15 @@ interface NatsClusterOptions {
 }
 
 /**
- * Three NATS servers with JetStream that write to disk before they answer. They come back on the ports they had. Disposing of
- * them kills them and removes their data.
+ * Three NATS servers with JetStream that sync to disk before they acknowledge. They restart on the same ports.
+ * Disposing of the cluster kills them and removes their data.
  */
 export class NatsCluster implements AsyncDisposable {
   readonly #folder = new TempFolder('nats')
   readonly servers: readonly NatsServer[]
 
   /**
-   * Resolves when the cluster can take streams.
+   * Resolves when streams can be created.
    *
    * @param program path of `nats-server`.
    */
@@ -80,12 +80,12 @@ ${config}
     return this.servers.map(({ url }) => url)
   }
 
-  /** Where each server can be monitored, `host:port`. */
+  /** The monitoring address of each server, `host:port`. */
   get monitors(): string[] {
     return this.servers.map(({ monitor }) => monitor)
   }
 
-  /** Starts those that are down, and waits until all know each other's streams. */
+  /** Starts the servers that are down, and waits until all have caught up. */
   async start(): Promise<void> {
     for (const server of this.servers) server.start()
     await this.healthy()
@@ -95,7 +95,7 @@ ${config}
     for (const server of this.servers) await server.healthy()
   }
 
-  /** Who leads a stream; undefined while nobody does. */
+  /** The leader of a stream; undefined while it has none. */
   async leaderOf(stream: string): Promise<NatsServer | undefined> {
     for (const server of this.servers) {
       if (!server.isAnswering) continue
@@ -114,7 +114,7 @@ ${config}
 
 const running = new Set<ChildProcess>()
 
-/** When a test ends without disposing of the cluster. */
+/** For a test that ends without disposing of the cluster. */
 function killAtExit(child: ChildProcess): void {
   if (running.size === 0) process.once('exit', killRunning)
   running.add(child)
@@ -139,7 +139,7 @@ export class NatsServer {
   #isPaused = false
   #log = ''
 
-  /** @param folder where it keeps its streams. */
+  /** @param folder its JetStream store directory. */
   constructor(
     name: string,
     command: readonly string[],
@@ -157,7 +157,7 @@ export class NatsServer {
     return this.#child !== undefined && !this.#isPaused
   }
 
-  /** Does nothing while it runs. */
+  /** Does nothing if it is already running. */
   start(): void {
     if (this.#child !== undefined) return
     const [program = '', ...args] = this.#command
@@ -172,7 +172,7 @@ export class NatsServer {
     killAtExit(child)
   }
 
-  /** Waits until it is in touch with the others and has all that it missed. */
+  /** Waits until it has joined the cluster and caught up. */
   async healthy(): Promise<void> {
     let health = 'nothing'
     const isHealthy = async (): Promise<boolean> => {
@@ -194,7 +194,7 @@ export class NatsServer {
     }
   }
 
-  /** Kills it without a word, as a power cut would. */
+  /** Kills it with SIGKILL. */
   async kill(): Promise<void> {
     const child = this.#child
     if (child === undefined) return
@@ -204,7 +204,7 @@ export class NatsServer {
     this.#isPaused = false
   }
 
-  /** Kills it, and removes all that it had on its disk. */
+  /** Kills it and deletes its data. */
   async lose(): Promise<void> {
     await this.kill()
     rmSync(this.#folder, { recursive: true })
@@ -230,7 +230,7 @@ export class NatsServer {
     return count
   }
 
-  /** Asks it to end, and waits until it has. */
+  /** Shuts it down gracefully and waits for the exit. */
   async stop(): Promise<void> {
     const child = this.#child
     if (child === undefined) return
@@ -239,12 +239,12 @@ export class NatsServer {
     await gone
   }
 
-  /** Tells its clients that it is about to shut down. */
+  /** Makes it notify its clients that it is about to shut down. */
   enterLameDuckMode(): void {
     this.#child?.kill('SIGUSR2')
   }
 
-  /** Stops its threads. Its connections stay open and silent. */
+  /** Suspends the process. Its connections stay open and silent. */
   pause(): void {
     this.#child?.kill('SIGSTOP')
     this.#isPaused = true
@@ -262,12 +262,12 @@ export class NatsServer {
     this.#isPaused = false
   }
 
-  /** How many records of a stream it has itself. */
+  /** The number of records in its own replica of a stream. */
   async recordsOf(stream: string): Promise<number> {
     return (await this.detailOf(stream))?.state.messages ?? 0
   }
 
-  /** What it knows of a stream; undefined if it has no copy. */
+  /** Its view of a stream; undefined if it has no replica. */
   async detailOf(stream: string): Promise<StreamDetail | undefined> {
     const answer = (await this.get('/jsz?streams=true')) as JetStreamStatus
     const streams = (answer.account_details ?? []).flatMap(

@@ -2,13 +2,13 @@ import { encodeIdentify } from '@tsq/protocol'
 
 import type { Random } from './random.ts'
 
-const MOST_LINES = 40
-const LONGEST_LINE = 20_000
+const MAX_LINES = 40
+const MAX_LINE_BYTES = 20_000
 
-/** What a broken or hostile nsqd sends to an nsqlookupd after the magic, each command whole. */
+/** Fuzz input for nsqlookupd, sent after the magic: valid and invalid commands, each complete. */
 export function oddLookupCommands(random: Random): Buffer[] {
-  const lines = Array.from({ length: random.between(1, MOST_LINES) }, () => lookupLine(random))
-  // Without an IDENTIFY most else is refused.
+  const lines = Array.from({ length: random.between(1, MAX_LINES) }, () => lookupLine(random))
+  // Without IDENTIFY, most other commands are refused.
   return random.chance(0.95) ? [lookupIdentify(random), ...lines] : lines
 }
 
@@ -22,7 +22,7 @@ function lookupLine(random: Random): Buffer {
     [10, () => Buffer.from(`UNREGISTER ${topic}${channel}\n`)],
     [1, () => lookupIdentify(random)],
     [1, () => random.bytes(random.below(200))],
-    [1, () => Buffer.alloc(random.below(LONGEST_LINE), 'y')],
+    [1, () => Buffer.alloc(random.below(MAX_LINE_BYTES), 'y')],
   ])()
 }
 

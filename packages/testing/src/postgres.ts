@@ -1,4 +1,4 @@
-// A PostgreSQL of its own, with the programs that are installed.
+// A private PostgreSQL server for a test, run from the installed binaries.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +13,7 @@ import { TempFolder } from './temp-folder.ts'
 
 const DEBIAN = '/usr/lib/postgresql'
 
-/** The folder with `initdb` and `postgres`; undefined where there is none. */
+/** The folder with `initdb` and `postgres`; undefined if they are not installed. */
 function programs(): string | undefined {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).toSorted().toReversed() : []
   const folders = [
@@ -25,7 +25,7 @@ function programs(): string | undefined {
   )
 }
 
-/** Returns why PostgreSQL can't be tried, or false when it must be. */
+/** Returns the `skip` reason if PostgreSQL is not installed, otherwise false. */
 export function postgresMissing(): string | false {
   if (programs() !== undefined) return false
   return missingTool('PostgreSQL', 'apt-get install postgresql')
@@ -45,7 +45,7 @@ function ownerFor(folder: string): Owner | undefined {
   return owner
 }
 
-/** A server that listens in a folder of its own, and whose data end with it. */
+/** A server on a Unix socket in a temporary folder. Its data is deleted on disposal. */
 export class TestPostgres implements AsyncDisposable {
   readonly #folder: TempFolder
   readonly #server: ChildProcess
@@ -100,7 +100,7 @@ export class TestPostgres implements AsyncDisposable {
     return `postgres://tsq@localhost/postgres?host=${encodeURIComponent(this.#folder.path)}`
   }
 
-  /** Says something to the server. */
+  /** Runs an SQL statement. */
   async query(text: string): Promise<void> {
     const client = new Client({ connectionString: this.url })
     await client.connect()
@@ -110,7 +110,7 @@ export class TestPostgres implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     const ended = once(this.#server, 'exit')
-    // Connections are cut, and nothing is written any more.
+    // Immediate shutdown: drops the connections and skips the checkpoint.
     this.#server.kill('SIGQUIT')
     await ended
     this.#folder[Symbol.dispose]()

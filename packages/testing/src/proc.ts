@@ -1,4 +1,4 @@
-// What Linux says about a process. On other systems every answer is undefined.
+// Process statistics from Linux's /proc. On other systems every result is undefined.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
@@ -41,7 +41,7 @@ export function residentBytes(pid: number): number | undefined {
   return statusBytes(pid, 'VmRSS')
 }
 
-/** The private part of it, without pages of the program that other processes may share. */
+/** Private resident memory, without file-backed pages that other processes may share. */
 export function anonymousBytes(pid: number): number | undefined {
   return statusBytes(pid, 'RssAnon')
 }

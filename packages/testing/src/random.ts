@@ -20,9 +20,9 @@ export class Random {
     return Math.floor(this.next() * limit)
   }
 
-  /** A whole number from `least` to `most`, both included. */
-  between(least: number, most: number): number {
-    return least + this.below(most - least + 1)
+  /** An integer from `min` to `max`, inclusive. */
+  between(min: number, max: number): number {
+    return min + this.below(max - min + 1)
   }
 
   chance(probability: number): boolean {

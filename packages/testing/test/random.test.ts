@@ -17,7 +17,7 @@ test('whole numbers stay within their bounds and reach them', () => {
   assert.deepEqual(drawn, new Set([3, 4, 5, 6]))
 })
 
-test('what has no weight is never picked', () => {
+test('an item of weight 0 is never picked', () => {
   const random = new Random(2)
   const weights = [
     [0, 'never'],
@@ -29,7 +29,7 @@ test('what has no weight is never picked', () => {
   assert.ok(drawn.filter((one) => one === 'often').length > 800)
 })
 
-test('nothing cannot be picked from', () => {
+test('picking from an empty list throws', () => {
   assert.throws(() => new Random(3).pick([]), /nothing to pick from/)
   assert.throws(() => new Random(3).weighted([]), /nothing to pick from/)
 })

@@ -2,8 +2,8 @@ import module from 'node:module'
 import path from 'node:path'
 
 /**
- * From here on Node keeps compiled code for the next start, if it can (from 22.1 on). The cache is in the user's
- * own cache folder, not among temporary files where Node would put it: there other users could place code.
+ * Enables Node's compile cache, where available (from 22.1). The cache is in the user's own cache folder, not in Node's
+ * default among the temporary files, where other users could plant code.
  */
 export function keepCompiled(): void {
   const { HOME: home, XDG_CACHE_HOME: caches = home && path.join(home, '.cache') } = process.env

@@ -1,4 +1,4 @@
-// `tsq import`: takes over what nsqd 1.x left on a data path.
+// `tsq import`: imports the data path of an nsqd 1.x.
 
 import { argument, defineVerb, print } from '@tsq/daemon/command'
 import { importDataPath, type ImportReport, importState, nsqdOptions } from '@tsq/nsqd'

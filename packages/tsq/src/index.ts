@@ -1,4 +1,4 @@
-// The whole client, for programs that have this package installed anyway, and a broker to go with it. Importing it loads no daemon.
+// Re-exports the client, and adds the embedded broker and `Admin`. Importing it loads no daemon.
 
 export {
   ArgumentError,

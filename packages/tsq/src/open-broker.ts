@@ -14,19 +14,19 @@ interface BrokerLimits {
   readonly maxReqTimeoutMs?: number
   /** Longest delay of a deferred publish; `maxReqTimeoutMs` by default. */
   readonly maxDeferTimeoutMs?: number
-  /** Most bytes of a message; 1 MiB by default. */
+  /** Maximum size of a message in bytes; 1 MiB by default. */
   readonly maxMsgSize?: number
-  /** Most bytes of a batch; 5 MiB by default. */
+  /** Maximum size of a batch in bytes; 5 MiB by default. */
   readonly maxBodySize?: number
   /** Channels that every new topic gets before its first message. */
   readonly newTopicChannels?: readonly string[]
-  /** Settings of the topics whose names match a pattern; of several that match, the last one counts. */
+  /** Settings of the topics whose names match a pattern; if several match, the last one wins. */
   readonly topics?: readonly TopicSettings[]
 }
 
 /** Settings by name, as the reference page of settings lists them: `{ match: 'orders.*', max_depth: '20GB' }`. */
 export interface TopicSettings {
-  /** The name of a topic; `*` stands for any characters. */
+  /** The name of a topic; `*` matches any characters. */
   readonly match: string
   readonly [setting: string]: string | number | boolean
 }
@@ -40,7 +40,7 @@ export interface DurableOptions extends BrokerLimits {
 }
 
 export interface InMemoryOptions extends BrokerLimits {
-  /** Stores nothing on disk. {@link InMemoryBroker.advance} lets time pass. */
+  /** Stores nothing on disk. Its clock is advanced with {@link InMemoryBroker.advance}. */
   readonly inMemory: true
 }
 
@@ -50,11 +50,11 @@ export interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposab
   close(): Promise<void>
 }
 
-/** A broker for tests, with a clock that they move. */
+/** A broker for tests, with a manual clock. */
 export interface InMemoryBroker extends EmbeddedBroker {
   /**
-   * Moves the clock forward: deferred messages come due, unanswered ones time out, back-off ends. Resolves when the
-   * handlers have got the resulting messages.
+   * Advances the clock: deferred messages become due, messages in flight time out, back-off ends. Resolves when the
+   * handlers have received the resulting messages.
    */
   advance(ms: number): Promise<void>
 }

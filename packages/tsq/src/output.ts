@@ -19,7 +19,7 @@ export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
-/** Replaces control characters, so that a message or a server cannot command the terminal. */
+/** Replaces control characters, so that a message or a server cannot inject terminal escape sequences. */
 export function printable(text: string): string {
   return text.replaceAll(/\p{C}/gu, '·')
 }

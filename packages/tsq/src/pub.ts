@@ -9,7 +9,7 @@ import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/dae
 const LIMIT_MS = 3_000
 /** The shortest time to live that nsqd accepts. */
 const MIN_TTL_MS = 10
-/** The most that a producer queues by default. */
+/** The default of a producer's `maxPendingBytes`. */
 const MAX_FILE_MIB = 256
 
 const MESSAGE = 'Message'
@@ -137,7 +137,7 @@ async function publish(
   options: PublishOptions,
 ): Promise<void> {
   await using producer = new Producer({ nsqd, queueTimeoutMs: LIMIT_MS })
-  // A publish that fails reports it by itself.
+  // Failures are reported by the publish itself.
   producer.on('error', () => {})
   for (const [done, body] of bodies.entries()) {
     await producer.publish(topic, body, options).catch((cause: Error) => {

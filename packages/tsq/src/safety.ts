@@ -9,7 +9,7 @@ export const safetyOptions = defineOptions({
   yes: boolean({ flag: 'yes', default: false, doc: 'do not ask for confirmation on a terminal' }),
 })
 
-/** Whether somebody can both see a question and answer it. */
+/** Whether a user can both see a prompt and answer it. */
 export function isInteractive(): boolean {
   return process.stdin.isTTY && (process.stderr.isTTY || process.stdout.isTTY)
 }

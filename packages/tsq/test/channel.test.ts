@@ -30,7 +30,7 @@ function depthOf(nsqd: Nsqd, name: string): number | undefined {
   return nsqd.broker.find('orders')?.channels.get(name as never)?.owedCount
 }
 
-test('tsq channel create begins in the past, but leaves a channel that is there', async (t) => {
+test('tsq channel create starts in the past, but does not move an existing channel', async (t) => {
   const nsqd = await start(t)
   const [, preview] = await channel(nsqd, 'create', '--dry-run', 'orders', 'reports', '1h')
   assert.match(preview, /: 3 messages, from /)

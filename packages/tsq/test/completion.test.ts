@@ -47,7 +47,7 @@ void suite('tsq completion', () => {
   })
 
   for (const [shell, script] of shells) {
-    void test(`${shell} is told of every command and every flag`, () => {
+    void test(`the ${shell} script lists every command and flag`, () => {
       const text = script(all)
       for (const { typed, flags } of all) {
         assert.ok(text.includes(typed.replace(/^tsq /, '')), typed)
@@ -57,8 +57,8 @@ void suite('tsq completion', () => {
     })
   }
 
-  void test('a description cannot end the words it stands in', () => {
-    // Outside of quotes there is nothing but what the script itself says.
+  void test('a description cannot break out of its quotes', () => {
+    // Outside of quotes there is only the script's own text.
     const unquoted = zshScript(all)
       .replaceAll(String.raw`'\''`, '')
       .replace(/'(?:[^'])*'/g, '')

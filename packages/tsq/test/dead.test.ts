@@ -68,7 +68,7 @@ test('tsq dead lists, returns and drops the dead letters of a channel', async (t
   assert.deepEqual(await run(nsqd, 'dead list', ...which), [0, '0 dead letters'])
 })
 
-test('tsq dead says what is wrong about its words and flags', async (t) => {
+test('tsq dead reports invalid arguments and flags', async (t) => {
   const nsqd = await startNsqd(t)
   for (const words of [[], ['orders'], ['orders', 'billing', 'x', 'y']]) {
     const [code, text] = await run(nsqd, 'dead list', ...words)
@@ -94,7 +94,7 @@ test('tsq dead drop honours or refuses every selector', async (t) => {
   assert.deepEqual([count, letters[0].body], [1, big])
 })
 
-test('tsq cancel takes back a message, and says where it is too late', async (t) => {
+test('tsq cancel removes a message, and reports the channels for which it is too late', async (t) => {
   const nsqd = await startNsqd(t)
   await post(nsqd, '/topic/create?topic=orders')
   for (const name of ['billing', 'mail']) {

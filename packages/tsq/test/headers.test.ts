@@ -5,7 +5,7 @@ import { until } from '@tsq/testing'
 
 import { Consumer, type Message, openBroker, Producer } from '../src/index.ts'
 
-test('headers reach consumers that ask for them, and the id of a publish is that of its message', async () => {
+test('headers reach consumers that request them, and publishForId returns the message id', async () => {
   await using broker = await openBroker({ inMemory: true })
   await using producer = new Producer({
     nsqd: broker,

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 const PACKAGES = path.resolve(import.meta.dirname, '../../..')
 
-/** The names that an index exports, types among them. */
+/** The names that an index exports, including types. */
 function exportsOf(index: string): string[] {
   const text = readFileSync(path.join(PACKAGES, index), 'utf8')
   return [...text.matchAll(/export (?:type )?{([^}]*)}/g)]
@@ -15,7 +15,7 @@ function exportsOf(index: string): string[] {
     .toSorted()
 }
 
-test('a program gets the whole client from tsq too', async () => {
+test('tsq re-exports the whole client', async () => {
   const exported = new Set(exportsOf('tsq/src/index.ts'))
   assert.deepEqual(
     exportsOf('client/src/index.ts').filter((name) => !exported.has(name)),

@@ -16,10 +16,10 @@ function timers(): number {
   return process.getActiveResourcesInfo().filter((resource) => resource === 'Timeout').length
 }
 
-describe('a broker in the program', () => {
-  it('takes and gives messages, and keeps what is left for the next time', async () => {
+describe('an embedded broker', () => {
+  it('publishes and delivers, and keeps the backlog across a reopen', async () => {
     using folder = new TempFolder('embedded')
-    // It makes the folder, as a database makes its file.
+    // It creates the folder.
     const dataPath = path.join(folder.path, 'queue')
     const first = await openBroker({ dataPath })
     const producer = new Producer({ nsqd: first })
@@ -43,7 +43,7 @@ describe('a broker in the program', () => {
     await late.close()
   })
 
-  it('goes by the settings it is given', async () => {
+  it('applies the given settings', async () => {
     const topics = [{ match: 'orders*', max_depth: 1 }]
     await using broker = await openBroker({ inMemory: true, topics })
     await using producer = new Producer({ nsqd: broker })
@@ -56,7 +56,7 @@ describe('a broker in the program', () => {
     await assert.rejects(openBroker({ inMemory: true, topics: wrong }), /max_depth="deep": must be/)
   })
 
-  it('has its folder alone, and hands it over to an nsqd and back', async () => {
+  it('locks its folder, and can hand it over to an nsqd and back', async () => {
     using folder = new TempFolder('embedded')
     const dataPath = folder.path
     const ports = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
@@ -84,7 +84,7 @@ describe('a broker in the program', () => {
     await consumer.close()
   })
 
-  it('is in a folder unless it was asked to be in memory', async () => {
+  it('is durable unless inMemory is true', async () => {
     using folder = new TempFolder('embedded')
     const dataPath = path.join(folder.path, 'queue')
     const options = { inMemory: false, dataPath }
@@ -93,7 +93,7 @@ describe('a broker in the program', () => {
     assert.ok(existsSync(dataPath))
   })
 
-  it('says what is wrong with its options', async () => {
+  it('reports invalid options', async () => {
     using folder = new TempFolder('embedded')
     const file = path.join(folder.path, 'file')
     writeFileSync(file, '')
@@ -106,7 +106,7 @@ describe('a broker in the program', () => {
     await assert.rejects(open({ dataPath: 'x', msgTimeout: 5 }), /did you mean msgTimeoutMs/)
   })
 
-  it('keeps no process alive once it is closed, even if a client does not read on', async () => {
+  it('does not keep the process alive after close, even if a client has stopped reading', async () => {
     const before = timers()
     const broker = await openBroker({ inMemory: true })
     broker.connect().write('  V2')
@@ -115,7 +115,7 @@ describe('a broker in the program', () => {
     await until('its timer has stopped', () => timers() <= before)
   })
 
-  it('is gone for its clients once it is closed', async () => {
+  it('disconnects its clients on close', async () => {
     const broker = await openBroker({ inMemory: true })
     const producer = new Producer({ nsqd: broker, offlineQueue: false })
     await producer.publish('orders', 'x')
@@ -126,7 +126,7 @@ describe('a broker in the program', () => {
     await producer.close()
   })
 
-  it('refuses at once what is published after it was closed', async () => {
+  it('rejects publishes immediately after close', async () => {
     const broker = await openBroker({ inMemory: true })
     const producer = new Producer({ nsqd: broker })
     producer.on('error', () => undefined)
@@ -136,7 +136,7 @@ describe('a broker in the program', () => {
     await producer.close()
   })
 
-  it('passes on as much as is read, and every byte of it', async () => {
+  it('applies backpressure to a connection and loses no bytes', async () => {
     await using broker = await openBroker({ inMemory: true })
     await using producer = new Producer({ nsqd: broker })
     const bodies = Array.from({ length: 200 }, (_, i) => Buffer.alloc(200_000, i))
@@ -153,8 +153,8 @@ describe('a broker in the program', () => {
   })
 })
 
-describe('a broker in memory', () => {
-  it('lets time pass: what is deferred comes, what failed comes again', async () => {
+describe('an in-memory broker', () => {
+  it('advance delivers deferred messages and redelivers failed ones', async () => {
     await using broker = await openBroker({ inMemory: true })
     await using producer = new Producer({ nsqd: broker })
     await producer.publishDeferred('orders', 'tomorrow', 600_000)
@@ -182,7 +182,7 @@ describe('a broker in memory', () => {
     await consumer.close()
   })
 
-  it('waits until handlers have had all that is due, however much', async () => {
+  it('advance waits until handlers have received every due message', async () => {
     await using broker = await openBroker({ inMemory: true })
     await using producer = new Producer({ nsqd: broker })
     await producer.publishMany(
@@ -197,7 +197,7 @@ describe('a broker in memory', () => {
     await consumer.close()
   })
 
-  it('defers for as long as it was told to', async () => {
+  it('allows the configured maximum delay', async () => {
     const dayMs = 24 * 3_600_000
     await using broker = await openBroker({ inMemory: true, maxReqTimeoutMs: dayMs })
     await using producer = new Producer({ nsqd: broker })
@@ -213,7 +213,7 @@ describe('a broker in memory', () => {
     await consumer.close()
   })
 
-  it('gives a message again that nobody answered', async () => {
+  it('redelivers a message that times out', async () => {
     await using broker = await openBroker({ inMemory: true, msgTimeoutMs: 60_000 })
     await using producer = new Producer({ nsqd: broker })
     await producer.publish('orders', 'x')
@@ -233,7 +233,7 @@ describe('a broker in memory', () => {
     await Promise.all([stuck.close(), next.close()])
   })
 
-  it('leaves nothing on disk, and no process alive', async () => {
+  it('writes nothing to disk and does not keep the process alive', async () => {
     using folder = new TempFolder('memory')
     const before = process.cwd()
     process.chdir(folder.path)

@@ -12,7 +12,7 @@ import { startNsqd, tsq } from './support/tsq.ts'
 
 const TSQ = path.resolve(import.meta.dirname, '../../bin/tsq.js')
 
-test('tsq pub says what is wrong with a name, and nothing of nsqd', () => {
+test('tsq pub reports an invalid name without a hint about nsqd', () => {
   const args = [TSQ, 'pub', '--nsqd-tcp-address=127.0.0.1:1', 'bad topic', 'x']
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   assert.equal(status, 1)
@@ -39,7 +39,7 @@ test('tsq pub gives a message its key, id, time to live and headers', async () =
   await assert.rejects(pub('--header=source', 't', 'x'), /--header must be "name: value"/)
 })
 
-test('tsq pub drops no input silently, and says how far it got', async () => {
+test('tsq pub drops no input silently, and reports its progress on failure', async () => {
   using folder = new TempFolder('pub')
   const ports = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
   await using nsqd = await Nsqd.start({ dataPath: folder.path, maxMsgSize: 64, ...ports })

@@ -8,7 +8,7 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   const addresses = nodes.map(({ httpAddress }) => httpAddress).toSorted()
   const flags = addresses.map((address) => `--nsqd-http-address=${address}`)
   const all = addresses.map((address) => `${address}: OK\n`).join('')
-  // A topic that no node has is made on all.
+  // A topic that no node has is created on all.
   const set = await tsq('topic', 'set', ...flags, 'orders', 'max_depth=1024MB', 'rate=5')
   assert.deepEqual(set, { code: 0, out: all, err: '' })
 
@@ -41,7 +41,7 @@ test('tsq topic and tsq channel change and show settings on every node', async (
   assert.match(differing.out, /the nodes differ\n$/)
 })
 
-test('a wrong setting is refused before any node is told', async () => {
+test('an invalid setting is refused before any node is contacted', async () => {
   const wrong = await tsq('topic', 'set', 'orders', 'rate=fast', 'max_dept=5')
   assert.deepEqual([wrong.code, wrong.out], [2, ''])
   assert.match(

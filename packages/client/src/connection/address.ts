@@ -13,7 +13,7 @@ export interface Address {
 }
 
 /**
- * Reads `host:port`, `[::1]:4150`, `/path/of.sock` or `unix:/path/of.sock`.
+ * Parses `host:port`, `[::1]:4150`, `/path/of.sock` or `unix:/path/of.sock`.
  *
  * @throws {ArgumentError} `ERR_ADDRESS` for anything else, such as an address without a port.
  */

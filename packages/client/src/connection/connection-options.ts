@@ -5,7 +5,7 @@ import { isObject } from '../json.ts'
 import { silentLogger, type Logger } from '../logger.ts'
 import { flag, integer, text, custom, type GivenOptions, type OptionsOf } from '../options.ts'
 
-/** The largest body that nsqd takes by default (`--max-msg-size`). */
+/** The default of nsqd's `--max-msg-size`. */
 export const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 
 /** The options of every connection to an nsqd. */
@@ -24,39 +24,39 @@ export const connectionOptions = {
   clientId: text({ default: '' }),
   /** Host name shown in nsqadmin; the real one by default. */
   hostname: text({ default: '' }),
-  /** Name and version of the software. */
+  /** Client name and version, sent to nsqd in IDENTIFY. */
   userAgent: text({ default: `tsq-client/${VERSION}` }),
-  /** How often nsqd sends a heartbeat; -1 for never, which only producers may ask for. */
+  /** How often nsqd sends a heartbeat; -1 disables heartbeats (producers only). */
   heartbeatIntervalMs: integer({ default: 30_000, min: 1, or: -1 }),
   /** Percentage of messages to receive; nsqd drops the rest. 0 for all. */
   sampleRate: integer({ default: 0, min: 0, max: 99 }),
-  /** Ask for TLS; an object goes to tls.connect (ca, key, cert, servername …). */
+  /** Request TLS. An object is passed to tls.connect (ca, key, cert, servername …). */
   tls: custom<boolean | TlsOptions>({
     default: false,
     is: (given) => typeof given === 'boolean' || isObject(given),
     kind: 'a boolean or an object',
   }),
-  /** Fail when TLS was asked for and nsqd does not grant it, instead of continuing without encryption. */
+  /** Fail if TLS was requested and nsqd does not enable it, instead of continuing without encryption. */
   requireTls: flag({ default: true }),
-  /** Ask for deflate compression. */
+  /** Request deflate compression. */
   deflate: flag({ default: false }),
-  /** Deflate level, 1 fast to 9 small. */
+  /** Deflate level, from 1 (fastest) to 9 (smallest). */
   deflateLevel: integer({ default: 6, min: 1, max: 9 }),
-  /** Ask for snappy compression; uses the snappy package where installed, plain code where not. */
+  /** Request snappy compression. Uses the `snappy` package if it is installed, otherwise a JavaScript codec. */
   snappy: flag({ default: false }),
-  /** Fail when compression was asked for and nsqd does not grant it. */
+  /** Fail if compression was requested and nsqd does not enable it. */
   requireCompression: flag({ default: false }),
   /** How many bytes nsqd may buffer before it sends messages; -1 for no buffer. */
   outputBufferSize: integer({ default: 16_384, min: 64, or: -1 }),
   /** How long nsqd may buffer messages before it sends them; -1 for no limit. */
   outputBufferTimeoutMs: integer({ default: 250, min: 1, or: -1 }),
-  /** How long nsqd waits for a message to be answered; 0 for its own default. */
+  /** How long nsqd waits for a message to be finished or requeued; 0 for nsqd's default. */
   msgTimeoutMs: integer({ default: 0, min: 0 }),
   /** Largest body to send; should equal nsqd's --max-msg-size. */
   maxMessageBytes: integer({ default: DEFAULT_MAX_MESSAGE_BYTES, min: 1, max: 0x7fff_0000 }),
   /** Largest frame to accept from nsqd; a larger one closes the connection. */
   maxFrameBytes: integer({ default: 67_108_864, min: 1_024, max: 0x7fff_0000 }),
-  /** Secret for AUTH, where nsqd asks for it. */
+  /** Secret for AUTH, sent if nsqd requires it. */
   authSecret: text({ default: '' }),
   /** Region of this client. */
   topologyRegion: text({ default: '' }),
@@ -64,9 +64,9 @@ export const connectionOptions = {
   topologyZone: text({ default: '' }),
   /** Upper bound of the random wait before the first reconnect; doubles with each failure. */
   reconnectMinMs: integer({ default: 250, min: 1, max: 3_600_000 }),
-  /** Largest upper bound of the random wait before a reconnect. */
+  /** Cap on that upper bound: the longest wait before a reconnect. */
   reconnectMaxMs: integer({ default: 30_000, min: 1, max: 3_600_000 }),
-  /** Logger for what the client does; none by default. */
+  /** Logger for connection and message events; none by default. */
   logger: custom<Logger>({
     default: silentLogger,
     is: isObject,
@@ -94,9 +94,7 @@ export function connectionRules(options: ConnectionOptions): string[] {
   return problems
 }
 
-/**
- * The body of IDENTIFY. Zeros and empty names stand for nsqd's defaults.
- */
+/** The body of IDENTIFY. Zeros and empty strings select nsqd's defaults. */
 export function identifyBody(options: ConnectionOptions & Extensions): object {
   const fullName = options.hostname || hostname()
   const clientId = options.clientId || (fullName.split('.')[0] ?? fullName)
@@ -123,7 +121,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
   }
 }
 
-/** The protocol extensions that a connection asks for. */
+/** The protocol extensions that a connection requests. */
 export interface Extensions {
   readonly headers?: boolean
   readonly requeueFlags?: boolean

@@ -1,8 +1,8 @@
-// Hot: one connection to an nsqd, from the socket to whole frames. Producers and consumers build on it.
+// Hot: one connection to an nsqd, from the socket to complete frames. Shared by producers and consumers.
 //
 //   open ─► IDENTIFY ─► TLS? ─► deflate or snappy? ─► AUTH? ─► ready ─► closed
 //
-// Every path to `closed` goes through `destroy`, which tells the handler once.
+// Every path to `closed` goes through `destroy`, which notifies the handler once.
 
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -44,7 +44,7 @@ import { maxIdleMs, Watchdog } from './watchdog.ts'
 /** Receives what a connection reads once it is ready. Called from socket events, so it must not throw. */
 export interface ConnectionHandler {
   onOk(): void
-  /** An `OK` with the id of the message published. */
+  /** An `OK` that carries the id of the published message. */
   onReceipt(id: string): void
   onCloseWait(): void
   /** @param buffer may be kept; the message's data is at start…end. */
@@ -54,12 +54,12 @@ export interface ConnectionHandler {
   /** Called once per watch interval while the connection is open. */
   onWatch(elapsedMs: number): void
   /**
-   * This process was paused, so the connection may have been closed without its knowing yet.
+   * This process was paused, so the peer may have closed the connection in the meantime.
    *
    * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
    */
   onPause?(isStale: boolean): void
-  /** Asked before buffered commands are written. With false they stay in the outbox until it is flushed again. */
+  /** Called before buffered commands are written. If it returns false, they stay in the outbox until the next flush. */
   mayFlush?(): boolean
   /** @param error why it closed; undefined when this side closed it. */
   onClose(error: NsqError | undefined): void
@@ -79,7 +79,7 @@ export class Connection implements TransportSink {
   readonly outbox: Outbox
   server: ServerInfo | undefined
   auth: AuthInfo | undefined
-  /** The shortest wait for an answer so far, which is about one round trip. Other waits include other work. */
+  /** The shortest response time so far, which approximates one round trip. Longer ones include processing time. */
   roundTripMs = Infinity
   /** Local `ip:port`; empty on a unix socket. */
   localKey = ''
@@ -106,9 +106,9 @@ export class Connection implements TransportSink {
   }
 
   /**
-   * Connects and does the whole handshake.
+   * Connects and completes the handshake.
    *
-   * @throws {ConnectionError | HandshakeError | PeerError} what went wrong, or the signal's reason.
+   * @throws {ConnectionError | HandshakeError | PeerError} on failure, or the signal's reason on abort.
    */
   static open(
     address: Address,
@@ -126,7 +126,7 @@ export class Connection implements TransportSink {
     const dialledAt = performance.now()
     const socket = await dial(address, { ...options, signal })
     const connection = new Connection(address, options, socket)
-    connection.tookRoundTrip(dialledAt)
+    connection.recordRoundTrip(dialledAt)
     const stopListening = onAbort(signal, () => connection.destroy())
     const timeout = startTimeout(options.handshakeTimeoutMs, () => {
       const text = `no handshake with ${address.key} within ${options.handshakeTimeoutMs} ms`
@@ -161,15 +161,15 @@ export class Connection implements TransportSink {
     return this.#isClosed
   }
 
-  /** Whether a pause of this process has just ended. A connection that closes now says nothing about its nsqd. */
+  /** Whether a pause of this process has just ended. If so, a disconnect does not mean that nsqd is down. */
   get followsPause(): boolean {
     this.#watchdog?.checkForPause()
     return this.#watchdog?.followsPause === true
   }
 
-  /** Records that the answer to a request sent at `askedAt` has just arrived. */
-  tookRoundTrip(askedAt: number): void {
-    this.roundTripMs = Math.min(this.roundTripMs, performance.now() - askedAt)
+  /** Records that the response to a request sent at `sentAt` has just arrived. */
+  recordRoundTrip(sentAt: number): void {
+    this.roundTripMs = Math.min(this.roundTripMs, performance.now() - sentAt)
   }
 
   /**
@@ -189,7 +189,8 @@ export class Connection implements TransportSink {
       onPause: (isStale) => {
         if (this.#isClosed) return
         handler.onPause?.(isStale)
-        // A peer that has forgotten the connection responds with a reset. Not at once, since a command may be half written.
+        // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a command may be half
+        // written.
         if (isStale) queueMicrotask(() => this.outbox.bytes(NOP))
       },
     })
@@ -261,11 +262,11 @@ export class Connection implements TransportSink {
     this.outbox.flush()
     const startedAt = performance.now()
     const reply = await this.#response('ERR_IDENTIFY', 'failed to IDENTIFY - ')
-    this.tookRoundTrip(startedAt)
+    this.recordRoundTrip(startedAt)
     const server = readServerInfo(reply)
     if (server === undefined) throw this.#unexpected('IDENTIFY', reply)
     this.server = server
-    this.outbox.takesHeaders = server.headers
+    this.outbox.supportsHeaders = server.headers
     this.#checkGranted(server)
     if (server.tls && options.tls !== false) await this.#startTls()
     if (server.snappy && options.snappy) await this.#startSnappy()
@@ -313,7 +314,7 @@ export class Connection implements TransportSink {
     await this.#startLayer('deflate', (below) => deflateLayer(below, this, level))
   }
 
-  /** Bytes already read past the last answer belong to the new layer. */
+  /** Bytes already read past the last response belong to the new layer. */
   async #startLayer(name: string, make: (below: Transport) => Layer): Promise<void> {
     if (this.#isClosed) throw this.#failure ?? this.#lost()
     const layer = make(this.#transport)

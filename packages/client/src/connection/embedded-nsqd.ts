@@ -2,8 +2,8 @@ import type { Duplex } from 'node:stream'
 import type { Clock } from '../consumer/clock.ts'
 
 /**
- * An nsqd in this process, without a port. `openBroker` of the `tsq` package makes one; producers and consumers take it in
- * place of an address.
+ * An nsqd in this process, without a port. `openBroker` of the `tsq` package creates one; producers and consumers
+ * accept it instead of an address.
  *
  * @category Consumer
  */
@@ -12,6 +12,6 @@ export interface EmbeddedNsqd {
   readonly address: string
   /** The clock for a consumer's back-off; real time when absent. */
   readonly clock?: Clock
-  /** Opens a connection that behaves like a socket. Throws once the nsqd is closed, which is for good. */
+  /** Opens a connection that behaves like a socket. Throws once the nsqd is closed, which is permanent. */
   connect(): Duplex
 }

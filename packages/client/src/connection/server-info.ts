@@ -1,20 +1,20 @@
 import { parseObject } from '../json.ts'
 
 /**
- * What nsqd reported about itself in its answer to IDENTIFY.
+ * What nsqd reported about itself in its IDENTIFY response.
  *
  * @category Producer
  */
 export interface ServerInfo {
-  /** Empty for a server that answers IDENTIFY with a bare `OK`. */
+  /** Empty for a server that responds to IDENTIFY with a bare `OK`. */
   readonly version: string
   /** Highest RDY count it allows. */
   readonly maxRdyCount: number
-  /** How long a message may stay unanswered at most, however often it is touched. */
+  /** Maximum time that a message may stay in flight, however often it is touched. */
   readonly maxMsgTimeoutMs: number
-  /** How long this connection's messages may stay unanswered. */
+  /** The message timeout of this connection. */
   readonly msgTimeoutMs: number
-  /** Whether this connection uses TLS. The next two fields tell the same for compression. */
+  /** Whether this connection uses TLS. `deflate` and `snappy` report the same for compression. */
   readonly tls: boolean
   readonly deflate: boolean
   readonly snappy: boolean
@@ -22,14 +22,14 @@ export interface ServerInfo {
   /** Whether messages on this connection may have headers. */
   readonly headers: boolean
   /**
-   * Whether it understands all flags of REQ. Only consumers ask.
+   * Whether it supports all REQ flags. Only consumers request them.
    *
    * @internal
    */
   readonly requeueFlags?: true
 }
 
-/** For an old server, which negotiates nothing. */
+/** Defaults for an old server without feature negotiation. */
 const PLAIN: ServerInfo = {
   version: '',
   maxRdyCount: 2_500,
@@ -42,7 +42,7 @@ const PLAIN: ServerInfo = {
   headers: false,
 }
 
-/** Reads the answer to IDENTIFY; undefined where it is neither JSON nor `OK`. */
+/** Parses the IDENTIFY response; undefined if it is neither JSON nor `OK`. */
 export function readServerInfo(text: string): ServerInfo | undefined {
   if (!text.startsWith('{')) return text === 'OK' ? PLAIN : undefined
   const reply = parseObject(text)
@@ -66,7 +66,7 @@ export function readServerInfo(text: string): ServerInfo | undefined {
 }
 
 /**
- * nsqd's answer to AUTH.
+ * nsqd's response to AUTH.
  *
  * @category Producer
  */
@@ -76,7 +76,7 @@ export interface AuthInfo {
   readonly permissionCount: number
 }
 
-/** Reads the answer to AUTH; undefined where it is no JSON object. */
+/** Parses the AUTH response; undefined if it is not a JSON object. */
 export function readAuthInfo(text: string): AuthInfo | undefined {
   const reply = parseObject(text)
   if (reply === undefined) return undefined

@@ -1,8 +1,8 @@
 /**
  * The names of the functions on the call stack, and of the async functions that are awaiting them.
  *
- * AsyncLocalStorage could answer the same question, but before Node 24 it slows down every promise in the process. V8's
- * async stack trace costs nothing until it is taken. It ends at a timer, an event, or a promise with two reactions.
+ * AsyncLocalStorage would work too, but before Node 24 it slows down every promise in the process. V8's async stack
+ * trace costs nothing until it is captured. It ends at a timer, an event, or a promise with two reactions.
  */
 export function awaitingFunctions(): ReadonlySet<string | null> {
   // oxlint-disable-next-line typescript/unbound-method -- it is only put back

@@ -1,6 +1,6 @@
-/** The time that RDY and back-off use, so that tests can control it. */
+/** The clock for RDY distribution and back-off. Tests replace it. */
 export interface Clock {
-  /** Milliseconds that never go back. */
+  /** Monotonic milliseconds. */
   now(): number
   /** Calls back once, unless cancelled. */
   after(delayMs: number, callback: () => void): Alarm

@@ -8,12 +8,12 @@ import type { Message } from './message.ts'
  * @interface
  */
 export type ConsumerEvents = {
-  /** Subscribed on an nsqd. */
+  /** The consumer has subscribed on an nsqd. */
   connect: [address: string]
   /** A connection was closed. There is no error when this side closed it. */
   disconnect: [address: string, error: NsqError | undefined]
   /**
-   * Something failed in the background: a connection, an nsqlookupd, an answer to a message, a listener. Never thrown.
+   * A background failure: of a connection, a lookup, a FIN, REQ or TOUCH, or a listener. Never thrown.
    * Without a listener or a `logger`, the first one is printed on standard error.
    */
   error: [error: Error]
@@ -24,7 +24,7 @@ export type ConsumerEvents = {
   handlerError: [error: Error, message: Message]
   /** A message exceeded `maxAttempts`; it is finished afterwards. */
   giveUp: [message: Message]
-  /** The consumer takes no messages for `durationMs`, then a single one as a test. */
+  /** The consumer receives no messages for `durationMs`, then a single one as a probe. */
   backoff: [level: number, durationMs: number]
   /** Back-off is over. */
   resume: []
@@ -33,19 +33,19 @@ export type ConsumerEvents = {
 }
 
 /**
- * Counters since the consumer was made, and its present state.
+ * Counters since the consumer was created, and its current state.
  *
  * @category Consumer
  */
 export interface ConsumerStats {
-  /** Deliveries. */
+  /** Messages received, including redeliveries. */
   readonly messagesReceived: number
-  /** FINs, those of given up messages among them. */
+  /** FIN commands sent, including those for messages that exceeded `maxAttempts`. */
   readonly messagesFinished: number
-  /** REQs. */
+  /** REQ commands sent. */
   readonly messagesRequeued: number
   readonly messagesGivenUp: number
-  /** In flight now. */
+  /** Messages currently in flight. */
   readonly messagesInFlight: number
   /** Open connections to nsqd. */
   readonly connections: number

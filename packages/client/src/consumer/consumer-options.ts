@@ -31,11 +31,11 @@ const backoffStrategy: OptionSpec<'exponential' | 'full_jitter' | BackoffStrateg
 
 /** Options for finding nsqd through nsqlookupd. */
 export const lookupOptions = {
-  /** How often nsqlookupd is asked. */
+  /** How often nsqlookupd is polled. */
   lookupdPollIntervalMs: integer({ default: 60_000, min: 10, max: 300_000 }),
-  /** Random part of the interval, so that clients started together do not ask together. */
+  /** Random fraction of the interval, so that clients started together do not poll together. */
   lookupdPollJitter: ratio({ default: 0.3, min: 0, max: 1 }),
-  /** How long to wait for an answer of nsqlookupd. */
+  /** Timeout of a request to nsqlookupd. */
   lookupdPollTimeoutMs: integer({ default: 10_000, min: 1, max: 300_000 }),
   /** Send `authSecret` to nsqlookupd as a bearer token. */
   lookupdAuthorization: flag({ default: true }),
@@ -45,7 +45,7 @@ export const lookupOptions = {
     is: (given) => given === undefined || isObject(given),
     kind: 'an object',
   }),
-  /** Selects which of the nsqd addresses found to connect to. */
+  /** Selects which of the discovered nsqd addresses to connect to. */
   discoveryFilter: custom<((addresses: string[]) => string[]) | undefined>({
     default: undefined,
     is: isFunctionOrAbsent,
@@ -57,39 +57,45 @@ export const lookupOptions = {
 export const consumerOptions = {
   ...connectionOptions,
   ...lookupOptions,
-  /** Most messages in flight at once, over all connections; 0 to start paused. */
+  /** Maximum number of messages in flight, over all connections; 0 to start paused. */
   maxInFlight: integer({ default: 1, min: 0 }),
-  /** Most handlers running at once; 0 for as many as there are messages in flight. */
+  /** Maximum number of handlers running at once; 0 for one per message in flight. */
   concurrency: integer({ default: 0, min: 0 }),
-  /** Give up a message delivered more often than this: finish it without handling it again. 0 for never. The default is 5 when `onGiveUp` is set. */
+  /**
+   * Give up on a message that is delivered more often than this: finish it without handling it again. 0 for unlimited.
+   * The default is 5 when `onGiveUp` is set.
+   */
   maxAttempts: integer({ default: 0, min: 0, max: 65_535 }),
   /** Delay before a failed message is delivered again, multiplied by its attempts so far. Unless this is set, a channel's `retry` setting overrides it. */
   requeueDelayMs: integer({ default: 90_000, min: 0, max: HOUR_MS }),
-  /** Longest delay of a failed message, however often it was attempted. */
+  /** Maximum requeue delay of a failed message, regardless of its attempts. */
   maxRequeueDelayMs: integer({ default: 900_000, min: 0, max: HOUR_MS }),
   /** How long to back off: a named strategy, or a function from the level, 1 and up, to milliseconds. */
   backoffStrategy,
-  /** The wait that the named strategies multiply. */
+  /** Base delay of the named back-off strategies. */
   backoffMultiplierMs: integer({ default: 1_000, min: 0, max: HOUR_MS }),
-  /** Longest back-off; 0 turns back-off off. */
+  /** Maximum back-off duration; 0 disables back-off. */
   maxBackoffMs: integer({ default: 120_000, min: 0, max: HOUR_MS }),
   /** When `maxInFlight` is less than the number of nsqd, every idle one gets a turn within this time. */
   readyCycleMs: integer({ default: 700, min: 20, max: 60_000 }),
-  /** Ask for the headers of messages. An nsqd that knows none, as NSQ's, sends messages without. */
+  /** Request message headers. An nsqd without header support, such as NSQ's, delivers messages without them. */
   headers: flag({ default: false }),
   /**
-   * Where a channel begins that an nsqd does not have yet: a time ago (`2h`) or a time (`2026-01-31T07:00:00Z`), as far back as the
-   * topic keeps history, `beginning`, or `channel:` and the name of another channel to begin like. An nsqd that can't,
-   * as NSQ's, is not subscribed at: `ERR_NOT_SUPPORTED`.
+   * Start position of the channel on an nsqd that does not have it yet: a duration ago (`2h`) or a time
+   * (`2026-01-31T07:00:00Z`) within the topic's history, `beginning`, or `channel:NAME` for the position of another
+   * channel. On an nsqd that does not support this, such as NSQ's, subscribing fails with `ERR_NOT_SUPPORTED`.
    */
   from: custom<string | undefined>({
     default: undefined,
     is: (given) => given === undefined || (typeof given === 'string' && /^\S+$/.test(given)),
     kind: 'a string without spaces',
   }),
-  /** Touch the messages that a handler or loop has not answered yet, before they time out. Messages that still wait for a handler are always touched. */
+  /**
+   * Touch messages that a handler or loop has not finished or requeued yet, before they time out. Messages that still
+   * wait for a handler are always touched.
+   */
   autoTouch: flag({ default: false }),
-  /** How long close() waits for running handlers and unanswered messages. */
+  /** How long close() waits for running handlers and messages in flight. */
   closeTimeoutMs: integer({ default: 30_000, min: 0 }),
 }
 
@@ -110,10 +116,10 @@ export type ConsumerOptions = GivenConsumerOptions & {
   readonly channel: string
   /** nsqd to connect to directly: `host:port` or a broker in this process, or several. */
   readonly nsqd?: string | EmbeddedNsqd | readonly (string | EmbeddedNsqd)[] | undefined
-  /** nsqlookupd that knows where the topic is: `host:port` or a URL, or several. */
+  /** nsqlookupd to discover the topic's nsqd from: `host:port` or a URL, or several. */
   readonly lookupd?: string | readonly string[] | undefined
   /**
-   * Called for a message that is given up after `maxAttempts`. When it resolves (or returns), the message is finished.
+   * Called for a message that has exceeded `maxAttempts`. When it resolves (or returns), the message is finished.
    * When it rejects (or throws), the message is requeued, as after a failed handler.
    */
   readonly onGiveUp?: ((message: Message) => unknown) | undefined

@@ -66,7 +66,7 @@ export class Consumer
   #givenUp = 0
 
   /**
-   * Does not connect before {@link run} or the first turn of `for await`.
+   * Does not connect until {@link run} is called or a `for await` loop starts.
    *
    * @throws {OptionError | ArgumentError} for invalid options, names or addresses.
    */
@@ -110,25 +110,25 @@ export class Consumer
     })
   }
 
-  /** Whether it takes no messages, because of {@link pause} or a `maxInFlight` of 0. */
+  /** Whether delivery is stopped, by {@link pause} or a `maxInFlight` of 0. */
   get isPaused(): boolean {
     return this.#subscriptions.ready.isPaused || this.#subscriptions.ready.maxInFlight === 0
   }
 
   /**
    * Whether some connection has nearly as many messages in flight as allowed, so that a larger `maxInFlight` would
-   * bring more.
+   * increase throughput.
    */
   get isStarved(): boolean {
     return this.#subscriptions.ready.isStarved
   }
 
-  /** How many messages may be in flight at once, at present. */
+  /** The current limit on messages in flight. */
   get maxInFlight(): number {
     return this.#subscriptions.ready.maxInFlight
   }
 
-  /** A snapshot: it does not change afterwards. */
+  /** A snapshot of the consumer's counters. */
   get stats(): ConsumerStats {
     const subscriptions = this.#subscriptions
     return {
@@ -147,7 +147,7 @@ export class Consumer
    * is finished. When it rejects (or throws), the message is requeued and the consumer backs off. Every handler starts in
    * the async context of this call, never in that of another message or of a publisher.
    *
-   * @throws {ArgumentError} `ERR_ARGUMENT` when it runs already.
+   * @throws {ArgumentError} `ERR_ARGUMENT` when it is already running.
    * @throws {ClosedError} when it is closed.
    */
   run(handler: MessageHandler, options: RunOptions = {}): void {
@@ -161,8 +161,8 @@ export class Consumer
   }
 
   /**
-   * Starts, and returns messages one by one. Answer each with `finish` or `requeue`; up to `maxInFlight` may be
-   * unanswered at once. Leaving the loop closes the consumer, and requeues the current message if it stays unanswered.
+   * Starts, and yields messages one at a time. Call `finish` or `requeue` on each; up to `maxInFlight` may be in flight
+   * at once. Leaving the loop closes the consumer, and requeues the current message unless it is finished or requeued.
    */
   [Symbol.asyncIterator](): MessageStream {
     const stream = new MessageStream({
@@ -180,12 +180,12 @@ export class Consumer
     return stream
   }
 
-  /** Takes no new messages until {@link resume}. Running handlers continue. */
+  /** Stops receiving new messages until {@link resume}. Running handlers continue. */
   pause(): void {
     this.#subscriptions.ready.pause()
   }
 
-  /** Takes messages again after {@link pause}. */
+  /** Receives messages again after {@link pause}. */
   resume(): void {
     this.#subscriptions.ready.resume()
   }
@@ -193,7 +193,7 @@ export class Consumer
   /**
    * Changes how many messages may be in flight at once; 0 pauses.
    *
-   * @throws {ArgumentError} `ERR_ARGUMENT` unless `count` is a whole number from 0.
+   * @throws {ArgumentError} `ERR_ARGUMENT` unless `count` is a non-negative integer.
    */
   setMaxInFlight(count: number): void {
     if (!Number.isSafeInteger(count) || count < 0) {
@@ -217,7 +217,7 @@ export class Consumer
   }
 
   /**
-   * Disconnects from an nsqd once its messages in flight are answered.
+   * Disconnects from an nsqd once its messages in flight are finished or requeued.
    *
    * @throws {ArgumentError} `ERR_ARGUMENT` when it is not connected to it.
    */
@@ -228,12 +228,12 @@ export class Consumer
     }
   }
 
-  /** Asks one more nsqlookupd from the next round on. */
+  /** Adds an nsqlookupd, starting with the next poll. */
   addLookupd(address: string): void {
     this.#subscriptions.poller.add(parseLookupdAddress(address))
   }
 
-  /** Stops asking this nsqlookupd. The last one cannot be removed. */
+  /** Stops polling this nsqlookupd. The last one cannot be removed. */
   removeLookupd(address: string): void {
     const url = parseLookupdAddress(address)
     const { addresses } = this.#subscriptions.poller
@@ -246,18 +246,18 @@ export class Consumer
     this.#subscriptions.poller.remove(url)
   }
 
-  /** Asks every nsqlookupd now instead of waiting for the next interval. */
+  /** Polls every nsqlookupd now instead of waiting for the next interval. */
   queryLookupd(): Promise<void> {
     return this.#subscriptions.poller.poll()
   }
 
   /**
-   * Starts no more handlers, and returns the messages that none has seen without costing them an attempt. Waits up to
-   * `closeTimeoutMs` for running handlers and unanswered messages, then closes the connections. Idempotent, and never
+   * Starts no more handlers, and requeues the messages that no handler has seen, without counting an attempt. Waits up
+   * to `closeTimeoutMs` for running handlers and messages in flight, then closes the connections. Idempotent, and never
    * rejects.
    *
-   * Called from a handler, it resolves when the other handlers have ended. That handler's message is answered as usual,
-   * and its connection closes afterwards.
+   * Called from a handler, it resolves when the other handlers have ended. That handler's message is finished or
+   * requeued as usual, and its connection closes afterwards.
    */
   close(): Promise<void> {
     const caller = this.#handlers?.findCaller()

@@ -3,8 +3,8 @@
 //   arrival ─► waiting ─take─► started ─FIN or REQ─► settled
 //                 └─ returned unread, timed out or connection lost ─► settled
 //
-// Waiting must cost a message nothing. It is touched while it waits and once more when it starts, so that its handler has
-// the whole timeout. Touching cannot extend nsqd's --max-msg-timeout, so it is returned unread before that gets close.
+// Waiting must not use up a message's timeout. It is touched while it waits and again when it starts, so its handler
+// gets the full timeout. TOUCH cannot extend nsqd's --max-msg-timeout, so it is returned unread well before that limit.
 
 import { Fifo } from '../fifo.ts'
 import type { Message } from './message.ts'
@@ -17,7 +17,7 @@ const AUTO_TOUCH_AFTER = 1 / 2
 
 export class Deliveries {
   readonly #waiting = new Fifo<Message>()
-  /** Unordered. Each message knows its index. */
+  /** Unordered. Each message stores its index. */
   readonly #started: Message[] = []
   readonly #autoTouch: boolean
   #shortestTimeoutMs = Infinity
@@ -55,7 +55,7 @@ export class Deliveries {
     return undefined
   }
 
-  /** Forgets a message that needs no more attention. */
+  /** Stops tracking a started message. */
   release(message: Message): void {
     const index = message.startedIndex
     if (index < 0) return
@@ -75,7 +75,7 @@ export class Deliveries {
     this.#timer = setInterval(() => this.check(), msgTimeoutMs * CHECK_INTERVAL).unref()
   }
 
-  /** Touches the messages that need it, and releases those that cannot be answered any more. */
+  /** Touches the messages that are due, and releases those that can no longer be finished or requeued. */
   check(): void {
     const nowMs = performance.now()
     for (let left = this.#waiting.length; left > 0; left--) {
@@ -90,7 +90,7 @@ export class Deliveries {
     }
   }
 
-  /** Returns the waiting messages to nsqd, and from now on every one that arrives. Send CLS first, or they come back. */
+  /** Returns the waiting messages to nsqd, and all that arrive later. Send CLS first, or they are redelivered. */
   returnUnread(): void {
     this.#isClosing = true
     const nowMs = performance.now()

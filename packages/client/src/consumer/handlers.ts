@@ -16,7 +16,7 @@ export type MessageHandler = (message: Message) => unknown
 
 export interface HandlersSettings {
   readonly handler: MessageHandler
-  /** Whether another handler may start while `running` others do. */
+  /** Whether another handler may start while `running` handlers are active. */
   hasRoom(running: number): boolean
   onHandlerError(error: Error, message: Message): void
   onHandlerEnd(): void
@@ -85,7 +85,7 @@ export class Handlers {
     this.#onScheduled()
   }
 
-  /** Starts as many handlers as there are waiting messages and room. */
+  /** Starts handlers for waiting messages, up to the concurrency limit. */
   dispatch(): void {
     if (this.#isDispatching || this.#isScheduled || this.#deliveries.next === undefined) return
     this.#isDispatching = true

@@ -2,19 +2,19 @@ import { Fifo } from '../fifo.ts'
 import type { Message } from './message.ts'
 
 export interface StreamOwner {
-  /** The loop has asked for the next message. */
+  /** The loop has requested the next message. */
   onRead(): void
   /**
-   * The loop was left.
+   * The loop has exited.
    *
    * @param current the message that it was working on.
-   * @param isConcurrent whether it has ever read on while a message was unsettled.
+   * @param isConcurrent whether it has ever requested the next message while one was unsettled.
    */
   onLeave(current: Message | undefined, isConcurrent: boolean): Promise<void>
 }
 
 /**
- * Messages as an async iterator: what `for await (const message of consumer)` reads. Answer each of them yourself.
+ * The async iterator behind `for await (const message of consumer)`. Call `finish` or `requeue` on each message.
  *
  * @category Message
  */
@@ -67,7 +67,7 @@ export class MessageStream implements AsyncIterableIterator<Message> {
     }
   }
 
-  /** The next message, once there is one; done when the consumer is closing. */
+  /** Resolves with the next message, or with `done` when the consumer is closing. */
   next(): Promise<IteratorResult<Message, undefined>> {
     this.#isConcurrent ||= this.isHandling
     this.#current = undefined
@@ -84,7 +84,7 @@ export class MessageStream implements AsyncIterableIterator<Message> {
     return { done: true, value: undefined }
   }
 
-  /** Itself. */
+  /** Returns this iterator. */
   [Symbol.asyncIterator](): this {
     return this
   }

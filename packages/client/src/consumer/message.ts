@@ -1,4 +1,4 @@
-// Hot: one object per message received. It has plain fields, and decodes nothing before it is needed.
+// Hot: one object per received message. It has plain fields and decodes lazily.
 
 import {
   extensionBytesAt,
@@ -8,7 +8,7 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
-import type { MessageHeaders } from '../producer/headed-publish.ts'
+import type { MessageHeaders } from '../producer/publish-options.ts'
 
 const ATTEMPTS_AT = 8
 const ID_AT = 10
@@ -21,7 +21,7 @@ export interface MessageSource {
   /** How long a message may wait for a handler. */
   readonly maxWaitMs: number
   readonly isClosed: boolean
-  /** Whether its messages come in the format that has headers. */
+  /** Whether its messages use the extended format, with headers. */
   readonly hasHeaders: boolean
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
   finish(message: Message, buffer: Buffer, idStart: number): void
@@ -33,18 +33,18 @@ export interface MessageSource {
 
 /** @category Message */
 export interface RequeueOptions {
-  /** Whether this counts as a failure that slows the consumer down; by default, if `counts`. */
+  /** Whether this is a failure that makes the consumer back off. Defaults to the value of `counts`. */
   readonly backoff?: boolean
   /**
-   * Whether this delivery is one of the message's attempts; true by default. With `false`, which says "not now", it does not
-   * bring the message nearer to the dead letters. NSQ's nsqd always counts it.
+   * Whether this delivery counts as an attempt; true by default. Pass `false` to postpone a message without moving it
+   * closer to the dead-letter queue. NSQ's nsqd always counts the attempt.
    */
   readonly counts?: boolean
 }
 
 /**
- * A delivery. Answer it once, with `finish` or `requeue`; later answers are ignored. After a handler passed to
- * `consumer.run` it is answered automatically.
+ * A delivered message. Respond once, with `finish` or `requeue`; later calls are ignored. With `consumer.run`, the
+ * response is sent automatically when the handler ends.
  *
  * @category Message
  */
@@ -56,7 +56,7 @@ export class Message {
   /** When it was received or last touched, on the same clock. */
   touchedAtMs: number
   touchCount = 0
-  /** Whether the message stays unanswered when its handler ends. */
+  /** Whether the automatic FIN or REQ at the end of its handler is disabled. */
   isAutoResponseDisabled = false
   /**
    * See `Deliveries`.
@@ -89,7 +89,7 @@ export class Message {
     this.end = end
   }
 
-  /** Whether FIN or REQ was sent, or can no longer be. */
+  /** Whether FIN or REQ was sent, or can no longer be sent. */
   get hasResponded(): boolean {
     return this.state === 'settled'
   }
@@ -101,7 +101,7 @@ export class Message {
   }
 
   /**
-   * A view of the bytes read from the socket. It keeps up to 64 KiB of memory in use: copy it if you keep it for long.
+   * A view of the bytes read from the socket. It retains up to 64 KiB of memory, so copy it if you keep it for long.
    */
   get body(): Buffer {
     return this.buffer.subarray(this.bodyStart, this.end)
@@ -118,19 +118,19 @@ export class Message {
   }
 
   /**
-   * The body as JSON; parsed at every call. The type is the one you name or the one that the context expects, and is
-   * not checked. Without either it is `unknown`.
+   * The body as JSON; parsed at every call. The type argument, given or inferred, is not checked at run time. It
+   * defaults to `unknown`.
    *
    * @throws {SyntaxError} when the body is not JSON.
    */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the place where it is used says what it is
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the call site determines the type
   json<T = unknown>(): T {
     return JSON.parse(this.text()) as T
   }
 
   /**
-   * What its publisher gave it beside the body, where the consumer has the option `headers`; parsed at every call. Empty for a
-   * message without any.
+   * The headers that the message was published with; parsed on every access. Requires the consumer option `headers`.
+   * Empty if the message has none.
    */
   get headers(): MessageHeaders {
     return JSON.parse(this.headersText)
@@ -143,22 +143,22 @@ export class Message {
     return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
 
-  /** The `key` it was published with. As {@link headers}. */
+  /** The `key` it was published with. Read from {@link headers}. */
   get key(): string | undefined {
     return this.headers['##key'] as string | undefined
   }
 
-  /** The `id` it was published with, which its publisher chose; {@link id} is nsqd's. As {@link headers}. */
+  /** The `id` that the publisher chose, as opposed to {@link id}, which nsqd assigns. Read from {@link headers}. */
   get publishId(): string | undefined {
     return this.headers['##id'] as string | undefined
   }
 
-  /** When nsqd took the message, in Unix nanoseconds. */
+  /** When nsqd accepted the message, in Unix nanoseconds. */
   get timestampNs(): bigint {
     return this.buffer.readBigInt64BE(this.start)
   }
 
-  /** When nsqd took the message. */
+  /** When nsqd accepted the message. */
   get publishedAt(): Date {
     return new Date(Number(this.timestampNs / 1_000_000n))
   }
@@ -168,7 +168,7 @@ export class Message {
     return this.source.address
   }
 
-  /** Whether the message has timed out unanswered, so that nsqd delivers it again. An estimate by this side's clock. */
+  /** Whether the message has timed out, so that nsqd redelivers it. An estimate based on the client's clock. */
   get isTimedOut(): boolean {
     return this.timeUntilTimeoutMs() === undefined && !this.hasResponded
   }
@@ -198,7 +198,7 @@ export class Message {
     this.source.requeue(this, numericMs, counts, backoff)
   }
 
-  /** Restarts the message's timeout: TOUCH. Ignored once the message is answered. */
+  /** Restarts the message's timeout: TOUCH. Ignored after `finish` or `requeue`. */
   touch(): void {
     if (this.hasResponded) return
     this.touchCount++
@@ -206,13 +206,13 @@ export class Message {
     this.source.touch(this.buffer, this.start + ID_AT)
   }
 
-  /** Leaves the message unanswered when its handler ends. Call `finish` or `requeue` yourself, at any time. */
+  /** Disables the automatic response when the handler ends. Call `finish` or `requeue` yourself, at any time. */
   disableAutoResponse(): void {
     this.isAutoResponseDisabled = true
   }
 
   /**
-   * Milliseconds until the message times out; undefined once it has timed out or is answered.
+   * Milliseconds until the message times out; undefined once it has timed out, or was finished or requeued.
    *
    * @param hard whether to count to the limit that touching cannot extend.
    */
@@ -240,7 +240,7 @@ export class Message {
   }
 
   /**
-   * Requeues a message that no handler has seen, without costing it an attempt.
+   * Requeues a message that no handler has seen, without counting an attempt.
    *
    * @internal
    */
@@ -250,7 +250,7 @@ export class Message {
   }
 
   /**
-   * Gives up answering the message: nsqd no longer waits for that.
+   * Settles the message without a response, because nsqd no longer expects one.
    *
    * @internal
    */

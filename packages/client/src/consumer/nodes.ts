@@ -1,5 +1,5 @@
-// The nsqd that a consumer connects to. Those named by the user are retried forever, those found through nsqlookupd as
-// long as one lists them.
+// The nsqd that a consumer connects to. Configured nodes are retried forever, discovered nodes as long as an nsqlookupd
+// lists them.
 
 import { parseAddress, type Address } from '../connection/address.ts'
 import { reconnectDelayMs, type ReconnectLimits } from '../backoff.ts'
@@ -14,13 +14,13 @@ export interface NodesSettings<C extends NodeConnection> extends ReconnectLimits
   /** Connects and subscribes. {@link Nodes.onClosed} must be called when the connection closes. */
   connect(address: Address, signal: AbortSignal): Promise<C>
   onConnectFailed(address: Address, error: Error): void
-  /** A node found through nsqlookupd was lost, so it is time to ask again. */
-  onFoundNodeLost(): void
+  /** A discovered node disconnected, so nsqlookupd should be polled again. */
+  onDiscoveredNodeLost(): void
 }
 
 interface Node<C> {
   readonly address: Address
-  isNamed: boolean
+  isConfigured: boolean
   connection: C | undefined
   failures: number
   retryTimer: NodeJS.Timeout | undefined
@@ -44,13 +44,13 @@ export class Nodes<C extends NodeConnection> {
   add(address: Address): Promise<void> {
     const known = this.#nodes.get(address.key)
     if (known !== undefined) {
-      known.isNamed = true
+      known.isConfigured = true
       return Promise.resolve()
     }
     return this.#connect(this.#make(address, true))
   }
 
-  /** Sets which nodes nsqlookupd lists now. Connected nodes stay connected, listed or not. */
+  /** Sets the nodes that nsqlookupd currently lists. Connected nodes stay connected, listed or not. */
   setListed(keys: readonly string[]): void {
     this.#listed = new Set(keys)
     for (const key of keys) {
@@ -81,21 +81,21 @@ export class Nodes<C extends NodeConnection> {
       if (node.connection !== connection) continue
       node.connection = undefined
       this.#retryLater(node)
-      if (!node.isNamed) this.#settings.onFoundNodeLost()
+      if (!node.isConfigured) this.#settings.onDiscoveredNodeLost()
     }
   }
 
-  /** Starts no more attempts and aborts those under way. */
+  /** Starts no more connection attempts and aborts those in progress. */
   stop(): void {
     this.#aborter.abort()
     for (const node of this.#nodes.values()) clearTimeout(node.retryTimer)
     this.#nodes.clear()
   }
 
-  #make(address: Address, isNamed: boolean): Node<C> {
+  #make(address: Address, isConfigured: boolean): Node<C> {
     const node: Node<C> = {
       address,
-      isNamed,
+      isConfigured,
       connection: undefined,
       failures: 0,
       retryTimer: undefined,
@@ -126,7 +126,7 @@ export class Nodes<C extends NodeConnection> {
     const delayMs = reconnectDelayMs(Math.max(0, node.failures - 1), this.#settings)
     clearTimeout(node.retryTimer)
     node.retryTimer = setTimeout(() => {
-      if (node.isNamed || this.#listed.has(node.address.key)) {
+      if (node.isConfigured || this.#listed.has(node.address.key)) {
         this.#connect(node).catch(() => {})
       } else if (this.#nodes.get(node.address.key) === node) {
         this.#nodes.delete(node.address.key)

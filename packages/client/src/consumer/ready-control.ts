@@ -3,9 +3,9 @@
 //
 //   normal ─failure─► blocked (RDY 0 everywhere) ─time─► probing (RDY 1 on one) ─result─► blocked or normal
 //
-// There are two ways to share. When `maxInFlight` is enough for all connections, each has a fixed share. When it is
-// not, they take turns at RDY 1: an idle connection keeps it for one slot of a few tens of milliseconds, one that
-// delivers for ten slots, and idle and busy connections alternate.
+// RDY is distributed in two ways. When `maxInFlight` is enough for all connections, each gets a fixed share. Otherwise
+// they take turns at RDY 1: an idle connection keeps it for one slot of a few tens of milliseconds, a busy one for ten
+// slots, and idle and busy connections alternate.
 
 import type { Alarm, Clock } from './clock.ts'
 import type { BackoffStrategy } from '../backoff.ts'
@@ -14,7 +14,7 @@ import type { BackoffStrategy } from '../backoff.ts'
 export interface ReadyPeer {
   readonly maxRdyCount: number
   readonly roundTripMs: number
-  /** Messages delivered and unanswered. */
+  /** Messages delivered and not yet finished or requeued. */
   readonly inFlight: number
   sendReady(count: number): void
 }
@@ -33,7 +33,7 @@ export interface ReadySettings {
 }
 
 export type Phase = 'normal' | 'blocked' | 'probing'
-/** How a message was answered: FIN, REQ, or REQ without back-off. */
+/** The response to a message: FIN, REQ, or REQ without back-off. */
 export type Outcome = 'success' | 'failure' | 'continue'
 
 const MIN_SLOT_MS = 20
@@ -92,7 +92,7 @@ export class ReadyControl {
     return this.#isPaused
   }
 
-  /** Whether some connection has nearly as many messages in flight as allowed, so that more RDY would bring more. */
+  /** Whether some connection has nearly as many messages in flight as its RDY count allows. */
   get isStarved(): boolean {
     for (const { peer, lastRdy } of this.#shares.values()) {
       if (peer.inFlight > 0 && peer.inFlight >= Math.floor(lastRdy * STARVED_RATIO)) return true
@@ -104,7 +104,7 @@ export class ReadyControl {
     return this.#shares.get(peer)?.rdy ?? 0
   }
 
-  /** The sum over all connections; never more than may be in flight. */
+  /** The sum over all connections; never exceeds `maxInFlight`. */
   get totalReady(): number {
     let total = 0
     for (const share of this.#shares.values()) total += share.rdy
@@ -116,7 +116,7 @@ export class ReadyControl {
       peer,
       rdy: 0,
       lastRdy: 0,
-      // A random moment of the past second, so that peers added together take turns in random order.
+      // A random time in the past second, so that peers added together take turns in random order.
       grantedAt: -1_000 * this.#random(),
       idleSince: 0,
       hasDelivered: false,
@@ -154,14 +154,14 @@ export class ReadyControl {
     this.#turnAlarm?.cancel()
   }
 
-  /** Hot. A message came. */
+  /** Hot. Call when a message arrives. */
   onMessage(peer: ReadyPeer): void {
     if (this.#turnAlarm === undefined) return
     const share = this.#shares.get(peer)
     if (share !== undefined) share.hasDelivered = true
   }
 
-  /** Hot. A message is about to be answered: call it before the answer is written. */
+  /** Hot. Call before the FIN or REQ of a message is written. */
   onOutcome(outcome: Outcome): void {
     if (outcome !== 'failure' && this.#level === 0) return
     if (this.#phase === 'blocked' || this.#isStopped) return
@@ -177,8 +177,8 @@ export class ReadyControl {
     }
   }
 
-  /** Hot. A message was answered, and its connection's `inFlight` is lower now. */
-  onAnswered(peer: ReadyPeer): void {
+  /** Hot. Call after a message was settled and its connection's `inFlight` was decremented. */
+  onSettled(peer: ReadyPeer): void {
     if (this.#turnAlarm === undefined) return
     const share = this.#shares.get(peer)
     if (share?.rdy === 0) this.#grant()
@@ -196,14 +196,14 @@ export class ReadyControl {
 
   #probe(): void {
     this.#phase = 'probing'
-    // A random one, regardless of turns.
+    // Probe a random connection, regardless of whose turn it is.
     for (const share of this.#shares.values()) share.grantedAt = -1_000 * this.#random()
     this.#distribute()
   }
 
-  // --- sharing
+  // --- distribution
 
-  /** How many messages may be asked for now. */
+  /** The total RDY count allowed in the current phase. */
   #limit(): number {
     if (this.#isPaused || this.#phase === 'blocked') return 0
     return this.#phase === 'probing' ? Math.min(1, this.#maxInFlight) : this.#maxInFlight
@@ -279,16 +279,16 @@ export class ReadyControl {
       share.hasDelivered = false
       // A message may still be on its way, so a turn lasts at least two round trips, but no longer than a cycle. Timers
       // may fire slightly early.
-      const onItsWayMs = Math.min(2 * share.peer.roundTripMs, this.#settings.readyCycleMs)
-      const patienceMs = Math.max(slotMs, onItsWayMs) - 2
-      const isIdle = now - share.idleSince >= patienceMs
-      const hadItsTime = now - share.grantedAt >= patienceMs * BUSY_SLOTS
-      if (isIdle || hadItsTime) this.#send(share, 0)
+      const inTransitMs = Math.min(2 * share.peer.roundTripMs, this.#settings.readyCycleMs)
+      const idleTimeoutMs = Math.max(slotMs, inTransitMs) - 2
+      const isIdle = now - share.idleSince >= idleTimeoutMs
+      const isTurnOver = now - share.grantedAt >= idleTimeoutMs * BUSY_SLOTS
+      if (isIdle || isTurnOver) this.#send(share, 0)
       if (isIdle) share.isBusy = false
     }
   }
 
-  /** Gives RDY 1 to those whose turn it is, as far as the limit goes. */
+  /** Grants RDY 1 to the next connections in turn, up to the limit. */
   #grant(): void {
     const now = this.#clock.now()
     for (let free = this.#limit() - this.#taken(); free > 0; free--) {

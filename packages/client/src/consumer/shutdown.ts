@@ -2,7 +2,8 @@
 //
 // 1. Stop connecting and send CLS everywhere.
 // 2. Return the messages that no handler has seen.
-// 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes after its last answer.
+// 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes after its last
+// response.
 // 4. Close the remaining connections, once nsqd has confirmed CLS or after a second.
 
 import { startTimeout } from '../timers.ts'
@@ -13,7 +14,7 @@ import type { Message } from './message.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 const DISCONNECT_TIMEOUT_MS = 1_000
-/** How long the current message of a loop that was left may stay unsettled. */
+/** How long the current message may stay unsettled after its `for await` loop has exited. */
 const LEAVE_GRACE_MS = 500
 
 export interface ShutdownParts {
@@ -90,9 +91,9 @@ export class Shutdown {
   }
 
   /**
-   * For a loop that was left. An iterator cannot tell `throw` from `break`, so the current message may be abandoned or
-   * still in use. It gets a short time after all others are settled. A sequential loop's is then requeued; a concurrent
-   * loop's keeps the consumer open, but no longer holds up the loop's caller.
+   * Called when a `for await` loop exits. An iterator cannot distinguish `throw` from `break`, so the current message
+   * may be abandoned or still in use. It gets a grace period after all others are settled. In a sequential loop it is
+   * then requeued. In a concurrent loop it keeps the consumer open, but no longer blocks the loop's caller.
    */
   async leaveLoop(current: Message | undefined, isConcurrent: boolean): Promise<void> {
     const { started } = this.#parts.deliveries

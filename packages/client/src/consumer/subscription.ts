@@ -1,4 +1,4 @@
-// Hot: a consumer's connection to one nsqd, from SUB to the last answer after CLS.
+// Hot: a consumer's connection to one nsqd, from SUB to the last FIN or REQ after CLS.
 
 import {
   encodeCls,
@@ -39,11 +39,10 @@ const MAX_DELAY_MS = 9e12
 const MAX_WAIT = 1 / 10
 const MAX_WAIT_ON_NSQ = 1 / 2
 
-/** What happens on a subscription. */
 export interface SubscriptionEvents {
   onMessage(message: Message, from: Subscription): void
   /** Called before FIN or REQ is written. */
-  onAnswer(outcome: Outcome | 'unread'): void
+  onRespond(outcome: Outcome | 'unread'): void
   /** Called afterwards, and for a message that is dropped. */
   onSettled(message: Message, from: Subscription): void
   onError(error: NsqError): void
@@ -95,9 +94,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   }
 
   /**
-   * Sends SUB on the fresh connection. Resolves with nsqd's `OK`.
+   * Sends SUB on the new connection. Resolves when nsqd responds `OK`.
    *
-   * @param from where the channel begins if nsqd has none yet.
+   * @param from start position of the channel, if nsqd does not have it yet.
    * @param signal closes the connection.
    */
   async subscribe(
@@ -113,7 +112,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
       if (from !== undefined && !this.hasHeaders) {
         throw new NotSupportedError(this.address, 'does not support starting a channel in the past')
       }
-      const askedAt = performance.now()
+      const sentAt = performance.now()
       await new Promise<void>((resolve, reject) => {
         this.#onSubscribed = (error) => {
           this.#onSubscribed = undefined
@@ -123,7 +122,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
         connection.attach(this)
         connection.outbox.bytes(encodeSub(topic, channel, from))
       })
-      connection.tookRoundTrip(askedAt)
+      connection.recordRoundTrip(sentAt)
     } catch (error) {
       this.destroy()
       throw error
@@ -148,19 +147,19 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.#connection.outbox.bytes(encodeRdy(count))
   }
 
-  /** Tells nsqd to stop delivering (CLS). Closes once nsqd has confirmed and everything in flight is answered. */
+  /** Sends CLS. Closes once nsqd has confirmed it and all messages in flight are settled. */
   drain(): void {
     if (this.#isClosing || this.isClosed) return
     this.#isClosing = true
     this.#connection.outbox.bytes(encodeCls())
   }
 
-  /** Closes at once; what is in flight times out at nsqd. */
+  /** Closes immediately. Messages in flight time out at nsqd. */
   destroy(error?: NsqError): void {
     this.#connection.destroy(error)
   }
 
-  /** After {@link drain}: closes once nsqd has confirmed, without waiting for answers. */
+  /** After {@link drain}: closes once nsqd has confirmed CLS, even with messages in flight. */
   abandon(): void {
     this.#isAbandoned = true
     this.#endWhenDrained()
@@ -170,16 +169,16 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.#connection.outbox.flush()
   }
 
-  // --- answers to messages
+  // --- responses to messages
 
   finish(message: Message, buffer: Buffer, idStart: number): void {
-    this.#events.onAnswer('success')
-    if (!this.isClosed) this.#connection.outbox.aboutMessage(FIN, buffer, idStart)
+    this.#events.onRespond('success')
+    if (!this.isClosed) this.#connection.outbox.withMessageId(FIN, buffer, idStart)
     this.#settle(message)
   }
 
   requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean): void {
-    this.#events.onAnswer(backoff ? 'failure' : 'continue')
+    this.#events.onRespond(backoff ? 'failure' : 'continue')
     if (delayMs >= 0) {
       this.#sendReq(message, Math.min(delayMs, MAX_DELAY_MS), counts, undefined)
     } else {
@@ -194,13 +193,13 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   }
 
   returnUnread(message: Message): void {
-    this.#events.onAnswer('unread')
+    this.#events.onRespond('unread')
     this.#sendReq(message, 0, false, 'unread')
     this.#settle(message)
   }
 
   touch(buffer: Buffer, idStart: number): void {
-    if (!this.isClosed) this.#connection.outbox.aboutMessage(TOUCH, buffer, idStart)
+    if (!this.isClosed) this.#connection.outbox.withMessageId(TOUCH, buffer, idStart)
   }
 
   drop(message: Message): void {

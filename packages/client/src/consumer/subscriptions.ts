@@ -79,7 +79,7 @@ export class Subscriptions {
     if (this.poller.addresses.length > 0) this.poller.start()
   }
 
-  /** Stops connecting and asks every nsqd to stop delivering. Each connection closes after its last answer. */
+  /** Stops connecting and sends CLS to every nsqd. Each connection closes after its last FIN or REQ. */
   drain(): void {
     this.#isClosing = true
     this.ready.stop()
@@ -92,7 +92,7 @@ export class Subscriptions {
     for (const subscription of this.#open) subscription.flush()
   }
 
-  /** Stops waiting for answers. */
+  /** Stops waiting for messages in flight. */
   abandon(): void {
     for (const subscription of this.#open) subscription.abandon()
   }
@@ -127,7 +127,7 @@ export class Subscriptions {
       reconnectMaxMs,
       connect: (address, signal) => this.#connect(address, signal),
       onConnectFailed: (_address, error) => this.#reporter.error(error),
-      onFoundNodeLost: () => void this.poller.poll(),
+      onDiscoveredNodeLost: () => void this.poller.poll(),
     })
   }
 
@@ -157,13 +157,13 @@ export class Subscriptions {
         this.ready.onMessage(from)
         settings.onMessage(message)
       },
-      onAnswer: (outcome) => {
+      onRespond: (outcome) => {
         if (outcome === 'success') this.finished++
         else this.requeued++
         if (outcome !== 'unread') this.ready.onOutcome(outcome)
       },
       onSettled: (message, from) => {
-        this.ready.onAnswered(from)
+        this.ready.onSettled(from)
         settings.onSettled(message)
       },
       onError: (error) => this.#reporter.error(error),
@@ -177,11 +177,11 @@ export class Subscriptions {
   async #connect(address: Address, signal: AbortSignal): Promise<Subscription> {
     const { topic, channel, options } = this.#settings
     const { logger } = this.#reporter
-    // A reconnect creates an ephemeral channel anew, which would replay the same history.
+    // A reconnect recreates an ephemeral channel, which would replay the same history.
     const from = this.#positioned.has(address.key) ? undefined : options.from
     const headers = options.headers || from !== undefined
-    const asked = { ...options, logger, headers, requeueFlags: true }
-    const connection = await Connection.open(address, asked, signal)
+    const requested = { ...options, logger, headers, requeueFlags: true }
+    const connection = await Connection.open(address, requested, signal)
     const subscription = new Subscription(connection, this.#events)
     await subscription.subscribe(topic, channel, from, signal)
     // From here to `add` nothing may be awaited, or a close in between would be missed.
@@ -214,7 +214,7 @@ export class Subscriptions {
   }
 }
 
-/** A user's function that throws or returns no duration is reported, and the default strategy answers instead. */
+/** If the user's strategy throws or returns NaN, the error is reported and the default strategy is used. */
 function strategyOf(options: ConsumerSettings, onError: (error: Error) => void): BackoffStrategy {
   const { backoffStrategy, backoffMultiplierMs } = options
   if (backoffStrategy === 'full_jitter') return fullJitterBackoff(backoffMultiplierMs)

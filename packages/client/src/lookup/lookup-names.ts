@@ -1,4 +1,4 @@
-// Resolves the names of nsqlookupd by DNS. One name may stand for several of them.
+// Resolves nsqlookupd host names by DNS. One name may resolve to several instances.
 
 import { ADDRCONFIG } from 'node:dns'
 import { lookup } from 'node:dns/promises'
@@ -8,19 +8,19 @@ import { startTimeout } from '../timers.ts'
 import type { LookupTarget } from './lookup.ts'
 
 const LIMIT_MS = 5_000
-/** More addresses than this are not a list of nsqlookupd. */
+/** Records beyond this limit are ignored. */
 const MAX_RECORDS = 64
 
-/** Finds the IP addresses behind a name. */
+/** Resolves a host name to its IP addresses. */
 export type Resolve = (host: string) => Promise<readonly string[]>
 
-/** Asks the operating system. Returns IPv6 addresses only if this machine has one itself. */
+/** Uses the system resolver. Returns IPv6 addresses only if this machine has one itself. */
 const systemResolve: Resolve = async (host) => {
   const records = await lookup(host, { all: true, hints: ADDRCONFIG })
   return records.map(({ address }) => address)
 }
 
-/** Keeps the last addresses of each name, for when resolving fails. */
+/** Caches the last addresses of each name, as a fallback when resolution fails. */
 export class LookupNames {
   readonly #resolve: Resolve
   readonly #records = new Map<string, readonly string[]>()
@@ -29,10 +29,10 @@ export class LookupNames {
     this.#resolve = resolve
   }
 
-  /** Every nsqlookupd that the URL stands for. Never rejects. */
+  /** Every nsqlookupd that the URL resolves to. Never rejects. */
   async targetsOf(url: URL, signal: AbortSignal): Promise<LookupTarget[]> {
     const host = url.hostname
-    // `localhost` is this machine, so only one nsqlookupd, even with IPv4 and IPv6.
+    // `localhost` is a single nsqlookupd, even if it has both an IPv4 and an IPv6 address.
     if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || host === 'localhost') return [{ url }]
     await new Promise<void>((resolve) => {
       const stopWaiting = (): void => {
@@ -48,7 +48,7 @@ export class LookupNames {
     return known.length === 0 ? [{ url }] : known.map((ip) => ({ url, ip }))
   }
 
-  /** A response that arrives too late for this poll serves the next. */
+  /** A result that arrives too late for this poll is used by the next. */
   async #refresh(host: string): Promise<void> {
     try {
       const records = oneFamily(await this.#resolve(host))
@@ -59,7 +59,7 @@ export class LookupNames {
   }
 }
 
-/** A machine may have both A and AAAA records, so only one kind counts: IPv4 addresses or, if there are none, IPv6. */
+/** A machine may have both A and AAAA records, so only one family is used: IPv4 if there is any, otherwise IPv6. */
 function oneFamily(ips: readonly string[]): readonly string[] {
   const ipv4 = ips.filter((ip) => isIPv4(ip))
   return ipv4.length > 0 ? ipv4 : ips

@@ -1,4 +1,4 @@
-// Asks several nsqlookupd in parallel, at intervals.
+// Polls several nsqlookupd in parallel.
 
 import { asError, LookupError } from '../errors.ts'
 import type { LookupTarget } from './lookup.ts'
@@ -8,20 +8,20 @@ export interface PollerSettings {
   readonly intervalMs: number
   readonly jitter: number
   readonly filter: ((addresses: string[]) => string[]) | undefined
-  /** Asks one nsqlookupd. */
+  /** Queries one nsqlookupd. */
   ask(lookupd: LookupTarget, signal: AbortSignal): Promise<string[]>
   /** Called with the addresses that any of them lists, without duplicates. */
   onNodes(addresses: string[]): void
   /** Called for every failure but 404. */
   onError(error: Error): void
-  /** Finds the addresses behind the names of nsqlookupd; the system's resolver by default. */
+  /** Resolves nsqlookupd host names; the system resolver by default. */
   readonly resolve?: Resolve
 }
 
 export class LookupPoller {
   readonly #settings: PollerSettings
-  /** The last answer of each, kept while it does not answer; by URL, then by address. */
-  readonly #answers = new Map<string, Map<string, string[]>>()
+  /** The last response of each nsqlookupd, by URL and then by IP address. Kept while it is unreachable. */
+  readonly #responses = new Map<string, Map<string, string[]>>()
   readonly #names: LookupNames
   readonly #lookupds = new Map<string, URL>()
   readonly #aborter = new AbortController()
@@ -34,7 +34,7 @@ export class LookupPoller {
     for (const lookupd of lookupds) this.#lookupds.set(lookupd.href, lookupd)
   }
 
-  /** Asks at once, and then at every interval. The first is a random part longer, so that not all consumers ask together. */
+  /** Polls now, and then at every interval. The first interval is extended by jitter, to spread out clients. */
   start(): void {
     void this.poll()
     const { intervalMs, jitter } = this.#settings
@@ -62,11 +62,11 @@ export class LookupPoller {
 
   /** @returns whether it was there. */
   remove(lookupd: URL): boolean {
-    this.#answers.delete(lookupd.href)
+    this.#responses.delete(lookupd.href)
     return this.#lookupds.delete(lookupd.href)
   }
 
-  /** Asks all of them now, or waits for the round that is under way. */
+  /** Polls all of them now, or waits for the poll in progress. */
   poll(): Promise<void> {
     this.#polling ??= this.#round().finally(() => {
       this.#polling = undefined
@@ -76,10 +76,10 @@ export class LookupPoller {
 
   async #round(): Promise<void> {
     if (this.#aborter.signal.aborted) return
-    await Promise.all([...this.#lookupds.values()].map((lookupd) => this.#askAllOf(lookupd)))
+    await Promise.all([...this.#lookupds.values()].map((lookupd) => this.#queryAll(lookupd)))
     if (this.#aborter.signal.aborted) return
-    const answers = [...this.#answers.values()].flatMap((byAddress) => [...byAddress.values()])
-    const found = [...new Set(answers.flat())]
+    const responses = [...this.#responses.values()].flatMap((byAddress) => [...byAddress.values()])
+    const found = [...new Set(responses.flat())]
     try {
       this.#settings.onNodes(this.#settings.filter?.(found) ?? found)
     } catch (error) {
@@ -88,34 +88,34 @@ export class LookupPoller {
   }
 
   /**
-   * A name stands for all its addresses. The answer of an address that has gone is kept until one of the new addresses
-   * has answered, so that a failed lookup forgets nothing.
+   * Queries every address of a name. The response from an address that is no longer in DNS is kept until one of the new
+   * addresses responds, so a failed lookup loses no nodes.
    */
-  async #askAllOf(lookupd: URL): Promise<void> {
+  async #queryAll(lookupd: URL): Promise<void> {
     const targets = await this.#names.targetsOf(lookupd, this.#aborter.signal)
     if (this.#aborter.signal.aborted || !this.#lookupds.has(lookupd.href)) return
-    const before = this.#answers.get(lookupd.href)
-    const answers = new Map<string, string[]>()
-    this.#answers.set(lookupd.href, answers)
+    const before = this.#responses.get(lookupd.href)
+    const responses = new Map<string, string[]>()
+    this.#responses.set(lookupd.href, responses)
     for (const { ip = '' } of targets) {
       const known = before?.get(ip)
-      if (known !== undefined) answers.set(ip, known)
+      if (known !== undefined) responses.set(ip, known)
     }
-    const answered = await Promise.all(targets.map((target) => this.#askOne(target, answers)))
-    if (before === undefined || answers.size > 0 || answered.includes(true)) return
-    if (this.#answers.get(lookupd.href) === answers) this.#answers.set(lookupd.href, before)
+    const responded = await Promise.all(targets.map((target) => this.#queryOne(target, responses)))
+    if (before === undefined || responses.size > 0 || responded.includes(true)) return
+    if (this.#responses.get(lookupd.href) === responses) this.#responses.set(lookupd.href, before)
   }
 
-  /** @returns whether it answered, even if only that it does not know the topic. */
-  async #askOne(target: LookupTarget, answers: Map<string, string[]>): Promise<boolean> {
+  /** @returns whether it responded, even with 404 for an unknown topic. */
+  async #queryOne(target: LookupTarget, responses: Map<string, string[]>): Promise<boolean> {
     const { ip = '' } = target
     try {
-      answers.set(ip, await this.#settings.ask(target, this.#aborter.signal))
+      responses.set(ip, await this.#settings.ask(target, this.#aborter.signal))
       return true
     } catch (error) {
       if (this.#aborter.signal.aborted) return false
       if (error instanceof LookupError && error.status === 404) {
-        answers.delete(ip)
+        responses.delete(ip)
         return true
       }
       this.#settings.onError(asError(error))

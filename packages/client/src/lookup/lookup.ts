@@ -1,4 +1,4 @@
-// Asks nsqlookupd over HTTP.
+// HTTP requests to nsqlookupd.
 
 import { Agent as HttpAgent, request as requestHttp, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
@@ -13,8 +13,7 @@ import { isObject, parseObject } from '../json.ts'
 import { retryAfterPause, startTimeout } from '../timers.ts'
 import { guardedCheck } from '../transport/socket.ts'
 
-/** A longer answer is not from an nsqlookupd. */
-const MAX_ANSWER_BYTES = 16_777_216
+const MAX_RESPONSE_BYTES = 16_777_216
 
 /** Node abandons each address of a name but the last after this time; its default of 250 ms is too short for a distant server. */
 const ADDRESS_TIMEOUT_MS = 2_000
@@ -24,7 +23,7 @@ const httpAgent = new HttpAgent({ maxSockets: 4 })
 const httpsAgent = new HttpsAgent({ maxSockets: 4 })
 
 /**
- * Reads the address of an nsqlookupd: `host:port`, or a URL.
+ * Parses the address of an nsqlookupd: `host:port`, or a URL.
  *
  * @throws {ArgumentError} `ERR_ADDRESS`, for example for an address without a port.
  */
@@ -43,7 +42,7 @@ export function parseLookupdAddress(text: string): URL {
   throw new ArgumentError('ERR_ADDRESS', `nsqlookupd address ${JSON.stringify(text)}: missing port`)
 }
 
-/** One nsqlookupd to ask. */
+/** One nsqlookupd instance. */
 export interface LookupTarget {
   readonly url: URL
   /** Which address of the URL's name to connect to; any of them when absent. */
@@ -60,7 +59,7 @@ export interface LookupRequest {
 }
 
 /**
- * Asks one nsqlookupd for the addresses of the nsqd that have a topic.
+ * Queries one nsqlookupd for the addresses of the nsqd that have a topic.
  *
  * @throws {LookupError} with status 404 for an unknown topic, which is normal for a new one.
  */
@@ -69,15 +68,15 @@ export function lookUpTopic(
   topic: string,
   request: LookupRequest,
 ): Promise<string[]> {
-  return askForNodes(lookupd, '/lookup', topic, request)
+  return queryNodes(lookupd, '/lookup', topic, request)
 }
 
-/** Asks one nsqlookupd for the addresses of all nsqd. */
+/** Queries one nsqlookupd for the addresses of all nsqd. */
 export function lookUpNodes(lookupd: LookupTarget, request: LookupRequest): Promise<string[]> {
-  return askForNodes(lookupd, '/nodes', undefined, request)
+  return queryNodes(lookupd, '/nodes', undefined, request)
 }
 
-async function askForNodes(
+async function queryNodes(
   lookupd: LookupTarget,
   path: string,
   topic: string | undefined,
@@ -92,9 +91,9 @@ async function askForNodes(
     const shown = text.slice(0, 200)
     throw new LookupError(`${shownUrl(url)} returned ${status} ${shown}`, { address, status })
   }
-  const answer = parseObject(text)
-  // Before NSQ 1.0 the answer was wrapped in { status_code, status_txt, data }.
-  const data = isObject(answer?.['data']) ? answer['data'] : answer
+  const response = parseObject(text)
+  // Before NSQ 1.0 the response was wrapped in { status_code, status_txt, data }.
+  const data = isObject(response?.['data']) ? response['data'] : response
   const nodes = data?.['producers']
   if (!Array.isArray(nodes)) {
     throw new LookupError(`${shownUrl(url)} returned no list of producers`, { address, status })
@@ -102,7 +101,7 @@ async function askForNodes(
   return nodes.flatMap((node: unknown) => (isObject(node) ? nodeAddress(node) : []))
 }
 
-/** The URL for error texts, without login and parameters. */
+/** The URL for error messages, without credentials or other query parameters. */
 function shownUrl({ origin, pathname, searchParams }: URL): string {
   const topic = searchParams.get('topic')
   return `${origin}${pathname}${topic === null ? '' : `?topic=${encodeURIComponent(topic)}`}`
@@ -117,12 +116,16 @@ function nodeAddress(node: Readonly<Record<string, unknown>>): string[] {
   return [addressKey(host, port)]
 }
 
-interface HttpAnswer {
+interface HttpResponse {
   readonly status: number
   readonly text: string
 }
 
-async function get(url: URL, ip: string | undefined, options: LookupRequest): Promise<HttpAnswer> {
+async function get(
+  url: URL,
+  ip: string | undefined,
+  options: LookupRequest,
+): Promise<HttpResponse> {
   const { timeoutMs, authSecret, tls } = options
   options.signal?.throwIfAborted()
   const isSecure = url.protocol === 'https:'
@@ -143,13 +146,13 @@ async function get(url: URL, ip: string | undefined, options: LookupRequest): Pr
   })
   const stopListening = onAbort(options.signal, () => aborter.abort(options.signal?.reason))
   try {
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       // A request that waits for one of the agent's sockets would report the abort only when it gets one.
       onAbort(signal, () => reject(asError(signal.reason)))
       const request = isSecure ? requestHttps : requestHttp
       request(url, settings, resolve).on('error', reject).end()
     })
-    return { status: answer.statusCode ?? 0, text: await readAll(answer) }
+    return { status: response.statusCode ?? 0, text: await readAll(response) }
   } catch (thrown) {
     const cause = asError(signal.aborted ? signal.reason : thrown)
     const at = ip === undefined ? '' : ` at ${ip}`
@@ -161,7 +164,7 @@ async function get(url: URL, ip: string | undefined, options: LookupRequest): Pr
   }
 }
 
-/** Connects to one address of a name. The request and the check of the certificate use the name. */
+/** Connects to one IP address of a name. The request and certificate verification still use the name. */
 function dialInstead(
   url: URL,
   ip: string,
@@ -170,13 +173,14 @@ function dialInstead(
   return { host: ip, hostname: ip, ...(isName ? { servername: url.hostname } : {}) }
 }
 
-async function readAll(answer: IncomingMessage): Promise<string> {
+async function readAll(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = []
   let bytes = 0
-  for await (const chunk of answer) {
+  for await (const chunk of response) {
     if (!Buffer.isBuffer(chunk)) continue
     bytes += chunk.length
-    if (bytes > MAX_ANSWER_BYTES) throw new Error(`response larger than ${MAX_ANSWER_BYTES} bytes`)
+    if (bytes > MAX_RESPONSE_BYTES)
+      throw new Error(`response larger than ${MAX_RESPONSE_BYTES} bytes`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()

@@ -1,4 +1,4 @@
-// What `nsqjs` exports, for programs written for it: change the import, keep the rest.
+// The API of `nsqjs`, as a drop-in replacement: only the import changes.
 
 import { Message } from './message.ts'
 import { Reader } from './reader.ts'

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { encodeFin, encodeReq, encodeTouch } from '@tsq/protocol'
 import type { Message as Delivery } from '../consumer/message.ts'
 
-/** A message as nsqjs has it. */
+/** A message with the API of nsqjs. */
 export class Message extends EventEmitter {
   static readonly BACKOFF = 'backoff'
   static readonly RESPOND = 'respond'
@@ -12,7 +12,7 @@ export class Message extends EventEmitter {
 
   /** 16 characters. */
   readonly id: string
-  /** When nsqd took the message, in Unix nanoseconds. */
+  /** When nsqd accepted the message, in Unix nanoseconds. */
   readonly timestamp: bigint
   /** Deliveries so far, this one included. */
   readonly attempts: number
@@ -37,12 +37,12 @@ export class Message extends EventEmitter {
     this.body = delivery.body
   }
 
-  /** Whether it was answered, or can no longer be. */
+  /** Whether FIN or REQ was sent, or can no longer be sent. */
   get hasResponded(): boolean {
     return this.#delivery.hasResponded
   }
 
-  /** Whether it has timed out unanswered, by this side's clock. */
+  /** Whether it has timed out, according to the client's clock. */
   get timedOut(): boolean {
     return this.#delivery.isTimedOut
   }
@@ -58,12 +58,12 @@ export class Message extends EventEmitter {
     return this.#json.value as T
   }
 
-  /** Milliseconds; null when the message has timed out or is answered. */
+  /** Milliseconds until it times out; null once it has timed out, or was finished or requeued. */
   timeUntilTimeout(hard = false): number | null {
     return this.#delivery.timeUntilTimeoutMs(hard) ?? null
   }
 
-  /** Finishes the message: FIN. Later answers are ignored. */
+  /** Finishes the message: FIN. Later responses are ignored. */
   finish(): void {
     if (this.hasResponded) return
     this.#delivery.finish()
@@ -74,7 +74,7 @@ export class Message extends EventEmitter {
    * Puts the message back on its channel: REQ.
    *
    * @param delay milliseconds; `requeueDelay` of the reader by default.
-   * @param backoff whether the reader slows down; true by default.
+   * @param backoff whether the reader backs off; true by default.
    */
   requeue(delay = this.#requeueDelayMs, backoff = true): void {
     if (this.hasResponded) return
@@ -94,7 +94,7 @@ export class Message extends EventEmitter {
     if (this.listenerCount('respond') > 0) this.emit('respond', Message.TOUCH, encodeTouch(this.id))
   }
 
-  /** Answers with FIN, REQ or TOUCH, by the constants of nsqjs. The data passed is not used. */
+  /** Sends FIN, REQ or TOUCH, selected by the nsqjs constants. The data argument is ignored. */
   respond(type: number, _data?: Buffer): void {
     if (type === Message.FINISH) this.finish()
     else if (type === Message.REQUEUE) this.requeue()

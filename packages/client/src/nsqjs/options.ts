@@ -1,4 +1,4 @@
-// Converts nsqjs's options to ours, and checks them with nsqjs's messages.
+// Converts nsqjs options to this client's, and validates them with nsqjs's error messages.
 
 import { inspect } from 'node:util'
 import type { GivenConnectionOptions } from '../connection/connection-options.ts'
@@ -89,7 +89,7 @@ function checkConnection(given: ConnectionConfigOptions): void {
   }
 }
 
-/** @throws {Error} with nsqjs's own message. Options it doesn't know are dropped, as nsqjs drops them. */
+/** @throws {Error} with nsqjs's own message. Unknown options are ignored, as in nsqjs. */
 export function connectionOptionsOf(given: ConnectionConfigOptions): GivenConnectionOptions {
   checkConnection(given)
   const heartbeatIntervalMs = (given.heartbeatInterval ?? 30) * 1_000

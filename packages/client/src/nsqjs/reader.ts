@@ -28,7 +28,7 @@ export type ReaderEvents = {
   nsqd_closed: [host: string, port: number]
 }
 
-/** nsqjs's Reader: a consumer whose messages are events. The listener answers them. */
+/** nsqjs's Reader: a consumer that emits messages as events. The listener finishes or requeues them. */
 export class Reader extends EventEmitter<ReaderEvents> {
   static readonly ERROR = 'error'
   static readonly MESSAGE = 'message'
@@ -54,7 +54,7 @@ export class Reader extends EventEmitter<ReaderEvents> {
     this.#settings = readerSettingsOf(options)
   }
 
-  /** Connects, also again after {@link close}. @throws {Error} `Invalid topic: …` or `Invalid channel: …`. */
+  /** Connects, or reconnects after {@link close}. @throws {Error} `Invalid topic: …` or `Invalid channel: …`. */
   connect(): void {
     if (this.#consumer !== undefined) return
     if (!isValidName(this.topic)) throw new Error(`Invalid topic: ${this.topic}`)
@@ -80,8 +80,8 @@ export class Reader extends EventEmitter<ReaderEvents> {
   }
 
   /**
-   * Takes no more messages and closes once those in flight are answered, when the promise resolves. nsqjs closes its
-   * connections at once.
+   * Stops receiving messages, and closes once those in flight are finished or requeued. The promise resolves then.
+   * nsqjs closes its connections immediately.
    */
   async close(): Promise<void> {
     const consumer = this.#consumer
@@ -89,13 +89,13 @@ export class Reader extends EventEmitter<ReaderEvents> {
     await consumer?.close()
   }
 
-  /** Takes no more messages. Those in flight can still be answered. */
+  /** Stops receiving messages. Those in flight can still be finished or requeued. */
   pause(): void {
     this.#isPaused = true
     this.#consumer?.pause()
   }
 
-  /** Takes messages again. */
+  /** Receives messages again. */
   unpause(): void {
     this.#isPaused = false
     this.#consumer?.resume()
@@ -106,7 +106,7 @@ export class Reader extends EventEmitter<ReaderEvents> {
     return this.#isPaused
   }
 
-  /** Asks every nsqlookupd now. */
+  /** Polls every nsqlookupd now. */
   async queryLookupd(): Promise<void> {
     await this.#consumer?.queryLookupd()
   }

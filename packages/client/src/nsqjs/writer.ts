@@ -22,7 +22,7 @@ export type WriterCallback = (error?: Error) => void
 /** No limit: nsqd decides what is too big, as with nsqjs. */
 const NO_LIMIT_BYTES = 0x7fff_0000
 
-/** nsqjs's Writer: a producer with callbacks. Unlike that of nsqjs it reconnects. */
+/** nsqjs's Writer: a producer with callbacks. Unlike the original, it reconnects. */
 export class Writer extends EventEmitter<WriterEvents> {
   static readonly READY = 'ready'
   static readonly CLOSED = 'closed'
@@ -47,7 +47,7 @@ export class Writer extends EventEmitter<WriterEvents> {
     this.#options = options
   }
 
-  /** Connects, also again after {@link close}. */
+  /** Connects, or reconnects after {@link close}. */
   connect(): void {
     if (this.#producer !== undefined) return
     const producer = new Producer({
@@ -98,7 +98,7 @@ export class Writer extends EventEmitter<WriterEvents> {
     })
   }
 
-  /** Closes once everything published has been answered. */
+  /** Closes once all pending publishes have settled. */
   close(): Promise<void> {
     const producer = this.#producer
     this.#producer = undefined

@@ -1,4 +1,4 @@
-// Keeps a connection to one nsqd, and knows whether that nsqd is reachable.
+// Maintains a connection to one nsqd, and tracks whether that nsqd is reachable.
 //
 //   idle ─► connecting ─► connected ─► waiting (to reconnect) ─► connecting …   any ─► closed
 
@@ -11,10 +11,10 @@ import type { Reporter } from '../reporter.ts'
 import { startTimeout, type Ticker } from '../timers.ts'
 import { Pipeline, type CloseReason } from './pipeline.ts'
 import type { ProducerSettings } from './producer-options.ts'
-import type { ProducerEvents } from './producer.ts'
+import type { ProducerEvents } from './producer-events.ts'
 import type { Publish } from './publish.ts'
 
-/** How long a node that is checked again does not count as down. */
+/** How long a node is not considered down while it is being rechecked. */
 const RECHECK_GRACE_MS = 250
 
 export interface LinkHost {
@@ -48,7 +48,7 @@ export class Link {
   #retryTimer: NodeJS.Timeout | undefined
   #retryAt = 0
   #isRetired = false
-  /** Whether to reconnect while no publish waits, as it does from the first connection on. */
+  /** Whether to reconnect even when no publish is waiting. Always true after the first connection. */
   #keepsConnected: boolean
   /** Whether {@link start} was called since the last attempt ended. */
   #isWanted = false
@@ -60,12 +60,12 @@ export class Link {
     this.#keepsConnected = host.options.keepConnected
   }
 
-  /** Whether the last attempt to connect failed. A lost connection alone does not show that. */
+  /** Whether the last connection attempt failed. A lost connection alone does not mark the node as down. */
   get isDown(): boolean {
     return this.#failures > 0 && this.#grace === undefined
   }
 
-  /** Connects, at once if it is idle, else when the wait after a failure has ended. */
+  /** Connects: immediately if idle, otherwise when the reconnect delay ends. */
   start(): void {
     this.#isWanted = true
     if (this.state === 'idle') void this.#connect()
@@ -77,7 +77,7 @@ export class Link {
     this.#retryAfter(delayMs)
   }
 
-  /** If the node was found to be down at least `ageMs` ago, tries again now. For a moment it then does not count as down. */
+  /** Retries now if the node was found down at least `ageMs` ago. For a grace period it is then not considered down. */
   recheck(ageMs: number): void {
     if (!this.isDown || performance.now() - this.#checkedAt < ageMs) return
     this.#checkedAt = performance.now()

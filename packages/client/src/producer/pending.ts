@@ -10,14 +10,14 @@ export interface Load {
   readonly bytes: number
 }
 
-/** A call of `flush`, which waits for the publishes since the call before, and for that call. */
+/** A `flush` call. It waits for the publishes since the previous flush, and for that flush. */
 interface Flush {
   readonly lastSequence: number
   pending: number
   readonly resolve: () => void
 }
 
-/** Returns an error if `publish` would take `load` over the limits of `nodes` nodes. */
+/** Returns an error if adding `publish` to `load` would exceed the pending limits for `nodes` nodes. */
 export function overload(
   load: Load,
   publish: Publish,
@@ -64,7 +64,7 @@ export class Pending implements Load {
     this.#sinceFlush += publish.messages
   }
 
-  /** Only the first call for a publish counts. */
+  /** Only the first call for a publish has an effect. */
   settle(publish: Publish, error: Error | undefined): void {
     if (publish.isSettled) return
     publish.isSettled = true

@@ -17,7 +17,7 @@ import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
 
 const NOP = encodeNop()
-/** With these nsqd rejects an MPUB for its size or for one of its messages, before it stores any. */
+/** The codes with which nsqd rejects an MPUB for its size or for one of its messages, before storing any. */
 const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
 
 /** Why a connection closed: nsqd closes it after refusing a publish, or drops it while this process is paused. */
@@ -28,7 +28,7 @@ export interface PipelineEvents {
   onResult(publish: Publish, error: Error | undefined): void
   /** nsqd has not processed the publish, so it can be sent again. */
   onUnread(publish: Publish): void
-  /** An error frame that responds to no publish. */
+  /** An error frame that is not the response to a publish. */
   onError(error: ServerError): void
   /** Called after all publishes have been handed back. */
   onClose(error: NsqError | undefined, reason: CloseReason): void

@@ -1,4 +1,4 @@
-// The nsqd of a pool: those that the user named, and those that nsqlookupd lists.
+// The nsqd of a pool: the configured ones, and those that nsqlookupd lists.
 //
 // A restarted nsqlookupd lists no nodes, then some, until all have registered again. So a reachable node that is missing from
 // a response stays in the pool for a while.
@@ -13,7 +13,7 @@ import type { PoolSettings } from './pool-options.ts'
 /** How long a reachable node may be unlisted. nsqd registers again within 15 s. */
 const UNLISTED_MS = 60_000
 const MAX_UNLISTED_POLLS = 100
-/** How often nsqlookupd is asked while publishes wait and no node is reachable. */
+/** The poll interval while publishes are waiting and no node is reachable. */
 const URGENT_POLL_MS = 1_000
 
 export interface PoolNodesHost {

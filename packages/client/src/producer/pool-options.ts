@@ -6,9 +6,7 @@ export const poolOptions = {
   ...lookupOptions,
   /** Which of the connected nsqd gets the next publish without a key or id. */
   strategy: oneOf({ values: ['round_robin', 'random'], default: 'round_robin' }),
-  /**
-   * When a connection is lost before the answer, publish the message again. It may then be delivered twice.
-   */
+  /** Publish a message again if its connection is lost before nsqd responds. It may then be delivered twice. */
   retryUnknown: flag({ default: true }),
 }
 

@@ -13,7 +13,7 @@ import type { PoolSettings } from './pool-options.ts'
 import type { Publish } from './publish.ts'
 import type { Router } from './send-queue.ts'
 
-/** While keys are routed around a node, a failed attempt to reach it counts for this long. */
+/** While keys are routed around a node, it is rechecked at this interval. */
 const RECHECK_MS = 1_000
 /** The longest wait before reconnecting to a node that a key waits for. */
 const RECONNECT_MS = 250
@@ -22,7 +22,7 @@ const RECONNECT_MS = 250
 interface InFlight {
   readonly link: Link
   count: number
-  /** Whether later ones wait to go to another node. */
+  /** Whether later publishes of the key are waiting to go to another node. */
   isBlocking: boolean
 }
 
@@ -36,7 +36,7 @@ export class PoolRouter implements Router {
   readonly #inFlight = new Map<string, InFlight>()
   #next = 0
 
-  /** @param wake called when a waiting publish may be able to go. */
+  /** @param wake called when a waiting publish may have become routable. */
   constructor(options: PoolSettings, nodes: PoolNodes, wake: () => void) {
     this.#options = options
     this.#nodes = nodes
@@ -46,7 +46,7 @@ export class PoolRouter implements Router {
   route(publish: Publish): Link | undefined {
     const links = this.#candidatesFor(publish)
     const link =
-      publish.key === undefined ? this.#anyOf(links, publish) : this.#homeOf(links, publish.key)
+      publish.key === undefined ? this.#anyOf(links, publish) : this.#ownerOf(links, publish.key)
     if (link === undefined) this.#nodes.pollIfNoneIsUp()
     return link
   }
@@ -76,7 +76,7 @@ export class PoolRouter implements Router {
     if (inFlight.isBlocking) this.#wake()
   }
 
-  /** A publish fails for good when one node has failed it twice, or when all have refused it and it has no key. */
+  /** A publish fails permanently when one node has failed it twice, or when it has no key and all nodes have refused it. */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
     if (!(error instanceof NsqError) || !error.retryable || hasFailedAt(publish, link)) return false
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
@@ -102,22 +102,22 @@ export class PoolRouter implements Router {
     return capable.length > 0 ? capable : links
   }
 
-  #homeOf(links: readonly Link[], key: string): Link | undefined {
+  #ownerOf(links: readonly Link[], key: string): Link | undefined {
     if (!this.#nodes.isDiscovered) return undefined
-    let home = homeOf(key, links)
-    if (home?.isDown === true) {
+    let owner = homeOf(key, links)
+    if (owner?.isDown === true) {
       for (const link of links) if (link.state === 'waiting') link.recheck(RECHECK_MS)
       const reachable = links.filter((link) => !link.isDown)
-      home = homeOf(key, reachable)
+      owner = homeOf(key, reachable)
     }
-    if (home?.pipeline === undefined) {
-      home?.retryWithin(RECONNECT_MS)
+    if (owner?.pipeline === undefined) {
+      owner?.retryWithin(RECONNECT_MS)
       return undefined
     }
     const inFlight = this.#inFlight.get(key)
-    if (inFlight === undefined) return home
-    inFlight.isBlocking ||= inFlight.link !== home
-    return inFlight.isBlocking ? undefined : home
+    if (inFlight === undefined) return owner
+    inFlight.isBlocking ||= inFlight.link !== owner
+    return inFlight.isBlocking ? undefined : owner
   }
 
   /** Prefers a connected node that has room and has not failed this publish. */

@@ -8,22 +8,22 @@ import {
   type OptionsOf,
 } from '../options.ts'
 
-import type { Inject } from './headed-publish.ts'
+import type { Inject } from './publish-headers.ts'
 
 /** Options of a producer, besides those of its connection. */
 export const producerOptions = {
   ...connectionOptions,
   /** Connect at once, and reconnect after every failure even when nothing is published. */
   keepConnected: flag({ default: false }),
-  /** Keep publishes while there is no connection; with false they fail at once. */
+  /** Queue publishes while there is no connection; with false they fail immediately. */
   offlineQueue: flag({ default: true }),
   /** How long a publish waits for a connection. */
   queueTimeoutMs: integer({ default: 30_000, min: 1 }),
-  /** Most messages that may be pending at once, waiting or unanswered; in a pool, per nsqd. */
+  /** Maximum number of pending messages, queued or unacknowledged; in a pool, per nsqd. */
   maxPendingMessages: integer({ default: 100_000, min: 1 }),
-  /** Most bytes of message bodies that may be pending at once; in a pool, per nsqd. */
+  /** Maximum total size of pending message bodies, in bytes; in a pool, per nsqd. */
   maxPendingBytes: integer({ default: 268_435_456, min: 1 }),
-  /** Close a connection on which no publish was answered for this long. */
+  /** Close a connection on which no publish was acknowledged for this long. */
   responseTimeoutMs: integer({ default: 30_000, min: 1 }),
   /** How long close() waits for pending publishes. */
   closeTimeoutMs: integer({ default: 10_000, min: 0 }),
@@ -34,7 +34,7 @@ export const producerOptions = {
   /** Send a combined MPUB once its bodies have this many bytes. */
   batchMaxBytes: integer({ default: 1_048_576, min: 1 }),
   /**
-   * Adds headers to every publish, as for traces:
+   * Adds headers to every publish, for example for tracing:
    * `(headers) => propagation.inject(context.active(), headers)`.
    */
   inject: custom<Inject | undefined>({
@@ -42,9 +42,9 @@ export const producerOptions = {
     is: (given) => given === undefined || typeof given === 'function',
     kind: 'a function',
   }),
-  /** Publish without the headers where nsqd takes none, instead of failing with `ERR_NOT_SUPPORTED`. */
+  /** Omit the headers if nsqd does not support them, instead of failing with `ERR_NOT_SUPPORTED`. */
   optionalHeaders: flag({ default: false }),
-  /** How long a publish waits for others to combine with; 0 for the rest of this turn of the event loop. */
+  /** How long a publish waits for others to batch with; 0 for the rest of this turn of the event loop. */
   batchLingerMs: integer({ default: 0, min: 0, max: 60_000 }),
 }
 

@@ -1,4 +1,4 @@
-// The public face of a send queue with several nsqd.
+// The public API over a send queue with several nsqd.
 
 import { EventEmitter } from 'node:events'
 import type { Body } from '../body.ts'
@@ -9,7 +9,7 @@ import { Reporter } from '../reporter.ts'
 import { PoolNodes } from './pool-nodes.ts'
 import { resolvePoolOptions, type GivenPoolOptions } from './pool-options.ts'
 import { PoolRouter } from './pool-router.ts'
-import type { ProducerStats } from './producer.ts'
+import type { ProducerStats } from './producer-events.ts'
 import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
 import { SendQueue } from './send-queue.ts'
 
@@ -23,7 +23,7 @@ import { SendQueue } from './send-queue.ts'
 export type ProducerPoolOptions = GivenPoolOptions & {
   /** nsqd to publish to: `host:port`, or several. */
   readonly nsqd?: string | readonly string[] | undefined
-  /** nsqlookupd whose nsqd to publish to: `host:port` or a URL, or several. */
+  /** nsqlookupd to discover nsqd from: `host:port` or a URL, or several. */
   readonly lookupd?: string | readonly string[] | undefined
 }
 
@@ -46,8 +46,9 @@ export type ProducerPoolEvents = {
 }
 
 /**
- * Publishes to any of several nsqd: those you name, and those found through nsqlookupd. Messages with the same `key`, or else the
- * same `id`, go to one nsqd in call order, unless that nsqd is unreachable. Other messages go to any nsqd that takes them.
+ * Publishes to several nsqd: those you list, and those discovered through nsqlookupd. Messages with the same `key` (or,
+ * without a key, the same `id`) go to one nsqd in call order, unless that nsqd is unreachable. Other messages go to any
+ * nsqd that accepts them.
  *
  * ```ts
  * await using pool = new ProducerPool({ lookupd: ['127.0.0.1:4161'] })
@@ -61,7 +62,7 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
   readonly #queue: SendQueue
 
   /**
-   * Connects to every named nsqd at once, and to others when they are found.
+   * Connects to every listed nsqd immediately, and to others as they are discovered.
    *
    * @throws {OptionError | ArgumentError} for invalid options or addresses.
    */
@@ -102,9 +103,9 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
   }
 
   /**
-   * Publishes one message to one of the nsqd. As {@link Producer.publish}, but a retryable failure is
-   * retried: at the other nsqd or, for a message with a key or id, once at its own. Waits up to `queueTimeoutMs` for a
-   * connection.
+   * Publishes one message to one of the nsqd. Like {@link Producer.publish}, but a retryable failure is retried: on the
+   * other nsqd or, for a message with a key or id, once on the nsqd that owns the key. Waits up to `queueTimeoutMs` for
+   * a connection.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
     return this.#queue.publish(topic, body, options)

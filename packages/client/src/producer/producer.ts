@@ -1,18 +1,16 @@
-// The public face of a send queue with one nsqd.
+// The public API over a send queue with one nsqd.
 
 import { EventEmitter } from 'node:events'
 import type { Body } from '../body.ts'
 import { addressOf } from '../connection/address.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
 import type { AuthInfo, ServerInfo } from '../connection/server-info.ts'
-import type { NsqError } from '../errors.ts'
 import { Reporter } from '../reporter.ts'
+import type { ProducerEvents, ProducerStats } from './producer-events.ts'
 import { resolveProducerOptions, type GivenProducerOptions } from './producer-options.ts'
 import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
 import type { SendQueue } from './send-queue.ts'
 import { SingleRouter } from './single-router.ts'
-
-export type { PublishManyOptions, PublishOptions }
 
 /**
  * The options of a {@link Producer}. Only `nsqd` is required. An invalid or unknown option throws {@link OptionError}.
@@ -26,52 +24,17 @@ export type ProducerOptions = GivenProducerOptions & {
 }
 
 /**
- * Events of a {@link Producer}, with the arguments of their listeners.
- *
- * @category Producer
- * @interface
- */
-export type ProducerEvents = {
-  /** The handshake with nsqd is done. */
-  connect: [address: string]
-  /** The connection was closed. There is no error when this side closed it. */
-  disconnect: [address: string, error: NsqError | undefined]
-  /**
-   * Something failed in the background. Never thrown. Without a listener or a `logger`, the first one is printed on
-   * standard error.
-   */
-  error: [error: Error]
-}
-
-/**
- * Counters since the producer was made.
- *
- * @category Producer
- */
-export interface ProducerStats {
-  /** Answered `OK`. */
-  readonly messagesPublished: number
-  /** Failed for any reason. */
-  readonly messagesFailed: number
-  /** Waiting, or sent and unanswered. */
-  readonly pendingMessages: number
-  /** Bytes of their bodies. */
-  readonly pendingBytes: number
-  /** Connections made. */
-  readonly connects: number
-}
-
-/**
- * Publishes to one nsqd. It connects with the first publish, reconnects after a lost connection, and keeps what is
- * published meanwhile, within the limits of its options.
+ * Publishes to one nsqd. It connects on the first publish, reconnects after a lost connection, and queues publishes in
+ * the meantime, within the limits of its options.
  *
  * ```ts
  * await using producer = new Producer({ nsqd: '127.0.0.1:4150' })
  * await producer.publish('orders', JSON.stringify({ id: 1 }))
  * ```
  *
- * Publishes to a topic are sent in call order. Every publish settles exactly once. It is sent at most once, with one exception: when nsqd refuses a publish and
- * closes the connection, it has not read those sent after it, and they are sent again.
+ * Publishes to a topic are sent in call order. Every publish settles exactly once. It is sent at most once, with one
+ * exception: when nsqd refuses a publish and closes the connection, it has not read the publishes after it, so they are
+ * sent again.
  *
  * @category Producer
  */
@@ -105,18 +68,18 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#router.link.pipeline?.connection.server
   }
 
-  /** nsqd's answer to AUTH, while connected and if it asked for AUTH. */
+  /** nsqd's response to AUTH, while connected and if it required AUTH. */
   get auth(): AuthInfo | undefined {
     return this.#router.link.pipeline?.connection.auth
   }
 
-  /** A snapshot: it does not change afterwards. */
+  /** A snapshot of the producer's counters. */
   get stats(): ProducerStats {
     return this.#queue.stats
   }
 
   /**
-   * Publishes one message. Resolves when nsqd has answered `OK`. Publishes of one turn of the event loop are sent
+   * Publishes one message. Resolves when nsqd responds `OK`. Publishes from one turn of the event loop are sent
    * together, and settle in order.
    *
    * @param body 1 byte to `maxMessageBytes`; must not change until the promise settles.
@@ -132,8 +95,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   }
 
   /**
-   * As {@link publish}. Resolves with the id that nsqd gave the message, or undefined where the topic takes no duplicates and
-   * had one already.
+   * As {@link publish}. Resolves with the id that nsqd assigned, or with undefined if the topic deduplicates and
+   * dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
     return this.#queue.publishForId(topic, body, options)
@@ -154,7 +117,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   /**
    * Publishes a message that is delivered after `delayMs` at the earliest.
    *
-   * @param delayMs a whole number from 0; nsqd refuses more than its `--max-defer-timeout`, an hour by default.
+   * @param delayMs a non-negative integer; nsqd refuses more than its `--max-defer-timeout`, an hour by default.
    * @throws {ArgumentError} before anything is sent: also `ERR_DELAY`. The rest as {@link publish}.
    *
    * Source: NSQ TCP protocol V2, DPUB.
@@ -173,7 +136,7 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#router.connect(options.signal)
   }
 
-  /** Connects when needed and sends a NOP, which nsqd doesn't answer. */
+  /** Connects if necessary and sends a NOP, to which nsqd does not respond. */
   async ping(options: Pick<PublishOptions, 'signal'> = {}): Promise<void> {
     await this.connect(options)
     this.#router.link.pipeline?.ping()

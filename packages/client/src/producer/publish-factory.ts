@@ -3,14 +3,14 @@
 import { withHeaders } from '@tsq/protocol'
 import { bodyBytes, checkedTopic, type Body } from '../body.ts'
 import { ArgumentError } from '../errors.ts'
-import { headersOf } from './headed-publish.ts'
+import { headersOf } from './publish-headers.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import { warnOfUnknownOptions, type PublishOptions } from './publish-options.ts'
 import { Publish } from './publish.ts'
 
 const MAX_CACHED_HEADS = 1_000
 
-/** The commands whose lines have a topic and nothing else. */
+/** The commands whose only parameter is the topic. */
 type Verb = 'PUB' | 'MPUB' | 'PUB_EXT' | 'MPUB_EXT'
 
 export class PublishFactory {

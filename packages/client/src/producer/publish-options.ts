@@ -1,28 +1,34 @@
-import type { MessageHeaders } from './headed-publish.ts'
+/**
+ * Headers of a message: a JSON object. Names may contain letters, digits, `-`, `_` and `#`. Names that begin with `##`
+ * are reserved for nsqd.
+ *
+ * @category Message
+ */
+export type MessageHeaders = Readonly<Record<string, unknown>>
 
 /**
- * Options of one publish. With `key`, `id`, `ttlMs` or `headers` the message has headers, which NSQ's nsqd does not take: see
- * {@link NotSupportedError}.
+ * Options of one publish. `key`, `id`, `ttlMs` and `headers` are sent as message headers, which NSQ's nsqd does not
+ * support: see {@link NotSupportedError}.
  *
  * @category Producer
  */
 export interface PublishOptions {
   /** Aborts the publish. If it was not sent yet, it never is. Its promise rejects either way. */
   readonly signal?: AbortSignal | undefined
-  /** Says what the message is about. Where a channel keeps the order of keys, messages of one key are handled one by one. */
+  /** The ordering key. A channel that orders by key delivers the messages of one key one at a time. */
   readonly key?: string | undefined
   /** Identifies the message. A topic with `dedupe_by=id` drops a second one with this id. */
   readonly id?: string | undefined
-  /** How long the message may be delivered, in ms. */
+  /** Time to live, in ms. The message is not delivered after that. */
   readonly ttlMs?: number | undefined
-  /** The message is delivered after this time at the earliest: as {@link Producer.publishDeferred}. */
+  /** Minimum delay before the message is delivered, as with {@link Producer.publishDeferred}. */
   readonly delayMs?: number | undefined
-  /** What consumers get beside the body, if they ask for it. */
+  /** Metadata delivered with the body to consumers that request headers. */
   readonly headers?: MessageHeaders | undefined
 }
 
 /**
- * Options of a publish of several messages, which all get them.
+ * Options of a batch publish. They apply to every message.
  *
  * @category Producer
  */

@@ -3,7 +3,7 @@
 import { ArgumentError, NotSupportedError } from '../errors.ts'
 import type { Outbox } from '../transport/outbox.ts'
 
-/** A failed attempt that a pool follows with another. */
+/** A failed attempt that a pool retried. */
 export interface Failure {
   readonly address: string
   readonly error: Error
@@ -21,7 +21,7 @@ export class Publish {
   /** Whether it may be combined with others into an MPUB. */
   isBatchable = false
   hasHeaders = false
-  /** The same without headers, if that may be sent to an nsqd that does not support them. */
+  /** The same publish without headers, if it may be sent to an nsqd that does not support them. */
   fallback: Publish | undefined = undefined
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
@@ -31,7 +31,7 @@ export class Publish {
   /** How long it has waited for a connection. */
   waitedMs = 0
   failures: Failure[] | undefined = undefined
-  /** The id that nsqd gave the message, if it was asked for. */
+  /** The id that nsqd assigned, if a receipt was requested. */
   messageId: string | undefined = undefined
 
   isSettled = false
@@ -57,9 +57,9 @@ export class Publish {
     return this.hasHeaders && this.fallback === undefined
   }
 
-  /** Why it cannot be written to this connection, if there is a reason. */
+  /** Returns an error if it cannot be written to this connection. */
   problemAt(outbox: Outbox, address: string): Error | undefined {
-    if (this.needsHeaders && !outbox.takesHeaders) return new NotSupportedError(address)
+    if (this.needsHeaders && !outbox.supportsHeaders) return new NotSupportedError(address)
     const { bodies, bodyBytes } = this.#formFor(outbox)
     if (lengthOf(bodies) === bodyBytes) return undefined
     // Writing it would corrupt the commands after it.
@@ -73,7 +73,7 @@ export class Publish {
   }
 
   #formFor(outbox: Outbox): Publish {
-    return outbox.takesHeaders ? this : (this.fallback ?? this)
+    return outbox.supportsHeaders ? this : (this.fallback ?? this)
   }
 }
 

@@ -12,7 +12,7 @@ import { startTimeout, Ticker, tickMsOf } from '../timers.ts'
 import { Link, type LinkChange, type LinkHost } from './link.ts'
 import { overload, Pending } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
-import type { ProducerEvents, ProducerStats } from './producer.ts'
+import type { ProducerEvents, ProducerStats } from './producer-events.ts'
 import { PublishFactory } from './publish-factory.ts'
 import type { PublishOptions } from './publish-options.ts'
 import type { Publish } from './publish.ts'
@@ -61,7 +61,7 @@ export class SendQueue implements LinkHost {
   readonly #pending = new Pending()
   readonly #links = new Set<Link>()
   #waiting: Publish[] = []
-  /** Whether waiting publishes may be able to go. New ones then queue behind them. */
+  /** Whether waiting publishes may have become routable. New ones then queue behind them. */
   #isDispatchDue = false
   #isDispatching = false
   /** Runs until a tick finds that no publish waits. */
@@ -140,7 +140,7 @@ export class SendQueue implements LinkHost {
     delayMs: number,
     options: PublishOptions | undefined,
   ): Promise<void> {
-    // JavaScript lets a missing delay through. That is a mistake, not a publish for now.
+    // Untyped callers can omit the delay. NaN makes that an error instead of an immediate publish.
     return this.publish(topic, body, { ...options, delayMs: delayMs ?? NaN })
   }
 
@@ -175,7 +175,7 @@ export class SendQueue implements LinkHost {
 
   // --- waiting
 
-  /** Gives the waiting publishes another try, before any new publish. */
+  /** Routes the waiting publishes again, before any new publish. */
   wake(): void {
     if (this.#isDispatchDue || this.#waiting.length === 0) return
     this.#isDispatchDue = true
@@ -202,7 +202,7 @@ export class SendQueue implements LinkHost {
     if (this.#pending.isFlushing) this.#flushBatches()
   }
 
-  /** In call order: publishes that came back from a link were appended. */
+  /** Sorts into call order, because publishes that a link returned were appended. */
   #takeWaiting(): Publish[] {
     const waiting = this.#waiting.toSorted((a, b) => a.sequence - b.sequence)
     this.#waiting = []

@@ -7,7 +7,7 @@ import { asError, ConnectionError, NsqError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import type { Link, LinkChange } from './link.ts'
 import type { ProducerSettings } from './producer-options.ts'
-import type { ProducerEvents } from './producer.ts'
+import type { ProducerEvents } from './producer-events.ts'
 import type { Publish } from './publish.ts'
 import { SendQueue, type Router } from './send-queue.ts'
 

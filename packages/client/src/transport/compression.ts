@@ -29,7 +29,7 @@ export function snappyLayer(below: Transport, sink: TransportSink, codec: Snappy
     writesDone: () => below.writesDone(),
     receive(chunk) {
       if (isFailed) return
-      // A chunk is checked before any of it is passed on. Its bytes are copied, since messages keep them.
+      // A chunk is verified before any of it is passed on. Its bytes are copied, because messages retain them.
       const plain: Buffer[] = []
       try {
         decoder.decode(chunk, (bytes) => {

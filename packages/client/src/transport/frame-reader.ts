@@ -18,7 +18,7 @@ export class FrameReader {
   /** The incomplete frame. Its buffer grows with the bytes received, to at most twice their size. */
   #partial: Buffer = EMPTY
   #held = 0
-  /** How many bytes to hold before going on: first those of the size field, then those of the frame. */
+  /** How many bytes to buffer before continuing: first the size field, then the whole frame. */
   #needed = 0
   #isStopped = false
 

@@ -11,9 +11,9 @@ const EARLY_FLUSH_BYTES = 262_144
 const LF = 0x0a
 
 export class Outbox {
-  /** Whether the peer takes messages with headers. */
-  takesHeaders = false
-  /** Asked before each write. If it returns false, the bytes stay here until the next {@link flush}. */
+  /** Whether the peer supports message headers. */
+  supportsHeaders = false
+  /** Called before each write. If it returns false, the bytes stay buffered until the next {@link flush}. */
   mayFlush: (() => boolean) | undefined
   #transport: Transport
   #chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -58,9 +58,9 @@ export class Outbox {
   }
 
   /**
-   * `head` LF has been encoded by the caller; a size and the body follow: PUB and DPUB.
+   * Writes a PUB or DPUB: `head`, which is the encoded command line with its LF, then the size and the body.
    *
-   * @param body borrowed until it has left when it is large, copied when it is small.
+   * @param body copied if it is small, otherwise borrowed until it is sent.
    */
   withBody(head: Uint8Array, body: Uint8Array): void {
     this.#reserve(head.length + 4)
@@ -85,11 +85,11 @@ export class Outbox {
   }
 
   /**
-   * A command about a message: FIN, TOUCH. `verb` is the name and a space.
+   * Writes a FIN or TOUCH. `verb` is the command name and a space.
    *
    * @param source holds the id's 16 bytes at `idStart`; borrowed for the call.
    */
-  aboutMessage(verb: Uint8Array, source: Buffer, idStart: number): void {
+  withMessageId(verb: Uint8Array, source: Buffer, idStart: number): void {
     this.#reserve(verb.length + MESSAGE_ID_BYTES + 1)
     const chunk = this.#chunk
     let at = this.#end

@@ -75,9 +75,9 @@ function writeCopy(out: Buffer, to: number, offset: number, length: number): num
 }
 
 /**
- * Restores one block.
+ * Decompresses one block.
  *
- * @param maxBytes limit of the restored size; checked before anything is allocated.
+ * @param maxBytes limit of the decompressed size; checked before anything is allocated.
  * @throws {RangeError} when the block is damaged.
  */
 export function uncompressBlock(block: Buffer, maxBytes = 65_536): Buffer {

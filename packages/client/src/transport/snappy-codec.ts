@@ -1,11 +1,11 @@
-// The compressor and checksum for the framing in @tsq/protocol: those of the snappy package if it is installed,
-// otherwise plain code.
+// The codec for the snappy framing in @tsq/protocol: the native snappy package if it is installed, otherwise
+// JavaScript.
 
 import { crc32c, type SnappyCodec } from '@tsq/protocol'
 import { isObject } from '../json.ts'
 import { compressBlock, uncompressBlock } from './snappy-block.ts'
 
-/** What is used of the snappy package. */
+/** The part of the snappy package that is used. */
 interface NativeSnappy {
   compressSync(plain: Buffer): Buffer
   uncompressSync(block: Buffer): Uint8Array | string

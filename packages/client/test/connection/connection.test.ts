@@ -33,7 +33,7 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   return 'none'
 }
 
-void test('IDENTIFY says what nsqd needs to know', async () => {
+void test('IDENTIFY carries the client options', async () => {
   await using fake = await FakeNsqd.start()
   const connection = await open(fake.address, {
     clientId: 'me',
@@ -42,19 +42,19 @@ void test('IDENTIFY says what nsqd needs to know', async () => {
     topologyZone: 'z',
     sampleRate: 7,
   })
-  const said = fake.last.identify
-  assert.equal(said['client_id'], 'me')
-  assert.equal(said['hostname'], 'me.example')
-  assert.equal(said['feature_negotiation'], true)
-  assert.equal(said['heartbeat_interval'], 30_000)
-  assert.equal(said['msg_timeout'], 1_234)
-  assert.equal(said['topology_zone'], 'z')
-  assert.equal(said['sample_rate'], 7)
+  const identify = fake.last.identify
+  assert.equal(identify['client_id'], 'me')
+  assert.equal(identify['hostname'], 'me.example')
+  assert.equal(identify['feature_negotiation'], true)
+  assert.equal(identify['heartbeat_interval'], 30_000)
+  assert.equal(identify['msg_timeout'], 1_234)
+  assert.equal(identify['topology_zone'], 'z')
+  assert.equal(identify['sample_rate'], 7)
   assert.equal(connection.server?.version, '1.3.0')
   connection.destroy()
 })
 
-void test('a server that answers IDENTIFY with OK is an old one', async () => {
+void test('a server that responds to IDENTIFY with OK gets the defaults of an old nsqd', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name !== 'IDENTIFY') return false
@@ -104,19 +104,19 @@ for (const [name, options, grants] of layers) {
   })
 }
 
-void test('TLS that is not granted fails the connection unless it may go without', async () => {
+void test('a refusal of TLS fails the connection unless requireTls is off', async () => {
   await using fake = await FakeNsqd.start()
   assert.equal(await codeOf(open(fake.address, { tls })), 'ERR_FEATURE_REFUSED')
   const connection = await open(fake.address, { tls, requireTls: false })
   connection.destroy()
 })
 
-void test('a certificate nobody vouches for fails the connection', async () => {
+void test('an untrusted certificate fails the connection', async () => {
   await using fake = await FakeNsqd.start({ grants: { tls: true } })
   assert.equal(await codeOf(open(fake.address, { tls: true })), 'ERR_TLS')
 })
 
-void test('AUTH is sent when asked for, and its absence is an error', async () => {
+void test('AUTH is sent when nsqd requires it, and a missing secret is an error', async () => {
   await using fake = await FakeNsqd.start({ identify: { auth_required: true } })
   const connection = await open(fake.address, { authSecret: 'secret' })
   assert.equal(connection.auth?.identity, 'bob')
@@ -187,7 +187,7 @@ void test('an aborted handshake rejects with the reason', async () => {
   await assert.rejects(opening, { message: 'enough' })
 })
 
-void test('heartbeats are answered and a silent server is given up', async () => {
+void test('heartbeats get a NOP, and a silent server causes a read timeout', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({
     nsqd: fake.address,
@@ -204,7 +204,7 @@ void test('heartbeats are answered and a silent server is given up', async () =>
   assert.equal(error?.code, 'ERR_READ_TIMEOUT')
 })
 
-void test('a server that takes nothing is given up', async () => {
+void test('a server that stops reading causes a write timeout', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name === 'IDENTIFY') return false

@@ -1,4 +1,4 @@
-// The command sequences every NSQ client must produce: specification of clients, 8.3.
+// The command sequences that every NSQ client must produce.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,20 +8,20 @@ import { FakeNsqd } from '../support/fake-nsqd.ts'
 
 const QUICK = { backoffMultiplierMs: 5, reconnectMinMs: 5, reconnectMaxMs: 10 }
 
-/** Answers a message as its body says. */
+/** Finishes or requeues a message, depending on its body. */
 function obey(message: Message): void {
-  const said = message.text()
-  if (said === 'bad') throw new Error('bad')
-  if (said === 'requeue') message.requeue(-1)
-  if (said === 'requeue-no-backoff') message.requeue(-1, { backoff: false })
-  if (said === 'not-now') message.requeue(0, { counts: false })
+  const action = message.text()
+  if (action === 'bad') throw new Error('bad')
+  if (action === 'requeue') message.requeue(-1)
+  if (action === 'requeue-no-backoff') message.requeue(-1, { backoff: false })
+  if (action === 'not-now') message.requeue(0, { counts: false })
 }
 
 const ID = '0'.repeat(16)
 const FIN = `FIN ${ID}`
 const REQ = `REQ ${ID} 0`
 
-/** Sends each message after all commands that precede its answer have arrived. */
+/** Sends each message after all commands that precede its response have arrived. */
 async function play(
   fake: FakeNsqd,
   expected: readonly string[],
@@ -67,7 +67,7 @@ void test('requeue, requeue without back-off, good', async () => {
   await play(fake, expected, { 2: 'requeue', 5: 'requeue-no-backoff', 8: 'good' })
 })
 
-void test('not now, good: no back-off, and no attempt', async () => {
+void test('an uncounted requeue, then good: no back-off and no attempt', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = new Consumer({ topic: 't', channel: 'c', nsqd: fake.address, ...QUICK })
   consumer.run(obey)

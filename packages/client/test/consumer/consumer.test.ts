@@ -29,7 +29,7 @@ void test('a handler that resolves finishes, one that rejects requeues', async (
   assert.equal(consumer.stats.messagesRequeued, 1)
 })
 
-void test('a message says what nsqd said, and is answered once', async () => {
+void test('a message exposes the fields of its frame, and only the first response is sent', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = consumerOf(fake, { maxAttempts: 0 })
   const seen: Message[] = []
@@ -61,7 +61,7 @@ void test('a message says what nsqd said, and is answered once', async () => {
   assert.equal(first.touchCount, 1)
 })
 
-void test('no more handlers run at once than allowed', async () => {
+void test('running handlers never exceed the concurrency', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = consumerOf(fake, { maxInFlight: 20, concurrency: 3 })
   let running = 0
@@ -77,7 +77,7 @@ void test('no more handlers run at once than allowed', async () => {
   assert.equal(most, 3)
 })
 
-void test('a message attempted too often is given up and finished', async () => {
+void test('a message that exceeds maxAttempts is given up and finished', async () => {
   await using fake = await FakeNsqd.start()
   const givenUp: string[] = []
   await using consumer = consumerOf(fake, {
@@ -96,7 +96,7 @@ void test('a message attempted too often is given up and finished', async () => 
   assert.equal(consumer.stats.messagesFinished, 2)
 })
 
-void test('a message that could not be given up comes again', async () => {
+void test('a message is requeued when giving it up fails', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = consumerOf(fake, {
     maxAttempts: 2,
@@ -114,7 +114,7 @@ void test('a message that could not be given up comes again', async () => {
   assert.equal(consumer.stats.messagesGivenUp, 0)
 })
 
-void test('comes back when nsqd restarts, and errors crash nobody', async () => {
+void test('reconnects when nsqd restarts, and errors without a listener are not thrown', async () => {
   const fake = await FakeNsqd.start()
   const { port } = fake
   await using consumer = consumerOf(fake)
@@ -132,7 +132,7 @@ void test('comes back when nsqd restarts, and errors crash nobody', async () => 
   await again.until(() => again.commands.length === 3, 'FIN')
 })
 
-void test('errors are told to whoever listens', async () => {
+void test('errors are emitted to listeners', async () => {
   await using fake = await FakeNsqd.start()
   await using consumer = consumerOf(fake)
   const codes: string[] = []
@@ -146,7 +146,7 @@ void test('errors are told to whoever listens', async () => {
   assert.deepEqual(codes, ['ERR_SERVER', 'ERR_PROTOCOL'])
 })
 
-void test('asks every nsqlookupd, and unites what they say', async () => {
+void test('queries every nsqlookupd and merges the results', async () => {
   await using one = await FakeNsqd.start()
   await using two = await FakeNsqd.start()
   await using first = await FakeLookupd.start([one.port])
@@ -177,7 +177,7 @@ void test('asks every nsqlookupd, and unites what they say', async () => {
   assert.equal(request.headers['authorization'], 'Bearer secret')
 })
 
-void test('finds nodes that come later, and follows those that move', async () => {
+void test('discovers nodes that are added or move', async () => {
   const one = await FakeNsqd.start()
   await using two = await FakeNsqd.start()
   await using lookupd = await FakeLookupd.start()
@@ -224,8 +224,8 @@ void test('nodes can be added and removed while it runs', async () => {
   consumer.removeNsqd(gone.address)
 })
 
-void test('20 nsqd, maxInFlight 1, one with messages: its turn comes', async () => {
-  // How soon is told with fake time, in ready-control.test.ts; here the limit is what a busy machine needs.
+void test('with 20 nsqd and maxInFlight 1, the one with messages gets its turn', async () => {
+  // ready-control.test.ts checks the latency with a fake clock. The timeout here allows for a busy machine.
   const fakes = await Promise.all(Array.from({ length: 20 }, () => FakeNsqd.start()))
   const [busy] = fakes.slice(13)
   try {
@@ -271,7 +271,7 @@ void test('a signal closes the consumer', async () => {
   await fake.until(() => fake.last.isClosed, 'closed')
 })
 
-void test('a new channel begins where `from` says, and only once at each nsqd', async () => {
+void test('`from` sets the start position, and is sent only once to each nsqd', async () => {
   await using fake = await FakeNsqd.start({ identify: { extend_support: true } })
   await using consumer = consumerOf(fake, { from: '2h' })
   consumer.run(() => undefined)
@@ -284,7 +284,7 @@ void test('a new channel begins where `from` says, and only once at each nsqd', 
   )
 })
 
-void test('an nsqd that cannot begin in the past is not subscribed at', async () => {
+void test('`from` fails the subscription on an nsqd without replay', async () => {
   await using fake = await FakeNsqd.start()
   await using other = await FakeNsqd.start({ identify: { extend_support: true } })
   await using consumer = consumerOf(other, { from: 'beginning' })

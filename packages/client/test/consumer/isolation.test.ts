@@ -120,7 +120,7 @@ for (const [what, options] of Object.entries(BROKEN_OPTIONS)) {
   })
 }
 
-void test('handlers that never wait for I/O let answers through', async (t) => {
+void test('handlers that never wait for I/O do not block FINs', async (t) => {
   let nowMs = performance.now()
   t.mock.method(performance, 'now', () => nowMs)
   await using fake = await FakeNsqd.start()

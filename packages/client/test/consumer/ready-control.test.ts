@@ -38,7 +38,7 @@ interface Rig {
   readonly total: () => number
 }
 
-/** A control with so many peers; after every RDY sent the sum is checked. */
+/** A ReadyControl with the given number of peers. The total is checked after every RDY. */
 function rig(count: number, given: Partial<ReadySettings> = {}): Rig {
   const clock = new FakeClock()
   const events: string[] = []
@@ -64,7 +64,7 @@ function rig(count: number, given: Partial<ReadySettings> = {}): Rig {
   return { clock, control, peers, events, total }
 }
 
-void test('every connection has its share, the first ones the remainder', () => {
+void test('RDY is split evenly, and the first connections get the remainder', () => {
   assert.deepEqual(
     rig(3, { maxInFlight: 11 }).peers.map((peer) => peer.ready),
     [4, 4, 3],
@@ -78,14 +78,14 @@ void test('every connection has its share, the first ones the remainder', () => 
   assert.equal(even.peers[1]?.ready, 100)
 })
 
-void test('a share is never above what the server allows, and not sent twice', () => {
+void test('RDY never exceeds the server maximum, and an unchanged count is not sent again', () => {
   const { control, peers } = rig(1, { maxInFlight: 5_000 })
   assert.deepEqual(peers[0]?.sent, [2_500])
   control.setMaxInFlight(4_000)
   assert.deepEqual(peers[0].sent, [2_500])
 })
 
-void test('others go down before a new connection goes up', () => {
+void test('existing connections are lowered before a new one is raised', () => {
   const order: string[] = []
   const { control, peers } = rig(1, { maxInFlight: 10 })
   const first = peers[0]!
@@ -109,12 +109,12 @@ void test('maxInFlight may change at run time, and 0 pauses', () => {
   assert.equal(total(), 10)
 })
 
-void test('backs off level by level, and leaves it success by success', () => {
+void test('each failure raises the back-off level, and each success lowers it', () => {
   const { clock, control, events, total } = rig(1, { maxInFlight: 5 })
   const fail = (): void => control.onOutcome('failure')
   fail()
   assert.equal(total(), 0)
-  // Only one result counts while nothing is delivered.
+  // Only one outcome counts while delivery is blocked.
   fail()
   control.onOutcome('success')
   clock.advance(1_999)
@@ -142,7 +142,7 @@ void test('backs off level by level, and leaves it success by success', () => {
   ])
 })
 
-void test('the level stops where the strategy would pass the maximum', () => {
+void test('the level stops rising where the delay would exceed the maximum', () => {
   const { clock, control } = rig(1)
   for (let i = 0; i < 10; i++) {
     control.onOutcome('failure')
@@ -151,20 +151,20 @@ void test('the level stops where the strategy would pass the maximum', () => {
   assert.equal(control.level, 6)
 })
 
-void test('a maximum below the first level means no back-off at all', () => {
+void test('a maximum below the first level disables back-off', () => {
   const { control, total, events } = rig(1, { maxInFlight: 3, maxBackoffMs: 50 })
   control.onOutcome('failure')
   assert.equal(total(), 3)
   assert.deepEqual(events, [])
 })
 
-void test('strategies have the values of the specification', () => {
+void test('the built-in strategies return the documented delays', () => {
   const exponential = exponentialBackoff()
   assert.deepEqual([0, 1, 3, 5].map(exponential), [1_000, 2_000, 8_000, 32_000])
   assert.equal(fullJitterBackoff(1_000, () => 0.5)(3), 4_000)
 })
 
-void test('in back-off new connections get nothing, and one is asked when none was there', () => {
+void test('in back-off new connections get no RDY, and the probe waits for a connection', () => {
   const { clock, control, peers, total } = rig(1, { maxInFlight: 5 })
   control.onOutcome('failure')
   control.remove(peers.pop()!)
@@ -178,7 +178,7 @@ void test('in back-off new connections get nothing, and one is asked when none w
   assert.equal(total(), 5)
 })
 
-void test('in back-off the one RDY goes round until a message comes', () => {
+void test('in back-off the probe rotates over the connections until a message arrives', () => {
   const { clock, control, peers, total } = rig(4, { maxInFlight: 40 })
   control.onOutcome('failure')
   clock.advance(2_000)
@@ -191,7 +191,7 @@ void test('in back-off the one RDY goes round until a message comes', () => {
   assert.equal(asked.size, 4)
 })
 
-void test('20 nsqd, one of them with messages, maxInFlight 1: the first comes within a second', () => {
+void test('with 20 nsqd and maxInFlight 1, the only backlog is found within a second', () => {
   for (let busy = 0; busy < 20; busy++) {
     const { clock, peers } = rig(20)
     let waitedMs = 0
@@ -203,16 +203,16 @@ void test('20 nsqd, one of them with messages, maxInFlight 1: the first comes wi
   }
 })
 
-void test('an nsqd that seemed far when it was busy holds up the others no longer than a cycle a turn', () => {
+void test('a turn lasts at most one cycle, however long the measured round trip', () => {
   const { clock, peers } = rig(2)
   for (const peer of peers) peer.roundTripMs = 10_000
   const waiting = peers.find((peer) => peer.ready === 0)!
-  // The first may have two turns: who is new comes in random order.
+  // The first may get two turns, because new peers are ordered randomly.
   clock.advance(2 * 700 + 350)
   assert.ok(waiting.sent.includes(1))
 })
 
-void test('a connection in use keeps its RDY, and no other is asked beside it', () => {
+void test('a connection with a message in flight keeps the only RDY', () => {
   const { clock, control, peers, total } = rig(3)
   const holder = peers.find((peer) => peer.ready === 1)!
   control.onMessage(holder)
@@ -221,15 +221,15 @@ void test('a connection in use keeps its RDY, and no other is asked beside it', 
     clock.advance(100)
     assert.ok(total() === 0 || holder.ready === 1)
   }
-  // Its time is over, but its message still takes the only place.
+  // Its turn is over, but its message still occupies the only slot.
   clock.advance(10_000)
   assert.equal(total(), 0)
   holder.inFlight = 0
-  control.onAnswered(holder)
+  control.onSettled(holder)
   assert.equal(total(), 1)
 })
 
-void test('a busy connection shares with idle ones without losing its throughput to them', () => {
+void test('idle connections do not reduce the throughput of a busy one', () => {
   const { clock, control, peers } = rig(20)
   const busy = peers[7]!
   let busyMs = 0
@@ -246,7 +246,7 @@ void test('a busy connection shares with idle ones without losing its throughput
   assert.equal(asked.size, 20)
 })
 
-void test('starved means nearly as much in flight as allowed', () => {
+void test('isStarved is true when nearly all of RDY is in flight', () => {
   const { control, peers } = rig(1, { maxInFlight: 10 })
   const peer = peers[0]!
   assert.equal(control.isStarved, false)
@@ -256,14 +256,14 @@ void test('starved means nearly as much in flight as allowed', () => {
   assert.equal(control.isStarved, true)
 })
 
-void test('stopping leaves no alarm', () => {
+void test('stop cancels all timers', () => {
   const { clock, control } = rig(5)
   control.onOutcome('failure')
   control.stop()
   assert.equal(clock.pending, 0)
 })
 
-void test('the sum of RDY never passes the limit, whatever happens', () => {
+void test('the total RDY never exceeds the limit, for any sequence of events', () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('add' as const) }),
     fc.record({ kind: fc.constantFrom('remove', 'deliver', 'finish', 'fail'), at: fc.nat(9) }),
@@ -294,7 +294,7 @@ void test('the sum of RDY never passes the limit, whatever happens', () => {
         } else if (peer.inFlight > 0 && action.kind !== 'deliver') {
           control.onOutcome(action.kind === 'fail' ? 'failure' : 'success')
           peer.inFlight--
-          control.onAnswered(peer)
+          control.onSettled(peer)
         }
         assert.ok(total() <= limit, `${total()} > ${limit}`)
         assert.equal(total(), control.totalReady)

@@ -33,7 +33,7 @@ void test('close starts no handler, returns unread messages after CLS, and waits
   await received(fake, consumer, 3)
   const closing = consumer.close()
   assert.equal(consumer.close(), closing)
-  // This one was on its way.
+  // This one was in transit.
   fake.last.message('3')
   fake.last.respond('CLOSE_WAIT')
   await fake.until(() => fake.commands.includes(unread(3)), 'the late message')
@@ -50,7 +50,7 @@ void test('close starts no handler, returns unread messages after CLS, and waits
   assert.throws(() => consumer.run(() => {}), { code: 'ERR_CLOSED' })
 })
 
-void test('close leaves a handler behind after closeTimeoutMs', async () => {
+void test('close stops waiting for a handler after closeTimeoutMs', async () => {
   await using fake = await FakeNsqd.start()
   const consumer = consumerOf(fake, { maxInFlight: 2, concurrency: 1, closeTimeoutMs: 0 })
   const work = gate()
@@ -174,7 +174,7 @@ void test('an error in a loop does not wait for closeTimeoutMs, and its message 
   assert.deepEqual(await finalCommands(fake), ['CLS', `REQ ${id(0)} 0`])
 })
 
-void test('messages that a loop has passed on are not taken from their workers', async () => {
+void test('messages that a loop has handed to workers are not requeued', async () => {
   await using fake = await FakeNsqd.start()
   const consumer = consumerOf(fake, { ...NEVER, maxInFlight: 2 })
   const passedOn: Message[] = []

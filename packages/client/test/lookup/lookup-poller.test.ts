@@ -8,13 +8,13 @@ import { lookUpTopic, parseLookupdAddress, type LookupTarget } from '../../src/l
 import { LookupPoller } from '../../src/lookup/lookup-poller.ts'
 import { TEST_CERT, TEST_KEY } from '@tsq/testing'
 
-/** A poller over nsqlookupd that answer as `answers` says, by address or, without one, by host. */
+/** A poller over fake nsqlookupd. `answers` has their responses, by IP address or else by host. */
 function makePoller(lookupds: readonly string[]) {
   const answers: Record<string, string[] | Error> = {}
   const records: Record<string, string[]> = {}
-  const told: string[][] = []
+  const results: string[][] = []
   const errors: string[] = []
-  const asked: string[] = []
+  const queried: string[] = []
   const poller = new LookupPoller(
     lookupds.map((text) => parseLookupdAddress(text)),
     {
@@ -23,11 +23,11 @@ function makePoller(lookupds: readonly string[]) {
       filter: undefined,
       ask: ({ url, ip }: LookupTarget) => {
         const key = ip ?? url.hostname
-        asked.push(key)
+        queried.push(key)
         const answer = answers[key] ?? new LookupError('silent', { address: key })
         return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer)
       },
-      onNodes: (addresses) => told.push(addresses),
+      onNodes: (addresses) => results.push(addresses),
       onError: (error) => errors.push(error.message),
       resolve: (host) => {
         const found = records[host]
@@ -37,35 +37,35 @@ function makePoller(lookupds: readonly string[]) {
       },
     },
   )
-  return { poller, answers, records, told, errors, asked }
+  return { poller, answers, records, results, errors, queried }
 }
 
 function unknownTopic(): LookupError {
   return new LookupError('404', { address: '', status: 404 })
 }
 
-/** Lets the answers to all questions so far arrive. */
+/** Lets all pending requests complete. */
 function answered(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve))
 }
 
-void test('it is asked at once, and again after one interval', async (t) => {
+void test('polls immediately, and again after one interval', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
-  const { poller, answers, asked } = makePoller(['10.0.0.1:4161'])
+  const { poller, answers, queried } = makePoller(['10.0.0.1:4161'])
   answers['10.0.0.1'] = ['a:1']
   t.after(() => poller.stop())
   poller.start()
   await answered()
   t.mock.timers.tick(1)
   for (let round = 1; round <= 3; round++) {
-    assert.equal(asked.length, round)
+    assert.equal(queried.length, round)
     t.mock.timers.tick(60_000)
     await answered()
   }
 })
 
-void test('an nsqlookupd that fails takes nothing away from what it said before', async () => {
-  const { poller, answers, told, errors } = makePoller(['10.0.0.1:4161', '10.0.0.2:4161'])
+void test('a failing nsqlookupd keeps its previous result', async () => {
+  const { poller, answers, results, errors } = makePoller(['10.0.0.1:4161', '10.0.0.2:4161'])
   answers['10.0.0.1'] = ['a:1', 'b:1']
   answers['10.0.0.2'] = ['b:1', 'c:1']
   await poller.poll()
@@ -74,50 +74,50 @@ void test('an nsqlookupd that fails takes nothing away from what it said before'
   await poller.poll()
   await poller.poll()
   const all = ['a:1', 'b:1', 'c:1']
-  assert.deepEqual(told, [all, all, all])
+  assert.deepEqual(results, [all, all, all])
   assert.equal(errors.length, 4)
   answers['10.0.0.1'] = unknownTopic()
   await poller.poll()
-  assert.deepEqual(told.at(-1), ['b:1', 'c:1'], 'an answer that it knows nothing does')
+  assert.deepEqual(results.at(-1), ['b:1', 'c:1'], 'a 404 removes its nodes')
 })
 
-void test('a name with addresses of both families stands for those of IPv4', async () => {
-  const { poller, records, asked } = makePoller(['lookup.example:4161', 'six.example:4161'])
+void test('a name with addresses of both families uses only IPv4', async () => {
+  const { poller, records, queried } = makePoller(['lookup.example:4161', 'six.example:4161'])
   records['lookup.example'] = ['fd00::1', '10.0.0.1']
   records['six.example'] = ['fd00::2', 'fd00::3']
   await poller.poll()
-  assert.deepEqual(asked.toSorted(), ['10.0.0.1', 'fd00::2', 'fd00::3'])
+  assert.deepEqual(queried.toSorted(), ['10.0.0.1', 'fd00::2', 'fd00::3'])
 })
 
-void test('a name that moves to an address which does not answer yet forgets nothing', async () => {
-  const { poller, answers, records, told } = makePoller(['lookup.example:4161'])
+void test('no node is lost when a name moves to an address that does not respond yet', async () => {
+  const { poller, answers, records, results } = makePoller(['lookup.example:4161'])
   records['lookup.example'] = ['10.0.0.1']
   answers['10.0.0.1'] = ['a:1']
   await poller.poll()
   records['lookup.example'] = ['10.0.0.2']
   await poller.poll()
-  assert.deepEqual(told, [['a:1'], ['a:1']])
+  assert.deepEqual(results, [['a:1'], ['a:1']])
   answers['10.0.0.2'] = unknownTopic()
   await poller.poll()
-  assert.deepEqual(told.at(-1), [], 'an answer that it knows nothing does')
+  assert.deepEqual(results.at(-1), [], 'a 404 removes its nodes')
 })
 
-void test('every nsqlookupd behind a name is asked, and its answer goes with its record', async () => {
-  const { poller, answers, records, told, asked } = makePoller(['lookup.example:4161'])
+void test('every address of a name is queried, and its result is dropped with its DNS record', async () => {
+  const { poller, answers, records, results, queried } = makePoller(['lookup.example:4161'])
   records['lookup.example'] = ['10.0.0.1', '10.0.0.2']
   answers['10.0.0.1'] = ['a:1']
   answers['10.0.0.2'] = ['b:1']
   answers['10.0.0.3'] = ['c:1']
   await poller.poll()
-  assert.deepEqual(told.at(-1), ['a:1', 'b:1'])
+  assert.deepEqual(results.at(-1), ['a:1', 'b:1'])
   records['lookup.example'] = ['10.0.0.2', '10.0.0.3']
   await poller.poll()
-  assert.deepEqual(told.at(-1), ['b:1', 'c:1'])
-  assert.deepEqual(asked, ['10.0.0.1', '10.0.0.2', '10.0.0.2', '10.0.0.3'])
+  assert.deepEqual(results.at(-1), ['b:1', 'c:1'])
+  assert.deepEqual(queried, ['10.0.0.1', '10.0.0.2', '10.0.0.2', '10.0.0.3'])
 })
 
-void test('a name that cannot be looked up keeps the addresses and answers it had', async () => {
-  const { poller, answers, records, told, errors } = makePoller(['lookup.example:4161'])
+void test('a name that fails to resolve keeps its addresses and results', async () => {
+  const { poller, answers, records, results, errors } = makePoller(['lookup.example:4161'])
   records['lookup.example'] = ['10.0.0.1', '10.0.0.2']
   answers['10.0.0.1'] = ['a:1']
   answers['10.0.0.2'] = ['b:1']
@@ -125,28 +125,28 @@ void test('a name that cannot be looked up keeps the addresses and answers it ha
   delete records['lookup.example']
   answers['10.0.0.2'] = ['b:2']
   await poller.poll()
-  assert.deepEqual(told.at(-1), ['a:1', 'b:2'])
+  assert.deepEqual(results.at(-1), ['a:1', 'b:2'])
   records['lookup.example'] = []
   await poller.poll()
-  assert.deepEqual(told.at(-1), ['a:1', 'b:2'])
+  assert.deepEqual(results.at(-1), ['a:1', 'b:2'])
   assert.deepEqual(errors, [])
 })
 
-void test('a name that was never looked up is asked as it is, so that the error says what is wrong', async () => {
-  const { poller, asked, errors, told } = makePoller(['lookup.example:4161'])
+void test('a name that never resolved is queried directly, so that the error has the reason', async () => {
+  const { poller, queried, errors, results } = makePoller(['lookup.example:4161'])
   await poller.poll()
-  assert.deepEqual(asked, ['lookup.example'])
+  assert.deepEqual(queried, ['lookup.example'])
   assert.deepEqual(errors, ['silent'])
-  assert.deepEqual(told, [[]])
+  assert.deepEqual(results, [[]])
 })
 
-void test('what nobody can mistake for several is not looked up', async () => {
-  const { poller, asked } = makePoller(['10.0.0.1:4161', '[::1]:4161', 'localhost:4161'])
+void test('IP addresses and localhost are not resolved', async () => {
+  const { poller, queried } = makePoller(['10.0.0.1:4161', '[::1]:4161', 'localhost:4161'])
   await poller.poll()
-  assert.deepEqual(asked, ['10.0.0.1', '[::1]', 'localhost'])
+  assert.deepEqual(queried, ['10.0.0.1', '[::1]', 'localhost'])
 })
 
-void test('asks over TLS, for the name, at the address that was looked up', async () => {
+void test('TLS connects to the resolved address and verifies the name', async () => {
   const answer = JSON.stringify({
     producers: [{ broadcast_address: 'n1', tcp_port: 4150, http_port: 4151 }],
   })

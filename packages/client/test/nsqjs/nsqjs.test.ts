@@ -16,7 +16,7 @@ function readerOf(fake: FakeNsqd, given: ReaderOptions = {}): nsq.Reader {
   return new nsq.Reader('t', 'c', { nsqdTCPAddresses: fake.address, ...given })
 }
 
-/** Calls a callback-taking function and gives its error, or undefined. */
+/** Calls a function that takes a callback, and returns its error or undefined. */
 function called(call: (callback: nsq.WriterCallback) => void): Promise<Error | undefined> {
   return new Promise((resolve) => call(resolve))
 }
@@ -86,7 +86,7 @@ void test('a program written for nsqjs runs', async () => {
   ])
 })
 
-void test('everything that can be sent is sent: nsqjs lost some of it', async () => {
+void test('every serializable value is published, including those that nsqjs drops', async () => {
   await using fake = await FakeNsqd.start()
   const writer = new nsq.Writer('127.0.0.1', fake.port)
   writer.connect()
@@ -125,7 +125,7 @@ void test('everything that can be sent is sent: nsqjs lost some of it', async ()
   await writer.close()
 })
 
-void test('what cannot be sent is told to the callback, or thrown without one', async () => {
+void test('an invalid publish fails its callback, or throws without one', async () => {
   await using fake = await FakeNsqd.start()
   const writer = new nsq.Writer('127.0.0.1', fake.port)
   const inactive = await called((callback) => writer.publish('t', 'x', callback))
@@ -164,7 +164,7 @@ void test('a writer survives error frames and restarts of nsqd', async () => {
   await writer.close()
 })
 
-void test('ready comes once, also with several nsqd', async () => {
+void test('ready is emitted once, even with several nsqd', async () => {
   await using one = await FakeNsqd.start()
   await using two = await FakeNsqd.start()
   const reader = new nsq.Reader('t', 'c', { nsqdTCPAddresses: [one.address, two.address] })
@@ -180,7 +180,7 @@ void test('ready comes once, also with several nsqd', async () => {
   await reader.close()
 })
 
-void test('a reader can be connected again, and errors without a listener crash nobody', async () => {
+void test('a reader can reconnect after close, and errors without a listener are not thrown', async () => {
   await using fake = await FakeNsqd.start()
   const reader = readerOf(fake)
   reader.connect()
@@ -196,7 +196,7 @@ void test('a reader can be connected again, and errors without a listener crash 
   await reader.close()
 })
 
-void test('messages have the members nsqjs gave them', async () => {
+void test('messages have the members of nsqjs messages', async () => {
   await using fake = await FakeNsqd.start()
   const reader = readerOf(fake, { requeueDelay: 7 })
   reader.connect()

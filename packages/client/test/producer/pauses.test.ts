@@ -9,7 +9,7 @@ import { FakeLookupd } from '../support/fake-lookupd.ts'
 import { FakeNsqd } from '../support/fake-nsqd.ts'
 import { Node, QUICK } from '../support/publishing.ts'
 
-/** Returns a function that advances the wall clock, as a suspended machine finds it on resuming. */
+/** Returns a function that advances the wall clock, as after a machine resumes from suspend. */
 function suspender(t: TestContext): (ms: number) => void {
   const now = Date.now
   let offsetMs = 0
@@ -46,7 +46,7 @@ for (const Kind of [Producer, ProducerPool]) {
     await producer.publish('t', '1')
     suspend(5_000)
     await producer.publish('t', '2')
-    // As when a NAT gateway has forgotten the connection: nothing arrives, and nothing says so.
+    // As when a NAT gateway drops the connection silently.
     node.fake.last.pause()
     suspend(60_000)
     await producer.publish('t', '3')
@@ -101,7 +101,7 @@ void test('a program that blocks in every turn of the event loop still publishes
   assert.equal(node.fake.sessions.length, 1)
 })
 
-void test('a pause uses up no connect, handshake, queue, close or lookup timeout', async () => {
+void test('a pause does not count towards the connect, handshake, queue, close or lookup timeout', async () => {
   await using node = await Node.start()
   await using lookupd = await FakeLookupd.start([1])
   const ms = 600
@@ -121,7 +121,7 @@ void test('a pause uses up no connect, handshake, queue, close or lookup timeout
   assert.deepEqual([node.stored, await found], [['x'], ['127.0.0.1:1']])
 })
 
-void test('a handshake that nsqd gave up on during a pause is repeated', async (t) => {
+void test('a handshake that nsqd abandoned during a pause is retried', async (t) => {
   const suspend = suspender(t)
   await using node = await Node.start()
   node.holdsHandshakes = true

@@ -12,7 +12,7 @@ async function connected(pool: ProducerPool, fake: FakeNsqd, count: number): Pro
   await fake.until(() => ready() === count, `${count} connected`)
 }
 
-void test('publishes go round the nsqd', async () => {
+void test('publishes are distributed round-robin', async () => {
   await using one = await FakeNsqd.start()
   await using two = await FakeNsqd.start()
   await using pool = new ProducerPool({ nsqd: [one.address, two.address] })
@@ -32,7 +32,7 @@ void test('publishes wait for the first nsqd to come up', async () => {
   assert.deepEqual(fake.commands, ['PUB t early'])
 })
 
-void test('a publish fails over when its nsqd goes, and the nsqd is used again when it is back', async () => {
+void test('a publish fails over when its nsqd goes down, and the nsqd is used again after it restarts', async () => {
   const one = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name === 'PUB') session.destroy()
@@ -54,7 +54,7 @@ void test('a publish fails over when its nsqd goes, and the nsqd is used again w
   assert.equal(again.commands.length, 1)
 })
 
-void test('a refusal that may be retried is tried elsewhere, another is not', async () => {
+void test('a retryable error is retried on another nsqd, and other errors are not', async () => {
   await using full = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name !== 'PUB') return false
@@ -83,7 +83,7 @@ void test('without retryUnknown a lost publish is reported', async () => {
   await assert.rejects(pool.publish('t', 'x'), { code: 'ERR_OUTCOME_UNKNOWN' })
 })
 
-void test('with no nsqd at all publishes fail after their time, or when closed', async () => {
+void test('without any nsqd, publishes fail on timeout or on close', async () => {
   const gone = await FakeNsqd.start()
   await gone.close()
   const pool = new ProducerPool({ nsqd: gone.address, queueTimeoutMs: 60, ...QUICK })
@@ -97,7 +97,7 @@ void test('with no nsqd at all publishes fail after their time, or when closed',
   assert.throws(() => new ProducerPool({}), { code: 'ERR_OPTION' })
 })
 
-void test('follows the nsqd that nsqlookupd knows', async () => {
+void test('follows the node list of nsqlookupd', async () => {
   await using one = await FakeNsqd.start()
   await using two = await FakeNsqd.start()
   await using lookupd = await FakeLookupd.start([one.port])

@@ -7,7 +7,7 @@ import { FakeNsqd, type FakeOptions } from '../support/fake-nsqd.ts'
 
 const QUICK = { reconnectMinMs: 5, reconnectMaxMs: 20 }
 
-/** A fake that answers publishes only when told. */
+/** A fake nsqd that acknowledges publishes only on demand. */
 function silent(more: FakeOptions = {}): Promise<FakeNsqd> {
   return FakeNsqd.start({ ...more, onCommand: (command) => command.name.endsWith('PUB') })
 }
@@ -39,7 +39,7 @@ void test('publishes one, many and deferred, pipelined and in order', async () =
   assert.equal(producer.stats.pendingBytes, 0)
 })
 
-void test('what nsqd would refuse is refused before anything is sent', async () => {
+void test('invalid arguments are rejected before anything is sent', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({
     nsqd: fake.address,
@@ -102,7 +102,7 @@ void test('bad options are reported all at once', () => {
   assert.throws(() => new Producer({ nsqd: 'host' }), { code: 'ERR_ADDRESS' })
 })
 
-void test('a lost connection settles what was sent and keeps what was not', async () => {
+void test('a lost connection settles the sent publishes and keeps the unsent ones', async () => {
   await using fake = await silent()
   await using producer = new Producer({ nsqd: fake.address, ...QUICK })
   const settled: number[] = []
@@ -118,7 +118,7 @@ void test('a lost connection settles what was sent and keeps what was not', asyn
   assert.equal(codes.indexOf('ERR_OUTCOME_UNKNOWN'), ok)
   assert.equal(codes.filter((code) => code === 'ERR_OUTCOME_UNKNOWN').length, 1_000 - ok)
   assert.equal(settled.length, 1_000)
-  // It comes back by itself, and what is published meanwhile waits.
+  // It reconnects by itself, and publishes wait in the meantime.
   const later = producer.publish('t', 'later')
   await fake.until(() => fake.sessions.length === 2, 'a second connection')
   await fake.until(() => fake.last.commands.length === 1, 'the waiting publish')
@@ -126,7 +126,7 @@ void test('a lost connection settles what was sent and keeps what was not', asyn
   await later
 })
 
-void test('what was sent after a refused publish goes out again', async () => {
+void test('publishes sent after a refused one are sent again', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (session.isClosed || command.bodies[0]?.toString() !== 'bad') return false
@@ -142,7 +142,7 @@ void test('what was sent after a refused publish goes out again', async () => {
   assert.deepEqual(fake.last.commands, ['PUB t b', 'PUB t c'])
 })
 
-void test('publishes wait for nsqd to come up, up to their time and number', async () => {
+void test('publishes wait for nsqd to come up, within the queue timeout and size', async () => {
   const gone = await FakeNsqd.start()
   const { port } = gone
   await gone.close()
@@ -179,7 +179,7 @@ void test('without an offline queue publishes fail at once', async () => {
   assert.deepEqual(await codesOf([producer.publish('t', 'two')]), ['ERR_NOT_CONNECTED'])
 })
 
-void test('gathers publishes to a topic into MPUBs', async () => {
+void test('batches publishes to a topic into MPUBs', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({ nsqd: fake.address, batchMaxMessages: 3, batchLingerMs: 5 })
   const bodies = ['1', '2', '3', '4']
@@ -191,7 +191,7 @@ void test('gathers publishes to a topic into MPUBs', async () => {
   assert.equal(producer.stats.messagesPublished, 5)
 })
 
-void test('a gathered batch keeps within the body limit and shares its fate', async () => {
+void test('a batch stays within maxBodyBytes, and its publishes share one result', async () => {
   await using fake = await FakeNsqd.start({
     onCommand: (command, session) => {
       if (command.name !== 'MPUB') return false
@@ -212,7 +212,7 @@ void test('a gathered batch keeps within the body limit and shares its fate', as
   assert.deepEqual(codes, ['ERR_SERVER', 'ERR_SERVER', 'ok'])
 })
 
-void test('an abort gives a publish up whether it was sent or not', async () => {
+void test('an abort rejects a publish, whether or not it was sent', async () => {
   await using fake = await silent()
   await using producer = new Producer({ nsqd: fake.address, closeTimeoutMs: 0 })
   const aborter = new AbortController()
@@ -251,7 +251,7 @@ void test('publishes share a signal without a listener each', async () => {
   assert.equal(getEventListeners(signal, 'abort').length, 0)
 })
 
-void test('close waits for answers, then takes no more', async () => {
+void test('close waits for acknowledgements and rejects new publishes', async () => {
   await using fake = await silent()
   const producer = new Producer({ nsqd: fake.address, batchMaxMessages: 10, batchLingerMs: 5_000 })
   const publishing = producer.publish('t', 'gathered')
@@ -267,7 +267,7 @@ void test('close waits for answers, then takes no more', async () => {
   await fake.until(() => fake.last.isClosed, 'the socket closed')
 })
 
-void test('close rejects what is not answered in time', async () => {
+void test('close rejects publishes that are not acknowledged in time', async () => {
   await using fake = await silent()
   const producer = new Producer({ nsqd: fake.address, closeTimeoutMs: 20 })
   const publishing = codesOf([producer.publish('t', 'one')])
@@ -276,7 +276,7 @@ void test('close rejects what is not answered in time', async () => {
   assert.deepEqual(await publishing, ['ERR_OUTCOME_UNKNOWN'])
 })
 
-void test('a server that answers unasked or never is left', async () => {
+void test('an unsolicited or missing response closes the connection', async () => {
   await using fake = await silent()
   await using producer = new Producer({
     nsqd: fake.address,
@@ -295,7 +295,7 @@ void test('a server that answers unasked or never is left', async () => {
   })
 })
 
-void test('a turn of publishes leaves in one write', async () => {
+void test('the publishes of one event loop turn are sent in one write', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({ nsqd: fake.address })
   await producer.connect()

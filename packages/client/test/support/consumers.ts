@@ -3,7 +3,7 @@ import type { ConsumerOptions } from '../../src/consumer/consumer-options.ts'
 import type { FakeNsqd } from './fake-nsqd.ts'
 
 export const QUICK = { reconnectMinMs: 5, reconnectMaxMs: 20, maxBackoffMs: 0 }
-/** An answer to IDENTIFY like tsq's. */
+/** An IDENTIFY response like tsq's. */
 export const WITH_FLAGS = { identify: { requeue_flags: true } }
 
 export function consumerOf(fake: FakeNsqd, given: Partial<ConsumerOptions> = {}): Consumer {

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server } from 'node:http'
 export class FakeLookupd implements AsyncDisposable {
   /** Addresses on 127.0.0.1, by port. */
   ports: number[] = []
-  /** Answered instead of a list, where set. */
+  /** If set, returned instead of the list. */
   answer: { status: number; text: string } | undefined
   isSilent = false
   readonly requests: IncomingMessage[] = []

@@ -1,4 +1,4 @@
-// An nsqd in this process for tests, which set its answers and read the commands that it received.
+// A fake nsqd in this process. Tests set its responses and read the commands that it received.
 
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
@@ -25,11 +25,11 @@ export interface FakeCommand {
 }
 
 export interface FakeOptions {
-  /** Added to the answer to IDENTIFY. */
+  /** Added to the IDENTIFY response. */
   readonly identify?: object
   /** Features granted when asked for. */
   readonly grants?: { tls?: boolean; deflate?: boolean; snappy?: boolean }
-  /** Returns true when it has answered the command itself. */
+  /** Returns true if it has handled the command itself. */
   readonly onCommand?: (command: FakeCommand, session: FakeSession) => boolean | undefined
   readonly listen?: { path: string } | { port: number; host?: string }
 }
@@ -177,7 +177,7 @@ export class FakeSession {
     this.#socket.destroy()
   }
 
-  /** Reads no more, so that the peer's writes pile up. */
+  /** Stops reading, so that the peer's writes back up. */
   pause(): void {
     this.#socket.pause()
   }

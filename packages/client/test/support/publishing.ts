@@ -78,9 +78,9 @@ export class Node implements AsyncDisposable {
   }
 }
 
-/** A key that belongs to `home` while all nodes are up. */
-export function keyOf(home: Node, all: readonly Node[], prefix = 'key'): string {
-  for (let i = 0; ; i++) if (homeOf(`${prefix}-${i}`, all) === home) return `${prefix}-${i}`
+/** A key that belongs to `owner` while all nodes are up. */
+export function keyOf(owner: Node, all: readonly Node[], prefix = 'key'): string {
+  for (let i = 0; ; i++) if (homeOf(`${prefix}-${i}`, all) === owner) return `${prefix}-${i}`
 }
 
 export function connectedCount(pool: ProducerPool): number {

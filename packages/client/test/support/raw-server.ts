@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 
-/** A server that answers the first bytes of each connection with bytes, and closes it. */
+/** A server that responds to the first bytes of each connection with fixed bytes, and closes it. */
 export class RawServer implements AsyncDisposable {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()

@@ -12,7 +12,7 @@ function reading(maxFrameBytes = 1_000_000): { reader: FrameReader; frames: [num
   return { reader, frames }
 }
 
-void test('reads the same frames however the bytes are cut', () => {
+void test('reads the same frames however the bytes are split', () => {
   const frame = fc.tuple(fc.integer({ min: 0, max: 2 }), fc.uint8Array({ maxLength: 300 }))
   const cuts = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 40 })
   fc.assert(
@@ -47,7 +47,7 @@ void test('reads frames byte by byte, and one of many chunks', () => {
   ])
 })
 
-void test('sizes that cannot be true are refused before anything is kept', () => {
+void test('invalid frame sizes are refused before anything is buffered', () => {
   for (const size of [3, 0, -1, 1_001]) {
     const bytes = Buffer.alloc(4)
     bytes.writeInt32BE(size)
@@ -58,7 +58,7 @@ void test('sizes that cannot be true are refused before anything is kept', () =>
   }
 })
 
-void test('a stopped reader keeps what it does not read', () => {
+void test('a stopped reader keeps the unread bytes', () => {
   const bytes = Buffer.concat([
     encodeFrame(0, 'first'),
     encodeFrame(0, 'second'),

@@ -5,7 +5,7 @@ import { crc32c, SnappyDecoder, SnappyEncoder } from '@tsq/protocol'
 import { compressBlock, uncompressBlock } from '../../src/transport/snappy-block.ts'
 import { loadCodec, plainCodec } from '../../src/transport/snappy-codec.ts'
 
-/** Bytes that repeat here and there, as real ones do. */
+/** Partly repetitive bytes, like real data. */
 const repetitive = fc
   .array(
     fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 40 }), fc.integer({ min: 1, max: 60 })),
@@ -17,13 +17,13 @@ const repetitive = fc
     Buffer.concat(runs.flatMap(([run, times]) => Array.from({ length: times }, () => run))),
   )
 
-void test('CRC-32C has the values of its catalogue', () => {
+void test('CRC-32C matches the reference values', () => {
   assert.equal(crc32c(Buffer.from('123456789')), 0xe3069283)
   assert.equal(crc32c(Buffer.alloc(32)), 0x8a9136aa)
   assert.equal(crc32c(Buffer.alloc(32, 0xff)), 0x62a8ab43)
 })
 
-void test('blocks come back as they were', () => {
+void test('blocks round-trip', () => {
   fc.assert(
     fc.property(repetitive, (bytes) => {
       const plain = bytes.subarray(0, 65_536)
@@ -36,7 +36,7 @@ void test('blocks come back as they were', () => {
   assert.ok(uncompressBlock(compressBlock(long)).equals(long))
 })
 
-void test('a block of every element kind is restored', () => {
+void test('a block with every element type is decompressed', () => {
   // "abcd", a copy with a 1-byte offset (4 long), a 2-byte (4) and a 4-byte (4) one
   const block = Buffer.from([
     16,
@@ -59,7 +59,7 @@ void test('a block of every element kind is restored', () => {
   assert.equal(uncompressBlock(block).toString(), 'abcdabcdabcdabcd')
 })
 
-void test('damaged blocks throw and never read or write outside', () => {
+void test('damaged blocks throw and never access memory out of bounds', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       try {
@@ -72,7 +72,7 @@ void test('damaged blocks throw and never read or write outside', () => {
   )
 })
 
-void test('streams pass between plain code and the snappy package', async () => {
+void test('the JavaScript codec and the snappy package interoperate', async () => {
   const native = await loadCodec()
   assert.notEqual(native, plainCodec, 'the snappy package is installed here')
   fc.assert(

@@ -6,7 +6,7 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
 ]
 
 /**
- * For the end of an error about `text`: names a character that word processors and web pages substitute for an ASCII
+ * A suffix for an error about `text` that names a character that word processors and web pages substitute for an ASCII
  * one, as in ` (it contains curly quotes; …)`. Empty if there is none.
  */
 export function typographyHint(text: string): string {

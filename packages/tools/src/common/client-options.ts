@@ -11,7 +11,7 @@ import { FatalError } from './fatal-error.ts'
 type Shared = Omit<Pick<ConsumerOptions, keyof ConsumerOptions & keyof ProducerOptions>, 'nsqd'>
 type ConsumerOnly = Omit<ConsumerOptions, keyof Shared | 'nsqd' | 'lookupd' | 'topic' | 'channel'>
 
-/** The options given, in the client's own terms. */
+/** The given options, converted to the client library's. */
 export interface ClientOptions {
   readonly connection: Shared
   /** Has no effect on a producer. */
@@ -91,7 +91,7 @@ function text(doc: string, apply: Apply<string>): Key {
 const connection = (part: Shared): Part => ({ connection: part })
 const consumer = (part: ConsumerOnly): Part => ({ consumer: part })
 const nothing = (): Part => ({})
-const INSTEAD = 'ignored: tsq distributes RDY differently'
+const IGNORED = 'ignored: tsq distributes RDY differently'
 
 /** Every key, in the order of the reference page. */
 export const clientKeys: Readonly<Record<string, Key>> = {
@@ -221,9 +221,9 @@ export const clientKeys: Readonly<Record<string, Key>> = {
   backoff_multiplier: duration('base backoff duration (1s)', { min: 0, max: HOUR_MS }, (ms) =>
     consumer({ backoffMultiplierMs: ms }),
   ),
-  low_rdy_idle_timeout: duration(INSTEAD, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),
-  low_rdy_timeout: duration(INSTEAD, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),
-  rdy_redistribute_interval: duration(INSTEAD, { min: 1, max: 5_000 }, nothing),
+  low_rdy_idle_timeout: duration(IGNORED, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),
+  low_rdy_timeout: duration(IGNORED, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),
+  rdy_redistribute_interval: duration(IGNORED, { min: 1, max: 5_000 }, nothing),
   skip_lookupd_authorization: boolean(
     'despite its name: whether auth_secret is sent to nsqlookupd (true)',
     (lookupdAuthorization) => consumer({ lookupdAuthorization }),
@@ -291,7 +291,7 @@ export function connectionOptionsOf(given: ClientOptions): Shared {
   }
   if (given.wantsTls !== true) return given.connection
   const { cert, key, ...tls } = given.tls
-  // As in go-nsq, a certificate counts only when both parts are given.
+  // As in go-nsq, the certificate is used only when both it and its key are given.
   const isPair = cert !== undefined && key !== undefined
   return { ...given.connection, tls: { ...tls, ...(isPair ? { cert, key } : {}) } }
 }

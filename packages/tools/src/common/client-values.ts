@@ -1,4 +1,4 @@
-// Reads the values of client options like go-nsq, with its error texts.
+// Parses the values of client options like go-nsq, with its error texts.
 
 import { OptionValueError, parseGoFloat } from '@tsq/daemon'
 import { parseBoolean as readBoolean, parseDuration as readDuration } from '@tsq/protocol'

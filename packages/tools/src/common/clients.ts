@@ -1,4 +1,4 @@
-// Makes consumers and producers from a tool's flags.
+// Creates consumers and producers from a tool's flags.
 
 import {
   ArgumentError,
@@ -17,9 +17,9 @@ import { libraryLogger, logLine } from './go-log.ts'
 import { userAgent } from './identity.ts'
 import type { SourceOptions } from './sources.ts'
 
-/** The most a frame can hold. nsqd decides which sizes it accepts. */
+/** Effectively no limit: nsqd decides which sizes it accepts. */
 const ANY_SIZE_BYTES = 0x4000_0000
-/** Shorter than the limit on the whole stop, so that messages in hand are requeued before the process ends. */
+/** Shorter than the shutdown timeout, so that messages in flight are requeued before the process exits. */
 const CLOSE_TIMEOUT_MS = 25_000
 
 interface Subject {
@@ -32,7 +32,7 @@ interface Subject {
  * Makes a consumer that is not connected yet.
  *
  * @param overrides take precedence over `--consumer-opt`, which takes precedence over `defaults`.
- * @throws {FatalError} `invalid topic name`, `missing port`, and whatever else is wrong.
+ * @throws {FatalError} for invalid options, such as `invalid topic name` or `missing port`.
  */
 export function makeConsumer(
   { program, topic, channel }: Subject,
@@ -66,8 +66,8 @@ export function makeConsumer(
 }
 
 /**
- * Runs a consumer and waits for the first attempt at every nsqd given directly. Connections lost later are opened
- * again; an nsqlookupd that can't be reached is logged and asked again.
+ * Runs a consumer and waits for the first connection attempt to every nsqd given directly. Connections lost later are
+ * reopened; an unreachable nsqlookupd is logged and polled again.
  *
  * @throws {FatalError} when one of those attempts fails: `dial tcp host:4150: connect: connection refused`.
  */
@@ -127,7 +127,7 @@ export function makeProducer(
   }
 }
 
-/** What is wrong with names and addresses, as NSQ words it. */
+/** Converts an error about a name or address to NSQ's wording. */
 function asFatal(error: unknown): Error {
   if (error instanceof FatalError) return error
   if (!(error instanceof ArgumentError)) {

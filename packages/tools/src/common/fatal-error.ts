@@ -6,7 +6,7 @@ export class FatalError extends Error {
   readonly code = 'ERR_FATAL'
 }
 
-/** A connection's failure as Go words it, because scripts look for `connection refused`. */
+/** A connection error in Go's wording, because scripts match on `connection refused`. */
 export function connectProblem(address: string, error: unknown): string {
   if (error instanceof ConnectionError) {
     if (error.code === 'ERR_CONNECT_TIMEOUT') return `dial tcp ${address}: i/o timeout`

@@ -16,8 +16,8 @@ export function logLine(text: string): void {
 let instances = 0
 
 /**
- * The log of a consumer or producer: `… INF    1 [topic/channel] subscribed at host:4150`. The number tells the
- * consumers and producers of one process apart. Debug lines are left out.
+ * The logger of a consumer or producer: `… INF    1 [topic/channel] subscribed at host:4150`. The number identifies the
+ * client within the process. Debug lines are omitted.
  *
  * @param subject `topic/channel` of a consumer; a producer has none.
  */

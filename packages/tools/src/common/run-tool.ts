@@ -21,52 +21,52 @@ export interface ToolContext {
   readonly positional: readonly string[]
   /** The work is done: closes the tool as a signal would; exit code 0. */
   readonly end: () => void
-  /** The tool can't go on: prints why as one line, and the process ends at once with exit code 1. */
+  /** A fatal error: prints it as one line and exits immediately with code 1. */
   readonly fail: (error: unknown) => never
   /** The same without printing anything, for a tool that has logged the reason itself. */
   readonly exit: (code: number) => never
 }
 
-interface ToolFrame<T extends OptionTable, R extends Running> extends Pick<
+interface ToolSpec<T extends OptionTable, R extends Running> extends Pick<
   SignalHandlers<R>,
   'onHangup'
 > {
   /** The command's name, such as `nsq_tail`. */
   readonly program: string
   readonly table: T
-  /** The words after the command's name. */
+  /** The arguments after the command's name. */
   readonly argv: readonly string[]
-  /** Whether there is a `--version`; there is unless told otherwise. */
+  /** Whether the tool has `--version`; true by default. */
   readonly hasVersion?: boolean
   /** Returns the first problem with the values, which ends the process with exit code 1. */
   readonly check: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
   /** The same, but checked even before `--version`. */
   readonly checkFirst?: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
-  /** Completes the values before signals are handled, so that Ctrl-C interrupts it. What is thrown ends the process. */
+  /** Completes the values. Runs before signal handlers are installed, so Ctrl-C interrupts it. An error is fatal. */
   readonly prepare?: (values: OptionsOf<T>, positional: readonly string[]) => Promise<OptionsOf<T>>
-  /** Starts it. What is thrown ends the process with exit code 1. */
+  /** Starts the tool. An error ends the process with exit code 1. */
   readonly start: (values: OptionsOf<T>, context: ToolContext) => Promise<R>
 }
 
-/** Runs a tool for the life of the process. */
+/** Runs a tool until the process exits. */
 export async function runTool<T extends OptionTable, R extends Running>(
-  frame: ToolFrame<T, R>,
+  spec: ToolSpec<T, R>,
 ): Promise<void> {
-  const { program, table, argv, hasVersion = true } = frame
+  const { program, table, argv, hasVersion = true } = spec
   const builtIn = { config: false, version: hasVersion }
   const resolution = resolveOptions(table, { program, argv, builtIn })
   if (resolution.kind === 'version' || resolution.kind === 'options') {
-    refuse(frame.checkFirst?.(resolution.values, resolution.positional))
+    refuse(spec.checkFirst?.(resolution.values, resolution.positional))
   }
   if (resolution.kind !== 'options') {
     return exitWithoutStart(resolution, versionText(program), logLine)
   }
   const { values, warnings, positional } = resolution
   for (const warning of warnings) logLine(warning)
-  refuse(frame.check(values, positional))
-  const prepared = (await frame.prepare?.(values, positional).catch(fail)) ?? values
-  await runForLife({ ...frame, lastWords: lastWordsOf(program) }, (end) =>
-    frame.start(prepared, { positional, end, fail, exit }),
+  refuse(spec.check(values, positional))
+  const prepared = (await spec.prepare?.(values, positional).catch(fail)) ?? values
+  await runForLife({ ...spec, lastWords: lastWordsOf(program) }, (end) =>
+    spec.start(prepared, { positional, end, fail, exit }),
   )
 }
 

@@ -1,4 +1,4 @@
-// `--since`: a new channel begins in the past.
+// `--since`: starts a new channel in the past.
 
 import { type Consumer, NotSupportedError } from '@tsq/client'
 import { custom, OptionValueError } from '@tsq/daemon'
@@ -13,7 +13,7 @@ export interface Since {
   readonly at: Date
 }
 
-/** Reads a span before `now`, such as `7d` or `1h30m`, or a date and time. @throws {OptionValueError} */
+/** Parses a duration before `now`, such as `7d` or `1h30m`, or a date and time. @throws {OptionValueError} */
 export function parseSince(text: string, now = Date.now()): Since {
   const agoMs = parseDuration(text)
   // For compatibility, a date alone means midnight UTC in this option.
@@ -39,7 +39,7 @@ export function sinceOption(group: string) {
   })
 }
 
-/** Calls `fail` when the consumer finds an nsqd that can't begin in the past, so that nothing is left out unnoticed. */
+/** Calls `fail` if an nsqd does not support replay, so that messages are not skipped silently. */
 export function failWithoutReplay(consumer: Consumer, fail: (error: FatalError) => void): void {
   consumer.on('error', (error) => {
     if (!(error instanceof NotSupportedError)) return

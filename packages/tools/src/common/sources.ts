@@ -1,4 +1,4 @@
-// The flags that say where messages come from. Every consuming tool has them.
+// The source flags, shared by every consuming tool.
 
 import { addressList, integer } from '@tsq/daemon'
 import type { OptionsOf } from '@tsq/daemon'

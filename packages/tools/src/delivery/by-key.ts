@@ -3,23 +3,23 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ConnectionError, OutcomeUnknownError } from '@tsq/client'
 import { homeOf } from '@tsq/protocol'
 
-import { inRounds, NotDelivered } from './delivery.ts'
-import type { Outlets } from './outlets.ts'
+import { withRetries, NotDelivered } from './delivery.ts'
+import type { Destinations } from './destinations.ts'
 
 const PROBE_INTERVAL_MS = 1_000
 
-/** The nsqd behind an outlet. */
-export interface Destination {
+/** The nsqd behind a destination. */
+export interface NsqdNode {
   readonly address: string
   /** Resolves at once if it is connected. */
   connect(): Promise<void>
 }
 
 interface ByKeySettings<M> {
-  readonly outlets: Outlets<M>
-  /** In the order of the outlets. */
-  readonly destinations: readonly Destination[]
-  /** How often a message is tried again, after a wait, before it is requeued. */
+  readonly destinations: Destinations<M>
+  /** In the same order as `destinations`. */
+  readonly nodes: readonly NsqdNode[]
+  /** Number of retries, with back-off, before a message is requeued. */
   readonly retries: number
 }
 
@@ -29,50 +29,50 @@ interface ByKeySettings<M> {
  */
 export class ByKey<M> {
   readonly #settings: ByKeySettings<M>
-  #reachable: readonly Destination[]
+  #reachable: readonly NsqdNode[]
 
   constructor(settings: ByKeySettings<M>) {
     this.#settings = settings
-    this.#reachable = settings.destinations
+    this.#reachable = settings.nodes
   }
 
   /** @throws {NotDelivered} when the message should be requeued. */
   deliver(message: M, key: string, stop: AbortSignal): Promise<void> {
-    return inRounds(this.#settings.retries, stop, () => this.#send(message, key, stop))
+    return withRetries(this.#settings.retries, stop, () => this.#send(message, key, stop))
   }
 
   async #send(message: M, key: string, stop: AbortSignal): Promise<void> {
-    const { outlets, destinations } = this.#settings
+    const { destinations, nodes } = this.#settings
     let cause: Error | undefined
     // Enough to pass every unreachable destination, and to reconnect once.
-    for (let left = destinations.length + 1; left > 0; left--) {
-      const home = homeOf(key, this.#reachable)
-      if (home === undefined) break
+    for (let left = nodes.length + 1; left > 0; left--) {
+      const owner = homeOf(key, this.#reachable)
+      if (owner === undefined) break
       try {
-        await outlets.send(destinations.indexOf(home), message)
+        await destinations.send(nodes.indexOf(owner), message)
         return
       } catch (error) {
         cause = error as Error
         if (!(error instanceof ConnectionError || error instanceof OutcomeUnknownError)) break
         if (stop.aborted) break
-        if (await isUnreachable(home)) void this.#skipUntilBack(home, stop)
+        if (await isUnreachable(owner)) void this.#skipUntilBack(owner, stop)
       }
     }
     throw new NotDelivered(cause?.message ?? 'no destination is reachable', false, cause)
   }
 
-  /** Probes without a message, which the later ones of its key would overtake. */
-  async #skipUntilBack(destination: Destination, stop: AbortSignal): Promise<void> {
-    if (!this.#reachable.includes(destination)) return
-    this.#reachable = this.#reachable.filter((one) => one !== destination)
+  /** Probes without a message, because later messages of the same key would overtake it. */
+  async #skipUntilBack(node: NsqdNode, stop: AbortSignal): Promise<void> {
+    if (!this.#reachable.includes(node)) return
+    this.#reachable = this.#reachable.filter((one) => one !== node)
     do await sleep(PROBE_INTERVAL_MS, undefined, { ref: false })
-    while (!stop.aborted && (await isUnreachable(destination)))
-    this.#reachable = [...this.#reachable, destination]
+    while (!stop.aborted && (await isUnreachable(node)))
+    this.#reachable = [...this.#reachable, node]
   }
 }
 
-function isUnreachable(destination: Destination): Promise<boolean> {
-  return destination.connect().then(
+function isUnreachable(node: NsqdNode): Promise<boolean> {
+  return node.connect().then(
     () => false,
     (error: unknown) => error instanceof ConnectionError,
   )

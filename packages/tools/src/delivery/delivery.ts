@@ -1,46 +1,46 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const FIRST_WAIT_MS = 250
-const LONGEST_WAIT_MS = 10_000
+const MAX_WAIT_MS = 10_000
 
-/** How a message is sent to its outlets. */
+/** A strategy for sending a message to its destinations. */
 export interface Delivery<M> {
   /**
    * Resolves once the message is delivered.
    *
-   * @param id the same each time the message comes from its nsqd.
-   * @param stop ends waits between attempts; requests under way continue.
+   * @param id the same for every redelivery of the message.
+   * @param stop aborts the waits between attempts; requests in progress continue.
    * @throws {NotDelivered} when the message should be requeued.
    */
   deliver(message: M, id: string, stop: AbortSignal): Promise<void>
 }
 
-/** The message did not reach every outlet that it has to. */
+/** The message did not reach every required destination. */
 export class NotDelivered extends Error {
   override readonly name = 'NotDelivered'
   readonly code = 'ERR_NOT_DELIVERED'
-  /** Whether some outlets took it. Then there is no reason to take fewer messages from nsqd. */
-  readonly isPartly: boolean
+  /** Whether some destinations accepted it, in which case the consumer need not back off. */
+  readonly isPartial: boolean
 
-  constructor(text: string, isPartly: boolean, cause?: unknown) {
+  constructor(text: string, isPartial: boolean, cause?: unknown) {
     super(text, { cause })
-    this.isPartly = isPartly
+    this.isPartial = isPartial
   }
 }
 
 /**
- * Runs rounds of attempts with growing waits between them.
+ * Runs `attempt`, and retries it with exponential back-off.
  *
- * @throws the last round's error.
+ * @throws the error of the last attempt.
  */
-export async function inRounds(
+export async function withRetries(
   retries: number,
   stop: AbortSignal,
-  round: () => Promise<void>,
+  attempt: () => Promise<void>,
 ): Promise<void> {
   for (let failures = 0; ; failures++) {
     try {
-      await round()
+      await attempt()
       return
     } catch (error) {
       if (failures >= retries || stop.aborted) throw error
@@ -54,7 +54,7 @@ export async function inRounds(
  * Doubles with each failure. Half of it is random, so that messages that failed together are not retried together.
  */
 export function retryWaitMs(failures: number, random = Math.random): number {
-  const fullMs = Math.min(FIRST_WAIT_MS * 2 ** failures, LONGEST_WAIT_MS)
+  const fullMs = Math.min(FIRST_WAIT_MS * 2 ** failures, MAX_WAIT_MS)
   return fullMs / 2 + (fullMs / 2) * random()
 }
 
@@ -62,6 +62,6 @@ async function waitUnless(stop: AbortSignal, delayMs: number): Promise<void> {
   try {
     await sleep(delayMs, undefined, { signal: stop })
   } catch {
-    // Told to stop.
+    // Aborted.
   }
 }

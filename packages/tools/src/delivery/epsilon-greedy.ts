@@ -1,10 +1,10 @@
-// Mostly picks fast destinations. Tries the others now and then, less often as time goes on.
+// Prefers fast destinations, and explores the others with a probability that decays over time.
 
 import { HostPool } from './host-pool.ts'
 import type { Pool, PoolSettings } from './pool.ts'
 
 const FIRST_EXPLORATION = 0.3
-const LEAST_EXPLORATION = 0.01
+const MIN_EXPLORATION = 0.01
 const EXPLORATION_DECAY = 0.9
 const BUCKETS = 120
 const BUCKET_MS = 2_500
@@ -66,7 +66,7 @@ export class EpsilonGreedy implements Pool {
 
   pick(isOpen: (index: number) => boolean): number | undefined {
     if (this.#random() < this.#exploration) {
-      this.#exploration = Math.max(this.#exploration * EXPLORATION_DECAY, LEAST_EXPLORATION)
+      this.#exploration = Math.max(this.#exploration * EXPLORATION_DECAY, MIN_EXPLORATION)
       return this.#hosts.pick(isOpen)
     }
     return this.#pickFast(isOpen) ?? this.#hosts.pick(isOpen)

@@ -1,10 +1,10 @@
 const FIRST_PAUSE_MS = 30_000
-const LONGEST_PAUSE_MS = 900_000
+const MAX_PAUSE_MS = 900_000
 
-/** Whether a destination answers, and when a dead one may be tried again. */
+/** Whether a destination is alive, and when a dead one may be retried. */
 export class Health {
   #pauseMs = 0
-  #triedAgainAtMs = 0
+  #retryAtMs = 0
 
   get isDead(): boolean {
     return this.#pauseMs > 0
@@ -16,9 +16,9 @@ export class Health {
    */
   take(nowMs: number): boolean {
     if (!this.isDead) return true
-    if (nowMs < this.#triedAgainAtMs) return false
-    this.#pauseMs = Math.min(this.#pauseMs * 2, LONGEST_PAUSE_MS)
-    this.#triedAgainAtMs = nowMs + this.#pauseMs
+    if (nowMs < this.#retryAtMs) return false
+    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS)
+    this.#retryAtMs = nowMs + this.#pauseMs
     return true
   }
 
@@ -30,6 +30,6 @@ export class Health {
   fail(nowMs: number): void {
     if (this.isDead) return
     this.#pauseMs = FIRST_PAUSE_MS
-    this.#triedAgainAtMs = nowMs + FIRST_PAUSE_MS
+    this.#retryAtMs = nowMs + FIRST_PAUSE_MS
   }
 }

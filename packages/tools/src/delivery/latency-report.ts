@@ -1,8 +1,8 @@
-// The lines of --status-every: how long the last requests took.
+// The latency reports of --status-every.
 
-const FEWEST_FOR_PERCENTILES = 100
+const MIN_FOR_PERCENTILES = 100
 
-/** Logs a line for every `every` requests, when the next one is done. */
+/** Logs one line per `every` requests, when the request after them completes. */
 class LatencyReport {
   readonly #label: string
   readonly #log: (text: string) => void
@@ -14,8 +14,8 @@ class LatencyReport {
     this.#label = label
     this.#log = log
     this.#tookMs = new Float64Array(every)
-    if (every < FEWEST_FOR_PERCENTILES) {
-      const advice = `use more than ${FEWEST_FOR_PERCENTILES} status values for accurate percentiles`
+    if (every < MIN_FOR_PERCENTILES) {
+      const advice = `use more than ${MIN_FOR_PERCENTILES} status values for accurate percentiles`
       log(`Warning: ${advice} (configured with ${every})`)
     }
   }
@@ -46,7 +46,7 @@ function at(sorted: Float64Array, percent: number): number {
   return sorted[Math.min(index, sorted.length - 1)] ?? 0
 }
 
-/** One report over all outlets and, if there are several, one for each. Does nothing when `every` is 0. */
+/** One report over all destinations and, if there are several, one for each. Does nothing when `every` is 0. */
 export class LatencyReports {
   readonly #aggregate: LatencyReport | undefined
   readonly #each: readonly LatencyReport[]

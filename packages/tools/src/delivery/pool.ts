@@ -1,4 +1,4 @@
-// How a destination is chosen for a message. Destinations are known by their index on the command line.
+// Load balancing. Destinations are identified by their index on the command line.
 
 /** Chooses which of several destinations gets the next message. */
 export interface Pool {
@@ -10,13 +10,13 @@ export interface Pool {
 
 export interface PoolSettings {
   readonly size: number
-  /** Milliseconds that only go forward. */
+  /** A monotonic clock, in milliseconds. */
   readonly now?: () => number
   /** From 0 up to but not including 1. */
   readonly random?: () => number
 }
 
-/** Takes each in turn, whatever happened to earlier messages. Starts with the second, like NSQ. */
+/** Picks each destination in turn, regardless of failures. Starts with the second, like NSQ. */
 export class RoundRobin implements Pool {
   readonly #size: number
   #counter = 0

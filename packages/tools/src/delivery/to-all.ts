@@ -1,95 +1,99 @@
-import { inRounds, NotDelivered, type Delivery } from './delivery.ts'
+import { withRetries, NotDelivered, type Delivery } from './delivery.ts'
 import { Health } from './health.ts'
-import type { Outlets } from './outlets.ts'
+import type { Destinations } from './destinations.ts'
 
-/** How many messages are remembered that only some outlets have taken. */
-const MOST_REMEMBERED = 100_000
-/** A full outlet counts as slow once one of its requests takes longer than this. */
+/** How many partially delivered messages are remembered. */
+const MAX_REMEMBERED = 100_000
+/** A full destination counts as slow once one of its requests takes longer than this. */
 const SLOW_MS = 1_000
 
 interface ToAllSettings<M> {
-  readonly outlets: Outlets<M>
-  /**
-   * How often the outlets that have not taken a message are tried again, after a wait, before the message is
-   * requeued.
-   */
+  readonly destinations: Destinations<M>
+  /** Number of retries, with back-off, for the destinations that failed, before the message is requeued. */
   readonly retries: number
   readonly slowMs?: number
-  /** Milliseconds that only go forward. */
+  /** A monotonic clock, in milliseconds. */
   readonly now?: () => number
 }
 
-/** The outlets that still have to get a message, and those of them that it is being sent to. */
-interface Debt {
-  readonly owed: Set<number>
+/** The destinations that have not accepted a message yet, and those among them with a request in progress. */
+interface PendingDelivery {
+  readonly remaining: Set<number>
   readonly running: Set<number>
 }
 
 /**
- * Sends each message to every outlet, to all at the same time. When it comes back from nsqd, only those that have
- * not taken it get it again. An outlet that is dead or slow is skipped, so that the others continue; its messages
- * come back later.
+ * Sends each message to all destinations concurrently. On redelivery, only those that have not accepted it get it
+ * again. A dead or slow destination is skipped so that the others continue; its messages are requeued.
  */
 export class ToAll<M> implements Delivery<M> {
-  readonly #outlets: Outlets<M>
+  readonly #destinations: Destinations<M>
   readonly #retries: number
   readonly #slowMs: number
   readonly #now: () => number
   readonly #health: readonly Health[]
-  /** In the order they were added. A message that is dropped here goes to all outlets again. */
-  readonly #debts = new Map<string, Debt>()
+  /** In insertion order. An evicted message is sent to all destinations again. */
+  readonly #partial = new Map<string, PendingDelivery>()
 
-  constructor({ outlets, retries, slowMs = SLOW_MS, now = defaultNow }: ToAllSettings<M>) {
-    this.#outlets = outlets
+  constructor({ destinations, retries, slowMs = SLOW_MS, now = defaultNow }: ToAllSettings<M>) {
+    this.#destinations = destinations
     this.#retries = retries
     this.#slowMs = slowMs
     this.#now = now
-    this.#health = Array.from({ length: outlets.size }, () => new Health())
+    this.#health = Array.from({ length: destinations.size }, () => new Health())
   }
 
   async deliver(message: M, id: string, stop: AbortSignal): Promise<void> {
-    const debt = this.#debts.get(id) ?? { owed: new Set(this.#health.keys()), running: new Set() }
-    this.#debts.delete(id)
+    const pending = this.#partial.get(id) ?? {
+      remaining: new Set(this.#health.keys()),
+      running: new Set(),
+    }
+    this.#partial.delete(id)
     try {
-      await inRounds(this.#retries, stop, () => this.#sendOwed(debt, message))
+      await withRetries(this.#retries, stop, () => this.#sendRemaining(pending, message))
     } catch (error) {
-      this.#remember(id, debt)
+      this.#remember(id, pending)
       throw error
     }
   }
 
-  async #sendOwed(debt: Debt, message: M): Promise<void> {
+  async #sendRemaining(pending: PendingDelivery, message: M): Promise<void> {
     const errors: string[] = []
-    const sending = [...debt.owed]
-      .filter((index) => !debt.running.has(index) && this.#isOpen(index))
-      .map((index) => this.#sendOne(index, debt, message, errors))
-    await this.#settledOrStuck(Promise.all(sending), debt)
-    if (debt.owed.size === 0) return
+    const sending = [...pending.remaining]
+      .filter((index) => !pending.running.has(index) && this.#isOpen(index))
+      .map((index) => this.#sendOne(index, pending, message, errors))
+    await this.#settledOrStuck(Promise.all(sending), pending)
+    if (pending.remaining.size === 0) return
     const reason = errors.length > 0 ? errors.join('; ') : 'skipped a failing endpoint'
-    throw new NotDelivered(reason, debt.owed.size < this.#health.length)
+    throw new NotDelivered(reason, pending.remaining.size < this.#health.length)
   }
 
-  /** Never rejects. The result counts even if nobody waits for it any more. */
-  async #sendOne(index: number, debt: Debt, message: M, errors: string[]): Promise<void> {
-    debt.running.add(index)
+  /** Never rejects. The result is recorded even if the caller has stopped waiting. */
+  async #sendOne(
+    index: number,
+    pending: PendingDelivery,
+    message: M,
+    errors: string[],
+  ): Promise<void> {
+    pending.running.add(index)
     try {
-      await this.#outlets.send(index, message)
-      debt.owed.delete(index)
+      await this.#destinations.send(index, message)
+      pending.remaining.delete(index)
       this.#health[index]?.revive()
     } catch (error) {
       this.#health[index]?.fail(this.#now())
       errors.push(error instanceof Error ? error.message : String(error))
     } finally {
-      debt.running.delete(index)
+      pending.running.delete(index)
     }
   }
 
-  /** Stops waiting when the remaining outlets have their full share of requests under way. */
-  async #settledOrStuck(settled: Promise<unknown>, { running }: Debt): Promise<void> {
+  /** Stops waiting when the remaining destinations have used their share of the concurrent requests. */
+  async #settledOrStuck(settled: Promise<unknown>, { running }: PendingDelivery): Promise<void> {
     let timer: NodeJS.Timeout | undefined
     const stuck = new Promise<void>((resolve) => {
       timer = setInterval(() => {
-        if ([...running].every((index) => this.#outlets.isFull(index))) resolve()
+        if ([...running].every((index) => this.#destinations.isFull(index))) resolve()
       }, this.#slowMs)
     })
     await Promise.race([settled, stuck])
@@ -98,18 +102,18 @@ export class ToAll<M> implements Delivery<M> {
 
   #isOpen(index: number): boolean {
     const nowMs = this.#now()
-    const isSlow = this.#outlets.oldestMs(index, nowMs) > this.#slowMs
-    if (isSlow && this.#outlets.isFull(index)) return false
-    // If all of them are dead, no outlet is held up by waiting.
+    const isSlow = this.#destinations.oldestMs(index, nowMs) > this.#slowMs
+    if (isSlow && this.#destinations.isFull(index)) return false
+    // If all of them are dead, no destination is held up by waiting.
     if (this.#health.every(({ isDead }) => isDead)) return true
     return this.#health[index]?.take(nowMs) ?? false
   }
 
-  #remember(id: string, debt: Debt): void {
-    this.#debts.set(id, debt)
-    if (this.#debts.size <= MOST_REMEMBERED) return
-    for (const oldest of this.#debts.keys()) {
-      this.#debts.delete(oldest)
+  #remember(id: string, pending: PendingDelivery): void {
+    this.#partial.set(id, pending)
+    if (this.#partial.size <= MAX_REMEMBERED) return
+    for (const oldest of this.#partial.keys()) {
+      this.#partial.delete(oldest)
       break
     }
   }

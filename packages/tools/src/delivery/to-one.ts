@@ -1,28 +1,28 @@
-import { inRounds, NotDelivered, type Delivery } from './delivery.ts'
-import type { Outlets } from './outlets.ts'
+import { withRetries, NotDelivered, type Delivery } from './delivery.ts'
+import type { Destinations } from './destinations.ts'
 import type { Pool } from './pool.ts'
 
 interface ToOneSettings<M> {
-  readonly outlets: Outlets<M>
+  readonly destinations: Destinations<M>
   readonly pool: Pool
-  /** How often all outlets are tried again, after a wait, before a message is requeued. */
+  /** Number of retries of all destinations, with back-off, before a message is requeued. */
   readonly retries: number
 }
 
-/** Sends each message to one outlet: the pool's choice, or if that fails each of the others in turn. */
+/** Sends each message to one destination: the pool's choice, or if that fails each of the others in turn. */
 export class ToOne<M> implements Delivery<M> {
-  readonly #outlets: Outlets<M>
+  readonly #destinations: Destinations<M>
   readonly #pool: Pool
   readonly #retries: number
 
-  constructor({ outlets, pool, retries }: ToOneSettings<M>) {
-    this.#outlets = outlets
+  constructor({ destinations, pool, retries }: ToOneSettings<M>) {
+    this.#destinations = destinations
     this.#pool = pool
     this.#retries = retries
   }
 
   deliver(message: M, _id: string, stop: AbortSignal): Promise<void> {
-    return inRounds(this.#retries, stop, () => this.#tryEach(message))
+    return withRetries(this.#retries, stop, () => this.#tryEach(message))
   }
 
   async #tryEach(message: M): Promise<void> {
@@ -36,7 +36,7 @@ export class ToOne<M> implements Delivery<M> {
       }
       tried.add(index)
       try {
-        const tookMs = await this.#outlets.send(index, message)
+        const tookMs = await this.#destinations.send(index, message)
         this.#pool.succeeded(index, tookMs)
         return
       } catch (error) {
@@ -46,10 +46,10 @@ export class ToOne<M> implements Delivery<M> {
     }
   }
 
-  /** Skips outlets that have their full share of requests, unless there is no other. */
+  /** Skips destinations that have their full share of requests, unless there is no other. */
   #pick(tried: ReadonlySet<number>): number | undefined {
     const isUntried = (index: number): boolean => !tried.has(index)
-    const isFree = (index: number): boolean => isUntried(index) && !this.#outlets.isFull(index)
+    const isFree = (index: number): boolean => isUntried(index) && !this.#destinations.isFull(index)
     return this.#pool.pick(isFree) ?? this.#pool.pick(isUntried)
   }
 }

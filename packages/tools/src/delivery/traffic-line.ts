@@ -2,12 +2,12 @@ import { StatusLine } from '@tsq/daemon'
 
 const EVERY_MS = 500
 
-/** The progress so far, on the terminal if there is one: `12,345 sent  250/s  3 failed  17 in hand`. */
+/** A progress line, shown only on a terminal: `12,345 sent  250/s  3 failed  17 in flight`. */
 export class TrafficLine {
   readonly #line: StatusLine
   readonly #timer: NodeJS.Timeout | undefined
   readonly #verb: string
-  readonly #inHand: () => number
+  readonly #inFlight: () => number
   #done = 0
   #failed = 0
   #shownDone = 0
@@ -15,12 +15,12 @@ export class TrafficLine {
 
   /**
    * @param verb what is done to messages: `sent`, `printed`.
-   * @param inHand how many messages are delivered and unanswered.
+   * @param inFlight returns the number of messages in flight.
    */
-  constructor(verb: string, inHand: () => number, stream: NodeJS.WriteStream = process.stderr) {
+  constructor(verb: string, inFlight: () => number, stream: NodeJS.WriteStream = process.stderr) {
     this.#line = new StatusLine(stream)
     this.#verb = verb
-    this.#inHand = inHand
+    this.#inFlight = inFlight
     this.#timer = stream.isTTY ? setInterval(() => this.#show(), EVERY_MS).unref() : undefined
   }
 
@@ -44,7 +44,7 @@ export class TrafficLine {
     this.#shownAtMs = nowMs
     const parts = [`${grouped(this.#done)} ${this.#verb}`, `${grouped(Math.round(rate))}/s`]
     if (this.#failed > 0) parts.push(`${grouped(this.#failed)} failed`)
-    parts.push(`${grouped(this.#inHand())} in flight`)
+    parts.push(`${grouped(this.#inFlight())} in flight`)
     this.#line.show(parts.join('  '))
   }
 }

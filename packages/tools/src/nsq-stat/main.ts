@@ -5,7 +5,7 @@ import { watchChannel } from './nsq-stat.ts'
 import { type NsqStatOptions, nsqStatOptions, nsqStatProblem } from './options.ts'
 import { JsonOutput, LiveOutput, type Output, PlainOutput } from './outputs.ts'
 
-/** `nsq_stat`: prints what a channel does. */
+/** `nsq_stat`: prints a channel's statistics periodically. */
 export function main(argv: readonly string[]): Promise<void> {
   return runTool({
     program: 'nsq_stat',
@@ -14,7 +14,7 @@ export function main(argv: readonly string[]): Promise<void> {
     check: nsqStatProblem,
     onHangup: 'stop',
     start: (values, { end, fail, exit }) => {
-      // The reader is gone, like `head` after its last line.
+      // The reader has closed the pipe, as `head` does after its last line.
       process.stdout.on('error', () => exit(1))
       watchChannel(values, outputFor(values)).then(end, fail)
       return Promise.resolve({ close: () => Promise.resolve() })

@@ -1,4 +1,4 @@
-// Looks at a channel at intervals, on every nsqd that has its topic, and prints its figures.
+// Polls a channel on every nsqd that has its topic, and prints its statistics.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -6,14 +6,14 @@ import { type ChannelStats, ClusterInfo, mergeChannels, readNsqdSecret } from '@
 import { MAX_TIMER_MS } from '@tsq/daemon'
 
 import { FatalError } from '../common/fatal-error.ts'
-import { figuresOf, figuresOfNodes } from './figures.ts'
+import { metricsOf, metricsOfNodes } from './metrics.ts'
 import type { NsqStatOptions } from './options.ts'
 import type { Output } from './outputs.ts'
 
 /**
  * Runs until `--count` rows are printed.
  *
- * @throws {FatalError} as soon as one server does not answer as it should.
+ * @throws {FatalError} as soon as a request to any server fails.
  */
 export async function watchChannel(values: NsqStatOptions, output: Output): Promise<void> {
   const { intervalMs, count = Infinity } = values
@@ -29,10 +29,10 @@ export async function watchChannel(values: NsqStatOptions, output: Output): Prom
     for (let round = 0; round <= count; round++) {
       if (round > 0) await sleep(Math.min(intervalMs, MAX_TIMER_MS))
       output.header(round)
-      const now = await lookAt(cluster, values)
+      const now = await poll(cluster, values)
       if (before !== undefined) {
-        const nodes = figuresOfNodes(before, now, intervalMs)
-        output.row(figuresOf(before, now, intervalMs), nodes)
+        const nodes = metricsOfNodes(before, now, intervalMs)
+        output.row(metricsOf(before, now, intervalMs), nodes)
       }
       before = now
     }
@@ -41,7 +41,7 @@ export async function watchChannel(values: NsqStatOptions, output: Output): Prom
   }
 }
 
-async function lookAt(
+async function poll(
   cluster: ClusterInfo,
   { topic, channel }: NsqStatOptions,
 ): Promise<ChannelStats> {
@@ -55,7 +55,7 @@ async function lookAt(
   )
 }
 
-/** Accepts only complete answers, since sums without one of the servers would mislead. @throws {FatalError} */
+/** Rejects partial results, since totals without one of the servers would mislead. @throws {FatalError} */
 async function complete<T>(
   what: string,
   asked: Promise<{ readonly value: T; readonly warnings: readonly string[] }>,

@@ -12,7 +12,7 @@ import {
 
 import { addressProblem } from '../common/sources.ts'
 
-const MOST_ROWS = 0x7fff_ffff
+const MAX_ROWS = 0x7fff_ffff
 
 export const nsqStatOptions = defineOptions({
   topic: text({ flag: 'topic', default: '', doc: 'topic to monitor' }),
@@ -80,6 +80,6 @@ function hasScheme(address: string): boolean {
 function parseCount(given: string): number {
   if (!/^[+-]?\d+$/.test(given)) throw new OptionValueError('parse error')
   const count = Number(given)
-  if (Math.abs(count) > MOST_ROWS) throw new OptionValueError('value out of range')
+  if (Math.abs(count) > MAX_ROWS) throw new OptionValueError('value out of range')
   return count
 }

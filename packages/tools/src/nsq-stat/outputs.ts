@@ -1,17 +1,17 @@
 import { coloured, type Painter, plain } from '@tsq/daemon/command'
 
-import type { Figures } from './figures.ts'
+import type { Metrics } from './metrics.ts'
 import { HEADER, jsonLine, row } from './table.ts'
 
 const HEADER_EVERY = 25
 /** Lines of the live table that aren't nodes: title, header, total. */
 const FRAME_LINES = 5
 
-/** Prints the figures of each look. */
+/** Prints the metrics of each poll. */
 export interface Output {
-  /** Called before each look; prints a header before the first and after every 25th. */
+  /** Called before each poll; prints a header before the first and after every 25th. */
   header(round: number): void
-  row(total: Figures, nodes: readonly Figures[]): void
+  row(total: Metrics, nodes: readonly Metrics[]): void
 }
 
 /** Lines as NSQ's nsq_stat prints them. */
@@ -26,12 +26,12 @@ export class PlainOutput implements Output {
     if (round % HEADER_EVERY === 0) this.#write(`${HEADER.join('\n')}\n`)
   }
 
-  row(total: Figures): void {
+  row(total: Metrics): void {
     this.#write(`${row(total)}\n`)
   }
 }
 
-/** One JSON object a line. */
+/** One JSON object per line. */
 export class JsonOutput implements Output {
   readonly #write: (text: string) => void
   readonly #now: () => Date
@@ -43,7 +43,7 @@ export class JsonOutput implements Output {
 
   header(): void {}
 
-  row(total: Figures, nodes: readonly Figures[]): void {
+  row(total: Metrics, nodes: readonly Metrics[]): void {
     this.#write(`${jsonLine(this.#now(), total, nodes)}\n`)
   }
 }
@@ -74,19 +74,19 @@ export class LiveOutput implements Output {
     if (round === 0) this.#draw([this.#titleLine(false), this.#paint('waiting for data …', 'dim')])
   }
 
-  row(total: Figures, nodes: readonly Figures[]): void {
+  row(total: Metrics, nodes: readonly Metrics[]): void {
     const room = Math.max(0, this.#terminal.rows - FRAME_LINES)
     const shown = nodes.length > room ? nodes.slice(0, Math.max(0, room - 1)) : nodes
     const names = [...shown.map(({ now }) => now.node), 'total']
     const width = Math.max(...names.map((name) => name.length))
-    const line = (name: string, figures: Figures): string =>
-      `${name.padEnd(width)}  ${row(figures, this.#paint)}`
+    const line = (name: string, metrics: Metrics): string =>
+      `${name.padEnd(width)}  ${row(metrics, this.#paint)}`
     const indent = ' '.repeat(width + 2)
     const hidden = nodes.length - shown.length
     this.#draw([
       this.#titleLine(total.now.paused),
       ...HEADER.map((text) => this.#paint(`${indent}${text}`, 'dim')),
-      ...shown.map((figures) => line(figures.now.node, figures)),
+      ...shown.map((metrics) => line(metrics.now.node, metrics)),
       ...(hidden > 0 ? [this.#paint(`and ${hidden} more`, 'dim')] : []),
       line('total', total),
     ])

@@ -2,7 +2,7 @@
 
 import { type Colour, type Painter, plain } from '@tsq/daemon/command'
 
-import type { Figures } from './figures.ts'
+import type { Metrics } from './metrics.ts'
 
 export const HEADER = [
   '------rate------+----------------depth----------------+--------------metadata---------------',
@@ -15,9 +15,9 @@ interface Column {
   readonly width: number
   /** Printed before the column, next to a space. */
   readonly bar?: string
-  readonly value: (figures: Figures) => number
+  readonly value: (metrics: Metrics) => number
   /** The column's colour on a terminal, if it has one. */
-  readonly paint?: (figures: Figures) => Colour | undefined
+  readonly paint?: (metrics: Metrics) => Colour | undefined
 }
 
 const columns: readonly Column[] = [
@@ -51,36 +51,36 @@ const columns: readonly Column[] = [
   },
 ]
 
-/** Waiting messages are a problem when they grow. */
-function paintDepth({ now, ingress, egress }: Figures): Colour | undefined {
+/** A backlog is yellow, or red while it grows. */
+function paintDepth({ now, ingress, egress }: Metrics): Colour | undefined {
   if (now.depth === 0) return undefined
   return ingress > egress ? 'red' : 'yellow'
 }
 
-/** One line of figures, under {@link HEADER}. */
-export function row(figures: Figures, paint: Painter = plain): string {
+/** One line of metrics, under {@link HEADER}. */
+export function row(metrics: Metrics, paint: Painter = plain): string {
   return columns
     .map((column, index) => {
-      const text = String(column.value(figures)).padStart(column.width)
-      const painted = paint(text, column.paint?.(figures))
+      const text = String(column.value(metrics)).padStart(column.width)
+      const painted = paint(text, column.paint?.(metrics))
       return `${index === 0 ? '' : `${column.bar ?? ''} `}${painted}`
     })
     .join('')
 }
 
 /** One line of JSON, with the names of nsqd's own statistics. */
-export function jsonLine(time: Date, total: Figures, nodes: readonly Figures[]): string {
+export function jsonLine(time: Date, total: Metrics, nodes: readonly Metrics[]): string {
   const { topic_name: topic, channel_name: channel } = total.now
   return JSON.stringify({
     time: time.toISOString(),
     topic,
     channel,
     ...jsonOf(total),
-    nodes: nodes.map((figures) => ({ node: figures.now.node, ...jsonOf(figures) })),
+    nodes: nodes.map((metrics) => ({ node: metrics.now.node, ...jsonOf(metrics) })),
   })
 }
 
-function jsonOf({ ingress, egress, now }: Figures) {
+function jsonOf({ ingress, egress, now }: Metrics) {
   return {
     ingress,
     egress,

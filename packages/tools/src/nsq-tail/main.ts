@@ -8,8 +8,8 @@ import { type Confirm, guardBacklog } from './backlog.ts'
 import { NsqTail } from './nsq-tail.ts'
 import { formatProblem, type NsqTailOptions, nsqTailOptions, nsqTailProblem } from './options.ts'
 
-const NEAREST_NSQD = '127.0.0.1:4150'
-const NEAREST_NSQD_HTTP = '127.0.0.1:4151'
+const LOCAL_NSQD = '127.0.0.1:4150'
+const LOCAL_NSQD_HTTP = '127.0.0.1:4151'
 
 /** `nsq_tail`: prints the messages of topics. */
 export function main(argv: readonly string[]): Promise<void> {
@@ -23,9 +23,9 @@ export function main(argv: readonly string[]): Promise<void> {
 }
 
 /**
- * `tsq tail <topic>...`: like nsq_tail, but topics can also be named without a flag. It consumes from every nsqd
- * that nsqlookupd knows, whether or not the topic exists there, so that it doesn't miss the first message. By
- * default it asks the nsqlookupd of this machine, or if there is none connects to its nsqd.
+ * `tsq tail <topic>...`: like nsq_tail, but topics can also be positional arguments. It consumes from every nsqd that
+ * nsqlookupd knows, whether or not the topic exists there, so that it doesn't miss the first message. By default it
+ * queries the local nsqlookupd or, if there is none, connects to the local nsqd.
  */
 export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void> {
   return runTool({
@@ -43,10 +43,10 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
       return problem ?? formatProblem(values)
     },
     prepare: (values, words) =>
-      withAddresses(withShared(withWords(values, words)), confirm).catch((cause: Error) => {
+      withAddresses(withEnvironment(withTopics(values, words)), confirm).catch((cause: Error) => {
         throw new FatalError(cause.message, { cause })
       }),
-    // It exits by itself only when its reader is gone, which is a success in every tsq command.
+    // It calls `exit` only when its output pipe is closed, which every tsq command treats as success.
     start: (values, context) => startHere(values, { ...context, exit: () => context.exit(0) }),
   })
 }
@@ -61,12 +61,12 @@ async function startHere(values: NsqTailOptions, context: ToolContext): Promise<
   }
 }
 
-function withWords(values: NsqTailOptions, words: readonly string[]): NsqTailOptions {
+function withTopics(values: NsqTailOptions, words: readonly string[]): NsqTailOptions {
   return { ...values, topics: [...values.topics, ...words] }
 }
 
-/** Applies the variables that the other tsq commands share, so that all of them reach the same cluster. */
-function withShared(values: NsqTailOptions): NsqTailOptions {
+/** Applies the environment variables shared by the tsq commands, so that all of them reach the same cluster. */
+function withEnvironment(values: NsqTailOptions): NsqTailOptions {
   const nsqdSecretFile = values.nsqdSecretFile || (process.env['TSQ_CLI_NSQD_SECRET_FILE'] ?? '')
   const hasAddress = values.nsqdTcpAddresses.length + values.lookupdHttpAddresses.length > 0
   if (hasAddress) return { ...values, nsqdSecretFile }
@@ -86,9 +86,9 @@ async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<
   if (lookupds.length === 0) {
     const near = await nearestDirectory()
     if (near === undefined) {
-      logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${NEAREST_NSQD}`)
-      await guardBacklog(values, { nsqd: NEAREST_NSQD_HTTP }, confirm)
-      return { ...values, nsqdTcpAddresses: [NEAREST_NSQD] }
+      logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${LOCAL_NSQD}`)
+      await guardBacklog(values, { nsqd: LOCAL_NSQD_HTTP }, confirm)
+      return { ...values, nsqdTcpAddresses: [LOCAL_NSQD] }
     }
     lookupds = [near]
   }

@@ -21,7 +21,7 @@ export class NsqTail {
   readonly #count: number
   readonly #isJson: boolean
   readonly #context: Pick<ToolContext, 'end' | 'fail' | 'exit'>
-  /** Messages that will not be printed. Returned before the consumers close, they would come straight back. */
+  /** Messages that will not be printed. They are requeued only on close, or they would be redelivered immediately. */
   readonly #surplus: Message[] = []
   /** Why the output cannot be written any more. */
   #failure: Error | undefined
@@ -62,7 +62,7 @@ export class NsqTail {
       makeConsumer(
         { program: PROGRAM, topic, channel },
         values,
-        // Messages are shown however often they were tried elsewhere.
+        // Messages are printed regardless of their number of attempts.
         {
           maxAttempts: 0,
           headers: values.isJson,
@@ -73,16 +73,16 @@ export class NsqTail {
       ),
     )
     // On a terminal the messages themselves show the progress.
-    this.#line = stdout.isTTY ? undefined : new TrafficLine('printed', () => this.#inHand())
+    this.#line = stdout.isTTY ? undefined : new TrafficLine('printed', () => this.#inFlight())
   }
 
-  /** Finishes the messages being printed and returns the rest. */
+  /** Finishes the messages being printed and requeues the rest. */
   async close(): Promise<void> {
     await this.#closeConsumers()
     this.#line?.stop()
     const failure = this.#failure
     if (failure === undefined) return
-    // The reader is gone, like `head` after its last line. That needs no message.
+    // The reader has closed the pipe, as `head` does after its last line. Exit silently.
     if ('code' in failure && failure.code === 'EPIPE') this.#context.exit(1)
     this.#context.fail(failure)
   }
@@ -107,7 +107,7 @@ export class NsqTail {
       if (!(await this.#print(consumer.topic, message))) return
       printed++
       const left = this.#count - printed
-      // Before FIN, so that nsqd sends no other in its place.
+      // Lower RDY before the FIN, so that nsqd does not send another message.
       if (left < this.#maxInFlight) consumer.setMaxInFlight(left)
       message.finish()
       if (left === 0) this.#context.end()
@@ -129,7 +129,7 @@ export class NsqTail {
     }
   }
 
-  #inHand(): number {
+  #inFlight(): number {
     return this.#consumers.reduce((sum, { stats }) => sum + stats.messagesInFlight, 0)
   }
 }

@@ -25,13 +25,13 @@ interface ArchiveFileSettings {
 }
 
 /**
- * Writes message bodies, one a line. They are collected in a block; each block is compressed by itself and written
- * at once, so that the file is valid between two writes. One call at a time: wait for each before the next.
+ * Writes message bodies, one per line. They are collected in a block; each block is compressed separately and written
+ * in one call, so the file is valid between writes. Calls must not overlap.
  */
 export class ArchiveFile {
   readonly path: string
   readonly openedAtMs: number
-  /** The length before compression, including what was there at the start and what is not written yet. */
+  /** The uncompressed length, including the initial content and unwritten bytes. */
   bytes: number
   readonly #handle: FileHandle
   readonly #compression: Compression
@@ -102,7 +102,7 @@ export class ArchiveFile {
     }
   }
 
-  /** Closes it without writing what is left: the disk has failed, and nothing of it was finished. */
+  /** Closes it without flushing, after a disk failure. None of the unsynced messages was finished. */
   async abandon(): Promise<void> {
     await this.#handle.close().catch(() => undefined)
   }

@@ -1,4 +1,4 @@
-// Creates archive files and moves finished ones to their place. Never overwrites an existing file.
+// Creates archive files and moves finished ones to the output directory. Never overwrites an existing file.
 
 import { constants, type FileHandle, link, mkdir, open, stat, unlink } from 'node:fs/promises'
 import path from 'node:path'
@@ -13,13 +13,13 @@ import { withRevision } from './file-name.ts'
 const FOLDER_MODE = 0o770
 const FILE_MODE = 0o666
 const LF = 0x0a
-/** If so many names are taken, something else is wrong. */
+/** Bounds the search for a free file name. */
 const MAX_REVISIONS = 1_000_000
 
 interface ArchiveFolderSettings {
   readonly workDir: string
   readonly outputDir: string
-  /** Whether an existing file is skipped instead of continued; always true with compression. */
+  /** Whether an existing file is skipped instead of appended to; always true with compression. */
   readonly isExclusive: boolean
   /** Files larger than this are skipped; 0 for no limit. */
   readonly rotateSize: number
@@ -71,7 +71,7 @@ export class ArchiveFolder {
     throw new Error(`no free revision of ${path.join(workDir, name)}`)
   }
 
-  /** Syncs and closes a file, and moves it to its place. */
+  /** Syncs and closes a file, and moves it to the output directory. */
   async finish({ file, name, revision }: OpenArchive): Promise<void> {
     await file.close()
     if (!this.#hasWorkDir) return
@@ -128,7 +128,7 @@ export class ArchiveFolder {
     } catch (error) {
       if (!isExclusive || codeOf(error) !== 'EEXIST') throw error
     }
-    // Not even an empty file is continued: another process may just have created it.
+    // Even an empty file is skipped: another process may just have created it.
     logger.warn(`${subject}working file already exists: ${target}`)
     return undefined
   }
@@ -146,7 +146,7 @@ export class ArchiveFolder {
     }
     let bytes = size
     if (compression === 'none' && size > 0 && (await lastByte(handle, size)) !== LF) {
-      // A process that was killed has left half a line. Its message was never finished, so it comes again in full.
+      // A killed process left a partial line. Its message was never finished, so it is redelivered.
       logger.warn(`${subject}${target} ends with an incomplete line; appending a newline`)
       await handle.write('\n')
       bytes += 1
@@ -167,7 +167,7 @@ async function lastByte(handle: FileHandle, size: number): Promise<number | unde
   return bytesRead === 1 ? buffer[0] : undefined
 }
 
-/** Makes a folder and its parents so that they survive a crash of the machine. */
+/** Creates a folder and its parents durably. */
 async function makeFolder(folder: string): Promise<void> {
   const missing: string[] = []
   for (let at = folder; !(await exists(at)); at = path.dirname(at)) missing.unshift(at)
@@ -179,7 +179,7 @@ async function makeFolder(folder: string): Promise<void> {
   }
 }
 
-/** Makes the names in a folder survive a crash of the machine, if its file system can. */
+/** Syncs a folder's entries to disk, if the file system supports it. */
 async function syncFolder(folder: string): Promise<void> {
   const handle = await open(folder, 'r')
   try {
@@ -191,7 +191,7 @@ async function syncFolder(folder: string): Promise<void> {
   }
 }
 
-/** Gives a file a second name. @returns false when that name is taken. */
+/** Creates a hard link. @returns false if the target exists. */
 async function linkNew(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to)

@@ -1,11 +1,10 @@
-// Compresses data in complete pieces. Written one after the other they form a file that every gunzip and unzstd can
-// read.
+// Compresses data in self-contained pieces. Concatenated, they form a valid file for gunzip and unzstd.
 
 import zlib from 'node:zlib'
 
 export type Compression = 'none' | 'gzip' | 'zstd'
 
-/** The ending of file names. */
+/** File name extensions. */
 export const EXTENSIONS: Readonly<Record<Compression, string>> = {
   none: '',
   gzip: '.gz',

@@ -1,4 +1,4 @@
-// Asks repeatedly which topics exist.
+// Topic discovery.
 
 import { ClusterInfo, UpstreamError } from '@tsq/clusterinfo'
 import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
@@ -15,7 +15,7 @@ interface DiscoverySettings {
   readonly onTopics: (topics: readonly string[]) => void
 }
 
-/** Asks every nsqlookupd for its topics, at once and then at an interval. */
+/** Polls every nsqlookupd for its topics, immediately and then at an interval. */
 export class Discovery {
   readonly #settings: DiscoverySettings
   readonly #cluster: ClusterInfo
@@ -46,7 +46,7 @@ export class Discovery {
     try {
       const { value: topics, warnings } = await this.#cluster.topics()
       if (this.#isClosed) return
-      // The answers received are enough: topics are only ever added.
+      // A partial result is fine: topics are only ever added.
       for (const warning of warnings) logger.error(`could not retrieve topic list: ${warning}`)
       onTopics(topics)
     } catch (error) {
@@ -58,13 +58,13 @@ export class Discovery {
   }
 }
 
-/** Consumers accept any URL. @throws {FatalError} for an address that is no URL and has no port. */
+/** Consumers accept any URL. @throws {FatalError} for an address that is not a URL and has no port. */
 export function checkPort(address: string): void {
   if (!/^https?:\/\//.test(address) && !/:\d+\/*$/.test(address))
     throw new FatalError('missing port')
 }
 
-/** The address to ask for topics. @throws {FatalError} for anything but `host:port` and `http://host:port`. */
+/** The address to query for topics. @throws {FatalError} for anything but `host:port` and `http://host:port`. */
 export function hostAndPort(address: string): string {
   const bare = address.replace(/^http:\/\//, '').replace(/\/+$/, '')
   if (/^https:|[/?]/.test(bare)) {

@@ -16,8 +16,8 @@ export function formatDatetime(format: string, date: Date): string {
 const REV = '<REV>'
 
 /**
- * Makes the file names of one topic. `<DATETIME>` becomes the current time, `<REV>` a number that keeps names
- * apart.
+ * Generates the file names of one topic. `<DATETIME>` becomes the current time, and `<REV>` a number that makes names
+ * unique.
  */
 export class FileNames {
   /** Only `<DATETIME>` and `<REV>` are still to be filled in. */

@@ -2,7 +2,7 @@ import { runTool } from '../common/run-tool.ts'
 import { NsqToFile } from './nsq-to-file.ts'
 import { firstProblem, nsqToFileOptions, nsqToFileProblem } from './options.ts'
 
-/** Runs nsq_to_file for the life of the process, with the words that follow its name. */
+/** `nsq_to_file`: archives topics to files. */
 export function main(argv: readonly string[]): Promise<void> {
   return runTool({
     program: 'nsq_to_file',

@@ -17,7 +17,7 @@ export class NsqToFile {
   readonly #archivers = new Map<string, TopicArchiver>()
   readonly #discovery: Discovery | undefined
   /** Keeps the process alive when no topic could be started. */
-  readonly #life: NodeJS.Timeout
+  readonly #keepAlive: NodeJS.Timeout
   readonly #context: Pick<ToolContext, 'end' | 'exit'>
   #hasFailed = false
 
@@ -36,7 +36,7 @@ export class NsqToFile {
     this.#isWanted = topicFilter(options.topicPattern)
     // A bad address is wrong for all topics, so it is checked before any of them.
     for (const address of options.lookupdHttpAddresses) checkPort(address)
-    this.#life = setInterval(() => undefined, MAX_TIMER_MS)
+    this.#keepAlive = setInterval(() => undefined, MAX_TIMER_MS)
     if (options.topics.length > 0) {
       this.#addTopics(options.topics)
       return
@@ -58,7 +58,7 @@ export class NsqToFile {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#life)
+    clearInterval(this.#keepAlive)
     this.#discovery?.close()
     await Promise.all([...this.#archivers.values()].map((archiver) => archiver.close()))
     if (this.#hasFailed) this.#context.exit(1)
@@ -77,7 +77,7 @@ export class NsqToFile {
         this.#archivers.set(topic, archiver)
         archiver.start()
       } catch (error) {
-        // The other topics continue. A topic found through nsqlookupd is tried again after the next look.
+        // The other topics continue. A discovered topic is retried after the next poll.
         const reason = error instanceof Error ? error.message : String(error)
         this.#logger.error(`couldn't create logger for new topic ${topic}: ${reason}`)
       }
@@ -91,7 +91,7 @@ export class NsqToFile {
     const logger = this.#logger
     const subject = `[${topic}/${channel}] `
     const names = new FileNames(topic, options)
-    // An archive drops nothing: by default a message is tried for ever.
+    // An archive must not drop messages, so attempts are unlimited by default.
     const consumer = makeConsumer(
       { program: 'nsq_to_file', topic, channel },
       options,

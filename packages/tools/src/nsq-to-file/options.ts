@@ -132,7 +132,7 @@ export const nsqToFileOptions = defineOptions({
     doc: 'rotate files at this interval; 0 to disable',
   }),
 
-  // A text option, because for NSQ a bad level is a plain error and no flag error.
+  // A text option, because NSQ reports an invalid level as a plain error, not as a flag error.
   logLevel: text({
     flag: 'log-level',
     default: 'info',
@@ -198,7 +198,7 @@ export function compressionOf({ gzip, zstd }: NsqToFileOptions): Compression {
   return zstd ? 'zstd' : 'none'
 }
 
-/** The log level of a word in any case. */
+/** Parses a log level, ignoring case. */
 export function levelOf(word: string): LogLevel | undefined {
   return LOG_LEVELS.find((level) => level === word.toLowerCase())
 }

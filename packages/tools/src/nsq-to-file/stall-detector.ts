@@ -1,9 +1,9 @@
-// Notices that nsqd waits for messages to be finished. An ordered channel sends one message per key, which is far fewer
-// than the RDY count, and nothing in the protocol says so.
+// Detects that nsqd is waiting for messages to be finished. An ordered channel sends one message per key, which can be
+// far fewer than the RDY count, and the protocol does not signal this.
 //
-// A message that arrives long after it was published shows a backlog. With a backlog, nsqd only pauses if it cannot send more.
-// Without that evidence a pause may be just a quiet topic, where frequent syncs would make the batches small. There each
-// pause that is reported must be twice as long as the last.
+// A message that arrives long after it was published indicates a backlog. With a backlog, nsqd pauses only if it cannot
+// send more. Without one, a pause may just be a quiet topic, where frequent syncs would make the batches small, so the
+// threshold doubles after each reported pause.
 
 /** Longer than NSQ's output buffering, and than the usual difference between two clocks. */
 const BACKLOG_AGE_MS = 1_000

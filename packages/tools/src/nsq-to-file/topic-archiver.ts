@@ -1,7 +1,7 @@
 // Hot: one topic, from its consumer to its files.
 //
-// Every event (messages, a stall, the sync interval, HUP, closing) is only noted. One loop then handles them one after the
-// other, so that no two steps use a file at the same time.
+// Events (messages, a stall, the sync interval, SIGHUP, closing) only set flags. A single loop handles them in
+// sequence, so that file operations never overlap.
 
 import type { Message, MessageHandler } from '@tsq/client'
 import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
@@ -73,7 +73,7 @@ export class TopicArchiver {
     })
   }
 
-  /** Starts consuming. An nsqd that can't be reached is tried again and again. */
+  /** Starts consuming. An unreachable nsqd is retried indefinitely. */
   start(): void {
     const { logger, subject, syncIntervalMs } = this.#settings
     this.#consumer.on('error', (error) => {
@@ -100,7 +100,7 @@ export class TopicArchiver {
     this.#wake()
   }
 
-  /** Takes no new messages, syncs and finishes those in hand, and closes the file. Never rejects. */
+  /** Stops receiving, syncs and finishes the messages in flight, and closes the file. Never rejects. */
   close(): Promise<void> {
     return (this.#closed ??= this.#shutDown())
   }
@@ -108,10 +108,10 @@ export class TopicArchiver {
   #wake(): void {
     if (this.#isWorking || this.#hasFailed) return
     this.#isWorking = true
-    this.#work = this.#workOff()
+    this.#work = this.#processEvents()
   }
 
-  async #workOff(): Promise<void> {
+  async #processEvents(): Promise<void> {
     try {
       // Waits for the other messages of the same read, to handle them together.
       await Promise.resolve()
@@ -123,7 +123,7 @@ export class TopicArchiver {
       } while (this.#arrived.length > 0 || this.#isTickDue || this.#isHangupDue || this.#isStalled)
     } catch (error) {
       this.#hasFailed = true
-      // A full disk is not the messages' fault, so they go back without an attempt.
+      // A full disk is not the messages' fault, so they are requeued without counting an attempt.
       void this.#consumer.close()
       for (const message of [...this.#unsynced, ...this.#arrived])
         message.requeue(0, { counts: false })
@@ -141,7 +141,7 @@ export class TopicArchiver {
     for (const message of arrived) {
       const nowMs = Date.now()
       let open = this.#open
-      const isNew = open === undefined || this.#isOver(open, nowMs)
+      const isNew = open === undefined || this.#needsRotation(open, nowMs)
       if (open === undefined || isNew) open = await this.#openNext(nowMs)
       open.file.append(message.body)
       this.#unsynced.push(message)
@@ -155,7 +155,7 @@ export class TopicArchiver {
   async #tick(): Promise<void> {
     this.#isTickDue = false
     const nowMs = Date.now()
-    if (this.#open === undefined || this.#isOver(this.#open, nowMs)) {
+    if (this.#open === undefined || this.#needsRotation(this.#open, nowMs)) {
       if (this.#settings.skipEmptyFiles) await this.#closeOpen()
       else await this.#openNext(nowMs)
     }
@@ -168,8 +168,8 @@ export class TopicArchiver {
     await this.#closeOpen()
   }
 
-  /** Whether the file must be replaced by another one. */
-  #isOver({ file, name }: OpenArchive, nowMs: number): boolean {
+  /** Whether the file must be rotated. */
+  #needsRotation({ file, name }: OpenArchive, nowMs: number): boolean {
     const { rotateIntervalMs, rotateSize } = this.#settings
     if (name !== this.#names.at(nowMs)) return true
     if (rotateIntervalMs > 0 && nowMs - file.openedAtMs > rotateIntervalMs) return true
@@ -208,16 +208,16 @@ export class TopicArchiver {
 
   async #shutDown(): Promise<void> {
     clearInterval(this.#ticks)
-    // 1. Tells nsqd to send no more. From now on each message in hand is synced and finished at once.
+    // 1. Stop delivery. From now on each message in flight is synced and finished immediately.
     this.#isClosing = true
     const closed = this.#consumer.close()
     this.#wake()
     await closed
-    // 2. Waits until the last messages are on disk.
+    // 2. Wait until the last messages are on disk.
     this.#wake()
     await this.#work
     this.#stalls.reset()
-    // 3. Moves the file to its place. After a failure it stays as it is.
+    // 3. Move the file to the output directory. After a failure it is left as it is.
     if (this.#hasFailed) await this.#open?.file.abandon()
     else await this.#closeOpen().catch((error: unknown) => this.#settings.onFatal(error))
   }

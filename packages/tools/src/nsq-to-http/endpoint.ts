@@ -1,20 +1,20 @@
 import type { Message } from '@tsq/client'
 import { maskSecrets } from '@tsq/daemon'
 
-import type { Outlet } from '../delivery/outlets.ts'
+import type { Destination } from '../delivery/destinations.ts'
 import type { HeaderTemplate } from './headers.ts'
-import type { HttpClient } from './http-request.ts'
+import type { EndpointClient } from './endpoint-client.ts'
 import { parsePostUrl, UrlTemplate } from './url-template.ts'
 
 /** Posts message bodies unchanged; any 2xx counts as success. */
-export class PostEndpoint implements Outlet<Message> {
+export class PostEndpoint implements Destination<Message> {
   readonly name: string
   readonly #url: URL
   readonly #headers: HeaderTemplate
-  readonly #client: HttpClient
+  readonly #client: EndpointClient
 
-  /** @throws {Error} about the URL. */
-  constructor(url: string, headers: HeaderTemplate, client: HttpClient) {
+  /** @throws {Error} if the URL is invalid. */
+  constructor(url: string, headers: HeaderTemplate, client: EndpointClient) {
     this.name = maskSecrets(url)
     this.#url = parsePostUrl(url)
     this.#headers = headers
@@ -30,14 +30,14 @@ export class PostEndpoint implements Outlet<Message> {
 }
 
 /** Puts message bodies into a URL; only 200 counts as success. */
-export class GetEndpoint implements Outlet<Message> {
+export class GetEndpoint implements Destination<Message> {
   readonly name: string
   readonly #template: UrlTemplate
   readonly #headers: HeaderTemplate
-  readonly #client: HttpClient
+  readonly #client: EndpointClient
 
-  /** @throws {Error} about the template. */
-  constructor(template: string, headers: HeaderTemplate, client: HttpClient) {
+  /** @throws {Error} if the template is invalid. */
+  constructor(template: string, headers: HeaderTemplate, client: EndpointClient) {
     this.name = maskSecrets(template)
     this.#template = UrlTemplate.parse(template)
     this.#headers = headers

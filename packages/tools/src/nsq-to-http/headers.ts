@@ -18,7 +18,7 @@ export const headerTokens: Readonly<
 const TOKEN = new RegExp(Object.keys(headerTokens).join('|'), 'g')
 
 /** The request sets these itself, whatever `--header` says. */
-const NOT_TO_BE_SET: ReadonlySet<string> = new Set([
+const RESERVED_HEADERS: ReadonlySet<string> = new Set([
   'host',
   'content-length',
   'transfer-encoding',
@@ -35,7 +35,7 @@ export interface Header {
   readonly value: string
 }
 
-/** Reads `Name: value`; undefined for anything else. */
+/** Parses `Name: value`; undefined for anything else. */
 export function parseHeader(text: string): Header | undefined {
   const colon = text.indexOf(':')
   const name = text.slice(0, Math.max(0, colon)).trim()
@@ -56,12 +56,12 @@ export class HeaderTemplate {
   readonly #fixed: Readonly<Record<string, string>>
   readonly #perMessage: readonly Header[]
 
-  /** If a name is given several times, in any case, the last one counts. */
+  /** If a name is repeated, ignoring case, the last value wins. */
   constructor(source: HeaderSource, own: readonly Header[], given: readonly Header[]) {
     const byName = new Map<string, Header>()
     for (const header of [...own, ...given]) {
       const key = header.name.toLowerCase()
-      if (!NOT_TO_BE_SET.has(key)) byName.set(key, header)
+      if (!RESERVED_HEADERS.has(key)) byName.set(key, header)
     }
     const all = [...byName.values()]
     const isFixed = ({ value }: Header): boolean => value.search(TOKEN) < 0

@@ -1,5 +1,5 @@
-// Sends messages as HTTP requests. A message is finished once one endpoint, or all of them, has answered with
-// success. Otherwise it is requeued.
+// Sends messages as HTTP requests. A message is finished once one endpoint, or all of them, has responded with success.
+// Otherwise it is requeued.
 
 import type { Consumer, Message } from '@tsq/client'
 import { readTextFile } from '@tsq/daemon'
@@ -12,14 +12,14 @@ import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { NotDelivered, type Delivery } from '../delivery/delivery.ts'
 import { LatencyReports } from '../delivery/latency-report.ts'
-import { Outlets, type Outlet } from '../delivery/outlets.ts'
+import { Destinations, type Destination } from '../delivery/destinations.ts'
 import { poolOf } from '../delivery/pools.ts'
 import { ToAll } from '../delivery/to-all.ts'
 import { ToOne } from '../delivery/to-one.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
 import { GetEndpoint, PostEndpoint } from './endpoint.ts'
 import { HeaderTemplate, parseHeader, type Header } from './headers.ts'
-import { HttpClient, type HttpClientSettings } from './http-request.ts'
+import { EndpointClient, type EndpointClientSettings } from './endpoint-client.ts'
 import type { NsqToHttpOptions } from './options.ts'
 import { isSampled } from './sample.ts'
 
@@ -27,7 +27,7 @@ const PROGRAM = 'nsq_to_http'
 
 export class NsqToHttp {
   readonly #consumer: Consumer
-  readonly #clients: readonly HttpClient[]
+  readonly #clients: readonly EndpointClient[]
   readonly #delivery: Delivery<Message>
   readonly #line: TrafficLine
   readonly #stop = new AbortController()
@@ -55,19 +55,19 @@ export class NsqToHttp {
     this.#consumer = makeConsumer(
       { program: PROGRAM, topic, channel },
       values,
-      // A message that no endpoint takes stays in its queue, however often it was tried.
+      // A message that no endpoint accepts is retried indefinitely.
       { maxAttempts: 0 },
-      // Trying several endpoints may take longer than nsqd waits.
+      // Trying several endpoints may take longer than the message timeout.
       { concurrency, autoTouch: true },
     )
     this.#line = new TrafficLine('sent', () => this.#consumer.stats.messagesInFlight)
     this.#delivery = this.#makeDelivery(
       values,
-      endpoints.map(({ outlet }) => outlet),
+      endpoints.map(({ destination }) => destination),
     )
   }
 
-  /** Waits for requests under way and requeues the other messages. */
+  /** Waits for requests in progress and requeues the other messages. */
   async close(): Promise<void> {
     this.#stop.abort()
     await this.#consumer.close()
@@ -77,19 +77,19 @@ export class NsqToHttp {
 
   #makeDelivery(
     { mode, statusEvery, concurrency, retries }: NsqToHttpOptions,
-    endpoints: readonly Outlet<Message>[],
+    endpoints: readonly Destination<Message>[],
   ): Delivery<Message> {
     const names = endpoints.map(({ name }) => name)
     const reports = new LatencyReports(names, statusEvery, logLine)
     const logger = libraryLogger()
-    const outlets = new Outlets(endpoints, concurrency, {
+    const destinations = new Destinations(endpoints, concurrency, {
       onSent: (index, tookMs) => reports.add(index, tookMs),
       onFailed: (index, error) => logger.warn(`(${names[index]}) ${error.message}`),
     })
     const pool = poolOf(mode, { size: endpoints.length })
     return pool === undefined
-      ? new ToAll({ outlets, retries })
-      : new ToOne({ outlets, pool, retries })
+      ? new ToAll({ destinations, retries })
+      : new ToOne({ destinations, pool, retries })
   }
 
   async #send(message: Message): Promise<void> {
@@ -98,16 +98,16 @@ export class NsqToHttp {
       this.#line.done()
     } catch (error) {
       this.#line.failed()
-      if (!(error instanceof NotDelivered) || !error.isPartly) throw error
-      // The endpoints that took it shouldn't have to wait for those that did not.
+      if (!(error instanceof NotDelivered) || !error.isPartial) throw error
+      // No back-off, so that failing endpoints do not slow down the healthy ones.
       message.requeue(-1, { backoff: false })
     }
   }
 }
 
 interface Endpoint {
-  readonly outlet: Outlet<Message>
-  readonly client: HttpClient
+  readonly destination: Destination<Message>
+  readonly client: EndpointClient
 }
 
 function endpointsOf(values: NsqToHttpOptions): readonly Endpoint[] {
@@ -120,23 +120,23 @@ function endpointsOf(values: NsqToHttpOptions): readonly Endpoint[] {
   ]
   const given = values.headers.map(parseHeader).filter((header): header is Header => !!header)
   const headers = new HeaderTemplate(values, own, given)
-  const settings: HttpClientSettings = {
+  const settings: EndpointClientSettings = {
     maxSockets: values.concurrency,
     connectTimeoutMs: values.connectTimeoutMs,
     requestTimeoutMs: values.requestTimeoutMs,
     tls: tlsOf(values),
   }
-  // Each has connections of its own, so that none waits for another.
+  // Each endpoint has its own connection pool, so that none blocks another.
   return (isPost ? post : get).map((url) => {
-    const client = new HttpClient(settings)
-    const outlet = isPost
+    const client = new EndpointClient(settings)
+    const destination = isPost
       ? new PostEndpoint(url, headers, client)
       : new GetEndpoint(url, headers, client)
-    return { outlet, client }
+    return { destination, client }
   })
 }
 
-function tlsOf(values: NsqToHttpOptions): HttpClientSettings['tls'] {
+function tlsOf(values: NsqToHttpOptions): EndpointClientSettings['tls'] {
   const { tlsRootCaFile, tlsCert, tlsKey } = values
   return {
     rejectUnauthorized: !values.tlsInsecureSkipVerify,

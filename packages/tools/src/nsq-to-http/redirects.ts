@@ -2,12 +2,12 @@
 //
 // After a POST, 301 and 302 have two meanings: the endpoint has moved and has not seen the body, or it has done the work and
 // points to a result page. Go always continues with a GET, which loses the message in the first case. Here the body goes to
-// the new address, unless that would repeat the work; if the address turns out to take no POST, it gets Go's GET.
+// the new address, unless that would repeat the work; if that address rejects POST, it gets a GET, as in Go.
 
 const MAX_REDIRECTS = 10
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 /** How servers reject a POST to a page: by a CSRF check, for lack of a route, or by its method. */
-const TAKES_NO_POST: ReadonlySet<number> = new Set([403, 404, 405, 501])
+const POST_REJECTED: ReadonlySet<number> = new Set([403, 404, 405, 501])
 /** Headers that are not passed on to another host. */
 const SECRETS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'www-authenticate'])
 
@@ -21,7 +21,7 @@ export interface Request {
 }
 
 /** The status, and the address of a redirect. */
-export interface Answer {
+export interface ResponseHead {
   readonly status: number
   readonly location: string | undefined
 }
@@ -33,11 +33,11 @@ export class Redirects {
   /** Whether the last request was a POST to what may be a result page. */
   #mayBePage = false
 
-  /** Returns undefined if the answer is final. @throws {Error} after too many redirects */
-  follow(request: Request, { status, location }: Answer): Request | undefined {
+  /** Returns undefined if the response is final. @throws {Error} after too many redirects */
+  follow(request: Request, { status, location }: ResponseHead): Request | undefined {
     const mayBePage = this.#mayBePage
     this.#mayBePage = false
-    if (mayBePage && TAKES_NO_POST.has(status)) return withoutBody(request)
+    if (mayBePage && POST_REJECTED.has(status)) return withoutBody(request)
     if (!REDIRECTS.has(status) || location === undefined) return undefined
     if (this.#visited.push(withoutQuery(request.url)) > MAX_REDIRECTS) {
       throw new Error(`stopped after ${MAX_REDIRECTS} redirects`)

@@ -1,6 +1,5 @@
 /**
- * Whether a message belongs to the share that is sent. It depends only on the id, so a message that comes again
- * gets the same result.
+ * Whether a message is in the sample. It depends only on the id, so a redelivery gets the same result.
  *
  * @param share from 0 to 1.
  */

@@ -8,9 +8,9 @@ import { maskSecrets } from '@tsq/daemon'
 const MARK = 'nsq0body0goes0here'
 
 /**
- * Reads the URL of `--post`.
+ * Parses the URL of `--post`.
  *
- * @throws {Error} saying what is wrong with it.
+ * @throws {Error} if it is invalid.
  */
 export function parsePostUrl(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : undefined
@@ -30,7 +30,7 @@ export class UrlTemplate {
 
   /**
    * @param text contains `%s` once, for the body, and `%%` for a percent sign.
-   * @throws {Error} saying what is wrong with it.
+   * @throws {Error} if it is invalid.
    */
   static parse(text: string): UrlTemplate {
     if (text.replaceAll('%%', '').split('%s').length !== 2) {
@@ -46,8 +46,8 @@ export class UrlTemplate {
     }
     const [before, after] = `${base.pathname}${base.search}`.split(MARK)
     if (before === undefined || after === undefined) {
-      const place = 'the %s must be in the path or the query'
-      throw new Error(`invalid GET address ${JSON.stringify(maskSecrets(text))} - ${place}`)
+      const reason = 'the %s must be in the path or the query'
+      throw new Error(`invalid GET address ${JSON.stringify(maskSecrets(text))} - ${reason}`)
     }
     return new UrlTemplate(base, before, after)
   }

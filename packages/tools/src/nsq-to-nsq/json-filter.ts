@@ -33,7 +33,7 @@ export function isFiltering({ requireField, whitelist }: FilterSettings): boolea
 }
 
 /** @param body returned unchanged if the whole message is passed on. */
-export function judge(body: Uint8Array, settings: FilterSettings): Verdict {
+export function applyFilter(body: Uint8Array, settings: FilterSettings): Verdict {
   const object = decode(body)
   if (object === undefined) return UNDECODABLE
   const { requireField, requireValue, whitelist } = settings
@@ -62,7 +62,7 @@ function decode(body: Uint8Array): JsonObject | undefined {
   return isJsonObject(value) ? value : undefined
 }
 
-/** Compares text with text and number with number; any other value equals nothing. */
+/** Compares strings with strings and numbers with numbers; other types never match. */
 function isEqual(value: unknown, wanted: string): boolean {
   if (typeof value === 'string') return value === wanted
   if (!isNumber(wanted)) return false

@@ -5,8 +5,8 @@ import { isJsonObject, parseJson, stringifyJson } from '@tsq/daemon/json'
 export const KEY_SOURCE = /^json:(?:\/(?:[^/~]|~[01])*)+$/
 
 /**
- * Returns a function for the text that decides a message's destination: its key, else the value at `source` in its body,
- * else its deduplication id. As in nsqd, an empty string is no key.
+ * Returns a function that extracts a message's routing key: its `##key` header, else the value at `source` in its body,
+ * else its deduplication id. As in nsqd, an empty string is not a key.
  *
  * @param source matches {@link KEY_SOURCE}, or is empty
  */

@@ -1,4 +1,4 @@
-// Publishes the messages of topics to other nsqds. A message is finished once a destination has answered OK, or
+// Publishes the messages of topics to other nsqds. A message is finished once a destination has acknowledged it, or
 // when the filter drops it.
 
 import type { Consumer, Message, MessageHeaders, Producer } from '@tsq/client'
@@ -11,12 +11,12 @@ import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { ByKey } from '../delivery/by-key.ts'
 import { LatencyReports } from '../delivery/latency-report.ts'
-import { Outlets, type Outlet } from '../delivery/outlets.ts'
+import { Destinations, type Destination } from '../delivery/destinations.ts'
 import { RoundRobin } from '../delivery/pool.ts'
 import { poolOf } from '../delivery/pools.ts'
 import { ToOne } from '../delivery/to-one.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
-import { isFiltering, judge } from './json-filter.ts'
+import { isFiltering, applyFilter } from './json-filter.ts'
 import { keyFinder } from './key.ts'
 import type { NsqToNsqOptions } from './options.ts'
 
@@ -26,17 +26,17 @@ const SHOWN_CHARACTERS = 1_000
 /** The consumers limit what is pending, and a destination that is down is skipped at once. */
 const PRODUCER_DEFAULTS = {
   offlineQueue: false,
-  // What a destination can't take is left out, as for every consumer that knows no headers.
+  // Headers are omitted for a destination that does not support them.
   optionalHeaders: true,
   maxPendingMessages: Number.MAX_SAFE_INTEGER,
   maxPendingBytes: Number.MAX_SAFE_INTEGER,
   closeTimeoutMs: 2_000,
 }
 
-/** What nsqd did at the source must not happen once more. */
-const NOT_PASSED_ON = new Set(['##defer', '##trace_id'])
+/** Headers that the source nsqd has already acted on. */
+const STRIPPED_HEADERS = new Set(['##defer', '##trace_id'])
 
-interface Parcel {
+interface OutgoingMessage {
   readonly topic: string
   readonly body: Uint8Array
   readonly headers: MessageHeaders
@@ -46,8 +46,8 @@ export class NsqToNsq {
   readonly #values: NsqToNsqOptions
   readonly #producers: readonly Producer[]
   readonly #consumers: readonly Consumer[]
-  readonly #delivery: ToOne<Parcel>
-  readonly #keyed: ByKey<Parcel>
+  readonly #delivery: ToOne<OutgoingMessage>
+  readonly #keyed: ByKey<OutgoingMessage>
   readonly #keyOf: (message: Message) => string | undefined
   readonly #line: TrafficLine
   readonly #stop = new AbortController()
@@ -71,38 +71,50 @@ export class NsqToNsq {
   }
 
   private constructor(values: NsqToNsqOptions) {
-    const { topics, channel, destinations, mode, retries, statusEvery, maxInFlight } = values
+    const {
+      topics,
+      channel,
+      destinations: addresses,
+      mode,
+      retries,
+      statusEvery,
+      maxInFlight,
+    } = values
     this.#values = values
-    this.#producers = destinations.map((nsqd) =>
+    this.#producers = addresses.map((nsqd) =>
       makeProducer(PROGRAM, nsqd, values.producerOpt, PRODUCER_DEFAULTS),
     )
     this.#consumers = topics.map((topic) =>
       makeConsumer(
         { program: PROGRAM, topic, channel },
         values,
-        // A message that no destination takes stays in its queue, however often it was tried.
+        // A message that no destination accepts is retried indefinitely.
         { maxAttempts: 0 },
         { autoTouch: true, headers: true },
       ),
     )
-    const reports = new LatencyReports(destinations, statusEvery, logLine)
+    const reports = new LatencyReports(addresses, statusEvery, logLine)
     const logger = libraryLogger()
-    const outlets = new Outlets(this.#producers.map(outletOf), maxInFlight * topics.length, {
-      onSent: (index, tookMs) => reports.add(index, tookMs),
-      onFailed: (index, error, tookMs) => {
-        reports.add(index, tookMs)
-        logger.warn(`(${destinations[index]}) ${error.message}`)
+    const destinations = new Destinations(
+      this.#producers.map(destinationOf),
+      maxInFlight * topics.length,
+      {
+        onSent: (index, tookMs) => reports.add(index, tookMs),
+        onFailed: (index, error, tookMs) => {
+          reports.add(index, tookMs)
+          logger.warn(`(${addresses[index]}) ${error.message}`)
+        },
       },
-    })
-    const size = destinations.length
+    )
+    const size = addresses.length
     const pool = poolOf(mode, { size }) ?? new RoundRobin({ size })
-    this.#delivery = new ToOne({ outlets, pool, retries })
-    this.#keyed = new ByKey({ outlets, destinations: this.#producers, retries })
+    this.#delivery = new ToOne({ destinations, pool, retries })
+    this.#keyed = new ByKey({ destinations, nodes: this.#producers, retries })
     this.#keyOf = size > 1 ? keyFinder(values.key) : () => undefined
-    this.#line = new TrafficLine('sent', () => this.#inHand())
+    this.#line = new TrafficLine('sent', () => this.#inFlight())
   }
 
-  /** Waits for publishes under way and requeues the other messages. */
+  /** Waits for publishes in progress and requeues the other messages. */
   async close(): Promise<void> {
     this.#stop.abort()
     await Promise.all(this.#consumers.map((consumer) => consumer.close()))
@@ -114,10 +126,10 @@ export class NsqToNsq {
     const body = this.#filtered(message)
     if (body === undefined) return
     try {
-      const parcel = { topic, body, headers: passedOn(message) }
+      const outgoing = { topic, body, headers: forwardedHeaders(message) }
       const key = this.#keyOf(message)
-      if (key === undefined) await this.#delivery.deliver(parcel, message.id, this.#stop.signal)
-      else await this.#keyed.deliver(parcel, key, this.#stop.signal)
+      if (key === undefined) await this.#delivery.deliver(outgoing, message.id, this.#stop.signal)
+      else await this.#keyed.deliver(outgoing, key, this.#stop.signal)
       this.#line.done()
     } catch (error) {
       this.#line.failed()
@@ -130,7 +142,7 @@ export class NsqToNsq {
    */
   #filtered({ body }: Message): Uint8Array | undefined {
     if (!isFiltering(this.#values)) return body
-    const verdict = judge(body, this.#values)
+    const verdict = applyFilter(body, this.#values)
     if (verdict.kind === 'forward') return verdict.body
     if (verdict.kind === 'missing') {
       throw new Error('ERROR: missing field to check required value')
@@ -139,21 +151,21 @@ export class NsqToNsq {
     return undefined
   }
 
-  #inHand(): number {
+  #inFlight(): number {
     return this.#consumers.reduce((sum, { stats }) => sum + stats.messagesInFlight, 0)
   }
 }
 
-function outletOf(producer: Producer): Outlet<Parcel> {
+function destinationOf(producer: Producer): Destination<OutgoingMessage> {
   return {
     name: producer.address,
     send: ({ topic, body, headers }) => producer.publish(topic, body, { headers }),
   }
 }
 
-function passedOn({ headersText }: Message): MessageHeaders {
+function forwardedHeaders({ headersText }: Message): MessageHeaders {
   const headers = parseJson(headersText) as MessageHeaders
-  const kept = Object.entries(headers).filter(([name]) => !NOT_PASSED_ON.has(name))
+  const kept = Object.entries(headers).filter(([name]) => !STRIPPED_HEADERS.has(name))
   return Object.fromEntries(kept.map(([name, value]) => [name, new RawJson(stringifyJson(value))]))
 }
 

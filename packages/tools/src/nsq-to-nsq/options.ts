@@ -84,8 +84,8 @@ export type NsqToNsqOptions = OptionsOf<typeof nsqToNsqOptions>
 export function nsqToNsqProblem(values: NsqToNsqOptions): string | undefined {
   const { topics, channel, destinationTopic, destinations } = values
   if (topics.length === 0 || channel === '') return '--topic and --channel are required'
-  if (topics.some(isNoTopic)) return '--topic is invalid'
-  if (destinationTopic !== '' && isNoTopic(destinationTopic))
+  if (topics.some(isInvalidTopic)) return '--topic is invalid'
+  if (destinationTopic !== '' && isInvalidTopic(destinationTopic))
     return '--destination-topic is invalid'
   if (parseChannelName(channel) === undefined) return '--channel is invalid'
   const address = addressProblem(values.nsqdTcpAddresses, values.lookupdHttpAddresses)
@@ -94,6 +94,6 @@ export function nsqToNsqProblem(values: NsqToNsqOptions): string | undefined {
   return undefined
 }
 
-function isNoTopic(name: string): boolean {
+function isInvalidTopic(name: string): boolean {
   return parseTopicName(name) === undefined
 }

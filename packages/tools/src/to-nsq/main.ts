@@ -2,7 +2,7 @@ import { runTool } from '../common/run-tool.ts'
 import { toNsqOptions, toNsqProblem } from './options.ts'
 import { ToNsq } from './to-nsq.ts'
 
-/** Runs to_nsq for the life of the process, with the words that follow its name. */
+/** `to_nsq`: publishes the records of standard input. */
 export function main(argv: readonly string[]): Promise<void> {
   return runTool({
     program: 'to_nsq',

@@ -1,4 +1,4 @@
-// Publishes records with MPUB to every nsqd, in order, with several commands unanswered at a time.
+// Publishes records with MPUB to every nsqd, in order, pipelining several commands.
 
 import { OutcomeUnknownError, type Producer } from '@tsq/client'
 
@@ -8,7 +8,7 @@ import { connectProblem, FatalError } from '../common/fatal-error.ts'
 const ALONE_BYTES = 65_536
 const BATCH_BYTES = 262_144
 const BATCH_RECORDS = 2_000
-/** Limit on the bytes of unanswered records. */
+/** Limit on the bytes of unacknowledged records. */
 const PENDING_BYTES = 4_194_304
 /** Added for each record, since millions of short ones need much more memory than their bytes. */
 const RECORD_COST_BYTES = 64
@@ -24,7 +24,7 @@ export class RecordPublisher {
   #failure: Error | undefined
   #onProgress: (() => void) | undefined
 
-  /** @param onPublished called when every nsqd has answered `OK` for more records. */
+  /** @param onPublished called when every nsqd has acknowledged a batch. */
   constructor(
     topic: string,
     producers: readonly Producer[],
@@ -64,10 +64,7 @@ export class RecordPublisher {
     return this.#until(() => this.#pending === 0)
   }
 
-  /**
-   * Connects before the first publish, so that an nsqd that can't be reached ends the program instead of being
-   * tried again.
-   */
+  /** Connects before the first publish, so that an unreachable nsqd is a fatal error instead of being retried. */
   async #connect(): Promise<void> {
     await Promise.all(
       this.#producers.map((producer) =>
@@ -110,8 +107,8 @@ export class RecordPublisher {
     this.#onProgress?.()
   }
 
-  async #until(isSo: () => boolean): Promise<void> {
-    while (this.#failure === undefined && !isSo()) {
+  async #until(condition: () => boolean): Promise<void> {
+    while (this.#failure === undefined && !condition()) {
       await new Promise<void>((resolve) => {
         this.#onProgress = resolve
       })

@@ -10,8 +10,8 @@ export class RecordSplitter {
   readonly #delimiter: number
   readonly #maxBytes: number
   /** The start of a record whose end has not been read yet. */
-  #begun: Buffer[] = []
-  #begunBytes = 0
+  #partial: Buffer[] = []
+  #partialBytes = 0
 
   constructor(delimiter: number, maxBytes = MAX_RECORD_BYTES) {
     this.#delimiter = delimiter
@@ -26,9 +26,9 @@ export class RecordSplitter {
     const records: Buffer[] = []
     let start = 0
     let end = chunk.indexOf(this.#delimiter)
-    if (end !== -1 && this.#begunBytes > 0) {
+    if (end !== -1 && this.#partialBytes > 0) {
       this.#keep(chunk.subarray(0, end))
-      records.push(Buffer.concat(this.#begun))
+      records.push(Buffer.concat(this.#partial))
       this.#forget()
       start = end + 1
       end = chunk.indexOf(this.#delimiter, start)
@@ -43,16 +43,16 @@ export class RecordSplitter {
 
   /** The last record, if the input ends without a delimiter. */
   end(): Buffer[] {
-    const rest = this.#begunBytes === 0 ? [] : [Buffer.concat(this.#begun)]
+    const rest = this.#partialBytes === 0 ? [] : [Buffer.concat(this.#partial)]
     this.#forget()
     return rest
   }
 
   #keep(part: Buffer): void {
     if (part.length === 0) return
-    this.#begun.push(part)
-    this.#begunBytes += part.length
-    if (this.#begunBytes > this.#maxBytes) {
+    this.#partial.push(part)
+    this.#partialBytes += part.length
+    if (this.#partialBytes > this.#maxBytes) {
       throw new FatalError(
         `a record has more than ${this.#maxBytes} bytes: is the delimiter right?`,
       )
@@ -60,7 +60,7 @@ export class RecordSplitter {
   }
 
   #forget(): void {
-    this.#begun = []
-    this.#begunBytes = 0
+    this.#partial = []
+    this.#partialBytes = 0
   }
 }

@@ -1,9 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/**
- * Limits the records per second. One may go at once, the others as time passes, never more than a second's worth
- * together.
- */
+/** A token bucket for records per second. It starts with one token and holds at most one second's worth. */
 export class Throttle {
   readonly #perSecond: number
   readonly #now: () => number

@@ -19,7 +19,7 @@ const PRODUCER_DEFAULTS = {
   maxPendingBytes: Number.MAX_SAFE_INTEGER,
   closeTimeoutMs: 1_000,
 }
-/** Together with closing the producers it is shorter than the limit on the whole stop. */
+/** Together with closing the producers, this stays within the shutdown timeout. */
 const CLOSE_TIMEOUT_MS = 25_000
 
 /** Publishes its input record by record, until the input ends or it is closed. */
@@ -52,7 +52,7 @@ export class ToNsq {
       producer.on('error', () => undefined)
       return producer
     })
-    // Where somebody types the input, a line that redraws itself would be in the way.
+    // A progress line would interfere with input typed on a terminal.
     if (input.isTTY !== true) this.#progress = new PublishProgress()
     this.#publisher = new RecordPublisher(topic, this.#producers, (records, bytes) => {
       this.#recordsPublished += records
@@ -86,7 +86,7 @@ export class ToNsq {
       await this.#publisher.flush()
     } finally {
       this.#progress?.clear()
-      if (this.#closing.signal.aborted) this.#tellUnpublished()
+      if (this.#closing.signal.aborted) this.#logUnpublished()
     }
   }
 
@@ -119,8 +119,8 @@ export class ToNsq {
     }
   }
 
-  /** An unanswered publish may have succeeded all the same. */
-  #tellUnpublished(): void {
+  /** An unacknowledged publish may still have succeeded. */
+  #logUnpublished(): void {
     const records = this.#recordsRead - this.#recordsPublished
     if (records > 0) logLine(`${records} records read but not acknowledged`)
   }
@@ -145,7 +145,7 @@ export class ToNsq {
     } finally {
       waiting.abort()
     }
-    this.#tellUnpublished()
+    this.#logUnpublished()
     throw new FatalError(`nsqd did not respond within ${this.#closeTimeoutMs / 1_000} s`)
   }
 }

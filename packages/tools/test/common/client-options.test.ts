@@ -15,23 +15,23 @@ function given(...values: readonly string[]): ClientOptions {
 }
 
 void suite('client options by their names in go-nsq', () => {
-  void test('a dash in a key is an underscore, and the last value counts', () => {
+  void test('a dash in a key is an underscore, and the last value wins', () => {
     const { connection } = given('heartbeat-interval,5s', 'msg_timeout,1m', 'msg_timeout,2m30s')
     assert.deepEqual(connection, { heartbeatIntervalMs: 5_000, msgTimeoutMs: 150_000 })
   })
 
-  void test('a key without a value is true, and only the first comma parts them', () => {
+  void test('a key without a value is true, and only the first comma is a separator', () => {
     assert.equal(given('snappy').connection.snappy, true)
     assert.equal(given('auth_secret,a,b').connection.authSecret, 'a,b')
   })
 
-  void test('what only consumers know is kept apart', () => {
+  void test('consumer-only options are kept separate', () => {
     const { connection, consumer } = given('max_attempts,0', 'max_backoff_duration,0s')
     assert.deepEqual(connection, {})
     assert.deepEqual(consumer, { maxAttempts: 0, maxBackoffMs: 0 })
   })
 
-  void test('TLS is asked for by tls_v1 alone, with a certificate once both parts are there', () => {
+  void test('only tls_v1 enables TLS, and a certificate needs its key', () => {
     const [skip, cert] = ['tls_insecure_skip_verify', `tls_cert,${import.meta.filename}`]
     assert.equal(connectionOptionsOf(given(skip, cert)).tls, undefined)
     assert.deepEqual(connectionOptionsOf(given('tls_v1', skip, cert)).tls, {
@@ -63,7 +63,7 @@ void suite('client options by their names in go-nsq', () => {
       'failed to coerce option lookupd_poll_jitter (x) - strconv.ParseFloat: parsing "x": invalid syntax',
     'lookupd_poll_interval,1ms': 'invalid lookupd_poll_interval ! 1ms < 10ms',
     'max_requeue_delay,2h': 'invalid max_requeue_delay ! 2h0m0s > 1h0m0s',
-    // nsq_tail panics here, and wraps the next one round.
+    // nsq_tail panics on this value, and overflows on the next.
     'backoff_strategy,foo':
       'failed to coerce option backoff_strategy (foo) - must be exponential or full_jitter',
     'max_attempts,70000': 'invalid max_attempts ! 70000 > 65535',
@@ -74,7 +74,7 @@ void suite('client options by their names in go-nsq', () => {
     })
   }
 
-  void test('options that do not go together are refused at the start', () => {
+  void test('conflicting options are refused at startup', () => {
     assert.throws(() => connectionOptionsOf(given('heartbeat_interval,2m')), {
       message: 'HeartbeatInterval 2m0s must be less than ReadTimeout 1m0s',
     })
@@ -84,7 +84,7 @@ void suite('client options by their names in go-nsq', () => {
     })
   })
 
-  void test('every key says what it is', () => {
+  void test('every key is documented', () => {
     for (const [name, { doc }] of Object.entries(clientKeys)) assert.ok(doc.length > 5, name)
   })
 })

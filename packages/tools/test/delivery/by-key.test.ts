@@ -7,7 +7,7 @@ import { until } from '@tsq/testing'
 
 import { ByKey } from '../../src/delivery/by-key.ts'
 import { NotDelivered } from '../../src/delivery/delivery.ts'
-import { Outlets } from '../../src/delivery/outlets.ts'
+import { Destinations } from '../../src/delivery/destinations.ts'
 
 class FakeNsqd {
   readonly name: string
@@ -34,37 +34,37 @@ class FakeNsqd {
 }
 
 function start() {
-  const destinations = ['a:1', 'b:1'].map((address) => new FakeNsqd(address))
-  const outlets = new Outlets(destinations, 2, { onSent: () => {}, onFailed: () => {} })
-  const delivery = new ByKey({ outlets, destinations, retries: 0 })
-  const home = homeOf('key', destinations)!
+  const nodes = ['a:1', 'b:1'].map((address) => new FakeNsqd(address))
+  const destinations = new Destinations(nodes, 2, { onSent: () => {}, onFailed: () => {} })
+  const delivery = new ByKey({ destinations, nodes, retries: 0 })
+  const owner = homeOf('key', nodes)!
   const { signal } = new AbortController()
   const send = (...messages: number[]): Promise<unknown> =>
     Promise.all(messages.map((message) => delivery.deliver(message, 'key', signal)))
-  return { home, other: destinations.find((one) => one !== home)!, send }
+  return { owner, other: nodes.find((one) => one !== owner)!, send }
 }
 
 test('an error response or a lost connection does not move a key', async () => {
-  const { home, other, send } = start()
-  home.failures.push(new Error('E_PUB_FAILED'))
+  const { owner, other, send } = start()
+  owner.failures.push(new Error('E_PUB_FAILED'))
   await assert.rejects(send(1), NotDelivered)
-  home.failures.push(...[1, 2, 3].map(() => new OutcomeUnknownError({})))
+  owner.failures.push(...[1, 2, 3].map(() => new OutcomeUnknownError({})))
   await send(1, 2, 3)
-  assert.deepEqual([home.taken, other.taken], [[1, 2, 3], []])
+  assert.deepEqual([owner.taken, other.taken], [[1, 2, 3], []])
 })
 
-test('a key moves in order while its destination is unreachable, and then returns', async () => {
-  const { home, other, send } = start()
-  home.isDown = true
+test('a key moves in order while its node is unreachable, and then returns', async () => {
+  const { owner, other, send } = start()
+  owner.isDown = true
   await send(1, 2, 3)
   await send(4)
   assert.deepEqual(other.taken, [1, 2, 3, 4])
   other.isDown = true
   await assert.rejects(send(5), NotDelivered)
-  home.isDown = other.isDown = false
+  owner.isDown = other.isDown = false
   await until('it is back', () =>
     send(5).then(
-      () => home.taken.length > 0,
+      () => owner.taken.length > 0,
       () => false,
     ),
   )

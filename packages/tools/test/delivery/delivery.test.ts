@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import { inRounds, NotDelivered, retryWaitMs } from '../../src/delivery/delivery.ts'
+import { withRetries, NotDelivered, retryWaitMs } from '../../src/delivery/delivery.ts'
 import { HostPool } from '../../src/delivery/host-pool.ts'
-import { Outlets, type Outlet } from '../../src/delivery/outlets.ts'
+import { Destinations, type Destination } from '../../src/delivery/destinations.ts'
 import { RoundRobin } from '../../src/delivery/pool.ts'
 import { ToAll } from '../../src/delivery/to-all.ts'
 import { ToOne } from '../../src/delivery/to-one.ts'
@@ -11,8 +11,8 @@ import { ToOne } from '../../src/delivery/to-one.ts'
 const NEVER = new AbortController().signal
 const CONCURRENCY = 4
 
-/** Accepts messages, refuses them or keeps them waiting, as a test tells it. */
-class FakeOutlet implements Outlet<string> {
+/** A fake destination that accepts, refuses or holds messages. */
+class FakeDestination implements Destination<string> {
   readonly name: string
   readonly taken: string[] = []
   attempts = 0
@@ -35,24 +35,27 @@ class FakeOutlet implements Outlet<string> {
   }
 }
 
-function outletsOf(all: readonly FakeOutlet[], concurrency = CONCURRENCY): Outlets<string> {
-  return new Outlets(all, concurrency, { onSent: () => {}, onFailed: () => {} })
+function destinationsOf(
+  all: readonly FakeDestination[],
+  concurrency = CONCURRENCY,
+): Destinations<string> {
+  return new Destinations(all, concurrency, { onSent: () => {}, onFailed: () => {} })
 }
 
-function fakes(count: number): FakeOutlet[] {
-  return Array.from({ length: count }, (_, index) => new FakeOutlet(`outlet ${index}`))
+function fakes(count: number): FakeDestination[] {
+  return Array.from({ length: count }, (_, index) => new FakeDestination(`destination ${index}`))
 }
 
 function isOwed(error: unknown): boolean {
-  return error instanceof NotDelivered && error.isPartly
+  return error instanceof NotDelivered && error.isPartial
 }
 
 void suite('delivery to one', () => {
-  void test('what one does not take goes to the next at once', async () => {
-    const [first, second] = fakes(2) as [FakeOutlet, FakeOutlet]
+  void test('a failed message goes to the next destination immediately', async () => {
+    const [first, second] = fakes(2) as [FakeDestination, FakeDestination]
     first.mode = 'refuse'
     const delivery = new ToOne({
-      outlets: outletsOf([first, second]),
+      destinations: destinationsOf([first, second]),
       pool: new HostPool({ size: 2 }),
       retries: 0,
     })
@@ -61,14 +64,14 @@ void suite('delivery to one', () => {
     assert.equal(first.attempts, 1, 'it is dead after its first failure')
   })
 
-  void test('what nobody takes goes back, after each was tried once', async () => {
+  void test('a message fails after every destination was tried once', async () => {
     const all = fakes(3)
     for (const one of all) one.mode = 'refuse'
     const pool = new RoundRobin({ size: 3 })
-    const delivery = new ToOne({ outlets: outletsOf(all), pool, retries: 0 })
+    const delivery = new ToOne({ destinations: destinationsOf(all), pool, retries: 0 })
     await assert.rejects(delivery.deliver('a', 'a', NEVER), (error) => {
       assert.ok(error instanceof NotDelivered)
-      assert.equal(error.isPartly, false)
+      assert.equal(error.isPartial, false)
       return true
     })
     assert.deepEqual(
@@ -77,11 +80,11 @@ void suite('delivery to one', () => {
     )
   })
 
-  void test('one that stalls keeps no more than its share of the handlers', async () => {
-    const [slow, fast] = fakes(2) as [FakeOutlet, FakeOutlet]
+  void test('a stalled destination holds only its share of the handlers', async () => {
+    const [slow, fast] = fakes(2) as [FakeDestination, FakeDestination]
     slow.mode = 'stall'
     const delivery = new ToOne({
-      outlets: outletsOf([slow, fast]),
+      destinations: destinationsOf([slow, fast]),
       pool: new RoundRobin({ size: 2 }),
       retries: 0,
     })
@@ -100,10 +103,10 @@ void suite('delivery to one', () => {
 })
 
 void suite('delivery to all', () => {
-  void test('everyone gets every message, all at once', async () => {
-    const [slow, fast] = fakes(2) as [FakeOutlet, FakeOutlet]
+  void test('every destination gets every message, concurrently', async () => {
+    const [slow, fast] = fakes(2) as [FakeDestination, FakeDestination]
     slow.mode = 'stall'
-    const delivery = new ToAll({ outlets: outletsOf([slow, fast]), retries: 0 })
+    const delivery = new ToAll({ destinations: destinationsOf([slow, fast]), retries: 0 })
     const pending = delivery.deliver('a', 'a', NEVER)
     await new Promise(setImmediate)
     assert.deepEqual(fast.taken, ['a'], 'it does not wait for the one before it')
@@ -112,12 +115,12 @@ void suite('delivery to all', () => {
     assert.deepEqual(slow.taken, ['a'])
   })
 
-  void test('when it comes again a message goes only to those that owe it', async () => {
-    const [good, bad] = fakes(2) as [FakeOutlet, FakeOutlet]
+  void test('a redelivered message goes only to the destinations that have not accepted it', async () => {
+    const [good, bad] = fakes(2) as [FakeDestination, FakeDestination]
     bad.mode = 'refuse'
     let nowMs = 0
     const delivery = new ToAll({
-      outlets: outletsOf([good, bad]),
+      destinations: destinationsOf([good, bad]),
       retries: 0,
       now: () => nowMs,
     })
@@ -133,25 +136,25 @@ void suite('delivery to all', () => {
     assert.deepEqual(bad.taken, ['a', 'b'], 'alive again')
   })
 
-  void test('with none that takes it there is a reason to slow down', async () => {
+  void test('a message that no destination accepts is not a partial failure', async () => {
     const all = fakes(2)
     for (const one of all) one.mode = 'refuse'
-    const delivery = new ToAll({ outlets: outletsOf(all), retries: 0 })
+    const delivery = new ToAll({ destinations: destinationsOf(all), retries: 0 })
     for (let round = 1; round <= 2; round++) {
       await assert.rejects(
         delivery.deliver('a', 'a', NEVER),
-        (error) => error instanceof NotDelivered && !error.isPartly,
+        (error) => error instanceof NotDelivered && !error.isPartial,
       )
       assert.equal(all[0]?.attempts, round, 'the dead are tried while there is nobody else')
     }
   })
 
-  void test('one that is slow and full is passed over while others go on', async () => {
-    const [slow, fast] = fakes(2) as [FakeOutlet, FakeOutlet]
+  void test('a slow and full destination is skipped while the others continue', async () => {
+    const [slow, fast] = fakes(2) as [FakeDestination, FakeDestination]
     slow.mode = 'stall'
-    const outlets = outletsOf([slow, fast])
-    const delivery = new ToAll({ outlets, retries: 0, slowMs: 10 })
-    // As many messages as may be under way. All are stuck until the slow outlet is skipped.
+    const destinations = destinationsOf([slow, fast])
+    const delivery = new ToAll({ destinations, retries: 0, slowMs: 10 })
+    // As many messages as the concurrency allows. All are stuck until the slow destination is skipped.
     const first = ['a', 'b', 'c', 'd']
     await Promise.all(
       first.map((message) => assert.rejects(delivery.deliver(message, message, NEVER), isOwed)),
@@ -170,10 +173,10 @@ void suite('delivery to all', () => {
   })
 })
 
-void suite('rounds of attempts', () => {
-  void test('are as many as were asked for, and one', async () => {
+void suite('withRetries', () => {
+  void test('makes one attempt plus the retries', async () => {
     let rounds = 0
-    const failing = inRounds(1, NEVER, () => {
+    const failing = withRetries(1, NEVER, () => {
       rounds++
       return Promise.reject(new Error('no'))
     })
@@ -181,14 +184,14 @@ void suite('rounds of attempts', () => {
     assert.equal(rounds, 2)
   })
 
-  void test('end when told to stop, without waiting', async () => {
+  void test('stops without waiting when aborted', async () => {
     const stop = new AbortController()
-    const failing = inRounds(1_000, stop.signal, () => Promise.reject(new Error('no')))
+    const failing = withRetries(1_000, stop.signal, () => Promise.reject(new Error('no')))
     stop.abort()
     await assert.rejects(failing, /no/)
   })
 
-  void test('wait twice as long each time, up to 10 s, with some chance in it', () => {
+  void test('doubles the wait up to 10 s, with jitter', () => {
     const longest = Array.from({ length: 8 }, (_, failures) => retryWaitMs(failures, () => 1))
     assert.deepEqual(longest, [250, 500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000])
     assert.equal(

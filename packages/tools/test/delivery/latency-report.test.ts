@@ -4,12 +4,12 @@ import { suite, test } from 'node:test'
 import { LatencyReports, summary } from '../../src/delivery/latency-report.ts'
 
 void suite('the lines of --status-every', () => {
-  void test('count, percentiles and average', () => {
+  void test('have the count, percentiles and average', () => {
     const tookMs = Float64Array.from({ length: 250 }, (_, index) => index + 1)
     assert.equal(summary(tookMs), 'finished 250 - 99th: 249.00ms - 95th: 239.00ms - avg: 125.50ms')
   })
 
-  void test('come with the request after the last that they are about', () => {
+  void test('are logged with the first request after those they cover', () => {
     const lines: string[] = []
     const reports = new LatencyReports(['a', 'b'], 100, (line) => lines.push(line))
     for (let i = 0; i < 100; i++) reports.add(0, 2)
@@ -22,7 +22,7 @@ void suite('the lines of --status-every', () => {
     assert.match(lines[1] ?? '', /^\[a\]: finished 100 /)
   })
 
-  void test('a single address has no line of its own, 0 means none, few values get a warning', () => {
+  void test('omit the per-address line for one address, are disabled by 0, and warn about small samples', () => {
     const lines: string[] = []
     const one = new LatencyReports(['a'], 1, (line) => lines.push(line))
     one.add(0, 1)

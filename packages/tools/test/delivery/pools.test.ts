@@ -32,11 +32,11 @@ class Clock {
 }
 
 void suite('round robin', () => {
-  void test('begins with the second and goes round', () => {
+  void test('starts with the second destination and cycles', () => {
     assert.deepEqual(picks(new RoundRobin({ size: 3 }), 5), [1, 2, 0, 1, 2])
   })
 
-  void test('passes over what is not open, and has nothing when none is', () => {
+  void test('skips unavailable destinations, and returns undefined if all are', () => {
     const pool = new RoundRobin({ size: 2 })
     assert.deepEqual(
       picks(pool, 3, (index) => index === 0),
@@ -50,11 +50,11 @@ void suite('round robin', () => {
 })
 
 void suite('the host pool', () => {
-  void test('begins with the first and goes round', () => {
+  void test('starts with the first destination and cycles', () => {
     assert.deepEqual(picks(new HostPool({ size: 3 }), 4), [0, 1, 2, 0])
   })
 
-  void test('leaves out what failed, for 30 s, and then tries it once', () => {
+  void test('skips a failed destination for 30 s, then tries it once', () => {
     const clock = new Clock()
     const pool = new HostPool({ size: 2, now: clock.now })
     pool.failed(0)
@@ -63,7 +63,7 @@ void suite('the host pool', () => {
     assert.deepEqual(picks(pool, 3), [0, 1, 1])
   })
 
-  void test('waits twice as long after every try that fails, up to 15 minutes', () => {
+  void test('doubles the pause after every failed try, up to 15 minutes', () => {
     const clock = new Clock()
     const pool = new HostPool({ size: 2, now: clock.now })
     pool.failed(0)
@@ -79,7 +79,7 @@ void suite('the host pool', () => {
     assert.deepEqual(pauses, [30, 60, 120, 240, 480, 900, 900])
   })
 
-  void test('takes back what succeeds, with its first pause', () => {
+  void test('a success revives a destination and resets its pause', () => {
     const clock = new Clock()
     const pool = new HostPool({ size: 2, now: clock.now })
     pool.failed(0)
@@ -92,7 +92,7 @@ void suite('the host pool', () => {
     assert.ok(picks(pool, 2).includes(0))
   })
 
-  void test('with all of them dead revives all and uses the first', () => {
+  void test('revives all destinations when all are dead, and uses the first', () => {
     const pool = new HostPool({ size: 3 })
     for (const index of [0, 1, 2]) pool.failed(index)
     assert.deepEqual(picks(pool, 2), [0, 0])
@@ -123,7 +123,7 @@ void suite('epsilon-greedy', () => {
     assert.equal(draws(0.0099, 200), 200)
   })
 
-  void test('leaves out the dead, and without any times goes round', () => {
+  void test('skips dead destinations, and cycles while it has no timings', () => {
     const pool = new EpsilonGreedy({ size: 2, random: () => 0.5 })
     assert.deepEqual(picks(pool, 3), [0, 1, 0])
     pool.succeeded(0, 5)
@@ -146,7 +146,7 @@ void suite('epsilon-greedy', () => {
   })
 })
 
-void test('--mode names the pools; any other word names none', () => {
+void test('--mode selects a pool, and an unknown mode gives undefined', () => {
   assert.ok(poolOf('round-robin', { size: 1 }) instanceof RoundRobin)
   assert.ok(poolOf('hostpool', { size: 1 }) instanceof HostPool)
   assert.ok(poolOf('epsilon-greedy', { size: 1 }) instanceof EpsilonGreedy)

@@ -5,7 +5,7 @@ import { until } from '@tsq/testing'
 
 import { TrafficLine } from '../../src/delivery/traffic-line.ts'
 
-/** As much of a stream as a status line uses. */
+/** The part of a stream that a status line uses. */
 function fakeStream(isTTY: boolean): { readonly stream: NodeJS.WriteStream; text: string } {
   const fake = {
     text: '',
@@ -22,7 +22,7 @@ function fakeStream(isTTY: boolean): { readonly stream: NodeJS.WriteStream; text
 }
 
 void suite('the status line', () => {
-  void test('says what passed, on a terminal', async () => {
+  void test('shows the progress on a terminal', async () => {
     const fake = fakeStream(true)
     const line = new TrafficLine('sent', () => 17, fake.stream)
     for (let i = 0; i < 1_234; i++) line.done()
@@ -33,7 +33,7 @@ void suite('the status line', () => {
     assert.ok(fake.text.endsWith('\r\u001B[K'), 'it goes away at the end')
   })
 
-  void test('says nothing elsewhere', () => {
+  void test('prints nothing without a terminal', () => {
     const fake = fakeStream(false)
     const line = new TrafficLine('sent', () => 0, fake.stream)
     line.done()

@@ -36,7 +36,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   [undefined, [...what, '--nsqd-http-address=h:1', '--count=3']],
 ]
 
-test('what is wrong with the flags, the first thing alone', () => {
+test('reports the first problem with the flags', () => {
   for (const [problem, argv] of CASES) {
     assert.equal(problemOf(nsqStatOptions, nsqStatProblem, argv), problem, argv.join(' '))
   }

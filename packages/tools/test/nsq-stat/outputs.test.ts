@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import type { ChannelStats } from '@tsq/clusterinfo'
 
-import { figuresOf, figuresOfNodes, type Figures } from '../../src/nsq-stat/figures.ts'
+import { metricsOf, metricsOfNodes, type Metrics } from '../../src/nsq-stat/metrics.ts'
 import { JsonOutput, LiveOutput, PlainOutput } from '../../src/nsq-stat/outputs.ts'
 
 const NONE: ChannelStats = {
@@ -27,23 +27,23 @@ const NONE: ChannelStats = {
 
 const now = (): Date => new Date(2026, 0, 31, 7, 8, 9)
 
-function figures(stats: Partial<ChannelStats>, before: Partial<ChannelStats> = {}): Figures {
-  return figuresOf({ ...NONE, ...before }, { ...NONE, ...stats }, 2_000)
+function metrics(stats: Partial<ChannelStats>, before: Partial<ChannelStats> = {}): Metrics {
+  return metricsOf({ ...NONE, ...before }, { ...NONE, ...stats }, 2_000)
 }
 
-void suite('figures', () => {
-  void test('are changes a second, cut to whole ones', () => {
-    const { ingress, egress } = figures(
+void suite('metrics', () => {
+  void test('are rates per second, truncated to integers', () => {
+    const { ingress, egress } = metrics(
       { message_count: 119, depth: 3 },
       { message_count: 100, depth: 5 },
     )
     assert.equal(ingress, 9)
     assert.equal(egress, 10)
-    const { ingress: lost } = figures({ message_count: 0 }, { message_count: 3 })
+    const { ingress: lost } = metrics({ message_count: 0 }, { message_count: 3 })
     assert.equal(lost, -1)
   })
 
-  void test('of a node that is new are zero', () => {
+  void test('are zero for a new node', () => {
     const node = (name: string, count: number): ChannelStats => ({
       ...NONE,
       node: name,
@@ -51,18 +51,18 @@ void suite('figures', () => {
     })
     const before = { ...NONE, nodes: [node('a', 10)] }
     const after = { ...NONE, nodes: [node('a', 14), node('b', 100)] }
-    const rates = figuresOfNodes(before, after, 1_000).map(({ ingress }) => ingress)
+    const rates = metricsOfNodes(before, after, 1_000).map(({ ingress }) => ingress)
     assert.deepEqual(rates, [4, 0])
   })
 })
 
 void suite('the output', () => {
-  void test('as NSQ prints it, to the byte', () => {
+  void test('matches NSQ byte for byte', () => {
     let text = ''
     const output = new PlainOutput((more) => (text += more))
     output.header(0)
     output.row(
-      figuresOf(
+      metricsOf(
         NONE,
         { ...NONE, message_count: 11, in_flight_count: 3, client_count: 1, depth: 0 },
         1_300,
@@ -80,18 +80,18 @@ void suite('the output', () => {
     )
   })
 
-  void test('has its header again after 25 rounds', () => {
+  void test('repeats its header every 25 rows', () => {
     let headers = 0
     const output = new PlainOutput(() => headers++)
     for (let round = 0; round <= 50; round++) output.header(round)
     assert.equal(headers, 3)
   })
 
-  void test('as JSON has a line a round, with every node', () => {
+  void test('as JSON has one line per poll, with every node', () => {
     let text = ''
     const output = new JsonOutput((more) => (text += more), now)
     output.header()
-    output.row(figures({ message_count: 4 }), [figures({ node: 'host:4151', message_count: 4 })])
+    output.row(metrics({ message_count: 4 }), [metrics({ node: 'host:4151', message_count: 4 })])
     assert.ok(text.endsWith('\n'))
     const line = JSON.parse(text) as Record<string, unknown>
     assert.equal(line['time'], now().toISOString())
@@ -120,13 +120,13 @@ void suite('the live table', () => {
     }
   }
 
-  const nodes = ['a:4151', 'bbb:4151'].map((node) => figures({ node, message_count: 4 }))
+  const nodes = ['a:4151', 'bbb:4151'].map((node) => metrics({ node, message_count: 4 }))
 
-  void test('has a line for each node and one for all', () => {
+  void test('has a line for each node and a total', () => {
     const screen = new Screen(24)
     const output = new LiveOutput(screen, 't/c  every 2s', now)
     output.header(0)
-    output.row(figures({ message_count: 8, paused: true }), nodes)
+    output.row(metrics({ message_count: 8, paused: true }), nodes)
     const lines = screen.text.split('\n')
     assert.match(lines[0] ?? '', /^\^\[2A\r\^\[J\^\[\?7lt\/c {2}every 2s {2}07:08:09 {2}paused$/)
     assert.equal(lines[1]?.indexOf('------rate'), 'bbb:4151  '.length)
@@ -134,27 +134,27 @@ void suite('the live table', () => {
       lines.slice(3, 6).map((line) => line.slice(0, 26)),
       ['a:4151          2       2 ', 'bbb:4151        2       2 ', 'total           4       4 '],
     )
-    output.row(figures({}), [])
+    output.row(metrics({}), [])
     assert.match(screen.text, /^\^\[6A\r\^\[J/, 'it draws over what it drew')
   })
 
-  void test('is never higher than the screen', () => {
+  void test('is never taller than the screen', () => {
     const screen = new Screen(9)
-    const many = Array.from({ length: 30 }, (_, n) => figures({ node: `node${n}` }))
-    new LiveOutput(screen, 't/c', now).row(figures({}), many)
+    const many = Array.from({ length: 30 }, (_, n) => metrics({ node: `node${n}` }))
+    new LiveOutput(screen, 't/c', now).row(metrics({}), many)
     const lines = screen.text.trimEnd().split('\n')
     assert.ok(lines.length < 9, `${lines.length} lines`)
     assert.ok(lines.includes('and 27 more'))
   })
 
-  void test('has colours for what deserves a look', () => {
+  void test('colours the values that need attention', () => {
     const screen = new Screen(24, true)
     const output = new LiveOutput(screen, 't/c', now)
-    output.row(figures({ message_count: 8, depth: 8, timeout_count: 1 }), [])
+    output.row(metrics({ message_count: 8, depth: 8, timeout_count: 1 }), [])
     assert.ok(screen.text.includes('^[31m      8^[39m'), 'the depth grows')
     assert.ok(screen.text.includes('^[31m      1^[39m'), 'a timeout')
     assert.ok(screen.text.includes('^[31m      0^[39m'), 'nobody to consume it')
-    output.row(figures({ message_count: 8 }), [])
+    output.row(metrics({ message_count: 8 }), [])
     assert.equal(screen.text.includes('[31m'), false)
   })
 })

@@ -18,7 +18,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   [undefined, ['--topic=t', '--lookupd-http-address=h:1', '--since=10m']],
 ]
 
-test('what is wrong with the flags, the first thing alone', () => {
+test('reports the first problem with the flags', () => {
   for (const [problem, argv] of CASES) {
     assert.equal(problemOf(nsqTailOptions, nsqTailProblem, argv), problem, argv.join(' '))
   }

@@ -14,8 +14,8 @@ function* readPieces(stream: PassThrough): Generator<Buffer> {
   }
 }
 
-void suite('nsq_tail prints', () => {
-  void test('bodies as they are, a line each', async () => {
+void suite('the printer of nsq_tail', () => {
+  void test('prints bodies unchanged, one per line', async () => {
     const stream = new PassThrough()
     const printer = new Printer(stream, PLAIN)
     const body = Buffer.from([0xff, 0x0a, 0x00, 0x41])
@@ -23,19 +23,19 @@ void suite('nsq_tail prints', () => {
     assert.deepEqual(stream.read(), Buffer.from([0xff, 0x0a, 0x00, 0x41, 0x0a]))
   })
 
-  void test('the topic where it is asked for, and JSON indented', async () => {
+  void test('prints the topic and indents JSON on request', async () => {
     const stream = new PassThrough()
     const printer = new Printer(stream, { ...PLAIN, isTopicShown: true, isPretty: true })
     await printer.print('t', Buffer.from('{"a":1}'))
     await printer.print('t', Buffer.from('text'))
-    // One read may give the first piece alone.
+    // One read may return only the first piece.
     assert.equal(
       Buffer.concat([...readPieces(stream)]).toString(),
       't | {\n  "a": 1\n}\nt | text\n',
     )
   })
 
-  void test('and says when it could not', async () => {
+  void test('rejects when the write fails', async () => {
     const stream = new Writable({
       write(_chunk, _encoding, done) {
         done(new Error('no space left'))

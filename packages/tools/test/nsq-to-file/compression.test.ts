@@ -7,7 +7,7 @@ import { compress, compressNow, zstdProblem } from '../../src/nsq-to-file/compre
 const pieces = [Buffer.from('one\ntwo\n'), Buffer.alloc(0), Buffer.from('three\n'.repeat(10_000))]
 const whole = Buffer.concat(pieces)
 
-test('gzip pieces one after the other are one file', async () => {
+test('concatenated gzip pieces form one valid file', async () => {
   for (const level of [1, 6, 9]) {
     const members = await Promise.all(pieces.map((piece) => compress(piece, 'gzip', level)))
     assert.ok(zlib.gunzipSync(Buffer.concat(members)).equals(whole))
@@ -16,7 +16,7 @@ test('gzip pieces one after the other are one file', async () => {
   }
 })
 
-test('zstd pieces are whole, or it is said which Node has zstd', async () => {
+test('zstd pieces are valid, or the error names the required Node version', async () => {
   if (!('zstdDecompressSync' in zlib)) {
     assert.match(zstdProblem ?? '', /^--zstd needs Node\.js 22\.15 or later, this is v\d/)
     assert.throws(() => compressNow(whole, 'zstd', 6), { message: zstdProblem ?? '' })

@@ -13,14 +13,14 @@ function nameOf(given: Partial<NsqToFileOptions>, topic = 'events', nowMs = NOW)
   return new FileNames(topic, withDefaults(nsqToFileOptions, given), HOST).at(nowMs)
 }
 
-test('the default name, with a revision where one name may be needed twice', () => {
+test('the default name has a revision only where names could collide', () => {
   assert.equal(nameOf({}), 'events.host1.2026-01-31_07.log')
   const rotated = nameOf({ rotateSize: 1 })
   assert.equal(rotated, 'events.host1<REV>.2026-01-31_07.log')
   assert.equal(withRevision(rotated, 12), 'events.host1-000012.2026-01-31_07.log')
 })
 
-test('compression adds its ending unless it is there', () => {
+test('compression adds its extension unless the name has it', () => {
   assert.equal(nameOf({ gzip: true }), 'events.host1<REV>.2026-01-31_07.log.gz')
   assert.equal(nameOf({ gzip: true, filenameFormat: 'a<REV>.gz' }), 'a<REV>.gz')
   assert.equal(nameOf({ zstd: true, filenameFormat: 'a<REV>' }), 'a<REV>.zst')
@@ -33,7 +33,7 @@ test('host, pid and unknown tokens', () => {
   assert.equal(nameOf({ filenameFormat, hostIdentifier }), `${host}/${process.pid}<X>${host}`)
 })
 
-test('the time is that of the second asked for', () => {
+test('<DATETIME> is the given time, to the second', () => {
   const names = new FileNames(
     't',
     withDefaults(nsqToFileOptions, { filenameFormat: '<DATETIME>', datetimeFormat: '%S' }),
@@ -44,7 +44,7 @@ test('the time is that of the second asked for', () => {
   )
 })
 
-test('without <REV> files could not be told apart', () => {
+test('<REV> is required where names could collide', () => {
   const text = 'missing <REV> in --filename-format when gzip, rotation, or work dir enabled'
   for (const given of [{ gzip: true }, { rotateIntervalMs: 1 }, { workDir: '/other' }]) {
     assert.throws(() => nameOf({ ...given, filenameFormat: 'a' }), { message: text })
@@ -52,7 +52,7 @@ test('without <REV> files could not be told apart', () => {
   assert.equal(nameOf({ workDir: '/tmp', outputDir: '/tmp', filenameFormat: 'a<REV>' }), 'a')
 })
 
-test('no topic leaves the folder', () => {
+test('a topic name cannot escape the folder', () => {
   assert.throws(
     () => nameOf({ filenameFormat: '<TOPIC>/log' }, '..'),
     /is not a valid directory name/,

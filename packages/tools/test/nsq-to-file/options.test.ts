@@ -26,7 +26,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   [undefined, ['--lookupd-http-address=h:1', '--topic-pattern=^a']],
 ]
 
-test('what is wrong with the flags, the first thing alone', () => {
+test('reports the first problem with the flags', () => {
   for (const [problem, argv] of CASES) {
     assert.equal(problemOf(nsqToFileOptions, nsqToFileProblem, argv), problem, argv.join(' '))
   }
@@ -34,7 +34,7 @@ test('what is wrong with the flags, the first thing alone', () => {
   assert.match(pattern ?? '', /^--topic-pattern is invalid: /)
 })
 
-test('a pattern may be found anywhere in the name, unless it says where', () => {
+test('a pattern matches anywhere in the name unless it is anchored', () => {
   assert.ok(topicFilter('der')('orders'))
   assert.ok(topicFilter('^or|ers$')('orders'))
   assert.ok(!topicFilter('^der')('orders'))

@@ -3,7 +3,7 @@ import { test, type TestContext } from 'node:test'
 
 import { StallDetector } from '../../src/nsq-to-file/stall-detector.ts'
 
-/** Returns a function that lets messages of an age arrive, and tells when a stall was reported within the time. */
+/** Returns a function that delivers messages of a given age, and returns when a stall was reported within the time. */
 function detect(t: TestContext): (ageMs: number, withinMs: number) => number | undefined {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   let stalls = 0

@@ -92,7 +92,7 @@ function start(options: { gzip?: boolean; maxInFlight?: number } = {}): Bench {
   return { source, archiver, failures, output, [Symbol.dispose]: () => output[Symbol.dispose]() }
 }
 
-void suite('one topic being archived', () => {
+void suite('TopicArchiver', () => {
   void test('nothing is finished before it is synced', async (t) => {
     let release: (() => void) | undefined
     let syncs = 0
@@ -123,11 +123,11 @@ void suite('one topic being archived', () => {
     await bench.archiver.close()
   })
 
-  void test('a failed sync finishes nothing, then or later, and costs no attempt', async (t) => {
+  void test('after a failed sync nothing is finished, and no attempt is counted', async (t) => {
     await interceptSync(t, () => Promise.reject(new Error('EIO: the disk is gone')))
     using bench = start()
     bench.source.send('one', 'two')
-    await until('the failure is told', () => bench.failures.length > 0)
+    await until('the failure is reported', () => bench.failures.length > 0)
     bench.source.send('three')
     await bench.archiver.close()
     assert.deepEqual(bench.source.finished, [])
@@ -150,7 +150,7 @@ void suite('one topic being archived', () => {
     await bench.archiver.close()
   })
 
-  void test('a full hand is synced', async () => {
+  void test('reaching max-in-flight triggers a sync', async () => {
     using bench = start({ maxInFlight: 3 })
     const { source, archiver } = bench
     source.send('1', '2', '3', '4', '5', '6')
@@ -159,7 +159,7 @@ void suite('one topic being archived', () => {
     assert.equal(source.finished.length, 6)
   })
 
-  void test('bodies larger than a block are whole, compressed or not', async () => {
+  void test('bodies larger than a block are written intact, compressed or not', async () => {
     const bodies = ['small', 'x'.repeat(3_000_000), 'y'.repeat(70_000), 'end']
     for (const gzip of [false, true]) {
       using bench = start({ gzip })
@@ -173,7 +173,7 @@ void suite('one topic being archived', () => {
     }
   })
 
-  void test('a hang-up with nothing open does nothing', async () => {
+  void test('SIGHUP without an open file does nothing', async () => {
     using bench = start()
     bench.archiver.hangUp()
     await bench.archiver.close()

@@ -27,7 +27,7 @@ void suite('--header', () => {
     }
   })
 
-  void test('overrides what the tool sends, whatever the case; of two the last counts', () => {
+  void test('overrides the default headers, ignoring case, and the last value wins', () => {
     const own = [{ name: 'User-Agent', value: 'nsq_to_http' }]
     assert.deepEqual(headersOf(own, ['user-agent: mine', 'X-A: 1', 'x-a: 2']), {
       'user-agent': 'mine',
@@ -35,7 +35,7 @@ void suite('--header', () => {
     })
   })
 
-  void test('leaves alone what the request itself makes of host and length', () => {
+  void test('cannot override Host or Content-Length', () => {
     assert.deepEqual(headersOf([], ['Host: other', 'Content-Length: 1', 'X-A: 1']), { 'X-A': '1' })
   })
 

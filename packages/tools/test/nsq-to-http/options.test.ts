@@ -29,7 +29,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   [undefined, ['--topic=t', '--lookupd-http-address=h:1', '--get=http://h/%s']],
 ]
 
-test('what is wrong with the flags, the first thing alone', () => {
+test('reports the first problem with the flags', () => {
   for (const [problem, argv] of CASES) {
     assert.equal(problemOf(nsqToHttpOptions, nsqToHttpProblem, argv), problem, argv.join(' '))
   }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { isSampled } from '../../src/nsq-to-http/sample.ts'
 
-test('a sample is the share that was asked for, and a message is always judged alike', () => {
+test('samples the requested fraction, with the same result for the same id', () => {
   const ids = Array.from({ length: 20_000 }, (_, n) => n.toString(16).padStart(16, '0'))
   for (const share of [0, 0.1, 0.5, 1]) {
     const count = ids.filter((id) => isSampled(id, share)).length

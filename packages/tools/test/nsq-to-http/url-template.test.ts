@@ -17,7 +17,7 @@ void suite('the URL of --get', () => {
     assert.equal(UrlTemplate.parse('https://u:p@host:1/%s').base.host, 'host:1')
   })
 
-  void test('has exactly one place for it, past the host', () => {
+  void test('needs exactly one placeholder, after the host', () => {
     for (const template of ['http://host/', 'http://host/%s/%s', 'http://host/%%s']) {
       assert.throws(() => UrlTemplate.parse(template), /must be a printf string/, template)
     }
@@ -25,12 +25,12 @@ void suite('the URL of --get', () => {
     assert.throws(() => UrlTemplate.parse('host/%s'), /http or https/)
   })
 
-  void test('takes any bytes', () => {
+  void test('escapes any bytes', () => {
     assert.equal(queryEscape(Uint8Array.of(0, 32, 43, 255)), '%00+%2B%FF')
   })
 })
 
-void test('the URL of --post is one of HTTP', () => {
+void test('the URL of --post must be http or https', () => {
   assert.equal(parsePostUrl('https://host/x').href, 'https://host/x')
   for (const text of ['host/x', 'ftp://host/x', '']) {
     assert.throws(() => parsePostUrl(text), /invalid POST address/)

@@ -1,24 +1,24 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import { isFiltering, judge, type FilterSettings } from '../../src/nsq-to-nsq/json-filter.ts'
+import { isFiltering, applyFilter, type FilterSettings } from '../../src/nsq-to-nsq/json-filter.ts'
 
 const NOTHING: FilterSettings = { requireField: '', requireValue: '', whitelist: [] }
 
 function verdict(body: string, settings: Partial<FilterSettings>): string {
-  const result = judge(Buffer.from(body), { ...NOTHING, ...settings })
+  const result = applyFilter(Buffer.from(body), { ...NOTHING, ...settings })
   return result.kind === 'forward' ? Buffer.from(result.body).toString() : result.kind
 }
 
 void suite('the JSON filter', () => {
-  void test('is off unless a flag asks for it', () => {
+  void test('is off unless a flag enables it', () => {
     assert.equal(isFiltering(NOTHING), false)
     assert.equal(isFiltering({ ...NOTHING, requireValue: 'x' }), false)
     assert.equal(isFiltering({ ...NOTHING, requireField: 'a' }), true)
     assert.equal(isFiltering({ ...NOTHING, whitelist: ['a'] }), true)
   })
 
-  void test('knows only objects, and null for an empty one', () => {
+  void test('accepts only objects, and treats null as an empty one', () => {
     const whitelist = ['a']
     for (const body of ['', 'text', '[1]', '"a"', '12', '{"a":1', '{"a":1} x']) {
       assert.equal(verdict(body, { whitelist }), 'undecodable', body)
@@ -27,14 +27,14 @@ void suite('the JSON filter', () => {
     assert.equal(verdict('null', { requireField: 'a' }), 'drop')
   })
 
-  void test('a required field, whatever is in it', () => {
+  void test('requires a field with any value', () => {
     const requireField = 'a'
     assert.equal(verdict('{"b":1}', { requireField }), 'drop')
     assert.equal(verdict('{ "a" : null }', { requireField }), '{ "a" : null }')
     assert.equal(verdict('{"toString":1}', { requireField: 'valueOf' }), 'drop')
   })
 
-  void test('a required text or number', () => {
+  void test('requires a string or number value', () => {
     const required = { requireField: 'a', requireValue: '10' }
     assert.equal(verdict('{"b":1}', required), 'missing')
     assert.equal(verdict('{"a":"10"}', required), '{"a":"10"}')
@@ -55,7 +55,7 @@ void suite('the JSON filter', () => {
     assert.equal(verdict('{"a":9007199254740992}', required), 'drop')
   })
 
-  void test('only listed keys that are there, sorted at every level', () => {
+  void test('keeps only the listed keys, sorted at every level', () => {
     const whitelist = ['z', 'a', 'none', '__proto__']
     assert.equal(
       verdict('{"z":{"c":1,"b":[{"y":1,"x":2}]},"q":1,"a":"t"}', { whitelist }),
@@ -66,7 +66,7 @@ void suite('the JSON filter', () => {
     assert.equal(verdict('{"a":{"10":1,"2":2,"-":3}}', { whitelist }), '{"a":{"-":3,"10":1,"2":2}}')
   })
 
-  void test('is written as Go writes it, except that no number is rounded', () => {
+  void test('encodes like Go, except that numbers are not rounded', () => {
     const whitelist = ['a']
     const cases = [
       ['"<&>\\u2028\\u2029"', '"\\u003c\\u0026\\u003e\\u2028\\u2029"'],
@@ -87,7 +87,7 @@ void suite('the JSON filter', () => {
     assert.equal(verdict(deep, { whitelist }), 'undecodable')
   })
 
-  void test('both: the required field need not be listed', () => {
+  void test('the required field need not be in the whitelist', () => {
     const both = { requireField: 'kind', requireValue: 'order', whitelist: ['id'] }
     assert.equal(verdict('{"kind":"order","id":7}', both), '{"id":7}')
     assert.equal(verdict('{"kind":"bill","id":7}', both), 'drop')

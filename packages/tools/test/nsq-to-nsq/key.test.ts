@@ -9,7 +9,7 @@ function keyOf(source: string, body: string, headers = {}): string | undefined {
   return keyFinder(source)({ headers, text: () => body })
 }
 
-test('the key header comes before the body, and the body before the id', () => {
+test('the key header takes precedence over the body, and the body over the id', () => {
   const both = { '##key': 'k', '##id': 'i' }
   assert.equal(keyOf('json:/a', '{"a":"b"}', both), 'k')
   assert.equal(keyOf('json:/a/0', '{"a":[9007199254740993]}', { '##id': 'i' }), '9007199254740993')

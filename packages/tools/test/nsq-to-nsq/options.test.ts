@@ -22,7 +22,7 @@ const CASES: readonly (readonly [string | undefined, readonly string[]])[] = [
   [undefined, ['--topic=a', '--topic=b', '--lookupd-http-address=h:1', to, to]],
 ]
 
-test('what is wrong with the flags, the first thing alone', () => {
+test('reports the first problem with the flags', () => {
   for (const [problem, argv] of CASES) {
     assert.equal(problemOf(nsqToNsqOptions, nsqToNsqProblem, argv), problem, argv.join(' '))
   }

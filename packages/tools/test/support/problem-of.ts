@@ -3,7 +3,7 @@ import { type OptionsOf, type OptionTable, resolveOptions } from '@tsq/daemon'
 
 type Check<T extends OptionTable> = (values: OptionsOf<T>) => string | undefined
 
-/** The tool's complaint about a command line; undefined if it has none. */
+/** The tool's error for a command line; undefined if it is valid. */
 export function problemOf<T extends OptionTable>(
   table: T,
   check: Check<T>,

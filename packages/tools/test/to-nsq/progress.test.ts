@@ -15,13 +15,13 @@ async function shownOn(terminal: object): Promise<string> {
   return text(stream)
 }
 
-test('on a terminal there is a line while it goes on, and one at the end', async () => {
+test('shows a status line and a summary on a terminal', async () => {
   const shown = await shownOn({ isTTY: true, columns: 80 })
   const [first = '', last = ''] = shown.split('\r\u001B[K').slice(1)
   assert.match(first, /^1,000 records, 2\.0 MB, [\d,]+\/s$/)
   assert.match(last, /^published 1,234 records, 2\.5 MB in \d+\.\d s, [\d,]+\/s\n$/)
 })
 
-test('elsewhere there is nothing', async () => {
+test('prints nothing without a terminal', async () => {
   assert.equal(await shownOn({ isTTY: false }), '')
 })

@@ -6,7 +6,7 @@ import * as fc from '@tsq/testing/fast-check'
 import { RecordSplitter } from '../../src/to-nsq/records.ts'
 import { Throttle } from '../../src/to-nsq/throttle.ts'
 
-test('however the input is cut, the records are those between the delimiters', () => {
+test('splits at the delimiters however the input is chunked', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '\r', ';'), maxLength: 60 })
   fc.assert(
     fc.property(text, fc.array(fc.nat(12), { maxLength: 20 }), (input, cuts) => {
@@ -25,14 +25,14 @@ test('however the input is cut, the records are those between the delimiters', (
   )
 })
 
-test('a record without an end is refused before it fills the memory', () => {
+test('an unterminated record is refused before it fills the memory', () => {
   const splitter = new RecordSplitter(10, 100)
   assert.throws(() => {
     for (let n = 0; n < 20; n++) splitter.push(Buffer.alloc(10))
   }, /a record has more than 100 bytes/)
 })
 
-test('one record goes at once, then as many as time allows, never more than those of a second', () => {
+test('the throttle starts with one record and bursts to at most one second of records', () => {
   let now = 0
   const throttle = new Throttle(10, () => now)
   assert.equal(throttle.take(5), 1)

@@ -11,7 +11,7 @@ import { FatalError } from '../../src/common/fatal-error.ts'
 import { toNsqOptions } from '../../src/to-nsq/options.ts'
 import { ToNsq } from '../../src/to-nsq/to-nsq.ts'
 
-/** An nsqd that answers IDENTIFY, but a publish only when the test says so. */
+/** A fake nsqd that responds to IDENTIFY, but acknowledges publishes only on demand. */
 class SilentNsqd implements AsyncDisposable {
   publishes = 0
   readonly #server: Server
@@ -68,7 +68,7 @@ interface Started {
   readonly logged: string[]
 }
 
-/** Feeds to_nsq one chunk of input, and waits until a publish of it has come. */
+/** Feeds to_nsq one chunk of input, and waits until its publish arrives. */
 async function publishing(
   t: TestContext,
   nsqd: SilentNsqd,
@@ -90,8 +90,8 @@ async function publishing(
   return { tool, running, logged }
 }
 
-void suite('to_nsq told to stop', () => {
-  void test('waits for what it has read to be published', async (t) => {
+void suite('closing to_nsq', () => {
+  void test('waits until the records already read are published', async (t) => {
     await using nsqd = await SilentNsqd.start()
     const { tool, running, logged } = await publishing(t, nsqd, { text: 'a\nb\nhalf' })
     let isClosed = false
@@ -108,7 +108,7 @@ void suite('to_nsq told to stop', () => {
     assert.doesNotMatch(logged.join(''), /records read/)
   })
 
-  void test('fails, and says how much is lost, when nsqd goes', async (t) => {
+  void test('fails and reports the unacknowledged records when nsqd disconnects', async (t) => {
     await using nsqd = await SilentNsqd.start()
     const { tool, running, logged } = await publishing(t, nsqd, { text: 'a\nb\n' })
     const closing = tool.close()
@@ -118,7 +118,7 @@ void suite('to_nsq told to stop', () => {
     assert.match(logged.join(''), / 2 records read but not acknowledged\n$/)
   })
 
-  void test('fails when nsqd does not answer in time', async (t) => {
+  void test('fails when nsqd does not respond in time', async (t) => {
     await using nsqd = await SilentNsqd.start()
     const { tool, running, logged } = await publishing(t, nsqd, { text: 'a\nb\n' }, 20)
     await assert.rejects(tool.close(), /nsqd did not respond within 0\.02 s/)
@@ -126,7 +126,7 @@ void suite('to_nsq told to stop', () => {
     assert.ok((await running) instanceof FatalError)
   })
 
-  void test('counts what --rate holds back', async (t) => {
+  void test('reports the records held back by --rate', async (t) => {
     await using nsqd = await SilentNsqd.start()
     const input = { text: 'a\nb\nc\n', rate: 1 }
     const { tool, running, logged } = await publishing(t, nsqd, input)

@@ -128,7 +128,7 @@ function settling(
   })
 }
 
-/** Tells an absent selector from an empty one, such as `--where=$UNSET`, which Admin refuses. */
+/** Distinguishes an absent selector from an empty one, such as `--where=$UNSET`, which Admin refuses. */
 function withoutDefault<T>(option: Option<T>): Option<T | undefined> {
   return {
     ...option,

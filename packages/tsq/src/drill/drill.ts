@@ -1,5 +1,5 @@
-// `tsq drill`: loses a node with its disk while messages are published, and counts those that are missing, stored twice
-// or out of order.
+// `tsq drill`: destroys a node and its disk while messages are published, and counts those that are missing, stored
+// twice or out of order.
 
 import path from 'node:path'
 
@@ -11,8 +11,8 @@ import type { ClusterState } from '../up/cluster.ts'
 import { upOptions } from '../up/options.ts'
 import { readState } from '../up/state.ts'
 import { ClusterNode, START_CLUSTER } from './node.ts'
-import { inWords } from './report.ts'
-import { Story } from './story.ts'
+import { grouped } from './report.ts'
+import { DrillRun } from './drill-run.ts'
 
 export const drill = defineVerb({
   options: {
@@ -55,14 +55,14 @@ export const drill = defineVerb({
       await confirm(`Kill ${victim.name} and delete its data?`)
     }
     const lookupds = state.daemons.filter(({ name }) => name.startsWith('nsqlookupd-'))
-    const story = new Story({
+    const drillRun = new DrillRun({
       nodes,
       victim,
       lookupds: lookupds.map(({ host, http = 0 }) => hostPort(host, http)),
       messages: options.messages,
       partitions: options.partitions,
     })
-    return story.run()
+    return drillRun.run()
   },
 })
 
@@ -92,7 +92,7 @@ function plan(
   return `
 This drill tests whether messages survive the loss of a machine.
 
-  1. ${inWords(messages)} numbered messages are published to ${nodes.length} nsqds.
+  1. ${grouped(messages)} numbered messages are published to ${nodes.length} nsqds.
   2. Halfway through, ${victim.name} is killed and its data is deleted: ${victim.folder}
   3. Another nsqd restores the ${lost} of ${victim.name} from the replica in NATS.
   4. A consumer checks that every acknowledged message arrives${how}.

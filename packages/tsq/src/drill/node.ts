@@ -27,21 +27,21 @@ export class ClusterNode {
     this.#dataFolder = dataFolder
   }
 
-  /** Where it keeps its messages. */
+  /** Its data path. */
   get folder(): string {
     return path.join(this.#dataFolder, this.name)
   }
 
   /**
-   * Kills it and deletes its folder. `tsq up` starts it again, on an empty one.
+   * Kills it and deletes its data. `tsq up` restarts it with an empty data path.
    *
-   * @throws where that folder is not one that `tsq up` made.
+   * @throws if the data path is not a directory that `tsq up` created.
    */
   destroy(): void {
     if (!lstatSync(this.folder).isDirectory()) throw new Error(`${this.folder} is a link`)
     const gone = `${this.folder}.gone`
     rmSync(gone, { recursive: true, force: true })
-    // It must not write between its death and that of its folder, nor start again with the old one.
+    // Suspend it first, so that it neither writes to the old data path nor restarts with it.
     process.kill(this.#pid, 'SIGSTOP')
     renameSync(this.folder, gone)
     mkdirSync(this.folder)
@@ -52,8 +52,8 @@ export class ClusterNode {
   /** The HTTP address of each partition's leader, as this node sees it; null where there is none. */
   async leadersOf(topic: string): Promise<(string | null)[]> {
     const query = `format=json&include_clients=false&topic=${topic}`
-    const answer = await fetch(`http://${this.http}/stats?${query}`)
-    const { topics } = (await answer.json()) as {
+    const response = await fetch(`http://${this.http}/stats?${query}`)
+    const { topics } = (await response.json()) as {
       readonly topics: readonly {
         readonly partitions?: readonly { readonly leader: string | null }[]
       }[]
@@ -61,11 +61,11 @@ export class ClusterNode {
     return (topics[0]?.partitions ?? []).map(({ leader }) => leader)
   }
 
-  /** Why it cannot take part; undefined where its topics are copied. */
+  /** Why it cannot take part in a drill; undefined if its topics are replicated. */
   async whyNotReplicated(): Promise<string | undefined> {
     if (this.#state !== 'up') return `${this.name} is ${this.#state}; try again in a moment`
-    const answer = await fetch(`http://${this.http}/stats?format=json&include_clients=false`)
-    const { replication } = (await answer.json()) as {
+    const response = await fetch(`http://${this.http}/stats?format=json&include_clients=false`)
+    const { replication } = (await response.json()) as {
       readonly replication?: { readonly state: string }
     }
     if (replication === undefined) {

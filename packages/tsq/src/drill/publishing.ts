@@ -6,7 +6,7 @@ import { Producer } from '@tsq/client'
 const KEYS_PER_NODE = 500
 const MIN_MESSAGES_PER_KEY = 20
 const RETRY_MS = 20
-/** After this long without a single OK it is not one node that is missing. */
+/** After this long without any OK, more than one node must be down. */
 const GIVE_UP_MS = 60_000
 
 /** The settings that order and deduplicate the messages of {@link publishAll}. */
@@ -20,21 +20,21 @@ interface Publishing {
   /** Message `n` has the key `n % keys`, and waits for the OK of the key's previous message. */
   readonly keys: number
   readonly signal: AbortSignal
-  /** A node, named by its place, has answered OK. */
+  /** Called when the node with this index has acknowledged a message. */
   readonly onAcked: (number: number, node: number) => void
 }
 
 /**
- * Publishes numbered messages over all nodes in turn. What a node does not acknowledge is published again at the next one, as
- * applications do it.
+ * Publishes numbered messages to all nodes in turn. A failed publish is retried on the next node, as an application
+ * would.
  *
- * @throws when no node acknowledges anything any more.
+ * @throws if no node acknowledges anything within the timeout.
  */
 export async function publishAll(publishing: Publishing): Promise<void> {
   const { topic, nodes, messages, keys, signal, onAcked } = publishing
   const producers = nodes.map((nsqd) => {
     const producer = new Producer({ nsqd, offlineQueue: false, keepConnected: true })
-    // A publish that fails reports it by itself.
+    // Failures are reported by the publish itself.
     producer.on('error', () => {})
     return producer
   })

@@ -2,22 +2,22 @@ import { StatusLine } from '@tsq/daemon'
 import { alignColumns } from '@tsq/daemon/command'
 
 import type { Anomalies } from './anomalies.ts'
-import type { Sum, Tally } from './tally.ts'
+import type { Counts, Tally } from './tally.ts'
 
 const MAX_NAMED = 10
 
-/** Tells the story of a drill: a line for each thing that happened, and below them what goes on now. */
+/** The output of a drill: a line for each event, and below them a status line. */
 export class Report {
   readonly #startedMs = performance.now()
   readonly #line = new StatusLine(process.stdout)
 
-  /** What has happened. It stays. */
-  tell(text: string): void {
+  /** Prints a permanent line. */
+  log(text: string): void {
     this.#line.clear()
     process.stdout.write(`${this.#clock} ${text}\n`)
   }
 
-  /** What goes on. Only a terminal shows it. */
+  /** Updates the status line. Only a terminal shows it. */
   show(text: string): void {
     this.#line.show(`${this.#clock} ${text}`)
   }
@@ -37,26 +37,26 @@ const HEADINGS = ['acknowledged', 'delivered', 'duplicates', 'missing']
 /**
  * The result as a table, and a sentence that says what it means.
  *
- * @param names of the nodes, in the order in which the tally knows them.
- * @param victim the one that was lost.
+ * @param names of the nodes, by their index in the tally.
+ * @param victim the node that was destroyed.
  */
 export function verdict(tally: Tally, names: readonly string[], victim: string): string {
   const nodes = names.map((name, node) => ({ name, sum: tally.sum(node) }))
   const all = tally.sum()
   const rows = [
     ['', ...HEADINGS],
-    ...nodes.filter(({ sum }) => sum.acked > 0).map(({ name, sum }) => [name, ...figures(sum)]),
-    ['all', ...figures(all)],
+    ...nodes.filter(({ sum }) => sum.acked > 0).map(({ name, sum }) => [name, ...cells(sum)]),
+    ['all', ...cells(all)],
   ]
   const table = alignColumns(rows, (column) => column > 0).map((line) => `  ${line}`)
   return ['', ...table, '', ...conclusion(tally, all, victim), ''].join('\n')
 }
 
-function figures({ acked, delivered, repeated, missing }: Sum): string[] {
-  return [acked, delivered, repeated, missing].map(inWords)
+function cells({ acked, delivered, repeated, missing }: Counts): string[] {
+  return [acked, delivered, repeated, missing].map(grouped)
 }
 
-function conclusion(tally: Tally, { missing, repeated }: Sum, victim: string): string[] {
+function conclusion(tally: Tally, { missing, repeated }: Counts, victim: string): string[] {
   if (missing > 0) {
     const named = tally.missing().slice(0, MAX_NAMED).join(', ')
     return [`MESSAGES WERE LOST. Their numbers: ${named}${missing > MAX_NAMED ? ', …' : ''}`]
@@ -74,8 +74,8 @@ export function anomalyLines(
   isPartitioned: boolean,
 ): string {
   const lines = [
-    `stored twice ${inWords(storedTwice)}: messages that arrived under two message ids, after a retried publish.`,
-    `out of order ${inWords(outOfOrder)}: messages that first arrived before an earlier one of their key.`,
+    `stored twice ${grouped(storedTwice)}: messages that arrived under two message ids, after a retried publish.`,
+    `out of order ${grouped(outOfOrder)}: messages that first arrived before an earlier one of their key.`,
   ]
   if (!isPartitioned) {
     lines.push(
@@ -88,6 +88,6 @@ export function anomalyLines(
 }
 
 /** `100,000` */
-export function inWords(count: number): string {
+export function grouped(count: number): string {
   return count.toLocaleString('en-US')
 }

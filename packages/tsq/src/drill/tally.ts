@@ -1,29 +1,29 @@
-const NOBODY = 255
+const UNACKED = 255
 
-/** What became of the messages that one node acknowledged, or all. */
-export interface Sum {
+/** Counts of the messages that one node, or any node, acknowledged. */
+export interface Counts {
   readonly acked: number
   readonly delivered: number
-  /** Deliveries of what had been delivered before. */
+  /** Deliveries after the first. */
   readonly repeated: number
   readonly missing: number
 }
 
-/** What became of each numbered message. */
+/** The acknowledgement and deliveries of each numbered message. */
 export class Tally {
-  /** Who acknowledged it, by place in the list of nodes. */
+  /** By message: the index of the node that acknowledged it. */
   readonly #nodes: Uint8Array
   readonly #deliveries: Uint16Array
   acked = 0
-  /** Messages that came, however often. */
+  /** Distinct messages delivered. */
   delivered = 0
 
   constructor(size: number) {
-    this.#nodes = new Uint8Array(size).fill(NOBODY)
+    this.#nodes = new Uint8Array(size).fill(UNACKED)
     this.#deliveries = new Uint16Array(size)
   }
 
-  /** @param node its place in the list of nodes. */
+  /** @param node its index in the list of nodes. */
   ack(number: number, node: number): void {
     this.#nodes[number] = node
     this.acked++
@@ -38,11 +38,11 @@ export class Tally {
     return this.#nodes[number] === node
   }
 
-  /** @param node its place in the list of nodes; without it, all that was acknowledged. */
-  sum(node?: number): Sum {
+  /** @param node its index in the list of nodes; omit it for all nodes. */
+  sum(node?: number): Counts {
     let [acked, delivered, repeated] = [0, 0, 0]
     for (const [number, one] of this.#nodes.entries()) {
-      if (one === NOBODY || (node !== undefined && one !== node)) continue
+      if (one === UNACKED || (node !== undefined && one !== node)) continue
       const deliveries = this.#deliveries[number]!
       acked++
       if (deliveries > 0) delivered++
@@ -55,7 +55,7 @@ export class Tally {
   missing(): number[] {
     const missing: number[] = []
     for (const [number, node] of this.#nodes.entries()) {
-      if (node !== NOBODY && this.#deliveries[number] === 0) missing.push(number)
+      if (node !== UNACKED && this.#deliveries[number] === 0) missing.push(number)
     }
     return missing
   }

@@ -25,7 +25,7 @@ const BINARIES = path.join(packageFolder, 'bin')
 const ARCHIVE_CHANNEL = 'archive'
 /**
  * A cluster on one machine is for trying things out, so new messages should soon be in the archive. The archiver's
- * routine lines are left out, because they would bury the rest of the log.
+ * routine lines are omitted, because they would flood the log.
  */
 const ARCHIVE_FLAGS = [
   `--channel=${ARCHIVE_CHANNEL}`,
@@ -68,10 +68,10 @@ export class Cluster {
   readonly #natsServers: SupervisedProcess[] = []
   readonly #lookupds: SupervisedProcess[] = []
   readonly #nodes: SupervisedProcess[] = []
-  /** The processes that use the others: nsqadmin, the archiver and feeds. */
-  readonly #users: SupervisedProcess[] = []
-  /** The people who use feeds. */
-  readonly #people: SupervisedProcess[] = []
+  /** The clients of the nsqds: nsqadmin, the archiver and feeds. */
+  readonly #clients: SupervisedProcess[] = []
+  /** The simulated users of the feeds demo. */
+  readonly #demoUsers: SupervisedProcess[] = []
   /** Where the nsqds gossip, `host:port`; none without `--gossip`. */
   #gossip: readonly string[] = []
   readonly #lock: DataPathLock
@@ -80,9 +80,10 @@ export class Cluster {
   #closing: Promise<void> | undefined
 
   /**
-   * Starts NATS servers and nsqlookupd first, then nsqd, then what uses them. If one fails, those already started are stopped again.
+   * Starts NATS servers and nsqlookupd first, then nsqd, then their clients. If one fails, those already started are
+   * stopped.
    *
-   * @param until `stop` ends the start gently, `kill` at once.
+   * @param until `stop` aborts the startup gracefully, `kill` immediately.
    * @returns undefined when it was stopped before everything was up.
    * @throws {StartupError} when another cluster has the folder, or a process does not start.
    */
@@ -133,15 +134,15 @@ export class Cluster {
       ...this.#natsServers,
       ...this.#lookupds,
       ...this.#nodes,
-      ...this.#users,
-      ...this.#people,
+      ...this.#clients,
+      ...this.#demoUsers,
     ]
   }
 
-  /** HTTP addresses at which to ask who has a topic: those of the nsqlookupds, or of nsqds that gossip. */
-  get directories(): string[] {
-    const asked = this.#options.gossip ? this.#nodes : this.#lookupds
-    return asked.map(({ ports }) => hostPort(this.host, ports.http ?? 0))
+  /** HTTP addresses that serve the lookup API: the nsqlookupds, or the nsqds with `--gossip`. */
+  get lookupAddresses(): string[] {
+    const servers = this.#options.gossip ? this.#nodes : this.#lookupds
+    return servers.map(({ ports }) => hostPort(this.host, ports.http ?? 0))
   }
 
   async #startAll(stop: AbortSignal): Promise<void> {
@@ -160,14 +161,14 @@ export class Cluster {
     for (let i = 0; i < nsqd; i++) this.#nodes.push(this.#makeNode(i))
     await startTogether(this.#nodes)
     stop.throwIfAborted()
-    if (this.#options.archive !== '') this.#users.push(this.#makeArchiver())
-    if (this.#options.nsqadmin) this.#users.push(this.#makeNsqadmin())
+    if (this.#options.archive !== '') this.#clients.push(this.#makeArchiver())
+    if (this.#options.nsqadmin) this.#clients.push(this.#makeNsqadmin())
     const isDemo = this.#options.demo === 'feeds'
-    if (isDemo) this.#users.push(this.#makeFeeds())
-    await startTogether(this.#users)
+    if (isDemo) this.#clients.push(this.#makeFeeds())
+    await startTogether(this.#clients)
     stop.throwIfAborted()
-    if (isDemo) this.#people.push(this.#makePeople())
-    await startTogether(this.#people)
+    if (isDemo) this.#demoUsers.push(this.#makeDemo())
+    await startTogether(this.#demoUsers)
     stop.throwIfAborted()
     this.#writeState()
   }
@@ -242,7 +243,7 @@ export class Cluster {
       )
       return [
         `--http-address=${hostPort(this.host, bound.http ?? 0)}`,
-        ...(this.directories.length > 0 ? this.#lookupdHttpFlags() : nsqd),
+        ...(this.lookupAddresses.length > 0 ? this.#lookupdHttpFlags() : nsqd),
       ]
     })
   }
@@ -254,7 +255,7 @@ export class Cluster {
     )
   }
 
-  #makePeople(): SupervisedProcess {
+  #makeDemo(): SupervisedProcess {
     const address = (name: string): string | undefined => {
       const port = this.processes.find((process) => process.name === name)?.ports.http
       return port === undefined ? undefined : hostPort(this.host, port)
@@ -273,7 +274,7 @@ export class Cluster {
   }
 
   #lookupdHttpFlags(): string[] {
-    return this.directories.map((address) => `--lookupd-http-address=${address}`)
+    return this.lookupAddresses.map((address) => `--lookupd-http-address=${address}`)
   }
 
   #listening({ tcp = 0, http = 0 }: Ports): string[] {
@@ -284,7 +285,7 @@ export class Cluster {
     ]
   }
 
-  /** @param command a file name in `bin/`, without the ending. */
+  /** @param command a file name in `bin/`, without the extension. */
   #make(
     name: string,
     command: string,
@@ -310,21 +311,21 @@ export class Cluster {
   }
 
   #writeState(): void {
-    // Written under another name first, so that nobody reads half of it.
+    // Write and rename, so that readers never see a partial file.
     const file = stateFile(this.dataFolder)
     writeFileSync(`${file}.tmp`, `${JSON.stringify(this.state, undefined, 2)}\n`)
     renameSync(`${file}.tmp`, file)
   }
 
-  /** First stops what uses the others. */
+  /** Stops the processes in the reverse order of startup. */
   close(): Promise<void> {
     this.#closing ??= this.#shutDown()
     return this.#closing
   }
 
   async #shutDown(): Promise<void> {
-    await Promise.all(this.#people.map((process) => process.stop()))
-    await Promise.all(this.#users.map((process) => process.stop()))
+    await Promise.all(this.#demoUsers.map((process) => process.stop()))
+    await Promise.all(this.#clients.map((process) => process.stop()))
     await Promise.all(this.#nodes.map((process) => process.stop()))
     const used = [...this.#lookupds, ...this.#natsServers]
     await Promise.all(used.map((process) => process.stop()))

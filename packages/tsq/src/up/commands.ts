@@ -17,14 +17,14 @@ import { readState } from './state.ts'
 
 const PING_LIMIT_MS = 2_000
 /**
- * Routine lines that would bury the rest of the log: successful requests that nsqadmin and consumers make every few
- * seconds, and what the archiver says about each topic and nsqd, and NATS of itself.
+ * Routine lines that would flood the log: successful polls by nsqadmin and consumers, the archiver's lines about each
+ * topic and nsqd, and NATS's own status lines.
  */
 const ROUTINE = / INFO: 200 GET \/| INF +\d+ \[| \[(?:INF|WRN)\] |connect to route/
 /** npm and npx repeat a Ctrl-C that the terminal has already sent to us. */
 const SAME_SIGNAL_MS = 500
 /** The nsqd that `tsq pub` and `tsq tail` use by default. */
-const USUAL_NSQD_FLAG = ' --nsqd-tcp-address=127.0.0.1:4150'
+const DEFAULT_NSQD_FLAG = ' --nsqd-tcp-address=127.0.0.1:4150'
 const DOWN_LIMIT_MS = 60_000
 const DOWN_POLL_MS = 100
 
@@ -94,54 +94,54 @@ async function supervise(options: UpOptions, nsqdFlags: readonly string[]): Prom
 /** Lists the addresses, for an output without a panel. */
 function welcome(cluster: Cluster, instructions: readonly string[]): string {
   const { host, processes, dataFolder } = cluster
-  const rows = processes.map(({ name, ports }) => ['', name, placesOf(host, ports)])
+  const rows = processes.map(({ name, ports }) => ['', name, addressesOf(host, ports)])
   return ['', ...alignColumns([...rows, ['', 'data', dataFolder]]), '', ...instructions, ''].join(
     '\n',
   )
 }
 
 /** How to call this command from another terminal: by its name if it is installed globally, else through npx. */
-const TSQ = isInstalledForAll() ? 'tsq' : 'npx tsq'
+const TSQ = isInstalledGlobally() ? 'tsq' : 'npx tsq'
 
-function isInstalledForAll(): boolean {
+function isInstalledGlobally(): boolean {
   const isInstalled = packageFolder.includes(`${path.sep}node_modules${path.sep}`)
   return isInstalled && process.env['npm_execpath'] === undefined
 }
 
-/** What to do with the cluster from another terminal. */
-function instructionsFor({ processes, host, dataFolder, directories }: Cluster): string[] {
+/** Example commands to run from another terminal. */
+function instructionsFor({ processes, host, dataFolder, lookupAddresses }: Cluster): string[] {
   const nsqd = processes
     .filter(({ name }) => name.startsWith('nsqd-'))
     .map(({ ports }) => ` --nsqd-tcp-address=${hostPort(host, ports.tcp ?? 0)}`)
-  const [lookupd] = directories.map((address) => ` --lookupd-http-address=${address}`)
+  const [lookupd] = lookupAddresses.map((address) => ` --lookupd-http-address=${address}`)
   const pageOf = (wanted: string): string | undefined => {
     const port = processes.find(({ name }) => name === wanted)?.ports.http
     return port === undefined ? undefined : `http://${hostPort(host, port)}`
   }
   const page = pageOf('nsqadmin')
   const demo = pageOf('demo')
-  const isUsualPlace = nsqd[0] === USUAL_NSQD_FLAG
-  const publishTo = isUsualPlace ? '' : nsqd[0]
+  const isDefaultAddress = nsqd[0] === DEFAULT_NSQD_FLAG
+  const publishTo = isDefaultAddress ? '' : nsqd[0]
   const consumeFrom = lookupd ?? nsqd.join('')
-  const isUsualFolder = dataFolder === path.resolve(upOptions.data.default)
-  const data = isUsualFolder ? '' : ` --data=${dataFolder}`
+  const isDefaultFolder = dataFolder === path.resolve(upOptions.data.default)
+  const data = isDefaultFolder ? '' : ` --data=${dataFolder}`
   const isReplicated = processes.some(({ name }) => name.startsWith('nats-'))
   return [
     ...(demo === undefined ? [] : [`the demo: ${demo}`]),
     ...(page === undefined ? [] : [`see it:   ${page}`]),
-    `consume:  ${TSQ} tail${isUsualPlace && lookupd !== undefined ? '' : consumeFrom} greetings`,
+    `consume:  ${TSQ} tail${isDefaultAddress && lookupd !== undefined ? '' : consumeFrom} greetings`,
     `publish:  ${TSQ} pub${publishTo} greetings "hello world"`,
     ...(isReplicated ? [`failover: ${TSQ} drill${data}`] : []),
     `stop:     Ctrl-C, or ${TSQ} down${data}; published messages are kept`,
   ]
 }
 
-/** The addresses of a process in words; empty if it doesn't listen. */
-function placesOf(host: string, { tcp, http }: Ports | Daemon): string {
-  const places: string[] = []
-  if (tcp !== undefined) places.push(`tcp ${hostPort(host, tcp)}`)
-  if (http !== undefined) places.push(`http://${hostPort(host, http)}`)
-  return places.join('  ')
+/** The formatted addresses of a process; empty if it doesn't listen. */
+function addressesOf(host: string, { tcp, http }: Ports | Daemon): string {
+  const addresses: string[] = []
+  if (tcp !== undefined) addresses.push(`tcp ${hostPort(host, tcp)}`)
+  if (http !== undefined) addresses.push(`http://${hostPort(host, http)}`)
+  return addresses.join('  ')
 }
 
 export const down = defineVerb({
@@ -189,7 +189,7 @@ function statusRow(daemon: Daemon & { readonly health: string }): string[] {
   return [
     name,
     health,
-    placesOf(host, daemon),
+    addressesOf(host, daemon),
     `pid ${pid}`,
     restarts ? `restarts ${restarts}` : '',
   ]
@@ -203,9 +203,9 @@ async function healthOf({ name, state, host, http }: Daemon): Promise<string> {
   const signal = AbortSignal.timeout(PING_LIMIT_MS)
   const isNats = name.startsWith('nats-')
   try {
-    const answer = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
-    if (!isNats) return await answer.text()
-    return answer.ok ? 'OK' : 'unhealthy'
+    const response = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
+    if (!isNats) return await response.text()
+    return response.ok ? 'OK' : 'unhealthy'
   } catch {
     return 'no response'
   }

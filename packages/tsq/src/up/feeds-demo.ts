@@ -1,4 +1,4 @@
-// What `tsq up --demo feeds` adds to a cluster: feeds, and the made-up people who use them.
+// What `tsq up --demo feeds` adds to a cluster: the feeds service and its simulated users.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -17,7 +17,7 @@ score = "simple_gauss(time) * (reaction_counts.like + 1)"
 functions.simple_gauss = { base = "decay_gauss", scale = "5d", offset = "1d", decay = 0.3 }
 `
 
-/** Makes the folder of the feeds, with a configuration that may be changed. Returns their flags. */
+/** Creates the data path of the feeds service, with an editable configuration file. Returns the service's arguments. */
 export function feedsFlags(dataFolder: string, address: string, nsqd: readonly string[]): string[] {
   const folder = path.join(dataFolder, 'feeds')
   const file = path.join(folder, 'feeds.toml')

@@ -1,4 +1,4 @@
-// The NATS servers of `tsq up --replicated`, which keep a copy of every topic.
+// The NATS servers of `tsq up --replicated`, which store a replica of every topic.
 
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ export const NATS_SERVERS = 3
 export const NATS_PROGRAM = 'nats-server'
 const DOWNLOAD = 'https://nats.io/download'
 
-/** @throws {StartupError} where the program is missing or too old. */
+/** @throws {StartupError} if the program is missing or too old. */
 export async function checkNatsProgram(): Promise<void> {
   const { isNatsServerTooOld, OLDEST_NATS_SERVER } = await import('@tsq/nsqd/nats')
   const wanted = `${NATS_PROGRAM} ${OLDEST_NATS_SERVER} or later`

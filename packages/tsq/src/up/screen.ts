@@ -72,13 +72,13 @@ export class Screen {
     const isCut = this.#daemons.length > room
     const rows = this.#daemons.slice(0, isCut ? room - 1 : room).map((daemon) => {
       const { tcp, http } = daemon.ports
-      const places = [
+      const addresses = [
         tcp === undefined ? '' : `tcp ${tcp}`,
         http === undefined ? '' : `http ${http}`,
       ]
       const restarts = daemon.restarts === 0 ? '' : `  restarts ${daemon.restarts}`
       const name = daemon.name.padEnd(NAME_WIDTH)
-      const state = `${daemon.state.padEnd(18)} ${places[0]!.padEnd(9)} ${places[1]}${restarts}`
+      const state = `${daemon.state.padEnd(18)} ${addresses[0]!.padEnd(9)} ${addresses[1]}${restarts}`
       return `${this.#paint(daemon, name)}${state.slice(0, columns - NAME_WIDTH)}`
     })
     if (isCut) rows.push(`and ${this.#daemons.length - rows.length} more: see "tsq status"`)

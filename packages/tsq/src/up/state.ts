@@ -5,7 +5,7 @@ import { DataPathError, lockDataPath } from '@tsq/daemon'
 
 import { type ClusterState, stateFile } from './cluster.ts'
 
-/** The cluster that has the folder locked. A state file left by a killed cluster does not count. */
+/** The state of the cluster that has the folder locked. A state file left by a killed cluster is ignored. */
 export async function readState(given: string): Promise<ClusterState | undefined> {
   const dataFolder = path.resolve(given)
   if (!existsSync(stateFile(dataFolder))) return undefined

@@ -4,14 +4,14 @@ import { createInterface } from 'node:readline'
 import type { Ports } from './options.ts'
 
 const FIRST_PAUSE_MS = 250
-const LONGEST_PAUSE_MS = 10_000
+const MAX_PAUSE_MS = 10_000
 /** A process that ran this long counts as healthy again: its next restart comes after a short pause. */
-const WELL_AFTER_MS = 10_000
+const HEALTHY_AFTER_MS = 10_000
 /** A process that doesn't listen counts as up after this time. */
 const UP_AFTER_MS = 500
 /** How long a process may take to stop before it is killed. */
 const STOP_LIMIT_MS = 55_000
-/** As our daemons and nats-server say it. */
+/** Matches the "listening" log lines of our daemons and of nats-server. */
 const LISTENING = /(TCP: listening|HTTP: listening|client connections|http monitor) on \S+:(\d+)$/
 
 type ProcessState = 'starting' | 'up' | 'waiting to restart' | 'ended' | 'stopped'
@@ -42,7 +42,7 @@ export class SupervisedProcess {
   readonly #spec: ProcessSpec
   readonly #events: ProcessEvents
   #child: ChildProcess | undefined
-  /** Where it must listen before it is up. */
+  /** The listeners that must be open before it is up. */
   #awaited = new Set<string>()
   #startedAtMs = 0
   #pauseMs = FIRST_PAUSE_MS
@@ -84,7 +84,7 @@ export class SupervisedProcess {
       {
         // Nothing is sent over the IPC channel. It closes when we are killed, and the daemon then stops too.
         stdio: ['ignore', 'ignore', 'pipe', ...(isNative ? [] : (['ipc'] as const))],
-        // Ctrl-C reaches only us; we stop the others in order.
+        // Ctrl-C reaches only this process, which then stops the children in sequence.
         detached: true,
       },
     )
@@ -98,7 +98,7 @@ export class SupervisedProcess {
     lines.on('line', (line) => this.#read(line))
     child.on('error', (error) => this.#ended(error.message))
     child.on('exit', (code, signal) => {
-      if (code === 0) this.#endedInOrder()
+      if (code === 0) this.#exitedCleanly()
       else this.#ended(signal ?? `exit code ${code}`)
     })
   }
@@ -120,7 +120,7 @@ export class SupervisedProcess {
   }
 
   /** An nsqd that was drained ends by itself and is not restarted. */
-  #endedInOrder(): void {
+  #exitedCleanly(): void {
     this.#child = undefined
     clearTimeout(this.#timer)
     this.#setState(this.#isStopping ? 'stopped' : 'ended')
@@ -136,14 +136,14 @@ export class SupervisedProcess {
       this.#onFirstEnd?.(reason)
       return
     }
-    if (performance.now() - this.#startedAtMs > WELL_AFTER_MS) this.#pauseMs = FIRST_PAUSE_MS
+    if (performance.now() - this.#startedAtMs > HEALTHY_AFTER_MS) this.#pauseMs = FIRST_PAUSE_MS
     this.#events.onLine(this, `exited (${reason}), restarting in ${this.#pauseMs} ms`)
     this.#setState('waiting to restart')
     this.#timer = setTimeout(() => {
       this.restarts += 1
       this.#spawn()
     }, this.#pauseMs)
-    this.#pauseMs = Math.min(this.#pauseMs * 2, LONGEST_PAUSE_MS)
+    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS)
   }
 
   #setState(state: ProcessState): void {
@@ -151,7 +151,7 @@ export class SupervisedProcess {
     this.#events.onState(this)
   }
 
-  /** Stops it gently, and kills it after a time limit. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. */
   stop(): Promise<void> {
     this.#isStopping = true
     clearTimeout(this.#timer)
@@ -177,8 +177,8 @@ export class SupervisedProcess {
 }
 
 /**
- * A program that isn't ours knows no IPC channel and would outlive us if we were killed. This shell, whose input closes with
- * us, ends it then, a little later than our daemons, which still use it while they stop.
+ * A third-party program has no IPC channel and would outlive us if we were killed. This shell's input closes when we
+ * exit. It then stops the program, a little after our daemons, which still use it while they shut down.
  */
 function guardOver(child: ChildProcess): void {
   if (child.pid === undefined) return
@@ -186,7 +186,7 @@ function guardOver(child: ChildProcess): void {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   })
-  // Where there is no shell, the program has no guard.
+  // Without a shell, the program runs unguarded.
   guard.on('error', () => {})
   child.once('exit', () => guard.kill())
 }

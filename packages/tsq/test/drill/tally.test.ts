@@ -6,7 +6,7 @@ import { Tally } from '../../src/drill/tally.ts'
 
 const NAMES = ['nsqd-1', 'nsqd-2', 'nsqd-3, lost', 'nsqd-3, on a new disk']
 
-test('what was acknowledged and never came is missing, and nothing else', () => {
+test('only acknowledged messages that were never delivered are missing', () => {
   const tally = new Tally(1_000)
   for (let number = 0; number < 1_000; number++) {
     if (number !== 5) tally.ack(number, number % 3)
@@ -26,7 +26,7 @@ test('what was acknowledged and never came is missing, and nothing else', () => 
   assert.doesNotMatch(text, /new disk|missing 0/)
 })
 
-test('a message that could not be acknowledged may come all the same', () => {
+test('an unacknowledged message may still be delivered', () => {
   const tally = new Tally(2)
   tally.deliver(0)
   tally.ack(1, 0)

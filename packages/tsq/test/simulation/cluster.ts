@@ -92,7 +92,7 @@ export class Cluster {
     })
   }
 
-  /** Excuses every message in flight. */
+  /** Exempts every message in flight from the attempt checks. */
   markInFlight(peers = this.#nodes.flatMap((node) => node.peers)): void {
     for (const { inFlight } of peers) for (const trace of inFlight.values()) trace.metFault = true
   }
@@ -111,7 +111,7 @@ export class Cluster {
     peer.connection.cut()
   }
 
-  /** A kill brings back messages that were finished after the last checkpoint, so it excuses all of `traces`. */
+  /** A kill redelivers messages that were finished after the last checkpoint, so it exempts all of `traces`. */
   restartNode(traces: readonly Trace[]): void {
     const { nsqd, peers } = this.#random.pick(this.#nodes)
     if (nsqd.broker === undefined) return

@@ -32,7 +32,7 @@ const FRAME_TYPE_MESSAGE = 2
 export class History {
   readonly violations: string[] = []
   readonly traces: Trace[] = []
-  /** Whether a fault is going on that affects every delivery. */
+  /** Whether a fault that affects every delivery is in progress. */
   isFaulty: () => boolean = () => false
   readonly #lastInLane = new Map<string, number>()
   readonly #nodeOfRoute = new Map<string, string>()

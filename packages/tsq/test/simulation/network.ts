@@ -35,7 +35,7 @@ export class Connection implements Transport {
   readonly #loop: EventLoop
   readonly #socket: Socket
   readonly #latencyMs: number
-  /** What is on its way to the client; null is the end. */
+  /** Bytes in transit to the client; null marks the end. */
   readonly #outgoing: (Buffer | null)[] = []
   #events: TransportEvents | undefined
   #isEnded = false
@@ -98,7 +98,7 @@ export class Connection implements Transport {
     this.#loop.after(0, () => this.#events?.onClosed())
   }
 
-  /** Closes it and loses what is on its way. */
+  /** Closes it and drops the bytes in transit. */
   cut(): void {
     if (!this.isOpen) return
     this.#outgoing.length = 0

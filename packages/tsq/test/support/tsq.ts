@@ -22,7 +22,7 @@ export function tsq(...args: readonly string[]): Promise<Outcome> {
   })
 }
 
-/** The same, with a reader that is gone before the first line. */
+/** The same, with standard output closed before the first line. */
 export function tsqIntoClosedPipe(...args: readonly string[]): Promise<Outcome> {
   return new Promise((resolve) => {
     execFile(process.execPath, [TSQ, ...args], (error, out, err) => {

@@ -87,7 +87,7 @@ for (const nsqd of [3, 20]) {
   })
 }
 
-test('Ctrl-C, which the terminal writes below the panel, leaves nothing of it', () => {
+test('the ^C that the terminal echoes below the panel is erased', () => {
   const terminal = new Terminal()
   const screen = screenOn(terminal)
   screen.show(cluster(1), INSTRUCTIONS)

@@ -7,28 +7,28 @@ import { Admin } from '@tsq/clusterinfo/admin'
 import { Anomalies } from './anomalies.ts'
 import type { ClusterNode } from './node.ts'
 import { keyCount, KEYED_SETTINGS, numberIn, publishAll } from './publishing.ts'
-import { anomalyLines, inWords, Report, verdict } from './report.ts'
+import { anomalyLines, grouped, Report, verdict } from './report.ts'
 import { Tally } from './tally.ts'
 
 const CHANNEL = 'drill'
-const LOOK_MS = 100
+const POLL_MS = 100
 const LOOKUP_MS = 1_000
 const MAX_IN_FLIGHT = 2_000
 /**
- * What the lost node answered and delivered before its end has arrived after this time. Neither is it back sooner, nor has another
- * node taken over.
+ * By this time after the kill, the victim's last acknowledgements and deliveries have arrived. It has not restarted
+ * yet, and no other node has taken over.
  */
-const LAST_WORDS_MS = 5_000
-/** How long a message that is missing may take. Another node takes over after 20 s, on a busy machine later. */
+const SETTLE_MS = 5_000
+/** How long to wait for a missing message. Failover takes 20 s, or longer on a busy machine. */
 const QUIET_MS = 60_000
-/** Once nothing is missing, it is only to be seen what comes twice. */
+/** How long to wait for duplicates once nothing is missing. */
 const QUIET_AT_END_MS = 5_000
 /** Partitions move to a node only after it has been up for a minute. */
 const BALANCING_MS = 120_000
 
-interface Cast {
+interface DrillOptions {
   readonly nodes: readonly ClusterNode[]
-  /** The node that is lost. */
+  /** The node that is destroyed. */
   readonly victim: ClusterNode
   /** HTTP addresses of the nsqlookupds; there may be none. */
   readonly lookupds: readonly string[]
@@ -37,9 +37,9 @@ interface Cast {
   readonly partitions: number
 }
 
-/** A drill, from the first message to the count. */
-export class Story {
-  readonly #cast: Cast
+/** One run of a drill, from the first publish to the verdict. */
+export class DrillRun {
+  readonly #options: DrillOptions
   readonly #tally: Tally
   readonly #keys: number
   readonly #anomalies: Anomalies
@@ -49,21 +49,21 @@ export class Story {
   readonly #victim: number
   #isPublishing = true
   #lostMs = Infinity
-  /** When another node delivered the first message of the lost one. */
+  /** When another node first delivered one of the victim's messages. */
   #adoptedMs: number | undefined
   #deliveredMs = 0
 
-  constructor(cast: Cast) {
-    this.#cast = cast
-    this.#victim = cast.nodes.indexOf(cast.victim)
-    this.#tally = new Tally(cast.messages)
-    this.#keys = keyCount(cast.messages, cast.nodes.length)
-    this.#anomalies = new Anomalies(cast.messages, this.#keys)
+  constructor(options: DrillOptions) {
+    this.#options = options
+    this.#victim = options.nodes.indexOf(options.victim)
+    this.#tally = new Tally(options.messages)
+    this.#keys = keyCount(options.messages, options.nodes.length)
+    this.#anomalies = new Anomalies(options.messages, this.#keys)
   }
 
   /** Returns whether the topic kept its guarantees. */
   async run(): Promise<boolean> {
-    const { nodes, victim } = this.#cast
+    const { nodes, victim } = this.#options
     const stop = (): void => this.#stop.abort(new Error('interrupted'))
     process.once('SIGINT', stop)
     const admin = new Admin({
@@ -87,7 +87,7 @@ export class Story {
       this.#report.clear()
       await admin
         .deleteTopic(this.#topic)
-        .catch((error: Error) => this.#report.tell(`cleanup failed: ${error.message}`))
+        .catch((error: Error) => this.#report.log(`cleanup failed: ${error.message}`))
       admin.close()
     }
     const names = nodes.map(({ name }) => name)
@@ -101,15 +101,15 @@ export class Story {
   }
 
   get #isPartitioned(): boolean {
-    return this.#cast.partitions > 0
+    return this.#options.partitions > 0
   }
 
   /** Waits until the victim leads a partition, because otherwise it would have nothing to lose. */
   async #createPartitioned(admin: Admin): Promise<void> {
-    const { victim, partitions } = this.#cast
+    const { victim, partitions } = this.#options
     await admin.setTopicSettings(this.#topic, { partitions, ...KEYED_SETTINGS })
     const deadlineMs = performance.now() + BALANCING_MS
-    this.#report.tell(
+    this.#report.log(
       `waiting up to ${BALANCING_MS / 1_000} s until ${victim.name} leads a partition`,
     )
     while (performance.now() < deadlineMs) {
@@ -117,7 +117,7 @@ export class Story {
       const leaders = await victim.leadersOf(this.#topic)
       const count = leaders.filter((leader) => leader === victim.http).length
       if (count > 0) {
-        this.#report.tell(`${victim.name} leads ${count} of ${partitions} partitions`)
+        this.#report.log(`${victim.name} leads ${count} of ${partitions} partitions`)
         return
       }
       await sleep(LOOKUP_MS)
@@ -126,7 +126,7 @@ export class Story {
   }
 
   #makeConsumer(): Consumer {
-    const { nodes, lookupds } = this.#cast
+    const { nodes, lookupds } = this.#options
     const consumer = new Consumer({
       topic: this.#topic,
       channel: CHANNEL,
@@ -135,14 +135,14 @@ export class Story {
         ? { lookupd: lookupds, lookupdPollIntervalMs: LOOKUP_MS }
         : { nsqd: nodes.map(({ tcp }) => tcp) }),
     })
-    // The lost node is away for a while.
+    // Connections to the victim fail for a while.
     consumer.on('error', () => {})
     return consumer
   }
 
   async #publish(): Promise<void> {
-    const { nodes, messages } = this.#cast
-    this.#report.tell(`publishing to the topic ${this.#topic}; a consumer reads half as fast`)
+    const { nodes, messages } = this.#options
+    this.#report.log(`publishing to the topic ${this.#topic}; a consumer reads half as fast`)
     await publishAll({
       topic: this.#topic,
       nodes: nodes.map(({ tcp }) => tcp),
@@ -150,23 +150,23 @@ export class Story {
       keys: this.#keys,
       signal: this.#stop.signal,
       onAcked: (number, node) => {
-        const isBack = node === this.#victim && this.#sinceLossMs > LAST_WORDS_MS
+        const isBack = node === this.#victim && this.#sinceLossMs > SETTLE_MS
         this.#tally.ack(number, isBack ? nodes.length : node)
-        this.#report.show(`${inWords(this.#tally.acked)} of ${inWords(messages)} acknowledged`)
-        if (this.#tally.acked === Math.floor(messages / 2)) this.#loseVictim()
+        this.#report.show(`${grouped(this.#tally.acked)} of ${grouped(messages)} acknowledged`)
+        if (this.#tally.acked === Math.floor(messages / 2)) this.#destroyVictim()
       },
     })
-    this.#report.tell(`all ${inWords(messages)} are acknowledged; the consumer reads the rest`)
+    this.#report.log(`all ${grouped(messages)} are acknowledged; the consumer reads the rest`)
   }
 
-  #loseVictim(): void {
-    const { victim } = this.#cast
+  #destroyVictim(): void {
+    const { victim } = this.#options
     victim.destroy()
     this.#lostMs = performance.now()
     // A partition's messages are on its leader, whichever node acknowledged them.
     const { missing } = this.#tally.sum(this.#isPartitioned ? undefined : this.#victim)
-    const unread = `${inWords(missing)} unread messages${this.#isPartitioned ? ' in the topic' : ''}`
-    this.#report.tell(`${victim.name} is killed and its folder deleted, with ${unread}`)
+    const unread = `${grouped(missing)} unread messages${this.#isPartitioned ? ' in the topic' : ''}`
+    this.#report.log(`${victim.name} is killed and its folder deleted, with ${unread}`)
   }
 
   /** Partitions are not adopted: publishing ends only after they have new leaders. */
@@ -174,7 +174,7 @@ export class Story {
     return !this.#isPartitioned && this.#adoptedMs === undefined
   }
 
-  /** Negative before it. */
+  /** Negative before the kill. */
   get #sinceLossMs(): number {
     return performance.now() - this.#lostMs
   }
@@ -185,49 +185,49 @@ export class Story {
     tally.deliver(number)
     this.#anomalies.deliver(number, message.id)
     this.#deliveredMs = performance.now()
-    if (this.#awaitsAdoption && this.#sinceLossMs > LAST_WORDS_MS) {
+    if (this.#awaitsAdoption && this.#sinceLossMs > SETTLE_MS) {
       if (tally.isAckedBy(number, this.#victim)) this.#noteAdoption(message.address)
     }
-    // It lags behind, so that the lost node has messages that nobody has read.
-    while (this.#isPublishing && tally.delivered > tally.acked / 2) await sleep(LOOK_MS)
+    // Lag behind, so that the victim has unread messages when it is killed.
+    while (this.#isPublishing && tally.delivered > tally.acked / 2) await sleep(POLL_MS)
   }
 
   #noteAdoption(address: string): void {
     this.#adoptedMs = this.#deliveredMs
-    const { nodes, victim } = this.#cast
+    const { nodes, victim } = this.#options
     const adopter = nodes.find(({ tcp }) => tcp === address)?.name ?? address
     const seconds = Math.round(this.#sinceLossMs / 1_000)
-    this.#report.tell(
+    this.#report.log(
       `${adopter} delivers the backlog of ${victim.name}, ${seconds} s after the kill`,
     )
   }
 
   async #awaitRest(): Promise<void> {
-    const { messages, victim } = this.#cast
+    const { messages, victim } = this.#options
     const tally = this.#tally
     const ofVictim = (): number => tally.sum(this.#victim).missing
     this.#deliveredMs = performance.now()
-    await this.#quietOr(() => tally.delivered + ofVictim() >= messages)
+    await this.#waitUntil(() => tally.delivered + ofVictim() >= messages)
     if (this.#awaitsAdoption) {
       const rest = `only the backlog of ${victim.name} is left`
-      this.#report.tell(`${rest}; failover starts after 15 s without a heartbeat`)
+      this.#report.log(`${rest}; failover starts after 15 s without a heartbeat`)
     }
-    await this.#quietOr(() => tally.delivered === messages)
+    await this.#waitUntil(() => tally.delivered === messages)
     if (tally.delivered < messages) return
-    this.#report.tell('all messages were delivered; waiting for duplicates')
-    await this.#quietOr(() => false)
+    this.#report.log('all messages were delivered; waiting for duplicates')
+    await this.#waitUntil(() => false)
   }
 
-  /** Waits until something is so, or nothing has been delivered for long. */
-  async #quietOr(isSo: () => boolean): Promise<void> {
-    const { messages } = this.#cast
+  /** Waits until the condition holds, or deliveries have stopped for the quiet period. */
+  async #waitUntil(condition: () => boolean): Promise<void> {
+    const { messages } = this.#options
     for (;;) {
       this.#stop.signal.throwIfAborted()
       const { delivered } = this.#tally
       const limitMs = delivered === messages ? QUIET_AT_END_MS : QUIET_MS
-      if (isSo() || performance.now() - this.#deliveredMs > limitMs) return
-      this.#report.show(`${inWords(delivered)} of ${inWords(messages)} delivered`)
-      await sleep(LOOK_MS)
+      if (condition() || performance.now() - this.#deliveredMs > limitMs) return
+      this.#report.show(`${grouped(delivered)} of ${grouped(messages)} delivered`)
+      await sleep(POLL_MS)
     }
   }
 }

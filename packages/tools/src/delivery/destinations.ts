@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 
-/** A place a message can be sent to: a URL, an nsqd. */
-export interface Outlet<M> {
+/** A URL or nsqd that messages are sent to. */
+export interface Destination<M> {
   /** As written on the command line. */
   readonly name: string
-  /** Resolves once the other side has taken the message. Rejects when it has not, or when that is unknown. */
+  /** Resolves once the message is accepted. Rejects if it was refused or the outcome is unknown. */
   send(message: M): Promise<void>
 }
 
@@ -14,33 +14,37 @@ interface DeliveryEvents {
   onFailed(index: number, error: Error, tookMs: number): void
 }
 
-/** A request under way. */
-interface Running {
+/** A request in progress. */
+interface ActiveRequest {
   readonly beganAtMs: number
 }
 
-/** The outlets, and the requests under way to each. */
-export class Outlets<M> {
-  readonly #outlets: readonly Outlet<M>[]
+/** The destinations, and the requests in progress to each. */
+export class Destinations<M> {
+  readonly #destinations: readonly Destination<M>[]
   readonly #events: DeliveryEvents
-  /** For each outlet, oldest first. */
-  readonly #running: readonly Set<Running>[]
-  /** How many of the concurrent requests each outlet may have. */
+  /** For each destination, oldest first. */
+  readonly #running: readonly Set<ActiveRequest>[]
+  /** How many of the concurrent requests each destination may have. */
   readonly #share: number
 
   /** @param concurrency how many messages are delivered at the same time. */
-  constructor(outlets: readonly Outlet<M>[], concurrency: number, events: DeliveryEvents) {
-    this.#outlets = outlets
+  constructor(
+    destinations: readonly Destination<M>[],
+    concurrency: number,
+    events: DeliveryEvents,
+  ) {
+    this.#destinations = destinations
     this.#events = events
-    this.#running = outlets.map(() => new Set())
-    this.#share = Math.max(1, Math.floor(concurrency / outlets.length))
+    this.#running = destinations.map(() => new Set())
+    this.#share = Math.max(1, Math.floor(concurrency / destinations.length))
   }
 
   get size(): number {
-    return this.#outlets.length
+    return this.#destinations.length
   }
 
-  /** Whether it has its full share of requests while another has not. More for it would delay the other. */
+  /** Whether it has used its share of the concurrent requests while another has not. More would delay the other. */
   isFull(index: number): boolean {
     return this.#hasShare(index) && this.#running.some((_, other) => !this.#hasShare(other))
   }
@@ -53,16 +57,16 @@ export class Outlets<M> {
 
   /**
    * @returns how long it took, in milliseconds.
-   * @throws what the outlet failed with.
+   * @throws the destination's error.
    */
   async send(index: number, message: M): Promise<number> {
-    const outlet = this.#outlets[index]
+    const destination = this.#destinations[index]
     const running = this.#running[index]
-    assert(outlet !== undefined && running !== undefined, `no outlet ${index}`)
+    assert(destination !== undefined && running !== undefined, `no destination ${index}`)
     const request = { beganAtMs: performance.now() }
     running.add(request)
     try {
-      await outlet.send(message)
+      await destination.send(message)
       const tookMs = performance.now() - request.beganAtMs
       this.#events.onSent(index, tookMs)
       return tookMs

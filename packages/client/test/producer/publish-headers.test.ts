@@ -8,7 +8,7 @@ import { FakeNsqd } from '../support/fake-nsqd.ts'
 const GRANTED = { identify: { extend_support: true } }
 const NOT_SUPPORTED = { code: 'ERR_NOT_SUPPORTED' }
 
-void test('a message has headers only if it needs some', async () => {
+void test('a publish uses headers only when its options require them', async () => {
   await using fake = await FakeNsqd.start(GRANTED)
   await using producer = new Producer({ nsqd: fake.address, batchMaxMessages: 10 })
   await producer.publish('t', 'plain', {})
@@ -31,7 +31,7 @@ void test('a message has headers only if it needs some', async () => {
   assert.equal(producer.stats.pendingBytes, 0)
 })
 
-void test('a batch can be delayed as a whole, but its messages cannot have one id', async () => {
+void test('a batch can be delayed, but cannot have an id', async () => {
   await using fake = await FakeNsqd.start(GRANTED)
   await using producer = new Producer({ nsqd: fake.address })
   await producer.publishMany('t', ['a', 'b'], { delayMs: 5 })
@@ -50,7 +50,7 @@ void test('a batch can be delayed as a whole, but its messages cannot have one i
   assert.deepEqual(plain.commands, [])
 })
 
-void test('an nsqd that takes no headers is sent nothing that needs them', async () => {
+void test('a publish that needs headers is not sent to an nsqd without header support', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({ nsqd: fake.address })
   const headers = { traceparent: '00' }
@@ -63,7 +63,7 @@ void test('an nsqd that takes no headers is sent nothing that needs them', async
   assert.deepEqual(fake.commands, ['PUB t plain'])
 })
 
-void test('with optionalHeaders it gets messages without, unless nsqd itself is to act on them', async () => {
+void test('optionalHeaders omits the headers, unless nsqd must act on them', async () => {
   await using fake = await FakeNsqd.start()
   await using producer = new Producer({
     nsqd: fake.address,
@@ -89,7 +89,7 @@ void test('headers that nsqd would refuse are refused before anything is sent', 
   assert.deepEqual(fake.commands, [])
 })
 
-void test('a pool publishes what has one key to one nsqd, while that is there', async () => {
+void test('a pool sends all publishes of a key to one nsqd while it is up', async () => {
   await using one = await FakeNsqd.start(GRANTED)
   await using two = await FakeNsqd.start(GRANTED)
   await using pool = new ProducerPool({ nsqd: [one.address, two.address] })

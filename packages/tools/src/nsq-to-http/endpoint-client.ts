@@ -1,4 +1,4 @@
-// Sends an HTTP request, discards the body of the answer, and returns its status.
+// Sends an HTTP request, discards the response body, and returns the status.
 
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
@@ -7,10 +7,10 @@ import type { SecureContextOptions } from 'node:tls'
 
 import { exchange, MAX_TIMER_MS } from '@tsq/daemon'
 
-import { type Answer, Redirects, type Request } from './redirects.ts'
+import { type ResponseHead, Redirects, type Request } from './redirects.ts'
 
-export interface HttpClientSettings {
-  /** Most connections to one host. */
+export interface EndpointClientSettings {
+  /** Maximum number of connections per host. */
   readonly maxSockets: number
   readonly connectTimeoutMs: number
   /** For the whole exchange, redirects included. */
@@ -19,12 +19,12 @@ export interface HttpClientSettings {
 }
 
 /** Keeps connections alive, so use one for each endpoint. */
-export class HttpClient {
-  readonly #settings: HttpClientSettings
+export class EndpointClient {
+  readonly #settings: EndpointClientSettings
   readonly #http: HttpAgent
   readonly #https: HttpsAgent
 
-  constructor(settings: HttpClientSettings) {
+  constructor(settings: EndpointClientSettings) {
     const { maxSockets } = settings
     const common = { keepAlive: true, maxSockets, maxFreeSockets: maxSockets }
     this.#settings = settings
@@ -35,8 +35,8 @@ export class HttpClient {
   /**
    * Sends a request and follows up to 10 redirects.
    *
-   * @returns the status of the last answer, once its body has ended or failed.
-   * @throws {Error} when there is no answer in time.
+   * @returns the status of the last response, once its body has ended or failed.
+   * @throws {Error} if there is no response in time.
    */
   async send(request: Request): Promise<number> {
     const { requestTimeoutMs } = this.#settings
@@ -48,9 +48,9 @@ export class HttpClient {
     try {
       const redirects = new Redirects()
       for (let current = request; ;) {
-        const answer = await this.#exchange(current, aborter.signal)
-        const next = redirects.follow(current, answer)
-        if (next === undefined) return answer.status
+        const response = await this.#exchange(current, aborter.signal)
+        const next = redirects.follow(current, response)
+        if (next === undefined) return response.status
         current = next
       }
     } finally {
@@ -64,7 +64,7 @@ export class HttpClient {
     this.#https.destroy()
   }
 
-  async #exchange(request: Request, signal: AbortSignal): Promise<Answer> {
+  async #exchange(request: Request, signal: AbortSignal): Promise<ResponseHead> {
     const { method, url, path, headers, body } = request
     const { tls, connectTimeoutMs } = this.#settings
     const agents = { http: this.#http, https: this.#https }
@@ -81,16 +81,16 @@ export class HttpClient {
       connectTimeoutMs,
       isRepeatable,
     }
-    let received: Answer | undefined
+    let received: ResponseHead | undefined
     try {
-      return await exchange(url, options, async (answer) => {
-        received = { status: answer.statusCode ?? 0, location: answer.headers.location }
-        answer.resume()
-        await finished(answer)
+      return await exchange(url, options, async (response) => {
+        received = { status: response.statusCode ?? 0, location: response.headers.location }
+        response.resume()
+        await finished(response)
         return received
       })
     } catch (error) {
-      // The status says whether the work was done, even if the body then breaks off.
+      // The status decides the outcome, even if the body is then truncated.
       if (received === undefined) throw error
       return received
     }

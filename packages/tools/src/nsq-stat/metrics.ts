@@ -1,18 +1,18 @@
 import type { ChannelStats } from '@tsq/clusterinfo'
 
-/** The state of a channel, and its rates since the last look. */
-export interface Figures {
-  /** Messages a second that arrived. */
+/** The state of a channel, and its rates since the previous poll. */
+export interface Metrics {
+  /** Messages published per second. */
   readonly ingress: number
-  /** Messages a second that were finished. */
+  /** Messages finished per second. */
   readonly egress: number
   readonly now: ChannelStats
   readonly newRequeues: number
   readonly newTimeouts: number
 }
 
-/** @param intervalMs the time between the two looks. */
-export function figuresOf(before: ChannelStats, now: ChannelStats, intervalMs: number): Figures {
+/** @param intervalMs the time between the two polls. */
+export function metricsOf(before: ChannelStats, now: ChannelStats, intervalMs: number): Metrics {
   const messages = now.message_count - before.message_count
   const depth = now.depth - before.depth
   const perSecond = (count: number): number => Math.trunc((count / intervalMs) * 1_000)
@@ -25,14 +25,14 @@ export function figuresOf(before: ChannelStats, now: ChannelStats, intervalMs: n
   }
 }
 
-/** The same for each node that was there at both looks. */
-export function figuresOfNodes(
+/** The same for each node. A node that was missing from the previous poll has zero rates. */
+export function metricsOfNodes(
   before: ChannelStats,
   now: ChannelStats,
   intervalMs: number,
-): Figures[] {
+): Metrics[] {
   const earlier = new Map((before.nodes ?? []).map((node) => [node.node, node]))
   return (now.nodes ?? []).map((node) =>
-    figuresOf(earlier.get(node.node) ?? node, node, intervalMs),
+    metricsOf(earlier.get(node.node) ?? node, node, intervalMs),
   )
 }

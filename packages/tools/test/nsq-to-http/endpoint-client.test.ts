@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import { after, suite, test } from 'node:test'
 import { text } from 'node:stream/consumers'
 
-import { HttpClient } from '../../src/nsq-to-http/http-request.ts'
+import { EndpointClient } from '../../src/nsq-to-http/endpoint-client.ts'
 
 interface Seen {
   readonly method: string | undefined
@@ -15,7 +15,7 @@ interface Seen {
 
 void suite('an HTTP exchange', () => {
   const servers: Server[] = []
-  const client = new HttpClient({
+  const client = new EndpointClient({
     maxSockets: 10,
     connectTimeoutMs: 2_000,
     requestTimeoutMs: 300,
@@ -41,7 +41,7 @@ void suite('an HTTP exchange', () => {
     return client.send({ method: 'POST', url, headers, body })
   }
 
-  /** Answers each path with a status and a place to go to. */
+  /** Responds to each path with a status and a Location. */
   async function redirecting(
     answers: Readonly<Record<string, readonly [number, string?]>>,
   ): Promise<{ readonly url: URL; readonly seen: Seen[] }> {
@@ -57,7 +57,7 @@ void suite('an HTTP exchange', () => {
     return { url, seen }
   }
 
-  void test('gives the status, and keeps the connection', async () => {
+  void test('returns the status, and reuses the connection', async () => {
     const { url, seen } = await redirecting({ '/': [202] })
     let connections = 0
     servers.at(-1)?.on('connection', () => connections++)
@@ -67,12 +67,12 @@ void suite('an HTTP exchange', () => {
     assert.equal(seen[1]?.body, 'body')
   })
 
-  void test('takes its time where the limits are longer than any timer', async () => {
+  void test('supports timeouts beyond the range of a timer', async () => {
     const url = await serve((_request, response) => {
       setTimeout(() => response.writeHead(200).end(), 20)
     })
     const tenWeeksMs = 70 * 86_400_000
-    const patient = new HttpClient({
+    const patient = new EndpointClient({
       maxSockets: 1,
       connectTimeoutMs: tenWeeksMs,
       requestTimeoutMs: tenWeeksMs,
@@ -85,7 +85,7 @@ void suite('an HTTP exchange', () => {
     }
   })
 
-  void test('takes the body along when it is sent elsewhere', async () => {
+  void test('keeps the body on a redirect', async () => {
     for (const status of [301, 302, 307, 308]) {
       const { url, seen } = await redirecting({ '/': [status, '/there'], '/there': [200] })
       assert.equal(await post(url), 200)
@@ -129,7 +129,7 @@ void suite('an HTTP exchange', () => {
     assert.equal(await post((await redirecting({ '/': [301, otherHost.url.href] })).url), 403)
   })
 
-  void test('fetches the answer of a 303', async () => {
+  void test('follows a 303 with a GET', async () => {
     const { url, seen } = await redirecting({ '/': [303, '/there'], '/there': [200] })
     assert.equal(await post(url), 200)
     assert.equal(seen[1]?.method, 'GET')
@@ -137,7 +137,7 @@ void suite('an HTTP exchange', () => {
     assert.equal(seen[1]?.headers['content-type'], undefined)
   })
 
-  void test('tells no secrets to another host', async () => {
+  void test('sends no credentials to another host', async () => {
     const there = await redirecting({ '/': [200] })
     const { url } = await redirecting({ '/': [307, there.url.href] })
     assert.equal(await post(url), 200)
@@ -145,13 +145,13 @@ void suite('an HTTP exchange', () => {
     assert.equal(there.seen[0]?.headers['content-type'], 'a/b')
   })
 
-  void test('does not go round for ever', async () => {
+  void test('stops a redirect loop', async () => {
     const { url, seen } = await redirecting({ '/': [307, '/'] })
     await assert.rejects(post(url), /stopped after 10 redirects/)
     assert.equal(seen.length, 11)
   })
 
-  void test('waits a limited time for a status, which counts even if the body fails', async () => {
+  void test('times out without a status, and keeps the status if the body fails', async () => {
     const silent = await serve(() => {})
     await assert.rejects(post(silent), /no response within 300 ms/)
     const dripping = await serve((_, response) => {
@@ -165,14 +165,14 @@ void suite('an HTTP exchange', () => {
     assert.equal(await post(broken), 200)
   })
 
-  void test('fails when nobody listens', async () => {
+  void test('fails when the connection is refused', async () => {
     const url = await serve(() => {})
     const server = servers.pop()
     server?.close()
     await assert.rejects(post(url), { code: 'ECONNREFUSED' })
   })
 
-  void test('a kept connection that the server just closes is no failure', async () => {
+  void test('retries when the server closes a reused connection', async () => {
     let requests = 0
     const url = await serve((request, response) => {
       requests++

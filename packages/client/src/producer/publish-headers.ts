@@ -3,28 +3,20 @@ import { checkHeaders, encodeHeaders, HeaderError } from '@tsq/protocol'
 import { ArgumentError } from '../errors.ts'
 import type { PublishOptions } from './publish-options.ts'
 
-/**
- * Headers of a message: a JSON object. Names may have letters, digits, `-`, `_` and `#`. Those that begin with `##` are
- * nsqd's own.
- *
- * @category Message
- */
-export type MessageHeaders = Readonly<Record<string, unknown>>
-
 /** Adds headers to those of a publish. */
 export type Inject = (headers: Record<string, unknown>) => void
 
 export interface EncodedHeaders {
   readonly json: Buffer
-  /** Whether nsqd itself acts on some of them, so that the message can't go without. */
+  /** Whether nsqd itself acts on some of them, so that the message cannot be sent without them. */
   readonly isNeeded: boolean
 }
 
 /**
- * The headers of a publish; undefined if it has none, so that any nsqd takes it.
+ * Encodes the headers of a publish. Returns undefined if it has none, so that any nsqd accepts it.
  *
- * @param wantsReceipt whether nsqd is to answer with the id.
- * @param isBatch whether several messages get them. MPUB has no delay, so that one needs headers.
+ * @param wantsReceipt whether nsqd should respond with the message id.
+ * @param isBatch whether they apply to several messages. MPUB has no delay, so a delayed batch needs headers.
  * @throws {ArgumentError} `ERR_HEADERS`.
  */
 export function headersOf(

@@ -10,18 +10,18 @@ import { codesOf, connectedCount, keyOf, Node, QUICK } from '../support/publishi
 /** So long that a test would time out if it depended on the back-off. */
 const SLOW = { reconnectMinMs: 3_000_000, reconnectMaxMs: 3_000_000 }
 
-/** Two nodes, and a key that belongs to `home`. */
+/** Two nodes, and a key that belongs to `owner`. */
 async function twoNodes() {
   const nodes = await Promise.all([Node.start(), Node.start()])
-  const [home, other] = nodes
-  const key = keyOf(home, nodes)
+  const [owner, other] = nodes
+  const key = keyOf(owner, nodes)
   const pools: ProducerPool[] = []
   return {
-    home,
+    owner,
     other,
     key,
     open(options: ProducerPoolOptions = {}) {
-      const nsqd = [home.address, other.address]
+      const nsqd = [owner.address, other.address]
       const pool = new ProducerPool({ nsqd, ...QUICK, ...options }).on('error', () => {})
       pools.push(pool)
       const publish = (...bodies: string[]): Promise<string[]> =>
@@ -39,49 +39,49 @@ async function twoNodes() {
 
 void test('a key or id waits for its node to connect, and other publishes do not', async () => {
   await using two = await twoNodes()
-  two.home.holdsHandshakes = true
+  two.owner.holdsHandshakes = true
   const { pool, publish } = two.open()
   const waiting = Promise.all([publish('key'), pool.publish('t', 'id', { id: two.key })])
   await pool.publish('t', 'any')
-  two.home.release()
+  two.owner.release()
   await waiting
-  assert.deepEqual([two.home.stored, two.other.stored], [['key', 'id'], ['any']])
+  assert.deepEqual([two.owner.stored, two.other.stored], [['key', 'id'], ['any']])
 })
 
 void test('a key waits for the first response of nsqlookupd', async () => {
   await using two = await twoNodes()
-  await using lookupd = await FakeLookupd.start([two.home.fake.port])
+  await using lookupd = await FakeLookupd.start([two.owner.fake.port])
   const { publish } = two.open({ nsqd: two.other.address, lookupd: lookupd.address })
   await publish('1')
-  assert.deepEqual(two.home.stored, ['1'])
+  assert.deepEqual(two.owner.stored, ['1'])
 })
 
 void test('a lost connection moves no key, and its publishes are sent again in order', async () => {
   await using two = await twoNodes()
   const { publish, connected } = two.open(SLOW)
-  two.home.holdsResponses = true
+  two.owner.holdsResponses = true
   const sent = publish('1', '2')
-  await until('sent', () => two.home.stored.length === 2)
+  await until('sent', () => two.owner.stored.length === 2)
   await connected(2)
-  two.home.holdsResponses = false
-  two.home.holdsHandshakes = true
-  two.home.fake.last.destroy()
+  two.owner.holdsResponses = false
+  two.owner.holdsHandshakes = true
+  two.owner.fake.last.destroy()
   await connected(1)
   const later = publish('3')
-  two.home.release()
+  two.owner.release()
   assert.deepEqual([...(await sent), ...(await later)], ['ok', 'ok', 'ok'])
-  assert.deepEqual([two.home.stored, two.other.stored], [['1', '2', '1', '2', '3'], []])
+  assert.deepEqual([two.owner.stored, two.other.stored], [['1', '2', '1', '2', '3'], []])
 })
 
 void test('a refused publish with a key is retried once at its node, then reported', async () => {
   await using two = await twoNodes()
   const refusals = ['2', '4', '4']
-  two.home.refuse = ([body]) =>
+  two.owner.refuse = ([body]) =>
     body === refusals[0] ? `E_PUB_FAILED channel is full ${refusals.shift()}` : undefined
   const { pool, publish, connected } = two.open()
   await connected(2)
   assert.deepEqual(await publish('1', '2', '3', '4', '5'), ['ok', 'ok', 'ok', 'ERR_SERVER', 'ok'])
-  assert.deepEqual([two.home.stored, two.other.stored], [['1', '2', '3', '5'], []])
+  assert.deepEqual([two.owner.stored, two.other.stored], [['1', '2', '3', '5'], []])
   assert.deepEqual([pool.stats.messagesPublished, pool.stats.messagesFailed], [4, 1])
 })
 
@@ -98,45 +98,45 @@ void test('a full node refuses its keys, and other publishes go elsewhere', asyn
 void test('a key leaves an unreachable node in order, and returns without overtaking', async () => {
   await using two = await twoNodes()
   const { pool, publish, connected } = two.open()
-  two.home.holdsResponses = two.other.holdsResponses = true
+  two.owner.holdsResponses = two.other.holdsResponses = true
   const first = publish('1', '2')
-  await until('sent', () => two.home.stored.length === 2)
-  await two.home.fake.close()
+  await until('sent', () => two.owner.stored.length === 2)
+  await two.owner.fake.close()
   const second = publish('3')
   await until('failed over', () => two.other.stored.length === 3)
   assert.deepEqual(two.other.stored, ['1', '2', '3'])
 
-  two.home.release()
-  await two.home.restart()
+  two.owner.release()
+  await two.owner.restart()
   await connected(2)
   const third = publish('4')
   // Another key of the same node shows that '4' would have arrived by now.
-  const probe = keyOf(two.home, [two.home, two.other], two.key)
+  const probe = keyOf(two.owner, [two.owner, two.other], two.key)
   await pool.publish('t', 'probe', { key: probe })
-  assert.deepEqual(two.home.stored, ['1', '2', 'probe'])
+  assert.deepEqual(two.owner.stored, ['1', '2', 'probe'])
   two.other.release()
   assert.deepEqual((await Promise.all([first, second, third])).flat(), ['ok', 'ok', 'ok', 'ok'])
-  assert.equal(two.home.stored.at(-1), '4')
+  assert.equal(two.owner.stored.at(-1), '4')
 })
 
 void test('a node that is back gets its keys again before the back-off ends', async (t) => {
   await using two = await twoNodes()
-  await two.home.fake.close()
+  await two.owner.fake.close()
   const { publish, connected } = two.open(SLOW)
   await publish('1')
   assert.deepEqual(two.other.stored, ['1'])
-  await two.home.restart()
+  await two.owner.restart()
   const now = performance.now.bind(performance)
   t.mock.method(performance, 'now', () => now() + 1_000)
   await publish('2')
   await connected(2)
   await publish('3')
-  assert.equal(two.home.stored.at(-1), '3')
+  assert.equal(two.owner.stored.at(-1), '3')
 })
 
 void test('when nodes return together, the first to connect does not get the keys of the others', async (t) => {
   await using two = await twoNodes()
-  await two.home.fake.close()
+  await two.owner.fake.close()
   two.other.holdsHandshakes = true
   // No recheck becomes due and no grace ends, so only the other node's return prompts an attempt at the key's node.
   t.mock.method(performance, 'now', () => 0)
@@ -147,18 +147,18 @@ void test('when nodes return together, the first to connect does not get the key
     once(pool, 'error'),
     until('accepted', () => two.other.fake.sessions.length > 0),
   ])
-  await two.home.restart()
+  await two.owner.restart()
   // The back-off of the other node is the shorter one.
   t.mock.method(globalThis, 'setTimeout', (run: () => void) => realTimeout(run, 1))
   two.other.holdsHandshakes = false
   two.other.fake.last.destroy()
   await publish('1')
-  assert.deepEqual([two.home.stored, two.other.stored], [['1'], []])
+  assert.deepEqual([two.owner.stored, two.other.stored], [['1'], []])
 })
 
 void test('a node that does not complete the handshake is unreachable', async () => {
   await using two = await twoNodes()
-  two.home.holdsHandshakes = true
+  two.owner.holdsHandshakes = true
   const { publish } = two.open({ handshakeTimeoutMs: 100 })
   assert.deepEqual(await publish('1'), ['ok'])
   assert.deepEqual(two.other.stored, ['1'])
@@ -189,7 +189,7 @@ void test('a key skips nodes that do not support headers', async () => {
 
 void test('an empty or partial response of nsqlookupd removes only unreachable nodes', async () => {
   await using two = await twoNodes()
-  await using lookupd = await FakeLookupd.start([two.home.fake.port, two.other.fake.port])
+  await using lookupd = await FakeLookupd.start([two.owner.fake.port, two.other.fake.port])
   const polling = { nsqd: [], lookupd: lookupd.address, lookupdPollIntervalMs: 10 }
   const { pool, publish, connected } = two.open(polling)
   await connected(2)
@@ -199,14 +199,14 @@ void test('an empty or partial response of nsqlookupd removes only unreachable n
     await until('polled', () => lookupd.requests.length > polls + 3)
     await publish('x')
   }
-  assert.deepEqual([two.home.stored, two.home.fake.sessions.length], [['x', 'x'], 1])
-  await two.home.fake.close()
+  assert.deepEqual([two.owner.stored, two.owner.fake.sessions.length], [['x', 'x'], 1])
+  await two.owner.fake.close()
   await until('removed', () => pool.nodes.length === 1)
 })
 
 void test('a node that discoveryFilter excludes is closed after its responses', async () => {
   await using two = await twoNodes()
-  await using lookupd = await FakeLookupd.start([two.home.fake.port, two.other.fake.port])
+  await using lookupd = await FakeLookupd.start([two.owner.fake.port, two.other.fake.port])
   let excluded = ''
   const { pool, publish } = two.open({
     nsqd: [],
@@ -214,16 +214,16 @@ void test('a node that discoveryFilter excludes is closed after its responses', 
     lookupdPollIntervalMs: 10,
     discoveryFilter: (addresses) => addresses.filter((address) => address !== excluded),
   })
-  two.home.holdsResponses = true
+  two.owner.holdsResponses = true
   const first = publish('1')
-  await until('sent', () => two.home.stored.length === 1)
-  excluded = two.home.address
+  await until('sent', () => two.owner.stored.length === 1)
+  excluded = two.owner.address
   await until('removed', () => pool.nodes.length === 1)
   const second = publish('2')
-  two.home.release()
+  two.owner.release()
   assert.deepEqual([...(await first), ...(await second)], ['ok', 'ok'])
-  assert.deepEqual([two.home.stored, two.other.stored], [['1'], ['2']])
-  await until('closed', () => two.home.fake.last.isClosed)
+  assert.deepEqual([two.owner.stored, two.other.stored], [['1'], ['2']])
+  await until('closed', () => two.owner.fake.last.isClosed)
 })
 
 void test('a pool without nodes asks nsqlookupd again while publishes wait', async () => {
