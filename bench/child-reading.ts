@@ -1,4 +1,4 @@
-// What a program costs that runs once.
+// Measures the resource usage of a program that runs once.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-// Settings and headers, each beside the same nsqd and the same messages without.
+// The cost of settings and headers, each compared with the same nsqd and messages without them.
 
 import type { Form } from './generators/job.ts'
 import { bury } from './workloads/bury.ts'

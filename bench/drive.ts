@@ -21,11 +21,11 @@ export interface Driven {
 }
 
 /**
- * Runs the jobs until all is published and received.
+ * Runs the jobs until all messages are published and received.
  *
  * @param jobs in the order in which they start: consumers before publishers.
  * @param waiting messages that each channel holds already.
- * @param settled waits for what nsqd still does with the messages, so that its CPU counts too.
+ * @param settled waits for nsqd's background work on the messages, so that its CPU time is included.
  */
 export async function drive(
   nsqd: Nsqd,
@@ -57,7 +57,7 @@ export async function drive(
   }
 }
 
-/** @returns how many messages each channel has had. */
+/** @returns how many messages each channel has received. */
 async function untilDone(
   generators: readonly GeneratorProcess[],
   waiting: number,

@@ -57,7 +57,7 @@ export class GeneratorProcess implements AsyncDisposable {
     await exited
   }
 
-  /** One question at a time. */
+  /** One request at a time. */
   async #ask(request: Request): Promise<Reply> {
     const name = `the ${this.job.role} process`
     const abort = new AbortController()

@@ -1,5 +1,6 @@
 // JetStream itself as the queue, measured as main.ts measures nsqd: node bench/dist/jetstream.js <nats-server> [seconds]
-// 64 producers that wait for each answer, then latency at 1,000 messages a second, on three servers that sync every write.
+// 64 producers that wait for each acknowledgement, then latency at 1,000 messages a second, on three servers that sync
+// every write.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -59,7 +59,7 @@ interface Target {
   readonly args: readonly string[]
 }
 
-/** The figures of a run, in the order of the columns. */
+/** The metrics of a run, in column order. */
 interface Reading {
   readonly registerSeconds: number
   readonly residentMb: number
@@ -143,7 +143,7 @@ class Lookupd implements AsyncDisposable {
   }
 }
 
-/** An nsqd as far as nsqlookupd can see: registers everything at once and counts the answers. */
+/** A fake nsqd: registers everything at once and counts the responses. */
 async function registerNode(port: number, id: number): Promise<Socket> {
   const socket = connect({ host: '127.0.0.1', port })
   await once(socket, 'connect')
@@ -177,7 +177,7 @@ async function registerNode(port: number, id: number): Promise<Socket> {
   return socket
 }
 
-/** Waits for the one answer that has no fixed length; it may come in pieces. */
+/** Waits for the only variable-length response, which may arrive in pieces. */
 async function identified(socket: Socket): Promise<void> {
   let held = Buffer.alloc(0)
   while (held.length < LENGTH_BYTES || held.length < LENGTH_BYTES + held.readInt32BE(0)) {
@@ -186,7 +186,7 @@ async function identified(socket: Socket): Promise<void> {
   }
 }
 
-/** A keep-alive HTTP connection without anything that would take the generator's time. */
+/** A minimal keep-alive HTTP connection, to keep the generator cheap. */
 class Connection {
   readonly #socket: Socket
   #missing = 0
@@ -215,7 +215,7 @@ class Connection {
     })
   }
 
-  /** A body ends after as many bytes as were announced, or, where it comes in chunks, with the empty one. */
+  /** A body ends after Content-Length bytes or, if it is chunked, with the empty chunk. */
   #take(chunk: Buffer): void {
     if (this.#missing === UNKNOWN) {
       this.#head += chunk.toString('latin1')
@@ -248,7 +248,7 @@ function topicPath(n: number): string {
   return `/lookup?topic=topic-${(n * 7_919) % sizes.topics}`
 }
 
-/** Lookups on a schedule; each latency counts from the moment it was due, so that a stall counts for all it held up. */
+/** Lookups on a fixed schedule. Latency counts from the due time, so a stall affects every lookup that it delays. */
 async function openLoop(port: number): Promise<Float64Array> {
   const connections = await openAll(port, OPEN_LOOP_CONNECTIONS)
   const count = sizes.rate * sizes.seconds
@@ -273,7 +273,7 @@ async function openLoop(port: number): Promise<Float64Array> {
   return latencies.toSorted()
 }
 
-/** As many lookups as it takes. */
+/** Lookups at the maximum rate. */
 async function closedLoop(port: number): Promise<Float64Array> {
   const connections = await openAll(port, CLOSED_LOOP_CONNECTIONS)
   const latencies: number[] = []

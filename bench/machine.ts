@@ -3,7 +3,7 @@ import { cpus, release, totalmem, type } from 'node:os'
 import type { Options } from './options.ts'
 import { versionOf } from './targets.ts'
 
-/** Describes the machine and the versions behind the figures. */
+/** Describes the machine and the software versions of a run. */
 export interface Conditions {
   readonly machine: string
   readonly system: string

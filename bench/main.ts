@@ -52,7 +52,7 @@ async function main(): Promise<number> {
   }
 }
 
-/** What one run leaves must not be taken over by the next. */
+/** Isolates each run from the leftovers of the previous one. */
 function copyArgs(nats: NatsCluster | undefined): readonly string[] {
   if (nats === undefined) return []
   const { urls, monitors } = nats
@@ -63,7 +63,7 @@ function copyArgs(nats: NatsCluster | undefined): readonly string[] {
   ]
 }
 
-/** Ours, peer, peer, ours: whatever else the machine does falls on all of them. */
+/** Ours, peer, peer, ours: background load then affects all targets equally. */
 async function measure(
   workload: Workload,
   options: Options,
@@ -112,7 +112,7 @@ function sideOf(name: string, workload: Workload, target: Target, options: Optio
 
 async function inTurn(sides: readonly Side[], repeats: number, folder: string): Promise<Row[]> {
   for (let repeat = 1; repeat <= repeats; repeat += 1) {
-    // Whoever comes first may find the machine slower, by 8 % on the one where this was measured.
+    // The first target may run slower, by 8 % on the machine where this was measured.
     for (const side of repeat % 2 === 1 ? sides : sides.toReversed()) {
       const { target, row } = side
       await measureOnce(side, folder)

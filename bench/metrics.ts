@@ -1,4 +1,4 @@
-// Every figure the benchmark can print: its heading, which way is better, and how it looks.
+// Every metric that the benchmark can print: its heading, which direction is better, and its format.
 
 export interface Metric {
   readonly name: MetricName

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Target } from './targets.ts'
 
 const START_LIMIT_MS = 60_000
-/** 100,000 topics that are new are written one by one. */
+/** 100,000 new topics are written one by one. */
 const STOP_LIMIT_MS = 120_000
 const POLL_MS = 5
 
@@ -20,12 +20,12 @@ export interface ChannelCounts {
   readonly deferred: number
 }
 
-/** Each data folder is a node of its own, with the id that stands at its place here. */
+/** Each data folder is a separate node, whose id is its index here. */
 const folders: string[] = []
 
 const running = new Set<ChildProcess>()
 
-/** For when the benchmark itself is told to end. */
+/** For when the benchmark itself is terminated. */
 export function killRunningNsqds(): void {
   for (const child of running) child.kill('SIGKILL')
 }
@@ -46,7 +46,7 @@ export class Nsqd implements AsyncDisposable {
     this.startSeconds = startSeconds
   }
 
-  /** Starts `target` over `folder`; a second start there finds what the first left. */
+  /** Starts `target` on `folder`. A second start there reuses the data. */
   static async start(target: Target, folder: string): Promise<Nsqd> {
     const data = join(folder, 'data')
     const log = join(folder, `nsqd-${Date.now()}.log`)

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { type Comparison, comparisons } from './comparisons.ts'
 import type { Form } from './generators/job.ts'
-import { MAX_BODY_BYTES, MIN_BODY_BYTES, MOST_IN_LETTERS } from './generators/wire.ts'
+import { MAX_BODY_BYTES, MIN_BODY_BYTES, MAX_ENCODED_SEQUENCE } from './generators/wire.ts'
 import { ACK_LEVELS, type AckLevel } from './targets.ts'
 import { selectWorkloads, workloads } from './workloads/index.ts'
 import type { Workload } from './workloads/workload.ts'
@@ -18,7 +18,7 @@ export interface Options {
   readonly nsqdArgs: readonly string[]
   readonly peer: string | undefined
   readonly peerArgs: readonly string[]
-  /** A nats-server: ours copies its topics to three of them. */
+  /** A nats-server binary; our nsqd replicates to three instances of it. */
   readonly replicated: string | undefined
   readonly repeats: number
   readonly messages: number
@@ -37,7 +37,7 @@ export interface Options {
 
 export const PLAIN: Form = { isJson: false, hasHeaders: false, takesHeaders: false }
 
-/** What the user wrote cannot be run; the message says why, in a sentence. */
+/** Invalid options; the message says why. */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
 }
@@ -56,7 +56,7 @@ export function parseOptions(args: readonly string[]): Options | undefined {
   }
   const batch = integer('--batch', values.batch, 200, 1, 100_000)
   const isComparing = values.settings === true
-  const most = isComparing ? MOST_IN_LETTERS : 50_000_000
+  const most = isComparing ? MAX_ENCODED_SEQUENCE : 50_000_000
   return {
     workloads: isComparing ? [] : only(values.only),
     ackLevels: ackLevels(values['ack-after']),

@@ -1,4 +1,4 @@
-// Turns runs into tables: the median of each figure, its spread, and ratios to the peer.
+// Turns runs into tables: the median of each metric, its spread, and ratios to the peer.
 
 import type { Conditions } from './machine.ts'
 import { METRICS, median, type Metric, type MetricName, type Values } from './metrics.ts'
@@ -85,7 +85,7 @@ function show(metric: Metric, value: number | undefined): string {
   return value === undefined ? '–' : metric.format(value)
 }
 
-/** Half of what lies between the lowest and the highest, as a share of the median. */
+/** Half the range, as a fraction of the median. */
 function spreadText(values: readonly number[]): string {
   const middle = median(values)
   if (values.length < 2 || !middle) return '–'
@@ -101,7 +101,7 @@ function title(text: string, isMarkdown: boolean): string {
   return isMarkdown ? `### ${text}` : text.toUpperCase()
 }
 
-/** Columns under each other; the first of the lines is the heading. */
+/** Aligns columns; the first line is the heading. */
 export function layOut(lines: readonly string[][], isMarkdown: boolean): string {
   const widths = (lines[0] ?? []).map((_, column) =>
     Math.max(...lines.map((line) => line[column]?.length ?? 0)),

@@ -35,7 +35,7 @@ const METHODS = {
   'decay_linear(time)*log(likes+0.5*comments+1)+(is_pinned>0?10:0)': {},
 }
 
-/** What was checked, as a plain tree: the one that the walkers walk. */
+/** The checked expression as a plain tree, for the tree-walking interpreters. */
 function treeOf(term: Term): Tree {
   if (typeof term.constant === 'number') return ['number', term.constant]
   if (term.kind === 'name') return term.text === 'now' ? ['number', NOW] : ['name', term.text]
@@ -101,7 +101,7 @@ function sum(values: Float64Array): number {
   return total
 }
 
-/** Microseconds of one time, the best of many within 100 ms. */
+/** Microseconds per call: the best of many within 100 ms. */
 function timeOf(run: Run): number {
   let best = Number.POSITIVE_INFINITY
   const end = performance.now() + 100

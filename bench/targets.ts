@@ -19,7 +19,7 @@ export interface Target {
 
 /**
  * @param copyArgs flags for ours alone.
- * @param isPublishing whether the workload's figures depend on when publishes are answered.
+ * @param isPublishing whether the workload's results depend on when publishes are acknowledged.
  */
 export function targetsFor(
   options: Options,

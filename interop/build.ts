@@ -15,7 +15,7 @@ const run = promisify(execFile)
 const BUILD_TIMEOUT_MS = 10 * 60_000
 const PROBE_TIMEOUT_MS = 10_000
 
-/** A program of the machine's (Go, Python, npm) isn't there: what needs it is skipped outside CI. */
+/** A required tool (Go, Python, npm) is not installed. Its tests are skipped outside CI. */
 export class ToolMissingError extends Error {
   override readonly name = 'ToolMissingError'
   readonly code = 'TOOL_MISSING'
@@ -93,7 +93,7 @@ export function buildPython(): Promise<string> {
   return buildPythonWith(join(interopFolder, 'python', 'requirements.txt'))
 }
 
-/** One that has snappy too, which is native code and not to be had everywhere. */
+/** An environment that also has snappy, a native module that is not available everywhere. */
 export async function buildPythonWithSnappy(): Promise<string> {
   await buildPython()
   try {
@@ -126,7 +126,7 @@ async function buildPythonWith(requirements: string): Promise<string> {
   return join(folder, 'bin', 'python')
 }
 
-/** One that runs the test suites of other people's clients. */
+/** An environment for the test suites of third-party clients. */
 export function buildPythonForSuites(): Promise<string> {
   return buildPythonWith(join(interopFolder, 'python', 'requirements-suites.txt'))
 }
@@ -206,7 +206,7 @@ export async function makeOnce(
     await make(output)
     await rename(output, path)
   } catch (error) {
-    // Somebody else made the same thing meanwhile: a folder can't be renamed over a full one.
+    // Another process built it in the meantime: a folder cannot be renamed over a non-empty one.
     if (!existsSync(path)) throw error
   } finally {
     await rm(work, { recursive: true, force: true })

@@ -1,5 +1,4 @@
-// Checks what npm would publish of the libraries: publint finds nothing wrong, and the client's README tells the truth
-// about it.
+// Checks the published form of the libraries: publint finds no problem, and the client's README is accurate.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

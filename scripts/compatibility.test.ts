@@ -7,7 +7,7 @@ import { test } from 'node:test'
 
 const root = path.resolve(import.meta.dirname, '../..')
 
-test('every test that the compatibility page names is there', () => {
+test('every test that the compatibility page names exists', () => {
   const page = readFileSync(path.join(root, 'docs/dev/testing.md'), 'utf8')
   const named = [...page.matchAll(/`([\w./-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!)
   assert.ok(named.length > 50, `${named.length} tests`)

@@ -45,8 +45,8 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
 const WITHOUT_DEPENDENCIES = ['client', 'memberlist', 'protocol']
 
 /**
- * Time, chance and the event loop, which the program that starts the broker must hand in. A date may be read and written, but not
- * asked for.
+ * Time, randomness and the event loop, which the broker's host must inject. Dates may be parsed and formatted, but the
+ * clock may not be read.
  */
 const GLOBALS_OF_THE_PROCESS =
   /\b(?:set(?:Timeout|Interval|Immediate)|queueMicrotask|performance|process|console|Date(?!\.parse|\([^)])|Math\.random)\b/g
@@ -117,14 +117,14 @@ function describe({ file, from }: Import): string {
   return `${path.relative(packagesFolder, file)} imports ${from}`
 }
 
-test('every package has its place in the table of arrows', () => {
+test('every package is in the dependency table', () => {
   assert.deepEqual(
     packages.filter((name) => ARROWS[name] === undefined),
     [],
   )
 })
 
-test('the picture in ARCHITECTURE.md shows the same arrows', () => {
+test('the architecture diagram matches the dependency table', () => {
   const page = readFileSync(path.resolve(packagesFolder, '../docs/dev/architecture.md'), 'utf8')
   const rows = [...page.matchAll(/^\| `(\w+)` +\|[^|]*\|([^|]*)\|$/gm)]
   const shown = Object.fromEntries(
@@ -138,7 +138,7 @@ test('the picture in ARCHITECTURE.md shows the same arrows', () => {
   assert.deepEqual({ ...shown, tsq: undefined }, { ...drawn, tsq: undefined })
 })
 
-test('no arrow leads back', () => {
+test('the package dependencies have no cycle', () => {
   const seen = new Map<string, 'open' | 'done'>()
   const visit = (name: string): void => {
     assert.notEqual(seen.get(name), 'open', `a circle through ${name}`)
@@ -166,7 +166,7 @@ for (const name of packages) {
     assert.deepEqual(wrong.map(describe), [])
   })
 
-  test(`the tests of ${name} import no more than that, and helpers`, () => {
+  test(`the tests of ${name} import only that, and the test helpers`, () => {
     const helped = [...allowed, name, 'testing']
     const wrong = importsIn(path.join(folder, 'test')).filter((one) => {
       const ours = oursOf(packageOf(one) ?? '')
@@ -175,7 +175,7 @@ for (const name of packages) {
     assert.deepEqual(wrong.map(describe), [])
   })
 
-  test(`${name} reaches into no other package by a path`, () => {
+  test(`${name} imports no other package by path`, () => {
     const all = [
       ...importsIn(path.join(folder, 'src')),
       ...importsIn(path.join(folder, 'test')),
@@ -211,7 +211,7 @@ for (const name of packages) {
   })
 }
 
-test('the broker knows no socket, process, timer or disk', () => {
+test('the broker uses no socket, process, timer or disk', () => {
   const allowed = ['@tsq/protocol', '@node-rs/crc32', 'node:path']
   const folder = path.join(packagesFolder, 'broker/src')
   const imports = importsIn(folder)
@@ -243,7 +243,7 @@ test('the files of the broker import each other without cycles, types included',
   assert.ok(done.size > 100)
 })
 
-test('the core of memberlist knows no socket, process or timer', () => {
+test('the core of memberlist uses no socket, process or timer', () => {
   const folder = path.join(packagesFolder, 'memberlist/src')
   const files = ['core', 'wire'].flatMap((name) => sourcesIn(path.join(folder, name)))
   assert.ok(files.length > 30)
@@ -260,7 +260,7 @@ test('the core of memberlist knows no socket, process or timer', () => {
   assert.deepEqual(reached, [])
 })
 
-test('the core of the sniffer knows no socket, process, timer or disk', () => {
+test('the core of the sniffer uses no socket, process, timer or disk', () => {
   const folder = path.join(packagesFolder, 'sniffer/src')
   const rooms = ['tcp', 'nsq', 'measure'].map((name) => path.join(folder, name))
   const files = rooms.flatMap(sourcesIn)
@@ -277,7 +277,7 @@ test('the core of the sniffer knows no socket, process, timer or disk', () => {
   assert.deepEqual(reached, [])
 })
 
-test('a session knows no socket, process, timer or disk', () => {
+test('a session uses no socket, process, timer or disk', () => {
   const folder = path.join(packagesFolder, 'nsqd/src/session')
   const imports = importsIn(folder)
   assert.ok(imports.length > 50)
@@ -295,7 +295,7 @@ test('a session knows no socket, process, timer or disk', () => {
 })
 
 for (const name of WITHOUT_DEPENDENCIES) {
-  test(`${name} brings nothing of others with it`, () => {
+  test(`${name} has no third-party dependencies`, () => {
     const { dependencies = {}, optionalDependencies = {} } = manifestOf(name)
     const others = [...Object.keys(dependencies), ...Object.keys(optionalDependencies)].filter(
       (dependency) => oursOf(dependency) === undefined,

@@ -1,4 +1,4 @@
-// Builds the pages for browsers, unless they are there already and nothing they are made from has changed.
+// Builds the web UIs, unless they are up to date.
 
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ interface Page {
   /** The folder with its `vite.config.ts`. */
   readonly folder: string
   readonly built: string
-  /** Folders of other parts that are in it. */
+  /** Other folders that are bundled into it. */
   readonly uses: readonly string[]
 }
 
@@ -29,7 +29,7 @@ const PAGES: readonly Page[] = [
 ]
 const root = path.resolve(import.meta.dirname, '../..')
 
-/** One hash over all that a page is made from; versions of libraries come with the lockfile. */
+/** A hash of all inputs of a web UI, including the lockfile. */
 function fingerprint({ folder, uses }: Page): string {
   const hash = createHash('sha256')
   const files = [folder, ...uses]

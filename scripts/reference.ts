@@ -17,7 +17,7 @@ const pages = [
   { file: 'nsqd-openapi.json', text: `${JSON.stringify(openApiDocument(), undefined, 2)}\n` },
 ]
 
-/** What can be set for topics and channels. */
+/** The settings of topics and channels. */
 function settingsText(): string {
   const ofChannels = new Set(CHANNEL_SETTINGS)
   const rows = SETTINGS.map((row) => {

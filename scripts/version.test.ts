@@ -19,7 +19,7 @@ function manifestOf(folder: string): Manifest {
   return JSON.parse(readFileSync(path.join(root, folder, 'package.json'), 'utf8')) as Manifest
 }
 
-test('all packages, and what they depend on of ours, have one version', () => {
+test('all packages and their workspace dependencies have the same version', () => {
   const { version } = manifestOf('.')
   assert.equal(VERSION, version)
   for (const name of readdirSync(path.join(root, 'packages'))) {

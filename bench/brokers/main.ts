@@ -1,4 +1,5 @@
-// nsqd beside other brokers, each through its own client and with the same promise: node bench/dist/brokers/main.js --help
+// Compares nsqd with other brokers, each through its own client and at the same durability: node
+// bench/dist/brokers/main.js --help
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -11,7 +11,7 @@ import { Server } from './server.ts'
 export function rabbitmq(program: string): Broker {
   return {
     name: 'RabbitMQ',
-    // It syncs before it confirms, whatever one asks for.
+    // It always syncs before it confirms.
     flags: (level) => (level === 'a power cut' ? [] : undefined),
     start: async (folder) => {
       const [port, names, nodes] = [

@@ -4,7 +4,7 @@ import { findFreePort } from '@tsq/testing'
 import { type Broker, IN_FLIGHT, QUEUE } from './broker.ts'
 import { Server } from './server.ts'
 
-// With `everysec` it may answer before it has written, while it syncs.
+// With `everysec` it may respond before it has written, while a sync is in progress.
 const SYNCED = { 'a killed process': 'no', 'a power cut': 'always' } as const
 const BODY = 'body'
 const WAIT_MS = 1_000

@@ -7,7 +7,7 @@ import { until } from '@tsq/testing'
 const STARTED = { timeoutMs: 60_000, everyMs: 50 }
 const STOP_MS = 15_000
 
-/** Somebody else's server, which is there once its port is. */
+/** A third-party server. It is ready once its port accepts connections. */
 export class Server implements AsyncDisposable {
   readonly #child: ChildProcess
 
@@ -53,7 +53,7 @@ export class Server implements AsyncDisposable {
     return pid === undefined || exitCode !== null || signalCode !== null
   }
 
-  /** Ends it without time to write what it has in memory. */
+  /** Kills it before it can flush its memory. */
   async kill(): Promise<void> {
     if (this.#isOver) return
     const ended = once(this.#child, 'exit')

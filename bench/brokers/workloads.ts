@@ -11,18 +11,18 @@ const PER_SECOND = 1_000
 const DONE = { timeoutMs: 120_000, everyMs: 5 }
 
 export interface Reading {
-  /** Publishes a second, each after the answer to the last one. */
+  /** Publishes per second, each waiting for the previous acknowledgement. */
   readonly one: number
-  /** The same with up to 1,000 of them unanswered. */
+  /** The same with up to 1,000 publishes pipelined. */
   readonly many: number
-  /** Messages consumed and finished in a second. */
+  /** Messages consumed and finished per second. */
   readonly consumed: number
   /** From the publish to the handler, at 1,000 messages a second. */
   readonly p50Ms: number
   readonly p99Ms: number
 }
 
-/** Keeps so many publishes unanswered. */
+/** Keeps the given number of publishes in flight. */
 async function publish(
   queue: Queue,
   together: number,

@@ -8,13 +8,13 @@ function medianOf(values: readonly number[]): number {
 export interface Reading {
   readonly workload: string
   readonly client: string
-  /** Messages a second. */
+  /** Messages per second. */
   readonly rate: number
   /** CPU time of the client's process per message. */
   readonly cpuMicroseconds: number
 }
 
-/** A table to paste into docs/benchmarks.md, medians with half of highest minus lowest. */
+/** A table for docs/benchmarks.md: medians, with half the range as the spread. */
 export function reportOf(conditions: string, readings: readonly Reading[]): string {
   const lines = [
     `- ${conditions}`,

@@ -2,11 +2,11 @@
 export interface Workload {
   readonly name: string
   readonly kind: 'publish' | 'consume'
-  /** Publishes under way at once, or maxInFlight. */
+  /** Concurrent publishes, or maxInFlight. */
   readonly outstanding: number
   /** Messages per publish. */
   readonly batchOf: number
-  /** How many of the messages asked for; awaiting each answer is slow. */
+  /** The fraction of the requested messages to use; awaiting each acknowledgement is slow. */
   readonly share: number
 }
 

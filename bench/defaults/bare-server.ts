@@ -1,4 +1,4 @@
-// The least that a broker on Node.js must do: node bare-server.js <tcp port> <http port> <folder>
+// The minimal broker on Node.js, as a baseline: node bare-server.js <tcp port> <http port> <folder>
 //
 // It appends what it reads to a file, and responds with OK.
 

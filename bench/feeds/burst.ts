@@ -1,4 +1,4 @@
-// How fast a burst of activities is taken, and reaches the 500 followers of each: node bench/dist/feeds/burst.js
+// How fast a burst of activities is accepted and fanned out to 500 followers each: node bench/dist/feeds/burst.js
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -7,7 +7,7 @@ import { Service } from './service.ts'
 const AUTHORS = 10
 const FANS = 500
 const PER_REQUEST = 25
-/** Of each author, one after the other. */
+/** Per author, posted sequentially. */
 const REQUESTS = 16
 const ACTIVITIES = AUTHORS * REQUESTS * PER_REQUEST
 const POLL_MS = 100

@@ -1,4 +1,4 @@
-// How fast feeds are read, and how fast posts reach those who follow, through a queue on disk:
+// Feed read latency, and fan-out latency through a queue on disk:
 // node bench/dist/feeds/main.js [followers of a star, 100000]
 
 import assert from 'node:assert/strict'
@@ -12,7 +12,7 @@ import { Service } from './service.ts'
 const ACTIVITIES = 1_000
 const PER_REQUEST = 100
 const READERS = 200
-/** Readers who have no activity in common with anybody. */
+/** Readers whose feeds share no activity. */
 const LONERS = 100
 const HOT_READS = 3_000
 const TOGETHER = 8
@@ -30,13 +30,13 @@ const ms = (value: number | undefined): string => (value ?? Number.NaN).toFixed(
 
 await using service = await Service.start()
 
-/** Resolves as soon as it holds. Returns the milliseconds since `startMs`. */
+/** Waits for the condition. Returns the milliseconds since `startMs`. */
 async function until(startMs: number, holds: () => Promise<boolean>): Promise<number> {
   while (!(await holds())) await sleep(POLL_MS)
   return performance.now() - startMs
 }
 
-/** @returns p50 and p99 in milliseconds, as the answers tell them */
+/** @returns p50 and p99 in milliseconds, as reported in the responses */
 async function timed(count: number, page: (at: number) => string): Promise<string> {
   const times = new Float64Array(count)
   for (let at = 0; at < count; at++) {
@@ -87,7 +87,7 @@ async function readPages(
 ): Promise<void> {
   await service.restart()
   const page = (at: number): string => `timeline/reader${at}/?${query}`
-  // The first requests of a process are slow, whatever they ask for.
+  // Warm up: the first requests of a process are always slow.
   await timed(READERS / 2, (at) => `user/nobody${at}/`)
   const cold = await timed(READERS, page)
   tell(`${kind} from the store, p50 / p99`, cold, goals[1])

@@ -1,4 +1,4 @@
-// An nsqd and `tsq feeds` behind it, each a process of its own, and requests as an application sends them.
+// An nsqd and `tsq feeds` as separate processes, with helpers that send an application's requests.
 
 import { writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
@@ -48,7 +48,7 @@ export class Service implements AsyncDisposable {
     return this.#feeds!.pid
   }
 
-  /** What it held in memory is read from the store again. */
+  /** Afterwards its caches are cold. */
   async restart(): Promise<void> {
     await this.#feeds?.stop()
     this.#agent.destroy()

@@ -1,4 +1,4 @@
-// How fast posts reach 100,000 followers for a long time, when their timelines have much already:
+// Sustained fan-out to 100,000 followers whose timelines are already large:
 // node bench/dist/feeds/sustained.js [--entries 20000000] [--minutes 10]
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { Service } from './service.ts'
 
 const FANS = 100_000
-/** Posts that are not everywhere yet. */
+/** Posts whose fan-out is not complete. */
 const AHEAD = 3
 const POLL_MS = 50
 const MINUTE_MS = 60_000
@@ -22,7 +22,7 @@ const { values } = parseArgs({
 await using service = await Service.start()
 let posts = 0
 
-/** Posts as fast as followers get it, until it is enough. Returns the entries written a second. */
+/** Posts as fast as fan-out keeps up, until the goal is reached. Returns the entries written per second. */
 async function postUntil(isEnough: (written: number, ms: number) => boolean): Promise<number> {
   const startMs = performance.now()
   const before = await service.written('high', 'low')

@@ -1,4 +1,4 @@
-// Hot: counts how often every sequence number comes on every channel.
+// Hot: counts the deliveries of every sequence number on every channel.
 
 import type { ConsumerJob, ConsumerResult, Generator, Progress } from './job.ts'
 import { Subscription, type Recorder } from './subscription.ts'
@@ -68,7 +68,7 @@ class Ledger implements Recorder {
 
   constructor(channel: string, { capacity, bodyBytes, form }: ConsumerJob) {
     this.channel = channel
-    // Filled, not only allocated: first touch is paid here and not while messages come.
+    // Filled, so that the page faults happen here and not during the measurement.
     this.seen = new Uint8Array(capacity).fill(0)
     this.#bodyBytes = bodyBytes
     this.#isJson = form.isJson

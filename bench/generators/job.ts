@@ -1,6 +1,6 @@
-// What the benchmark and its generator processes say to each other.
+// The messages between the benchmark and its generator processes.
 
-/** What messages look like. */
+/** The format of the messages. */
 export interface Form {
   /** Whether bodies are JSON. */
   readonly isJson: boolean
@@ -16,11 +16,11 @@ export interface PublisherJob {
   readonly connections: number
   /** Messages in a command: 1 is PUB or DPUB, more is MPUB. */
   readonly batch: number
-  /** Unix ms to which all are deferred; only with a batch of 1. 0 for not. */
+  /** Unix ms until which all messages are deferred; only with a batch of 1. 0 for no delay. */
   readonly dueAtMs: number
   readonly bodyBytes: number
   readonly form: Form
-  /** Commands a connection may have unanswered. */
+  /** Maximum number of unacknowledged commands per connection. */
   readonly outstanding: number
   /** Bodies carry this number and the `messages - 1` that follow it. A multiple of `batch`. */
   readonly firstSequence: number
@@ -41,7 +41,7 @@ export interface ConsumerJob {
   readonly form: Form
   /** Every sequence number is below this. */
   readonly capacity: number
-  /** Whether it requeues all that it gets. */
+  /** Whether it requeues every message. */
   readonly isFailing: boolean
 }
 
@@ -75,7 +75,7 @@ export interface PublisherResult extends Timed {
 export interface ConsumerResult extends Timed {
   readonly role: 'consumer'
   readonly received: number
-  /** For each channel, how often each sequence number came. */
+  /** For each channel, the deliveries of each sequence number. */
   readonly seen: readonly Uint8Array[]
   /** Frames of a wrong size or with a sequence number out of range. */
   readonly stray: number
@@ -115,7 +115,7 @@ export type Reply =
 
 /** A load generator, inside its process. */
 export interface Generator {
-  /** Connects; resolves when nsqd has answered on every connection. */
+  /** Connects; resolves when nsqd has responded on every connection. */
   prepare(): Promise<void>
   start(): void
   progress(): Progress

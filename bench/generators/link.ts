@@ -1,5 +1,5 @@
-// Hot: one connection to an nsqd. It reads into one buffer that is used again and again, and calls
-// its owner once per frame without making anything.
+// Hot: one connection to an nsqd. It reads into one reused buffer, and calls its owner once per frame without
+// allocating.
 
 import { connect, type Socket } from 'node:net'
 import {
@@ -21,7 +21,7 @@ export interface LinkOwner {
   onMessage(view: DataView, at: number, bytes: number): void
   /** An OK, but not that of IDENTIFY. */
   onOk(): void
-  /** All whole frames of this read have been handed over. */
+  /** All complete frames of this read have been passed on. */
   onReadEnd(): void
   /** An error frame, a reset, or the end of the connection before `close`. */
   onFailure(reason: string): void
@@ -29,7 +29,7 @@ export interface LinkOwner {
 
 export class Link {
   readonly socket: Socket
-  /** Resolves when nsqd has answered IDENTIFY. */
+  /** Resolves when nsqd has responded to IDENTIFY. */
   readonly isUp: Promise<void>
   readonly #owner: LinkOwner
   #storage = Buffer.allocUnsafeSlow(READ_BYTES)

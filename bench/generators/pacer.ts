@@ -11,7 +11,7 @@ export type PacerMessage =
   | { readonly kind: 'sent'; readonly lagsNs: Float64Array }
   | { readonly kind: 'failed'; readonly reason: string }
 
-/** Long enough to cost nothing, short enough that the OKs are read now and then. */
+/** Long enough to be cheap, short enough that the OKs are read regularly. */
 const LONGEST_SLEEP_MS = 50
 const SHORTEST_SLEEP_MS = 0.02
 const WARM_UP_INTERVAL_NS = 1e6

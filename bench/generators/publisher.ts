@@ -1,4 +1,4 @@
-// Hot: keeps a fixed number of PUB, DPUB or MPUB commands unanswered on each connection, as NSQ's
+// Hot: keeps a fixed number of PUB, DPUB or MPUB commands in flight on each connection, as NSQ's
 // bench_writer does with one. The commands are built once; a send patches the sequence numbers.
 
 import type { Generator, Progress, PublisherJob, PublisherResult } from './job.ts'

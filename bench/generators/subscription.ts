@@ -1,4 +1,4 @@
-// Hot: one subscribed connection. It hands each message to a recorder and answers all messages of
+// Hot: one subscribed connection. It passes each message to a recorder and responds to all messages of
 // a read with one write of FINs or REQs, the way NSQ's bench_reader does.
 
 import { Link, type LinkOwner, READ_BYTES } from './link.ts'
@@ -18,12 +18,12 @@ export interface SubscriptionOptions {
   readonly readyCount: number
   readonly bodyBytes: number
   readonly takesHeaders?: boolean
-  /** Whether it requeues what it gets. */
+  /** Whether it requeues every message. */
   readonly isFailing?: boolean
 }
 
 export class Subscription implements LinkOwner {
-  /** Resolves when nsqd has answered SUB. */
+  /** Resolves when nsqd has responded to SUB. */
   readonly isUp: Promise<void>
   readonly #recorder: Recorder
   readonly #link: Link

@@ -8,7 +8,7 @@ export const FRAME_TYPE_MESSAGE = 2
 
 /** size(4) type(4), then the data. */
 export const FRAME_HEADER_BYTES = 8
-/** Where things stand in a message frame, counted from its size field. */
+/** Offsets in a message frame, from its size field. */
 export const ID_AT = 18
 export const BODY_AT = 34
 
@@ -16,7 +16,7 @@ export const BODY_AT = 34
 export const BODY_TIME_AT = 0
 export const BODY_SEQUENCE_AT = 8
 export const MIN_BODY_BYTES = 12
-/** What nsqd takes unless it is told otherwise. */
+/** nsqd's default limit. */
 export const MAX_BODY_BYTES = 1024 * 1024
 
 export const MAGIC = Buffer.from('  V2')
@@ -26,7 +26,7 @@ export const NOP = Buffer.from('NOP\n')
 const DELAY_DIGITS = 8
 
 const NO_ID = ' '.repeat(16)
-/** What answers a message. The id is to be put in behind the first four bytes. */
+/** The response to a message. The id is written after the first four bytes. */
 export const FIN = `FIN ${NO_ID}\n`
 export const REQ = `REQ ${NO_ID} 0\n`
 
@@ -36,7 +36,7 @@ export function monotonicNs(): number {
   return seconds * 1e9 + nanoseconds
 }
 
-/** IDENTIFY. Without feature negotiation the answer is a plain OK; headers can't be asked for without. */
+/** IDENTIFY. Without feature negotiation the response is a plain OK. Requesting headers needs negotiation. */
 export function identify(takesHeaders = false): Buffer {
   const asked = takesHeaders ? { feature_negotiation: true, extend_support: true } : {}
   const fields = { client_id: 'bench', user_agent: 'tsq-bench', ...asked }
@@ -52,17 +52,17 @@ export function ready(count: number): Buffer {
   return Buffer.from(`RDY ${count}\n`)
 }
 
-/** A whole PUB, DPUB or MPUB, built once; between sends only the sequence numbers in it change, and the delay. */
+/** A complete PUB, DPUB or MPUB, built once. Only its sequence numbers and delay change between sends. */
 export interface PublishCommand {
   readonly bytes: Buffer
   readonly view: DataView
   /** Where the first body begins. */
   readonly bodyAt: number
-  /** How far it is from one body to the next. */
+  /** The distance between two bodies. */
   readonly stride: number
   /** Where the digits of a DPUB's delay begin. */
   readonly delayAt: number
-  /** Where a body has its sequence number in letters, from its beginning; undefined if it stands there in binary. */
+  /** Offset of the letter-encoded sequence number in a body; undefined if it is binary. */
   readonly lettersAt: readonly number[] | undefined
 }
 
@@ -103,8 +103,8 @@ const BEFORE_ID = '","id":"'
 const AFTER_ID = '"}'
 
 /**
- * Like {@link publishCommand}, with JSON for bodies: `{"seq":"####","items":"…","id":"####"}`. The sequence number stands in letters for
- * each `####`.
+ * Like {@link publishCommand}, with JSON bodies: `{"seq":"####","items":"…","id":"####"}`. Each `####` is the sequence
+ * number, encoded as letters.
  *
  * @param hasHeaders whether each message has a header `##key` with the same letters.
  */
@@ -147,7 +147,7 @@ export function publishJsonCommand(
 }
 
 /** How many sequence numbers can be written in letters. */
-export const MOST_IN_LETTERS = 2 ** 20
+export const MAX_ENCODED_SEQUENCE = 2 ** 20
 
 /** Four letters of five bits each, none of which JSON would escape. */
 export function lettersOf(sequence: number): number {
@@ -169,12 +169,12 @@ export function sequenceOf(letters: number): number {
 }
 
 // extension => 0(uint8)  |  4(uint8) length(uint16) headers
-/** How many bytes stand before the body, for who asked for headers. */
+/** The bytes before the body, for a consumer that requested headers. */
 export function extensionBytes(view: DataView, at: number): number {
   return view.getUint8(at) === 0 ? 1 : 3 + view.getUint16(at + 1)
 }
 
-/** A delay of DPUB, always as long. */
+/** A DPUB delay with a fixed number of digits. */
 export function delayDigits(delayMs: number): string {
   return String(Math.max(0, Math.round(delayMs))).padStart(DELAY_DIGITS, '0')
 }

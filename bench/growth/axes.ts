@@ -1,4 +1,4 @@
-// What may grow, and what is measured at each of its sizes.
+// The dimensions that are scaled, and what is measured at each size.
 
 import type { MetricName } from '../metrics.ts'
 import type { Options } from '../options.ts'
@@ -19,7 +19,7 @@ export interface Axis {
   at(size: number): { readonly workload: Workload; readonly options?: Partial<Options> }
 }
 
-/** What a command holds at most, so that large messages don't make it larger than nsqd takes. */
+/** Caps a command's size, so that large messages do not exceed nsqd's limit. */
 const COMMAND_BYTES = 1_000_000
 const BATCH = 200
 const KIB = 1_024

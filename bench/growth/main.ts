@@ -1,4 +1,4 @@
-// How figures change while something grows, as plots: node bench/dist/growth/main.js --help
+// Plots how the metrics change as one dimension grows: node bench/dist/growth/main.js --help
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -71,7 +71,7 @@ async function measure(axis: Axis, targets: readonly Target[], options: Options)
         lines[at]!.points.push([size, values])
         process.stderr.write(`${what}: ${JSON.stringify(values)}\n`)
       } catch (error) {
-        // What this machine has no room for is left out.
+        // Sizes that do not fit on this machine are skipped.
         lines[at]!.points.push([size, {}])
         process.stderr.write(`${what} failed: ${(error as Error).message}\n`)
       }

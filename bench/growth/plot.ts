@@ -13,7 +13,7 @@ export interface Line {
 }
 
 const PANEL = { width: 300, height: 260 }
-/** They can be read on white and on black. */
+/** Legible on both white and black. */
 const COLORS = ['#1a7f64', '#c2571a', '#5b6fd6', '#8a8a8a']
 const GREY = '#808080'
 
@@ -24,7 +24,7 @@ export function checkGnuplot(): void {
   throw new Error(`plots need gnuplot (Debian: gnuplot-nox): ${error.message}`, { cause: error })
 }
 
-/** Draws a panel for each metric over what grows. */
+/** Draws one panel per metric against the scaled dimension. */
 export function plot(
   file: string,
   title: string,

@@ -1,5 +1,5 @@
-// What it costs an nsqd when `tsq sniff summary` watches it at full speed, and what is missed; then how soon the first event is shown:
-// node bench/dist/sniffer/live.js [--seconds=10] [--repeats=3]. It may capture where tcpdump may.
+// The cost to a fully loaded nsqd of `tsq sniff summary`, how much it misses, and the time to the first event:
+// node bench/dist/sniffer/live.js [--seconds=10] [--repeats=3]. Needs the same privileges as tcpdump.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,9 +18,9 @@ const TOPIC = 'orders'
 const BODY = Buffer.alloc(200, 'order ')
 const STARTS = 10
 const PAUSE_MS = 2
-/** As `tsq sniff` has it. */
+/** The same as `tsq sniff` uses. */
 const RING_KIB = 64 << 10
-/** The last packets are with tcpdump by then. */
+/** Time for the last packets to reach tcpdump. */
 const LAST_PACKETS_MS = 1_000
 
 interface Load {
@@ -72,7 +72,7 @@ async function publish(nsqd: string, { connections, count }: Load): Promise<numb
 
 type Child = ChildProcessByStdio<null, Readable, Readable>
 
-/** Resolves when it captures. */
+/** Resolves when the capture has started. */
 async function sniff(port: number, ...words: readonly string[]): Promise<Child> {
   const args = [TSQ, 'sniff', ...words, `--port=${port}`]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
@@ -90,7 +90,7 @@ function cpuOf(pid: number): number {
   )
 }
 
-/** Works beside a tcpdump that throws away what it hears. */
+/** Runs alongside a tcpdump that discards its output. */
 async function heard(port: number, work: () => Promise<number>): Promise<number> {
   const words = `-i any -w /dev/null -B ${RING_KIB} tcp port ${port}`.split(' ')
   const tcpdump = spawn('tcpdump', words, { stdio: ['ignore', 'ignore', 'pipe'] })
@@ -121,7 +121,7 @@ async function watched(port: number, work: () => Promise<number>): Promise<[numb
   return [rate, { packets, bytes, lost, published: topics[0]!.messages, cpu }]
 }
 
-/** From when it captures to when it shows something, in milliseconds, while somebody publishes all the time. */
+/** Milliseconds from the start of the capture to the first output, under continuous publishing. */
 async function firstEvent(nsqd: DaemonProcess): Promise<number> {
   using client = await Client.open(nsqd.tcpAddress)
   const stop = new AbortController()

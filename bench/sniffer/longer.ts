@@ -1,4 +1,5 @@
-// Makes a long capture of one that `traffic.js` made, which is repeated as if it went on: node bench/dist/sniffer/longer.js <capture> <longer one> --megabytes=10000
+// Extends a capture from `traffic.js` by repeating it: node bench/dist/sniffer/longer.js <capture> <longer one>
+// --megabytes=10000
 
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -6,7 +7,7 @@ import { parseArgs } from 'node:util'
 const HEADER_BYTES = 24
 const RECORD_BYTES = 16
 const MICROSECONDS = 0xa1b2c3d4
-/** Where the last bytes of both addresses are, behind Ethernet's header. */
+/** Offsets of the last bytes of both IP addresses, after the Ethernet header. */
 const ADDRESSES = [RECORD_BYTES + 29, RECORD_BYTES + 33]
 /** Where the sequence and acknowledgement numbers are. */
 const SEQUENCES = [RECORD_BYTES + 38, RECORD_BYTES + 42]
@@ -45,9 +46,9 @@ for (let written = HEADER_BYTES; written < wanted; written += body.length) {
   for (let done = 0; done < body.length;) done += writeSync(file, body, done)
   for (const at of packets) {
     capture.writeUInt32LE(capture.readUInt32LE(at) + spanSeconds, at)
-    // Other machines, or these would be packets that were sent twice.
+    // Change the addresses, or the packets would look like retransmissions.
     for (const address of ADDRESSES) capture[at + address]! += 1
-    // Other sequence numbers, or these would be the same connections behind a NAT.
+    // Change the sequence numbers, or the connections would look like the same ones behind a NAT.
     for (const number of SEQUENCES) {
       capture.writeUInt32BE((capture.readUInt32BE(at + number) + SEQUENCE_STEP) >>> 0, at + number)
     }

@@ -1,5 +1,5 @@
-// What `tsq record` takes to write what a capture has, and `tsq replay --speed=max` to publish it, beside the same producer
-// that publishes from memory, in turn. CPU time is hardly changed by other programs; what is reached in a second is:
+// The cost of `tsq record` on a capture, and of `tsq replay --speed=max` compared with the same producer publishing
+// from memory, in alternating runs. Other programs barely affect the CPU time, but they do affect the throughput:
 // node bench/dist/sniffer/recording.js <capture> [--repeats=3]
 
 import { spawn } from 'node:child_process'
@@ -17,9 +17,9 @@ const TSQ = [
   path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js'),
 ] as const
 const MB = 1e6
-/** As many as a replay has without an answer. */
+/** The number of unacknowledged publishes that a replay allows. */
 const MAX_OPEN = 1_000
-/** So many publishes are held in memory, and published over and over. */
+/** The number of publishes held in memory and published repeatedly. */
 const HELD = 100_000
 
 const [capture, ...words] = process.argv.slice(2)
@@ -84,7 +84,7 @@ async function publishFromMemory(
     open.push(
       bodies.length === 1 ? producer.publish(topic, first!) : producer.publishMany(topic, bodies),
     )
-    // The older half has its answers by the time the younger one is sent.
+    // The older half is acknowledged by the time the newer half is sent.
     if (open.length === MAX_OPEN) await Promise.all(open.splice(0, MAX_OPEN / 2))
   }
   await Promise.all(open)
@@ -104,7 +104,7 @@ for (let round = 0; round < repeats; round++) {
   add('record', await readChild([...TSQ, 'record', `--output=${file}`, capture]))
 }
 const { held, count } = await publishesIn(file)
-// What starting the program costs has nothing to do with how fast it is then.
+// Exclude the startup cost.
 const [program, ...args] = [...TSQ, 'recording', 'cut', '--for=1ms', `--output=${empty}`, file]
 await readChild([program, ...args])
 for (let round = 0; round < repeats; round++) {

@@ -1,4 +1,4 @@
-// How fast `tsq sniff summary` reads a capture, beside programs that look at less of it, in turn:
+// How fast `tsq sniff summary` reads a capture, compared with programs that decode less of it:
 // node bench/dist/sniffer/summary.js <capture> [--repeats=5]
 
 import { statSync } from 'node:fs'
@@ -16,7 +16,7 @@ if (capture === undefined) {
 }
 const repeats = Number(/--repeats=(\d+)/.exec(words.join(' '))?.[1] ?? 5)
 
-/** Otherwise it may take bodies for some other protocol, and try to put that together for minutes. */
+/** Otherwise it may mistake bodies for another protocol, and spend minutes reassembling them. */
 const UNDISSECTED = ['-o', 'tcp.desegment_tcp_streams:FALSE']
 
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,4 @@
-// Makes the captures that the other two read. It may capture where tcpdump may:
+// Creates the captures for the other sniffer benchmarks. Needs the same privileges as tcpdump:
 // node bench/dist/sniffer/traffic.js <capture> [--messages=400000] [--batch=1] [--consumers=0] [--ready=2500]
 
 import { spawn } from 'node:child_process'
@@ -17,7 +17,7 @@ const PRODUCERS = 2
 const MAX_OPEN = 500
 const BODY_BYTES = 200
 const RING_KIB = 512 << 10
-/** The last packets are with tcpdump by then. */
+/** Time for the last packets to reach tcpdump. */
 const LAST_PACKETS_MS = 1_000
 
 const { values, positionals } = parseArgs({
@@ -58,7 +58,7 @@ async function publish(nsqd: string, first: number): Promise<void> {
   await Promise.all(open)
 }
 
-/** Resolves when all channels together have got everything. */
+/** Resolves when the channels have received all messages. */
 async function consume(nsqd: string, count: number): Promise<void> {
   let left = messages
   const clients = await Promise.all(Array.from({ length: count }, () => Client.open(nsqd)))

@@ -12,7 +12,7 @@ import { killRunningNsqds, Nsqd } from '../nsqd.ts'
 import { layOut } from '../report.ts'
 import { startable, versionOf } from '../targets.ts'
 import { readToolsOptions, type ToolsOptions, USAGE } from './options.ts'
-import { type Figures, type Input, type Workload, workloads } from './workloads.ts'
+import { type ToolMetrics, type Input, type Workload, workloads } from './workloads.ts'
 
 const BIN = path.resolve(import.meta.dirname, '../../../packages/tsq/bin')
 
@@ -53,7 +53,7 @@ async function compare(
   folder: string,
   options: ToolsOptions,
 ): Promise<string[][]> {
-  const runs = sides.map((side) => ({ side, figures: [] as Figures[] }))
+  const runs = sides.map((side) => ({ side, figures: [] as ToolMetrics[] }))
   for (let repeat = 0; repeat < options.repeats; repeat++) {
     for (const { side, figures } of runs) {
       process.stderr.write(`${workload.name}, ${side.name}, run ${repeat + 1}\n`)
@@ -85,7 +85,7 @@ async function runOnce(
   input: Input,
   folder: string,
   options: ToolsOptions,
-): Promise<Figures> {
+): Promise<ToolMetrics> {
   const room = await mkdtemp(path.join(folder, 'run-'))
   const target = { isPeer: false, name: 'nsqd', ...startable(options.nsqd, []) }
   await using nsqd = await Nsqd.start(target, room)

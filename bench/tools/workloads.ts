@@ -1,4 +1,4 @@
-// What is measured: how long a tool takes for so many messages, and how much CPU.
+// Measures a tool's wall time and CPU time for a given number of messages.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,7 @@ export interface Input {
   readonly bytes: number
 }
 
-/** Where one run happens. */
+/** The environment of one run. */
 export interface Room {
   readonly nsqd: Nsqd
   readonly topic: string
@@ -32,7 +32,7 @@ export interface Room {
   readonly input: Input
 }
 
-export interface Figures {
+export interface ToolMetrics {
   readonly seconds: number
   readonly cpuMicrosPerMessage: number | undefined
 }
@@ -43,8 +43,8 @@ export interface Workload {
   readonly name: string
   /** The name of the program under test. */
   readonly tool: ToolName
-  /** @param program the tool; @param publisher our to_nsq, for what must be there before. */
-  run(program: string, publisher: string, room: Room): Promise<Figures>
+  /** @param program the tool; @param publisher our to_nsq, which publishes the backlog. */
+  run(program: string, publisher: string, room: Room): Promise<ToolMetrics>
 }
 
 export const workloads: readonly Workload[] = [
@@ -58,7 +58,7 @@ export const workloads: readonly Workload[] = [
 ]
 
 /** From the start of to_nsq to its end. */
-async function publish(program: string, { nsqd, topic, input }: Room): Promise<Figures> {
+async function publish(program: string, { nsqd, topic, input }: Room): Promise<ToolMetrics> {
   await nsqd.createTopic(topic)
   const source = openSync(input.file, 'r')
   const args = [`--topic=${topic}`, `--nsqd-tcp-address=127.0.0.1:${nsqd.tcpPort}`]
@@ -72,11 +72,11 @@ async function publish(program: string, { nsqd, topic, input }: Room): Promise<F
 /** Where messages go to while they are consumed. */
 interface Sink extends AsyncDisposable {
   readonly flags: readonly string[]
-  /** @throws {Error} when not all of them came. */
+  /** @throws {Error} if some did not arrive. */
   check(): Promise<void>
 }
 
-/** From the start of a tool until nsqd has nothing left to deliver and nothing unanswered. */
+/** From the start of a tool until nsqd has no queued or in-flight messages. */
 function consume(name: string, tool: ToolName, open: (room: Room) => Promise<Sink>): Workload {
   return {
     name,
@@ -131,7 +131,7 @@ async function mirror({ nsqd, topic, input }: Room): Promise<Sink> {
   }
 }
 
-/** To an endpoint in this process, which is a part of the limit for everybody. */
+/** To an endpoint in this process, which limits all tools equally. */
 async function post({ input }: Room): Promise<Sink> {
   let taken = 0
   const server = createServer((request, response) => {
@@ -164,7 +164,7 @@ async function fill(publisher: string, { nsqd, topic, input }: Room): Promise<vo
   closeSync(source)
 }
 
-/** Every byte that went in has come out, in whatever order. */
+/** Verifies that the output has every input byte, in any order. */
 function check(folder: string, { messages, bytes }: Input): void {
   let found = 0
   let size = 0
@@ -196,7 +196,7 @@ async function measure(
   await once(child, 'spawn')
   const pid = child.pid ?? 0
   const first: CpuReading = new Map()
-  // It may end by itself, and then there is nothing left to be asked.
+  // It may already have exited.
   let last: CpuReading | undefined
   const polls = setInterval(() => {
     const reading = readCpu(pid)
@@ -222,7 +222,7 @@ async function ended(child: ChildProcess): Promise<void> {
   if (child.exitCode !== 0) throw new Error(`to_nsq ended with ${child.exitCode}`)
 }
 
-function perMessage({ seconds, cpuMicros }: Measured, { messages }: Input): Figures {
+function perMessage({ seconds, cpuMicros }: Measured, { messages }: Input): ToolMetrics {
   return {
     seconds,
     cpuMicrosPerMessage: cpuMicros === undefined ? undefined : cpuMicros / messages,

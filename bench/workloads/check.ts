@@ -1,5 +1,5 @@
-// Holds what consumers received against what was published: each message exactly once per channel.
-// At-least-once allows more; in a run without timeouts or lost connections more is a fault.
+// Verifies that consumers received each published message exactly once per channel. At-least-once delivery allows
+// duplicates, but in a run without timeouts or lost connections they are a bug.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { PublisherResult, Result } from '../generators/job.ts'

@@ -7,7 +7,7 @@ import type { Measurement, Run, Workload } from './workload.ts'
 
 const TOPIC = 'fanout'
 
-/** Each message goes to so many channels, with one consumer each. */
+/** The number of channels, with one consumer each. */
 export function fanout(count: number): Workload {
   const channels = Array.from({ length: count }, (_, i) => `channel-${i}`)
   return {

@@ -25,7 +25,7 @@ export function peakMb(nsqd: Nsqd): number | undefined {
   return bytes && bytes / 1e6
 }
 
-/** Of an nsqd that nobody uses, over twice `--seconds`. */
+/** The metrics of an idle nsqd, over twice `--seconds`. */
 export async function idleFigures(nsqd: Nsqd, options: Options): Promise<Values> {
   await sleep(SETTLE_MS)
   const seconds = options.seconds * 2

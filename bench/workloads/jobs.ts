@@ -1,4 +1,4 @@
-// Jobs for the generator processes, shared out over `--processes`.
+// Jobs for the generator processes, divided among `--processes`.
 
 import type { ConsumerJob, PublisherJob } from '../generators/job.ts'
 import type { Nsqd } from '../nsqd.ts'
@@ -7,7 +7,7 @@ import type { Options } from '../options.ts'
 /** The one channel of a workload that needs only one. */
 export const CHANNEL = 'channel'
 
-// bench_reader's, and the most that nsqd allows unless told otherwise.
+// bench_reader's value, and nsqd's default maximum.
 const CONSUMER_READY_COUNT = 2_500
 
 export interface PublishPlan {

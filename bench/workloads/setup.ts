@@ -1,4 +1,4 @@
-// What stands before a workload begins: a warm nsqd, and perhaps messages that wait in it.
+// The setup of a workload: a warm nsqd, and optionally a backlog.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { resetPeak } from '@tsq/testing'
@@ -16,7 +16,7 @@ const BACKLOG_SECONDS = 300
 const SETTLE_LIMIT_MS = 60_000
 const POLL_MS = 50
 
-/** Starts an nsqd and lets it see some of everything, so that its code is compiled. */
+/** Starts an nsqd and warms up its JIT with every kind of command. */
 export async function startWarm(run: Run): Promise<Nsqd> {
   const nsqd = await Nsqd.start(run.target, run.folder)
   try {
@@ -42,7 +42,7 @@ async function warmUp(nsqd: Nsqd, options: Options): Promise<void> {
   await nsqd.deleteTopic(WARM_UP_TOPIC)
 }
 
-/** Publishes what a workload needs waiting, and waits until the channel has it all. */
+/** Publishes a workload's backlog, and waits until the channel has all of it. */
 export async function prepareBacklog(
   nsqd: Nsqd,
   options: Options,

@@ -11,7 +11,7 @@ export interface Workload {
   readonly table: Table
   /** Whether it publishes while it measures, so that `--ack-after` matters to it. */
   readonly isPublishing: boolean
-  /** Of something slow that hardly varies; otherwise `--repeats`. */
+  /** Overrides `--repeats`, for a slow workload that barely varies. */
   readonly repeats?: number
   measure(run: Run): Promise<Measurement>
 }

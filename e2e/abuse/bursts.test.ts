@@ -9,7 +9,7 @@ import { p99Of } from './scene.ts'
 const SECONDS = 3
 
 // Latency is measured by `main.js bursts`.
-test('whatever others do to nsqd over TCP, all at once, a client is answered and gets its messages', async (t) => {
+test('a well-behaved client is served while all TCP abuses run at once', async (t) => {
   const outcome = await measureBeside(tcpAbuses, ours.nsqd, SECONDS)
   assert.equal(outcome.failure, undefined)
   t.diagnostic(`p99 ${p99Of(outcome).toFixed(0)} ms`)

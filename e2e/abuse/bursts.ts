@@ -1,4 +1,4 @@
-// Abuses of an nsqd, beside a bystander.
+// Runs abuses against an nsqd while a bystander measures its latency.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'

@@ -39,7 +39,7 @@ function commandOf(program: string): readonly string[] {
   return program.endsWith('.js') ? [process.execPath, program] : [program]
 }
 
-/** Prints a line, with what is wrong behind it. */
+/** Prints a line, followed by its problems. */
 function tell(line: string, wrong: string): void {
   print(`${line}${wrong}`)
   if (wrong !== '') process.exitCode = 1

@@ -9,7 +9,7 @@ import { withCluster } from './random/cluster.ts'
 const ANSWERS = 500
 
 // Latency is measured by `main.js random`.
-test('random frames and requests end no daemon, and another client is still served', async (t) => {
+test('random frames and requests crash no daemon, and another client is still served', async (t) => {
   const seed = SEED
   t.diagnostic(`TSQ_SEED=${seed}`)
   using folder = new TempFolder('random')

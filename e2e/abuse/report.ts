@@ -1,9 +1,9 @@
-// What is printed: a line for each thing that was tried, and at its end what was not as it should be.
+// The report: one line per abuse, followed by its problems.
 
 import type { Attack } from './random/attacks.ts'
 import { type Outcome, p99Of } from './scene.ts'
 
-/** Others may wait so long at the 99th percentile, or twice as long as a peer lets them. */
+/** The limit on a bystander's p99 latency, unless twice the peer's latency is higher. */
 const FAIR_P99_MS = 20
 const FAIR_TIMES_PEER = 2
 

@@ -3,16 +3,16 @@ import { type DaemonProcess, peakResidentBytes } from '@tsq/testing'
 import type { Sight } from './bystander/bystander.ts'
 import type { BystanderProcess } from './bystander/process.ts'
 
-/** What abuse of a daemon did to it and to others. */
+/** The effect of an abuse on the daemon and its other clients. */
 export interface Outcome extends Sight {
-  /** Most memory it ever had. */
+  /** Peak memory. */
   readonly peakBytes: number
 }
 
 /**
- * Lets the bystander measure until the abuse is over, or the daemon.
+ * Lets the bystander measure until the abuse ends or the daemon exits.
  *
- * @param abuse resolves when there is to be no more of it.
+ * @param abuse resolves when the abuse has ended.
  */
 export async function outcomeOf(
   abuse: Promise<unknown>,
@@ -27,7 +27,7 @@ export async function outcomeOf(
   return { ...sight, peakBytes, failure: isGone ? `it ended: ${lastLine}` : sight.failure }
 }
 
-/** The longer of the waits that hardly anybody exceeds. */
+/** The higher of the two tail latencies. */
 export function p99Of({ answered, delivered }: Sight): number {
   return Math.max(answered.p99Ms, delivered?.p99Ms ?? 0)
 }

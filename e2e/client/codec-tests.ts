@@ -69,7 +69,7 @@ async function exchange(nsqd: Nsqd, topic: string, codec: Codec): Promise<void> 
   assert.equal(whole, 2)
   assert.equal(consumer.stats.messagesReceived, 11)
   assert.equal(consumer.stats.messagesFinished, 6)
-  // With client certificates demanded, HTTP is shut to whoever has none.
+  // When client certificates are required, HTTP is closed to clients without one.
   if (!codec.needsClientCertificate) {
     const [client] = (await nsqd.channel(topic, 'c'))!.clients
     assert.equal(client!.tls, codec.given.tls !== undefined)
@@ -94,7 +94,7 @@ export function codecTests(shared: Shared): void {
     })
   }
 
-  void test('1. TLS that nsqd does not have, or that it demands, is an error with a code', async () => {
+  void test('1. TLS that nsqd lacks or requires gives an error with a code', async () => {
     const plain = await shared.plain()
     const wanting = new Producer({ nsqd: plain.address, tls })
     await assert.rejects(wanting.connect(), { code: 'ERR_FEATURE_REFUSED', retryable: false })
@@ -142,7 +142,7 @@ export function codecTests(shared: Shared): void {
     }
   })
 
-  void test('1. a sample rate brings about that share of the messages', async () => {
+  void test('1. a sample rate delivers about that fraction of the messages', async () => {
     const nsqd = await shared.plain()
     const topic = shared.topic()
     await using producer = new Producer({ nsqd: nsqd.address })

@@ -1,5 +1,5 @@
-// The command sequences every NSQ client must produce, with a real nsqd behind a proxy that listens in. The same with a
-// fake nsqd, whose every answer is chosen, stand in packages/client/test/consumer/consumer-transcript.test.ts.
+// The command sequences every NSQ client must produce, against a real nsqd behind a recording proxy. The same tests
+// against a scripted fake are in packages/client/test/consumer/consumer-transcript.test.ts.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,7 +11,7 @@ import { FaultProxy } from './fault-proxy.ts'
 import type { Shared } from './shared.ts'
 import { until } from '@tsq/testing'
 
-/** Long enough that what is requeued stays away. */
+/** Long enough that requeued messages are not redelivered during the test. */
 const AWAY_MS = 60_000
 
 class Play implements AsyncDisposable {
@@ -44,7 +44,7 @@ class Play implements AsyncDisposable {
     return new Play(nsqd, shared.topic(), proxy, maxInFlight)
   }
 
-  /** What the last connection's client said, message ids left out. */
+  /** The commands of the last connection, without message ids. */
   get commands(): string[] {
     const lines = this.proxy.commands.at(-1) ?? []
     return lines.map((line) => line.replace(/ [\da-f]{16}/, '').replace(this.#topic, 't'))
@@ -60,7 +60,7 @@ class Play implements AsyncDisposable {
     assert.deepEqual(this.commands, expected)
   }
 
-  /** Publishes each body once as many commands have come as its key says. */
+  /** Publishes each body once the number of commands in its key has arrived. */
   async play(expected: readonly string[], bodies: Readonly<Record<number, string>>): Promise<void> {
     for (let i = 0; i < expected.length; i++) {
       await until(`command ${i}`, () => this.commands.length >= i)

@@ -2,12 +2,12 @@ const MAGIC_BYTES = 4
 const SIZE_BYTES = 4
 const WITH_BODY = new Set(['IDENTIFY', 'AUTH', 'PUB', 'MPUB', 'DPUB'])
 
-/** Reads the commands of a client off its bytes, in clear. */
+/** Parses a client's commands from its unencrypted bytes. */
 export class CommandTap {
   /** Lines, without bodies: `SUB t c`, `RDY 5`, `FIN 0d2f…`. */
   readonly commands: string[] = []
   #held = Buffer.alloc(0)
-  /** Bytes to pass over: the magic, then bodies. */
+  /** Bytes to skip: the magic, then bodies. */
   #skip = MAGIC_BYTES
   #isSizeNext = false
 

@@ -17,7 +17,7 @@ function consumerAt(nsqd: Nsqd, given: Partial<ConsumerOptions> = {}): Consumer 
 export function consumerTests(shared: Shared): void {
   const { programs } = shared
 
-  void test('5. messages flow again after a restart of nsqd, in order or killed', async () => {
+  void test('5. messages flow again after nsqd restarts, gracefully or after a kill', async () => {
     await using nsqd = await Nsqd.start(programs)
     await using producer = new Producer({ nsqd: nsqd.address, ...QUICK })
     await using consumer = consumerAt(nsqd)
@@ -34,7 +34,7 @@ export function consumerTests(shared: Shared): void {
     }
   })
 
-  void test('5. nsqlookupd tells consumer and pool where nsqd is, also after a restart', async () => {
+  void test('5. consumer and pool discover nsqd through nsqlookupd, also after a restart', async () => {
     await using lookupd = await Nsqlookupd.start(programs)
     const announce = `--lookupd-tcp-address=${lookupd.tcpAddress}`
     await using one = await Nsqd.start(programs, announce)
@@ -90,7 +90,7 @@ export function consumerTests(shared: Shared): void {
     assert.equal(seen.length, count)
   })
 
-  void test('6. closing waits for a handler that is at work', async () => {
+  void test('6. closing waits for a running handler', async () => {
     const nsqd = await shared.plain()
     const topic = shared.topic()
     await using producer = new Producer({ nsqd: nsqd.address })
@@ -111,7 +111,7 @@ export function consumerTests(shared: Shared): void {
     })
   })
 
-  void test('a deferred message comes when it is due', async () => {
+  void test('a deferred message is delivered when it is due', async () => {
     const nsqd = await shared.plain()
     const topic = shared.topic()
     await using producer = new Producer({ nsqd: nsqd.address })

@@ -42,7 +42,7 @@ export class Nsqd implements AsyncDisposable {
     this.#flags = flags
   }
 
-  /** @param flags `--tcp-address` among them wins over a port of the system's choosing. */
+  /** @param flags a `--tcp-address` among them overrides the ephemeral port. */
   static async start(programs: Programs, ...flags: string[]): Promise<Nsqd> {
     const nsqd = new Nsqd(programs, flags)
     await nsqd.start()

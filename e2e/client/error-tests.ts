@@ -10,10 +10,10 @@ import type { Shared } from './shared.ts'
 import { until } from '@tsq/testing'
 
 const QUICK = { reconnectMinMs: 10, reconnectMaxMs: 50 }
-/** Nobody listens there. */
+/** An address that refuses connections. */
 const NOWHERE = '127.0.0.1:1'
 
-/** Lets nsqd forget the message in hand, so that it refuses every answer to it. */
+/** Makes nsqd forget the message in flight, so that it refuses FIN, REQ and TOUCH for it. */
 async function disown(nsqd: Nsqd, topic: string): Promise<void> {
   await nsqd.post(`/channel/empty?topic=${topic}&channel=c`)
 }
@@ -21,7 +21,7 @@ async function disown(nsqd: Nsqd, topic: string): Promise<void> {
 export function errorTests(shared: Shared): void {
   const { programs } = shared
 
-  void test('7. refused FIN, REQ and TOUCH are told, and close nothing', async () => {
+  void test('7. refused FIN, REQ and TOUCH are reported and keep the connection open', async () => {
     const nsqd = await shared.plain()
     const topic = shared.topic()
     await using producer = new Producer({ nsqd: nsqd.address })
@@ -80,7 +80,7 @@ export function errorTests(shared: Shared): void {
     assert.equal((await nsqd.topic('t'))?.message_count, 2)
   })
 
-  void test('7. a handshake nsqd refuses, and an HTTP port, are told as what they are', async () => {
+  void test('7. a refused handshake and an HTTP port give distinct errors', async () => {
     const nsqd = await shared.plain()
     const hasty = new Producer({ nsqd: nsqd.address, heartbeatIntervalMs: 100 })
     await assert.rejects(hasty.connect(), {
@@ -97,7 +97,7 @@ export function errorTests(shared: Shared): void {
     await http.close()
   })
 
-  void test('8. errors nobody listens for crash nobody', async (t) => {
+  void test('8. errors without a listener do not crash the process', async (t) => {
     // An uncaught exception or an unhandled rejection fails the test.
     await using nsqd = await Nsqd.start(programs)
     const names = { topic: 't', channel: 'c' }
@@ -118,7 +118,7 @@ export function errorTests(shared: Shared): void {
       await until(`${text} is handled`, () => handled.has(text))
     }
     consumer.run(async (message) => {
-      // Only once: the first message may come again after the kill, when the second is in the channel.
+      // Only once: the first message may be redelivered after the kill, when the second is in the channel.
       if (handled.size === 0) await disown(nsqd, 't')
       message.finish()
       handled.add(message.text())
@@ -134,7 +134,7 @@ export function errorTests(shared: Shared): void {
     await publishAndWait('two')
   })
 
-  void test('heartbeats keep a quiet connection', async () => {
+  void test('heartbeats keep an idle connection open', async () => {
     const nsqd = await shared.plain()
     const topic = shared.topic()
     await using producer = new Producer({

@@ -9,14 +9,14 @@ const LONGEST_LIFE_BYTES = 6_000
 const DELAYED_RATIO = 0.2
 const LONGEST_DELAY_MS = 3
 
-/** Stands between a client and nsqd: cuts connections at any byte, splits and delays what passes, reorders nothing. */
+/** A proxy between a client and nsqd that cuts connections at any byte, and splits and delays data without reordering. */
 export class FaultProxy implements AsyncDisposable {
   readonly #server: Server
   readonly #target: number
   readonly #random: Random
   readonly #cutRatio: number
   readonly #sockets = new Set<Socket>()
-  /** What each connection's client said, the part that nsqd got. Of use where the connection stays in clear. */
+  /** By connection, the client's bytes that reached nsqd. Useful only without TLS or compression. */
   readonly taps: CommandTap[] = []
   cuts = 0
 
@@ -38,7 +38,7 @@ export class FaultProxy implements AsyncDisposable {
     return proxy
   }
 
-  /** One that breaks nothing, to listen in. */
+  /** A proxy without faults, for recording. */
   static startFaultless(targetPort: number): Promise<FaultProxy> {
     return FaultProxy.start(targetPort, new Random(1), 0)
   }
@@ -88,7 +88,7 @@ export class FaultProxy implements AsyncDisposable {
     this.#pass(server, client, budget, end)
   }
 
-  /** Everything in order, in pieces, some of them late; at the budget's end both sides are cut. */
+  /** Forwards in order, in pieces, some of them delayed. Cuts both sides when the byte budget is used up. */
   #pass(
     from: Socket,
     to: Socket,

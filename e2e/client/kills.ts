@@ -12,9 +12,9 @@ import { until } from '@tsq/testing'
 const OUTSTANDING = 1_000
 /** Large enough that nsqd reads what is outstanding in many pieces, and dies between two of them. */
 const LONGEST_FILLER_BYTES = 2_000
-/** Answers before a kill, so that some are OK. */
-const LEAST_ANSWERS = 500
-const MOST_ANSWERS = 3_000
+/** Acknowledgements to wait for before a kill. */
+const MIN_RESPONSES = 500
+const MAX_RESPONSES = 3_000
 const TOPIC = 'kills'
 const CONSUME_LIMIT_MS = 120_000
 
@@ -22,9 +22,9 @@ export interface KillReport {
   readonly kills: number
   readonly published: number
   readonly confirmed: number
-  /** Publishes whose connection was lost before their answer. */
+  /** Publishes whose connection was lost before their response. */
   readonly unknown: number
-  /** The fewest that were written and unanswered at the instant of a kill. */
+  /** The minimum number of publishes written and unacknowledged at a kill. */
   readonly outstandingLeast: number
   /** Confirmed publishes that were missing afterwards. */
   readonly missing: readonly string[]
@@ -53,7 +53,7 @@ class Publishers {
     this.#random = random
   }
 
-  /** Keeps so many publishes under way until {@link stop} is called; then resolves when the last has settled. */
+  /** Keeps the given number of publishes in flight until {@link stop} is called; resolves when the last has settled. */
   async run(): Promise<void> {
     this.#isStopping = false
     await Promise.all(Array.from({ length: OUTSTANDING }, () => this.#publishOnAndOn()))
@@ -87,7 +87,7 @@ class Publishers {
   }
 }
 
-/** Waits for some answers, then looks how much is outstanding and kills, in the same instant. */
+/** Waits for some acknowledgements, then counts the outstanding publishes and kills nsqd in the same tick. */
 async function killAt(
   answers: number,
   nsqd: Nsqd,
@@ -124,7 +124,7 @@ export async function killUnderProducer(
     await producer.connect()
     const running = publishers.run()
     const outstanding = await killAt(
-      random.between(LEAST_ANSWERS, MOST_ANSWERS),
+      random.between(MIN_RESPONSES, MAX_RESPONSES),
       nsqd,
       producer,
       publishers,

@@ -8,11 +8,11 @@ import { Nsqd } from './daemons.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
 import type { Programs } from './programs.ts'
 
-/** 50 by command: see docs/dev/testing.md. */
+/** The long form uses 50: see docs/dev/testing.md. */
 const KILLS = 3
 
 export function producerTests(programs: Programs): void {
-  void test(`4. ${KILLS} kills with 1,000 publishes outstanding: each settles once, and what was OK is there`, async (t) => {
+  void test(`4. ${KILLS} kills with 1,000 publishes outstanding: each settles once, and acknowledged ones are stored`, async (t) => {
     const seed = SEED
     t.diagnostic(`seed ${seed}`)
     const report = await killUnderProducer(programs, { kills: KILLS, seed })
@@ -21,7 +21,7 @@ export function producerTests(programs: Programs): void {
     if (programs.keepsAcknowledged) assert.deepEqual(report.missing, [])
   })
 
-  void test('4. publishing works again after a restart, without a word of the user', async () => {
+  void test('4. publishing resumes automatically after a restart', async () => {
     await using nsqd = await Nsqd.start(programs)
     await using producer = new Producer({
       nsqd: nsqd.address,

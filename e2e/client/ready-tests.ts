@@ -14,7 +14,7 @@ import { until } from '@tsq/testing'
 
 const NODES = 3
 
-/** Several nsqd, each behind a proxy that listens in. */
+/** Several nsqd, each behind a recording proxy. */
 class Cluster implements AsyncDisposable {
   readonly nsqd: Nsqd[] = []
   readonly proxies: FaultProxy[] = []
@@ -29,7 +29,7 @@ class Cluster implements AsyncDisposable {
     return cluster
   }
 
-  /** One nsqd that looks like several. */
+  /** One nsqd behind several addresses. */
   static async startOver(nsqd: Nsqd): Promise<Cluster> {
     const cluster = new Cluster()
     for (let i = 0; i < NODES; i++) {
@@ -38,7 +38,7 @@ class Cluster implements AsyncDisposable {
     return cluster
   }
 
-  /** The RDY count each nsqd was told last. */
+  /** The last RDY count sent to each nsqd. */
   get ready(): number[] {
     return this.proxies.map(({ commands }) => {
       const counts = commands.flat().filter((line) => line.startsWith('RDY '))
@@ -62,7 +62,7 @@ class Cluster implements AsyncDisposable {
 }
 
 export function readyTests(shared: Shared): void {
-  void test('3. RDY is shared out over all nsqd, and again when maxInFlight changes', async () => {
+  void test('3. RDY is distributed over all nsqd, and again when maxInFlight changes', async () => {
     await using cluster = await Cluster.startOver(await shared.plain())
     await using consumer = new Consumer({
       topic: shared.topic(),
@@ -84,7 +84,7 @@ export function readyTests(shared: Shared): void {
     await shares(300, [100, 100, 100])
   })
 
-  void test('3. with fewer maxInFlight than nsqd each has its turn, and no more is in hand than allowed', async () => {
+  void test('3. with maxInFlight below the number of nsqd each gets a turn, and the limit holds', async () => {
     await using cluster = await Cluster.start(shared.programs)
     const bodies = Array.from({ length: 40 }, (_, i) => `m${i}`)
     await cluster.publishEverywhere(bodies)

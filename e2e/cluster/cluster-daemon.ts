@@ -14,7 +14,7 @@ export interface DaemonSpec {
   readonly flags: readonly string[]
 }
 
-/** A daemon of the cluster under test: killed and started again, it comes back on the ports it had. */
+/** A daemon of the cluster under test. It restarts on the same ports. */
 export class ClusterDaemon {
   readonly name: string
   readonly place: Place

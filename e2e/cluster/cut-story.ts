@@ -18,15 +18,15 @@ const NSQD = 3
 const NSQLOOKUPD = 2
 const LIMIT_MS = 60_000
 /** The shortest interval that nsqd accepts. */
-const LEAST_HEARTBEAT_MS = 1_000
-/** A cut lasts so many heartbeats. */
+const MIN_HEARTBEAT_MS = 1_000
+/** The duration of a cut, in heartbeats. */
 const HEARTBEATS_A_CUT = 10
 const POLL_MS = 1_000
 const DELAY_MS = 50
-/** nsqd lets go of a silent consumer after two heartbeats, counted from one of its own. */
+/** nsqd disconnects a silent consumer after two heartbeat intervals, counted from a heartbeat that it sent. */
 const HEARTBEATS_TO_NOTICE = 4
 const BUSY_MS = 2_000
-const HELD_AT_LEAST = 5
+const MIN_HELD = 5
 /** nsqlookupd's keep-alive probes begin after 15 s and end after 10 more. */
 const KEEP_ALIVE_MS = 40_000
 
@@ -64,7 +64,7 @@ class CutRun {
 
   constructor(options: CutOptions) {
     this.#options = options
-    this.#heartbeatMs = Math.max(LEAST_HEARTBEAT_MS, options.cutMs / HEARTBEATS_A_CUT)
+    this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, options.cutMs / HEARTBEATS_A_CUT)
   }
 
   async run(): Promise<void> {
@@ -153,7 +153,7 @@ class CutRun {
     return [...this.#brokers, ...this.#lookupds].map(({ daemon }) => daemon)
   }
 
-  /** Whether a consumer has got something published since then on a node. */
+  /** Whether a consumer has received a message published on a node since then. */
   #hasNewsOf(consumer: Consumer, nsqd: string, sinceMs: number): boolean {
     return this.#tally.since(consumer.name, sinceMs).some(({ body }) => body.startsWith(`${nsqd}:`))
   }
@@ -173,7 +173,7 @@ class CutRun {
 
   // ---- What happens to it -----------------------------------------------------------------------
 
-  /** nsqd-1 is cut off from both nsqlookupd, and app-a from nsqd-2 while it has its messages in hand. */
+  /** nsqd-1 is cut off from both nsqlookupd, and app-a from nsqd-2 while it has messages in flight. */
   async #cut(): Promise<void> {
     const { network, cutMs } = this.#options
     const [first, second] = this.#brokers as [Broker, Broker]
@@ -188,7 +188,7 @@ class CutRun {
     await timeUntil(
       'app-a has messages of nsqd-2 in hand',
       LIMIT_MS,
-      () => heldBodies().length >= HELD_AT_LEAST,
+      () => heldBodies().length >= MIN_HELD,
     )
 
     const cutAt = Date.now()
@@ -236,7 +236,7 @@ class CutRun {
     )
   }
 
-  /** nsqd-3 is killed behind a cut, so nobody notices: connections to it stay half open. */
+  /** nsqd-3 is killed while it is cut off, so connections to it stay half open. */
   async #halfOpen(): Promise<void> {
     const { network, isPatient } = this.#options
     const third = this.#brokers[2]!
@@ -287,7 +287,7 @@ async function post(worker: WorkerProcess, url: string): Promise<void> {
   if (status !== 200) throw new Error(`${url} answered ${status} ${text}`)
 }
 
-/** @throws at the first promise broken, with the logs of every daemon. */
+/** @throws at the first violated guarantee, with the logs of every daemon. */
 export function cutTheNetwork(options: CutOptions): Promise<void> {
   return new CutRun(options).run()
 }

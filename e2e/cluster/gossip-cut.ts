@@ -13,17 +13,17 @@ import { WorkerProcess } from './worker-process.ts'
 
 const NAMES = ['a', 'b', 'c'] as const
 const START_LIMIT_MS = 20_000
-/** The side with one node takes longest: nobody confirms what it suspects. */
+/** The isolated node takes longest, because no peer confirms its suspicions. */
 const DEATH_LIMIT_MS = 40_000
 /** Lost nodes are tried again every 30 s. */
 const HEAL_LIMIT_MS = 40_000
-/** Two nodes that reach each other through the third take each other for dead within this time, if ever. */
+/** If two nodes that reach each other only through the third declare each other dead, they do so within this time. */
 const DETOUR_MS = 15_000
 
 interface Machine {
   readonly node: NetworkNode
   readonly nsqd: ClusterDaemon
-  /** Asks from there. */
+  /** Sends requests from that namespace. */
   readonly worker: WorkerProcess
 }
 
@@ -34,7 +34,7 @@ export interface GossipCutOptions {
   readonly note: (text: string) => void
 }
 
-/** @throws where a cluster falls apart without need, or isn't one again after the cut */
+/** @throws if the cluster splits needlessly, or does not merge after the cut */
 export async function cutGossip({ network, cutMs, note }: GossipCutOptions): Promise<void> {
   using folder = new TempFolder('gossip-cut')
   const places = NAMES.map((name) => network.add(name))

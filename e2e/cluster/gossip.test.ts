@@ -46,7 +46,7 @@ void test('three nsqd need no nsqlookupd: nodes and topics are found within one 
   }
 
   const [first, second] = cluster.nodes as [ClusterDaemon, ClusterDaemon]
-  // Each asks one node only, and is told of all.
+  // Each queries only one node, and discovers all.
   consume('orders', [first.httpAddress])
   consume('mail', [second.httpAddress])
   publish('orders', first)

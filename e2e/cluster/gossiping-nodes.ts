@@ -12,7 +12,7 @@ const START_LIMIT_MS = 20_000
 export class GossipingNodes implements AsyncDisposable {
   readonly nodes: ClusterDaemon[] = []
   readonly #folder = new TempFolder('gossip')
-  /** Where each gossips. */
+  /** The gossip address of each. */
   readonly #addresses: string[] = []
 
   static async start(count: number): Promise<GossipingNodes> {
@@ -27,7 +27,7 @@ export class GossipingNodes implements AsyncDisposable {
     }
   }
 
-  /** Starts another nsqd, which joins those that are there; so it does when it is started again. */
+  /** Starts another nsqd, which joins the existing ones, also after a restart. */
   async add(): Promise<ClusterDaemon> {
     const number = this.nodes.length + 1
     const dataPath = this.#folder.at(String(number))
@@ -53,7 +53,7 @@ export class GossipingNodes implements AsyncDisposable {
     return node
   }
 
-  /** Where consumers ask. */
+  /** The lookup addresses for consumers. */
   get lookupAddresses(): string[] {
     return this.nodes.map(({ httpAddress }) => httpAddress)
   }

@@ -22,7 +22,7 @@ const CONSUMERS = [
 const CHANNELS = ['billing', 'archive'] as const
 const HEARTBEAT_MS = 1_000
 const POLL_MS = 1_000
-/** What "within two heartbeats or one poll" is, and what a busy machine may add. */
+/** The bound of "two heartbeats or one poll", plus a margin for a busy machine. */
 const GO_ON_LIMIT_MS = Math.max(2 * HEARTBEAT_MS, POLL_MS) + 1_000
 const LIMIT_MS = 60_000
 const MESSAGES_AFTER_RESTART = 20
@@ -39,7 +39,7 @@ export interface KillOptions {
 export interface KillReport {
   readonly kills: number
   readonly acknowledged: number
-  /** The longest any consumer got nothing after a kill. */
+  /** The longest delivery gap of any consumer after a kill. */
   readonly longestSilenceMs: number
 }
 
@@ -100,7 +100,7 @@ class KillRun {
         await ClusterDaemon.start({ kind: 'nsqd', name: `nsqd-${i}`, place: LOOPBACK, flags }),
       )
     }
-    // Both channels are there before the first message, so each is owed them all.
+    // Both channels exist before the first message, so each must deliver all messages.
     await Promise.all(this.#nodes.map((node) => createChannels(node)))
     this.#publishers = this.#nodes.map(
       (node) =>
@@ -138,7 +138,7 @@ class KillRun {
   async #kill(daemon: ClusterDaemon, round: number): Promise<void> {
     await daemon.end('SIGKILL')
     const killedAt = Date.now()
-    // What the other nodes take from now on reaches everybody in time.
+    // Messages that the other nodes accept from now on must reach every consumer in time.
     const silenceMs = await timeUntil(
       `every consumer goes on after the kill of ${daemon.name}`,
       this.#options.resumeWithinMs ?? GO_ON_LIMIT_MS,
@@ -159,7 +159,7 @@ class KillRun {
     )
   }
 
-  /** Whether both channels got enough published since then on nodes of that kind, and every consumer something. */
+  /** Whether both channels have received enough new messages from such nodes, and every consumer at least one. */
   #hasNews(sinceMs: number, isWanted: (node: string) => boolean): boolean {
     const news = CONSUMERS.map(({ name, channel }) => ({
       channel,
@@ -225,7 +225,7 @@ async function createChannels({ httpAddress }: ClusterDaemon): Promise<void> {
   }
 }
 
-/** @throws at the first promise broken, with the logs of every daemon. */
+/** @throws at the first violated guarantee, with the logs of every daemon. */
 export function killInTurn(options: KillOptions): Promise<KillReport> {
   return new KillRun(options).run()
 }

@@ -1,4 +1,4 @@
-// What publishes to the cluster and consumes from it while things are broken.
+// The publishers and consumers that run during faults.
 
 import { setTimeout as pause } from 'node:timers/promises'
 
@@ -19,7 +19,7 @@ export interface PublishJob {
   readonly perSecond: number
 }
 
-/** Publishes to one nsqd at a steady rate, as far as that takes it. What fails is not published again. */
+/** Publishes to one nsqd at a steady rate, if it keeps up. Failed publishes are not retried. */
 export class PublishLoad {
   readonly #job: PublishJob
   readonly #producer: Producer
@@ -53,12 +53,12 @@ export class PublishLoad {
       await this.#producer.publish(this.#job.topic, body)
       this.#onAck(body)
     } catch {
-      // Its nsqd is away.
+      // Its nsqd is down.
       await pause(BACK_OFF_MS)
     }
   }
 
-  /** Ends once everything sent is answered or has failed. */
+  /** Resolves once every publish is acknowledged or has failed. */
   async close(): Promise<void> {
     this.#isStopping = true
     await this.#running
@@ -75,7 +75,7 @@ export interface ConsumeJob {
   readonly pollMs: number
 }
 
-/** Consumes, and leaves messages unanswered while told to. */
+/** Consumes, and holds messages in flight on request. */
 export class ConsumeLoad {
   readonly #consumer: Consumer
   readonly #onDelivery: (delivery: Delivery) => void
@@ -112,12 +112,12 @@ export class ConsumeLoad {
     return this.#consumer.stats.connections
   }
 
-  /** From now on messages are left unanswered. */
+  /** Holds all further messages in flight. */
   hold(): void {
     this.#held ??= []
   }
 
-  /** Finishes the messages that were left, and all later ones. */
+  /** Finishes the held messages, and all later ones. */
   letGo(): void {
     const held = this.#held ?? []
     this.#held = undefined

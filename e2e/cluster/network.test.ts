@@ -4,7 +4,7 @@ import { cutTheNetwork } from './cut-story.ts'
 import { Network } from './network.ts'
 
 // The long form: node e2e/dist/cluster/main.js cut --seconds 60
-void test('a cluster goes on while its network is cut, and mends by itself', async (t) => {
+void test('a cluster keeps working during a network partition, and recovers by itself', async (t) => {
   const made = Network.create()
   if (typeof made === 'string') {
     t.skip(made)

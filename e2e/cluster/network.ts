@@ -21,11 +21,11 @@ interface Node extends NetworkNode {
   readonly cable: string
 }
 
-/** Namespaces need the right to make them: as a rule, root on Linux. */
+/** Creating namespaces needs privileges: typically root on Linux. */
 export class Network implements Disposable {
   readonly #nodes: Node[] = []
 
-  /** A network without nodes, or a sentence that says why there is none. */
+  /** An empty network, or the reason why it cannot be created. */
   static create(): Network | string {
     if (process.platform !== 'linux') return 'network namespaces are a thing of Linux'
     removeStale()
@@ -105,7 +105,7 @@ export class Network implements Disposable {
   }
 }
 
-/** Named after this process, so that the next one knows what a killed one left. */
+/** Named after this process, so that a later run can clean up after a killed one. */
 function namespace(name: string): string {
   return `${PREFIX}${process.pid}-${name}`
 }

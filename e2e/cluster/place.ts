@@ -1,6 +1,6 @@
-/** Where a process of the cluster runs: this machine as it is, or a network namespace. */
+/** Where a process of the cluster runs: on the host, or in a network namespace. */
 export interface Place {
-  /** The address it listens on, and is reached under by the others. */
+  /** The address that it listens on and advertises. */
   readonly host: string
   /** The command line that runs `words` there. */
   commandFor(words: readonly string[]): readonly string[]

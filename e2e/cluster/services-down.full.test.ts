@@ -87,7 +87,7 @@ for (const [outage, addressOf] of Object.entries(OUTAGES)) {
       await using daemon = start(argsOf(await addressOf(t), folder.path))
       await daemon.listening()
       if (name === 'nsqd') {
-        // Leaves a request to the auth server and a push to statsd under way.
+        // Leaves a request to the auth server and a push to statsd in progress.
         const client = connect(daemon.tcpPort, '127.0.0.1').on('error', () => undefined)
         client.resume().write('  V2AUTH\n\0\0\0\x01x')
         await sleep(1_200)

@@ -3,17 +3,17 @@ export interface Delivery {
   readonly body: string
   readonly attempts: number
   readonly atMs: number
-  /** Kept in hand instead of finished. */
+  /** Held in flight instead of finished. */
   readonly isHeld: boolean
 }
 
 /**
- * What was acknowledged, and what each consumer got. Bodies are `<node>:<number>`, so that each says where it was
- * published.
+ * The acknowledged messages, and those that each consumer received. Bodies are `<node>:<number>`, which identifies the
+ * node they were published to.
  */
 export class Tally {
   readonly acked = new Set<string>()
-  /** By consumer, in the order they came. */
+  /** By consumer, in order of arrival. */
   readonly deliveries = new Map<string, Delivery[]>()
   /** By channel. */
   readonly #delivered = new Map<string, Set<string>>()

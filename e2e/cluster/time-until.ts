@@ -3,10 +3,10 @@ import { until } from '@tsq/testing'
 const POLL_MS = 25
 
 /**
- * Waits until something is so.
+ * Waits until a condition holds.
  *
  * @returns how long that took, in milliseconds.
- * @throws when it is not so within the limit.
+ * @throws on timeout.
  */
 export async function timeUntil(
   what: string,

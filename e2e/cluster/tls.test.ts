@@ -10,7 +10,7 @@ import { makeCertificates, until } from '@tsq/testing'
 import { ClusterDaemon } from './cluster-daemon.ts'
 import { LOOPBACK } from './place.ts'
 
-void test('nsqd registers, asks for channels, and is found, with TLS all the way to nsqlookupd', async () => {
+void test('registration, channel lookup and discovery work over TLS to nsqlookupd', async () => {
   const files = makeCertificates()
   const folder = mkdtempSync(path.join(tmpdir(), 'tsq-tls-'))
   const daemons: ClusterDaemon[] = []
@@ -46,7 +46,7 @@ void test('nsqd registers, asks for channels, and is found, with TLS all the way
     ])
     await using producer = new Producer({ nsqd: nsqd.tcpAddress })
     await producer.publish('orders', 'first')
-    // The broker had to be asked for channels before it took this.
+    // nsqd had to query the channels before it accepted this.
     assert.doesNotMatch(nsqd.output, /failed to query channels/)
     await using consumer = new Consumer({
       topic: 'orders',
@@ -61,7 +61,7 @@ void test('nsqd registers, asks for channels, and is found, with TLS all the way
     })
     await until('the message', () => received.includes('first'), { timeoutMs: 20_000 })
 
-    // Plain HTTP is told where to go, and so is an nsqd without TLS.
+    // Plain HTTP gets an error that says where to connect, and so does an nsqd without TLS.
     const answer = await fetch(`http://${lookupd.httpAddress}/ping`)
     assert.equal(answer.status, 403)
     const plainFolder = path.join(folder, 'plain')

@@ -8,7 +8,7 @@ import { TempFolder, until } from '@tsq/testing'
 const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
 const LIMIT_MS = 60_000
 
-/** What `tsq up` writes of each daemon. */
+/** A daemon's entry in the state file of `tsq up`. */
 export interface DaemonState {
   readonly name: string
   readonly state: string
@@ -72,7 +72,7 @@ export class UpCluster implements AsyncDisposable {
     return found
   }
 
-  /** Where a daemon answers HTTP, `host:port`. */
+  /** The HTTP address of a daemon, `host:port`. */
   async http(name: string): Promise<string> {
     const { host, http } = await this.daemon(name)
     if (http === undefined) throw new Error(`${name} has no HTTP address`)

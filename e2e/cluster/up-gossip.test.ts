@@ -11,7 +11,7 @@ import { UpCluster } from './up-cluster.ts'
 const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
 const run = promisify(execFile)
 
-void test('tsq up --gossip runs no nsqlookupd; its page and what it prints work with any nsqd', async (t) => {
+void test('tsq up --gossip runs no nsqlookupd; its web UI and printed commands work with any nsqd', async (t) => {
   await using cluster = await UpCluster.start(() => ['--gossip', '--nsqd=3'])
   const names = (await cluster.daemons()).map(({ name }) => name)
   assert.deepEqual(names, ['nsqd-1', 'nsqd-2', 'nsqd-3', 'nsqadmin'])

@@ -35,7 +35,7 @@ describe('tsq up', () => {
 
   after(() => cluster[Symbol.asyncDispose]())
 
-  it('says that all of it answers', async () => {
+  it('reports every daemon as healthy', async () => {
     const { stdout } = await run(process.execPath, [TSQ, 'status', `--data=${cluster.folder}`])
     assert.equal(stdout.match(/ OK /g)?.length, 6, stdout)
   })
@@ -95,14 +95,14 @@ describe('tsq up', () => {
     })
   })
 
-  it('has a page for operators that knows every nsqd', async () => {
+  it('serves a web UI that lists every nsqd', async () => {
     const { host, http } = await cluster.daemon('nsqadmin')
     const answer = await fetch(`http://${host}:${http}/api/nodes`)
     const { nodes } = (await answer.json()) as { nodes: unknown[] }
     assert.equal(nodes.length, 2)
   })
 
-  it('lets its traffic be watched', { skip: whyNoCapture() }, async () => {
+  it('has traffic that tsq sniff can decode', { skip: whyNoCapture() }, async () => {
     const { host, tcp } = await cluster.daemon('nsqd-1')
     const sniff = spawn(process.execPath, [TSQ, 'sniff', `--port=${tcp}`, 'event == "pub"'])
     let seen = ''
@@ -132,7 +132,7 @@ describe('tsq up', () => {
     assert.equal((await cluster.daemon('nsqd-2')).restarts, restarts)
   })
 
-  it('goes down by command and leaves no process behind', async () => {
+  it('stops on tsq down and leaves no process behind', async () => {
     const pids = (await cluster.daemons()).flatMap(({ pid }) => (pid === undefined ? [] : [pid]))
     const { stdout } = await run(process.execPath, [TSQ, 'down', `--data=${cluster.folder}`])
     assert.match(stdout, /the cluster is down/)
@@ -160,7 +160,7 @@ describe('tsq up with three nsqd and an archive', () => {
       .map(({ host, tcp }) => `${host}:${tcp}`)
   }
 
-  it('prints a command that shows what any nsqd gets', async () => {
+  it('prints a tail command that covers every nsqd', async () => {
     const [, line = ''] = /npx tsq (tail .*)/.exec(cluster.output) ?? []
     const tail = spawn(process.execPath, [TSQ, ...line.split(' ')], { stdio: 'pipe' })
     const output = { out: '', err: '' }
@@ -179,10 +179,10 @@ describe('tsq up with three nsqd and an archive', () => {
     }
   })
 
-  it('archives every message of topics that are new', async () => {
+  it('archives every message of new topics', async () => {
     const [nsqd = ''] = await eachNsqd()
     await using producer = new Producer({ nsqd, maxPendingMessages: MESSAGES })
-    // Another channel that is there first must not get the archive's share.
+    // Another channel that is created first must not take messages from the archive.
     await using consumer = new Consumer({ topic: TOPICS[0]!, channel: 'billing', nsqd })
     consumer.run(() => {})
     const bodies = Array.from({ length: MESSAGES }, (_, i) => `m${i}`)
@@ -234,7 +234,7 @@ async function withUp(
 }
 
 describe('signals to tsq up', () => {
-  it('while it starts end it, and what it has started', () =>
+  it('during startup stop it and its children', () =>
     withUp([], async (up, folder, output) => {
       await eventually('a first process', () => output().includes('nsqlookupd-1 is starting'))
       up.kill('SIGINT')
@@ -255,11 +255,11 @@ describe('signals to tsq up', () => {
         const state = JSON.parse(readFileSync(path.join(folder, 'tsq-up.json'), 'utf8')) as {
           daemons: DaemonState[]
         }
-        // A process that is stopped takes no notice of SIGTERM.
+        // A suspended process does not handle SIGTERM.
         process.kill(state.daemons.at(-1)!.pid!, 'SIGSTOP')
         up.kill('SIGINT')
         await eventually('it is stopping', () => output().includes('again to kill'))
-        // npm passes on the one that the terminal has sent already.
+        // npm forwards the signal that the terminal has already sent.
         up.kill('SIGINT')
         await pause(600)
         assert.equal(up.exitCode, null)

@@ -7,7 +7,7 @@ import type { Order, Report } from './worker.ts'
 
 const WORKER = path.resolve(import.meta.dirname, 'worker.js')
 
-/** A worker at its place, as seen from outside. */
+/** The parent's handle on a worker process. */
 export class WorkerProcess {
   /** Connections to nsqd that its consumer has. */
   connections = 0
@@ -28,7 +28,7 @@ export class WorkerProcess {
     this.#child.send(order)
   }
 
-  /** Asks over HTTP from its place, one at a time. Status 0 where nobody answers. */
+  /** Sends an HTTP request from its namespace, one at a time. The status is 0 without a response. */
   ask(url: string, method: 'GET' | 'POST' = 'GET'): Promise<{ status: number; text: string }> {
     return new Promise((resolve) => {
       this.#answers.push(resolve)
@@ -36,7 +36,7 @@ export class WorkerProcess {
     })
   }
 
-  /** Publishers first get all their answers; consumers answer what they have. */
+  /** Publishers first wait for their acknowledgements; consumers finish their messages. */
   async close(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return
     const exited = once(this.#child, 'exit')

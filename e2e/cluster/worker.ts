@@ -1,5 +1,5 @@
-// A publisher or a consumer as a process of its own, so that it can live in a network namespace. What it is told and
-// what it tells goes over its channel; when that breaks it ends.
+// A publisher or consumer in its own process, so that it can run in a network namespace. It talks to its parent over
+// IPC, and exits when that channel closes.
 
 import { type ConsumeJob, ConsumeLoad, type PublishJob, PublishLoad } from './load.ts'
 import type { Delivery } from './tally.ts'
@@ -9,7 +9,7 @@ export type Order =
   | { readonly kind: 'consume'; readonly job: ConsumeJob }
   | { readonly kind: 'hold' }
   | { readonly kind: 'let go' }
-  /** Asks over HTTP from here; answered with an `answer`. */
+  /** An HTTP request to send from here; the reply is an `answer`. */
   | { readonly kind: 'ask'; readonly url: string; readonly method: 'GET' | 'POST' }
   | { readonly kind: 'close' }
 

@@ -4,7 +4,7 @@ import type { Client } from '@tsq/testing'
 
 import { NsqdProcess } from './nsqd-process.ts'
 
-/** Has an nsqd stop in order with so many messages, `m0` and on, of 30,000 bytes for channel `billing` of `orders`. */
+/** Leaves a cleanly stopped data path with a backlog of 30,000-byte messages, `m0` and on, in `orders`/`billing`. */
 export async function leaveBacklog(
   dataPath: string,
   count: number,

@@ -1,6 +1,6 @@
 // node e2e/dist/crash/beside.js <nsqd> [--kills 20] [--seed N]
 //
-// Kills our nsqd and another one, such as NSQ's, under the same load, and counts what became of the messages.
+// Kills our nsqd and another one, such as NSQ's, under the same load, and counts the lost and duplicated messages.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -20,7 +20,7 @@ interface Row {
   readonly start: (dataPath: string) => DaemonProcess
 }
 
-/** What became of the messages, by number. */
+/** The outcome of each message, by number. */
 class Tally {
   readonly #acknowledged: boolean[] = []
   readonly #arrivals: number[] = []
@@ -53,7 +53,7 @@ class Tally {
   }
 }
 
-/** Publishes as fast as answers come, until nsqd is gone. */
+/** Publishes as fast as acknowledgements arrive, until nsqd is killed. */
 async function publish(nsqd: DaemonProcess, tally: Tally): Promise<void> {
   const producer = new Producer({ nsqd: nsqd.tcpAddress, queueTimeoutMs: 1_000 })
   producer.on('error', () => undefined)
@@ -64,7 +64,7 @@ async function publish(nsqd: DaemonProcess, tally: Tally): Promise<void> {
       tally.acknowledge(numbers)
     }
   } catch {
-    // Nobody was told that these are safe.
+    // These were never acknowledged.
   } finally {
     await producer.close().catch(() => undefined)
   }

@@ -14,17 +14,17 @@ import type { Ledger } from './ledger.ts'
 import type { Random } from '@tsq/testing'
 
 const READY_COUNT = 60
-/** Messages it keeps without an answer, so that some are in flight at every kill. */
-const MOST_KEPT = READY_COUNT / 2
+/** Messages that it holds, so that some are in flight at every kill. */
+const MAX_KEPT = READY_COUNT / 2
 const LONGEST_REQUEUE_MS = 400
 const MSG_TIMEOUT_MS = 2_000
-/** No message has this id. When nsqd refuses it, it has handled all commands before. */
+/** A barrier: no message has this id, so nsqd's error shows that it has processed all earlier commands. */
 const NOBODY = '0'.repeat(16)
 const BARRIER_MS = 20
 
 export type Manner = 'mixed' | 'finish all'
 
-/** Consumes one channel: finishes most, requeues some, touches a few and leaves a few unanswered. */
+/** Consumes one channel: finishes most messages, requeues some, touches a few and lets a few time out. */
 export class Consumer {
   readonly #connection: Connection
   readonly #channel: ChannelName
@@ -58,7 +58,7 @@ export class Consumer {
     this.#connection = new Connection(
       port,
       {
-        // The answers to IDENTIFY and SUB.
+        // The responses to IDENTIFY and SUB.
         response: () => {
           answers += 1
           if (answers === 2) subscribed()
@@ -94,7 +94,7 @@ export class Consumer {
     this.#ledger.deliver(this.#channel, id, text)
     this.#finishing.delete(id)
     const what = this.#manner === 'finish all' ? 1 : this.#random.next()
-    if (what < 0.04 && this.#kept < MOST_KEPT) {
+    if (what < 0.04 && this.#kept < MAX_KEPT) {
       this.#kept += 1
     } else if (what < 0.12) {
       const delayMs = this.#random.chance(0.5) ? 0 : this.#random.between(1, LONGEST_REQUEUE_MS)

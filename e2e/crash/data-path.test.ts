@@ -10,7 +10,7 @@ import { SmallDisk } from './small-disk.ts'
 const folder = mkdtempSync(path.join(tmpdir(), 'tsq-data-path-'))
 after(() => rmSync(folder, { recursive: true }))
 
-/** An nsqd on this data path ends at once with code 1 and one sentence, which is returned. */
+/** Asserts that an nsqd on this data path exits with code 1 and a one-line error, and returns that line. */
 async function refusal(dataPath: string): Promise<string> {
   const nsqd = new NsqdProcess(dataPath)
   const { code } = await nsqd.ended
@@ -21,17 +21,17 @@ async function refusal(dataPath: string): Promise<string> {
   return lines[0]!
 }
 
-test('a data path that is missing ends nsqd with a sentence that says so', async () => {
+test('nsqd exits with a clear error if the data path is missing', async () => {
   assert.match(await refusal(path.join(folder, 'missing')), /missing does not exist$/)
 })
 
-test('a data path that is a file ends nsqd with a sentence that says so', async () => {
+test('nsqd exits with a clear error if the data path is a file', async () => {
   const file = path.join(folder, 'file')
   writeFileSync(file, '')
   assert.match(await refusal(file), /file is not a directory$/)
 })
 
-test('a data path in use ends the second nsqd with a sentence that names the first', async () => {
+test('a second nsqd on a data path exits with an error that names the first', async () => {
   const first = new NsqdProcess(folder)
   await first.listening()
   assert.match(await refusal(folder), /is in use by another instance \(process \d+\)$/)
@@ -41,7 +41,7 @@ test('a data path in use ends the second nsqd with a sentence that names the fir
   assert.deepEqual(await next.end('SIGTERM'), { code: 0, signal: null })
 })
 
-test('a read-only data path ends nsqd with a sentence that says so', async (t) => {
+test('nsqd exits with a clear error if the data path is read-only', async (t) => {
   using disk = SmallDisk.mount(1 << 20)
   if (disk === undefined) {
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')

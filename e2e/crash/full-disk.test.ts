@@ -17,7 +17,7 @@ import { consume, leaveBacklog } from './backlog.ts'
 import { NsqdProcess } from './nsqd-process.ts'
 import { SmallDisk } from './small-disk.ts'
 
-test('a disk that fills up fails publishes, lets consumers go on and heals by itself', async (t) => {
+test('a full disk fails publishes, lets consumers continue, and recovers by itself', async (t) => {
   using disk = SmallDisk.mount(4 << 20)
   if (disk === undefined) {
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')
@@ -45,11 +45,11 @@ test('a disk that fills up fails publishes, lets consumers go on and heals by it
     assert.ok(acked.length > 10, `${acked.length}`)
     assert.equal((await nsqd.post('/pub?topic=orders', 'x'.repeat(30_000))).status, 503)
     assert.match(await nsqd.get('/ping'), /^NOK - .*ENOSPC/)
-    // A topic that cannot even be made is a failed publish too, not a broken broker.
+    // A topic that cannot be created only fails the publish.
     const { status } = await nsqd.post('/pub?topic=another', 'x'.repeat(30_000))
     assert.ok(status === 503 || status === 200, `${status}`)
 
-    // Consumers go on, and what they read back is what was acknowledged.
+    // Consumers continue, and receive exactly the acknowledged messages.
     consumer.command('RDY 2')
     for (const name of acked.slice(0, 10)) assert.equal(await consume(consumer), name)
 
@@ -78,7 +78,7 @@ test('a disk that fills up fails publishes, lets consumers go on and heals by it
   }
 })
 
-test('on a full disk nsqd starts, refuses publishes, and consumers make room', async (t) => {
+test('on a full disk nsqd starts and refuses publishes, and consuming frees space', async (t) => {
   using disk = SmallDisk.mount(4 << 20)
   if (disk === undefined) {
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')
@@ -104,7 +104,7 @@ test('on a full disk nsqd starts, refuses publishes, and consumers make room', a
   }
 })
 
-test('history makes room on a full disk, and no publish fails', async (t) => {
+test('history is deleted to free a full disk, and no publish fails', async (t) => {
   using disk = SmallDisk.mount(8 << 20)
   if (disk === undefined) {
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')

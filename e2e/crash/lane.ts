@@ -16,7 +16,7 @@ const CHANNELS: readonly ChannelName[] = [parseChannelName('one')!, parseChannel
 const PUBLISHERS = 3
 const CONSUMERS_A_CHANNEL = 2
 const NODE_ID = 7
-/** Checkpoints come about once a second; on a busy machine later. */
+/** Checkpoints are written about once a second; later on a busy machine. */
 const CHECKPOINT_MARGIN_MS = 5_000
 const DRAIN_LIMIT_MS = 120_000
 const LAST_PUBLISHES = 40
@@ -39,7 +39,7 @@ export interface LaneReport {
   readonly deliveries: number
 }
 
-/** One data path and the lives of nsqd on it, each but the last ended by SIGKILL at a random moment, or now and then by SIGTERM. */
+/** One data path and the successive nsqd processes on it. All but the last get SIGKILL, or sometimes SIGTERM, at random. */
 export class Lane {
   readonly #options: LaneOptions
   readonly #random: Random
@@ -54,13 +54,13 @@ export class Lane {
     this.#flags = [
       `--ack-after=${options.ackAfter}`,
       `--node-id=${NODE_ID}`,
-      // Small, so that segments come and go.
+      // Small, so that segments are created and deleted.
       '--max-bytes-per-file=200000',
       '--sync-timeout=500ms',
     ]
   }
 
-  /** @throws at the first promise broken; the data path is then left as it is. */
+  /** @throws at the first violated guarantee; the data path is then kept. */
   async run(): Promise<LaneReport> {
     try {
       await this.#makeChannels()
@@ -83,7 +83,7 @@ export class Lane {
     return this.#nsqd
   }
 
-  /** Both channels are there before the first message, so each is owed them all. */
+  /** Both channels exist before the first message, so each must deliver all messages. */
   async #makeChannels(): Promise<void> {
     const nsqd = this.#start()
     await nsqd.listening()
@@ -113,7 +113,7 @@ export class Lane {
     const random = this.#random
     const nsqd = this.#start()
     if (random.chance(0.12)) {
-      // While it starts.
+      // During startup.
       await sleep(random.between(0, 400))
       await nsqd.end('SIGKILL')
       this.#ledger.endLife(CHECKPOINT_MARGIN_MS)
@@ -129,13 +129,13 @@ export class Lane {
     const isExpected = isOrderly ? code === 0 : signal === 'SIGKILL'
     if (!isExpected) throw new Error(`round ${round}: nsqd ended with ${code ?? signal}`)
     await Promise.all(clients.map(({ closed }) => closed))
-    // After an orderly stop every FIN that was taken counts.
+    // After a graceful shutdown every processed FIN is durable.
     this.#ledger.endLife(isOrderly ? 0 : CHECKPOINT_MARGIN_MS)
     this.#checkSoFar(`round ${round}`)
     if (round % 100 === 0) this.#options.note(`round ${round}: ${this.#ledger.published} messages`)
   }
 
-  /** Mostly a short life, sometimes killed while it starts. */
+  /** Mostly a short run, sometimes killed during startup. */
   #shortLife(): number {
     return this.#random.chance(0.2) ? this.#random.between(0, 30) : this.#random.between(30, 600)
   }
@@ -155,7 +155,7 @@ export class Lane {
     publisher!.stop()
     for (let i = 0; i < LAST_PUBLISHES; i++) publisher!.publish()
     const consumers = this.#consume(nsqd, 'finish all')
-    // With `memory` nothing is promised for earlier lives, except that this one works.
+    // With `memory`, messages of earlier processes may be lost.
     const from = this.#options.ackAfter === 'memory' ? firstOfLife : 0
     const limit = performance.now() + DRAIN_LIMIT_MS
     while (performance.now() < limit) {

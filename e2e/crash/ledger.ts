@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 
 const SENT = 1
 const ACKED = 2
-/** Due times outlive a kill by the wall clock, which a machine may set right by some milliseconds meanwhile. */
+/** Due times survive a kill as wall-clock times, and the clock may be adjusted by some milliseconds in between. */
 const CLOCK_SLACK_MS = 30
 const FIRST_CAPACITY = 1 << 14
 
@@ -12,7 +12,7 @@ class ChannelLedger {
   delivered = new Uint8Array(FIRST_CAPACITY)
   /** Finished before a checkpoint, so it must never be delivered again. */
   gone = new Uint8Array(FIRST_CAPACITY)
-  /** By message, when this life of nsqd had certainly handled its FIN. */
+  /** By message, the time by which the current nsqd process had certainly handled its FIN. */
   readonly finishedAt = new Map<number, number>()
   deliveries = 0
 
@@ -22,8 +22,8 @@ class ChannelLedger {
 }
 
 /**
- * What was published, answered, delivered and finished over all lives of an nsqd. Messages are numbers, which stand at
- * the front of their bodies. Checks each delivery as it comes, and at the end that nothing is missing.
+ * Tracks what was published, acknowledged, delivered and finished across nsqd restarts. Each body begins with the
+ * message's number. Checks each delivery on arrival, and at the end that nothing is missing.
  */
 export class Ledger {
   readonly #channels: Map<string, ChannelLedger>
@@ -33,7 +33,7 @@ export class Ledger {
   readonly #idOfNumber: string[] = []
   #count = 0
   #acked = 0
-  /** What went wrong first. */
+  /** The first violation. */
   failure: Error | undefined
 
   constructor(channels: readonly string[]) {
@@ -54,7 +54,7 @@ export class Ledger {
     return deliveries
   }
 
-  /** Takes note of a message about to be sent; returns its number. */
+  /** Records a message about to be sent; returns its number. */
   send(delayMs: number): number {
     const number = this.#count++
     if (number === this.#state.length) this.#grow()
@@ -89,12 +89,12 @@ export class Ledger {
     channel.finishedAt.delete(number)
   }
 
-  /** nsqd has taken the FIN. */
+  /** nsqd has processed the FIN. */
   finish(channelName: string, number: number): void {
     this.#channels.get(channelName)!.finishedAt.set(number, performance.now())
   }
 
-  /** This life of nsqd ends: what it finished longer than `marginMs` ago is finished for good. */
+  /** The nsqd process has ended. FINs older than `marginMs` must be durable. */
   endLife(marginMs: number): void {
     const before = performance.now() - marginMs
     for (const channel of this.#channels.values()) {

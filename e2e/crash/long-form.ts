@@ -1,4 +1,4 @@
-// What `main.js` does for every kind of kills: [--rounds 1000] [--seed N] [--ack-after write|fsync]
+// The shared `main.js` of the kill tests: [--rounds 1000] [--seed N] [--ack-after write|fsync]
 
 import { parseArgs } from 'node:util'
 
@@ -17,7 +17,7 @@ export interface Kills {
  * Runs as many rounds as the command line says.
  *
  * @param run returns how many messages there were.
- * @param held says of these messages what held.
+ * @param held describes the guarantee that was verified.
  */
 export async function runLongForm(
   run: (kills: Kills) => Promise<number>,

@@ -1,4 +1,4 @@
-// Messages whose JSON body has a number: read at the end, and counted.
+// Reads and counts messages whose JSON body has a number.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -22,7 +22,7 @@ export interface Names {
   readonly channel: ChannelName
 }
 
-/** The ids of the messages that have each id of ours, once all have come. */
+/** The message ids for each id in a body, once all messages have arrived. */
 export async function readAll(
   nsqd: NsqdProcess,
   names: Names,
@@ -52,7 +52,7 @@ export async function readAll(
   return stored
 }
 
-/** Whether a channel owes nothing. */
+/** Whether a channel has no pending messages. */
 export async function isEmpty(nsqd: NsqdProcess, { topic, channel }: Names): Promise<boolean> {
   const query = `format=json&include_mem=false&topic=${topic}&channel=${channel}`
   const stats = JSON.parse(await nsqd.get(`/stats?${query}`)) as {

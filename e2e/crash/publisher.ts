@@ -5,7 +5,7 @@ import type { Ledger } from './ledger.ts'
 import type { Random } from '@tsq/testing'
 
 const TICK_MS = 4
-/** Publishes sent and not answered. */
+/** Maximum number of unacknowledged publishes. */
 const WINDOW = 16
 const LARGEST_BATCH = 24
 const LONGEST_BODY = 600
@@ -18,7 +18,7 @@ export class Publisher {
   readonly #topic: TopicName
   readonly #ledger: Ledger
   readonly #random: Random
-  /** The messages of each publish that has not been answered, oldest first. */
+  /** The messages of each unacknowledged publish, oldest first. */
   readonly #waiting: number[][] = []
   readonly #timer: NodeJS.Timeout
   #hasIdentified = false

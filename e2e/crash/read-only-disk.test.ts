@@ -9,7 +9,7 @@ import { SmallDisk } from './small-disk.ts'
 
 const SMALL_SEGMENTS = ['--max-bytes-per-file=100000']
 
-test('a file system that turns read-only ends nothing and heals by itself', async (t) => {
+test('nsqd survives a file system that turns read-only, and recovers by itself', async (t) => {
   using disk = SmallDisk.mount(8 << 20)
   if (disk === undefined) {
     t.skip('mounting a tmpfs is not permitted: run as root on Linux')
@@ -17,7 +17,7 @@ test('a file system that turns read-only ends nothing and heals by itself', asyn
   }
   await leaveBacklog(disk.path, 20, SMALL_SEGMENTS)
 
-  // While a file is open for writing, the system refuses to turn it read-only; so before the first publish.
+  // Remount before the first publish, because that fails while a file is open for writing.
   const nsqd = new NsqdProcess(disk.path, SMALL_SEGMENTS)
   try {
     await nsqd.listening()

@@ -17,6 +17,6 @@ function rounds(count: number, ackAfter: AckAfter) {
 }
 
 // The seed of a failing run replays its choices, though not the timing: TSQ_SEED=… in the environment.
-test('20 kills lose nothing acknowledged, invent nothing and give no id twice', rounds(20, 'write'))
+test('20 kills lose no acknowledged message, invent none and reuse no id', rounds(20, 'write'))
 test('kills with --ack-after=fsync lose nothing acknowledged', rounds(5, 'fsync'))
-test('kills with --ack-after=memory invent nothing and give no id twice', rounds(5, 'memory'))
+test('kills with --ack-after=memory invent no message and reuse no id', rounds(5, 'memory'))

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 
-/** A file system of its own in memory. Only where this process may mount one. */
+/** A small tmpfs. Requires permission to mount. */
 export class SmallDisk implements Disposable {
   readonly path: string
 

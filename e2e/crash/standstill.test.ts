@@ -21,7 +21,7 @@ const COUNT = 500
 /** Past a message's timeout and two heartbeats. */
 const STANDSTILL_MS = 2_500
 
-test('answers and publishes that came while nsqd stood still count when it goes on', async () => {
+test('FINs and publishes that arrive while nsqd is stalled are processed when it resumes', async () => {
   using folder = new TempFolder('standstill')
   const nsqd = new NsqdProcess(folder.path)
   await nsqd.listening()

@@ -6,10 +6,10 @@ import type { Names } from '../crash/numbered.ts'
 
 const READY_COUNT = 60
 const LONGEST_REQUEUE_MS = 50
-/** The shortest that nsqd grants. */
+/** The shortest timeout that nsqd allows. */
 const MSG_TIMEOUT_MS = 1_000
 
-/** Never succeeds: it requeues messages, leaves them unanswered, or goes while it holds some. */
+/** Never succeeds: it requeues messages, lets them time out, or disconnects with some in flight. */
 export class FailingConsumer {
   readonly closed: Promise<void>
   failure: Error | undefined

@@ -24,7 +24,7 @@ const LONGEST_LIFE_MS = 1_200
 const LAST_LIFE_MS = 120_000
 
 /**
- * Kills nsqd again and again while consumers fail whatever they get. Returns how many messages were published.
+ * Kills nsqd repeatedly while consumers fail every message. Returns how many messages were published.
  *
  * @throws if one of them is not among the dead letters exactly once, or is still in its channel.
  */
@@ -44,7 +44,7 @@ export async function runRounds({ seed, rounds, ackAfter }: Kills): Promise<numb
     () => new Repeater(BILLING.topic, random, nextId),
   )
   const failures: (Error | undefined)[] = []
-  /** Keeps consumers going until nsqd is gone, or `isOver` says so. */
+  /** Keeps consumers running until nsqd is killed, or `isOver` returns true. */
   const failAll = async (port: number, isOver: () => boolean): Promise<void> => {
     while (!isOver()) {
       const consumer = new FailingConsumer(port, BILLING, random, MAX_ATTEMPTS)

@@ -10,7 +10,7 @@ for (const [ackAfter, rounds] of [
   ['write', 5],
   ['fsync', 4],
 ] as const) {
-  test(`${rounds} kills with --ack-after=${ackAfter}: what always fails is a dead letter once`, async (t) => {
+  test(`${rounds} kills with --ack-after=${ackAfter}: each failing message is dead-lettered once`, async (t) => {
     const count = await runRounds({ seed, rounds, ackAfter })
     t.diagnostic(`seed ${seed}: ${count} messages`)
   })

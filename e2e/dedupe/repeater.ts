@@ -4,14 +4,14 @@ import type { Random } from '@tsq/testing'
 import { Connection } from '../crash/connection.ts'
 
 const TICK_MS = 4
-/** Commands sent and not answered. */
+/** Maximum number of unacknowledged commands. */
 const WINDOW = 24
 const LARGEST_BATCH = 12
-const MOST_COPIES = 3
+const MAX_COPIES = 3
 const LONGEST_DELAY_MS = 500
 const LONGEST_TEXT = 400
 
-/** Ids that go out in one command. Each command has an entry of its own, copies too. */
+/** The ids sent in one command. Each command has its own entry, including repeats. */
 type Sent = readonly number[]
 
 /** Publishes each id until that is acknowledged, and often once or twice more. */
@@ -22,7 +22,7 @@ export class Repeater {
   readonly #random: Random
   /** Numbers that no other repeater uses. */
   readonly #nextId: () => number
-  /** Ids to be published again: those sent last before nsqd was killed, whether they were answered or not. */
+  /** Ids to publish again: the last ones sent before nsqd was killed, acknowledged or not. */
   #open: number[] = []
   #lastIds: Sent[] = []
 
@@ -66,7 +66,7 @@ export class Repeater {
     const count = random.chance(0.5) ? 1 : random.between(2, LARGEST_BATCH)
     const ids = this.#open.splice(0, count)
     if (ids.length === 0) while (ids.length < count) ids.push(this.#nextId())
-    const copies = random.between(1, MOST_COPIES)
+    const copies = random.between(1, MAX_COPIES)
     this.#lastIds = this.#lastIds.slice(-WINDOW)
     for (let i = 0; i < copies; i++) {
       sent.push(ids)

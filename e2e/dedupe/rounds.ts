@@ -14,7 +14,7 @@ const REPEATERS = 4
 const LONGEST_LIFE_MS = 500
 
 /**
- * Kills nsqd again and again while each id is published one to three times, and again whenever there was no answer. Returns
+ * Kills nsqd repeatedly while each id is published one to three times, and again after every missing response. Returns
  * how many ids were published.
  *
  * @throws if one of them is not stored exactly once.

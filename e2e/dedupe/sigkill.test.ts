@@ -10,7 +10,7 @@ for (const [ackAfter, rounds] of [
   ['write', 6],
   ['fsync', 4],
 ] as const) {
-  test(`${rounds} kills with --ack-after=${ackAfter}: what is published repeatedly is stored once`, async (t) => {
+  test(`${rounds} kills with --ack-after=${ackAfter}: a repeated publish is stored once`, async (t) => {
     const count = await runRounds({ seed, rounds, ackAfter })
     t.diagnostic(`seed ${seed}: ${count} ids`)
   })

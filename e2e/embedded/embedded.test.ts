@@ -11,13 +11,13 @@ import { Consumer, openBroker } from 'tsq'
 const PROGRAM = path.resolve(import.meta.dirname, 'program.js')
 const KILLS = 5
 
-/** What a program has printed, over all its lives. */
+/** The output of a program, across all its restarts. */
 interface Ledger {
   readonly published: Set<number>
   readonly handled: Set<number>
 }
 
-/** Runs the program until it has published so many more, then kills it. */
+/** Runs the program until it has published the given number of further messages, then kills it. */
 async function live(dataPath: string, ledger: Ledger, publishes: number): Promise<void> {
   const first = ledger.published.size
   const child = spawn(process.execPath, [PROGRAM, dataPath, String(first)], {
@@ -33,7 +33,7 @@ async function live(dataPath: string, ledger: Ledger, publishes: number): Promis
   assert.equal(child.signalCode, 'SIGKILL')
 }
 
-test('a program with a broker inside is killed again and again, and misses nothing', async (t) => {
+test('a program with an embedded broker loses nothing over repeated kills', async (t) => {
   using folder = new TempFolder('embedded')
   const dataPath = folder.at('queue')
   const seed = SEED
@@ -51,7 +51,7 @@ test('a program with a broker inside is killed again and again, and misses nothi
   await consumer.close()
 })
 
-test('a program stays while its consumer runs, and ends when all is closed', async () => {
+test('a program stays alive while its consumer runs, and exits when everything is closed', async () => {
   const code = `
     import { Consumer, openBroker } from 'tsq'
     const broker = await openBroker({ inMemory: true })

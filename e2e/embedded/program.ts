@@ -1,4 +1,4 @@
-// A queue inside a program: publishes the numbers from `first` on and handles what comes, until somebody kills it.
+// A program with an embedded broker: publishes the numbers from `first` on and consumes them, until it is killed.
 
 import { Consumer, openBroker, Producer } from 'tsq'
 

@@ -6,12 +6,12 @@ const PAUSE_MS = 20
 const REQUEST_LIMIT_MS = 15_000
 const FIRST_SECOND = Date.parse('2026-07-01T00:00:00Z') / 1_000
 
-/** How fast somebody adds activities. */
+/** The rate at which an author adds activities. */
 export interface Pace {
   readonly perRequest: number
-  /** From one request to the next, whether it is answered or not. */
+  /** The interval between requests, regardless of responses. */
   readonly everyMs: number
-  /** Requests without an answer. While there are so many, nothing is added. */
+  /** Maximum number of outstanding requests. */
   readonly mostWaiting: number
 }
 
@@ -19,7 +19,7 @@ interface Answer {
   readonly activities?: readonly { readonly id: string }[]
 }
 
-/** Adds activities to a feed, and removes some. What isn't acknowledged is asked for again. */
+/** Adds activities to a feed, and removes some. Unacknowledged requests are retried. */
 export class Author {
   /** Ids of the activities that must be in the feed. */
   readonly added = new Set<string>()
@@ -39,12 +39,12 @@ export class Author {
     this.#pace = pace
   }
 
-  /** Adds nothing more. What isn't answered yet is still asked for. */
+  /** Adds nothing more, but keeps retrying outstanding requests. */
   stop(): void {
     this.#isStopped = true
   }
 
-  /** Asks for nothing more. */
+  /** Sends no more requests. */
   giveUp(): void {
     this.#isStopped = true
     this.#hasGivenUp = true
@@ -83,7 +83,7 @@ export class Author {
     return { ...about, time, foreign_id: `${this.#feed}-${number}` }
   }
 
-  /** Repeats the request until it is answered with success. Repeating changes nothing. */
+  /** Retries the request until it succeeds. It is idempotent. */
   async #insist(method: string, path: string, body?: string): Promise<Answer> {
     while (!this.#hasGivenUp) {
       try {

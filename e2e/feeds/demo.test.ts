@@ -13,14 +13,14 @@ import { axeViolations, browserMissing, launchBrowser, watchErrors } from '../ns
 
 const POSTS = 'ol button'
 
-/** What stands beside a post under this name, from the first post on. */
+/** The values shown under this name for each post, in order. */
 async function countsOf(page: Page, name: 'likes' | 'higher'): Promise<number[]> {
   const texts = await page.locator(POSTS).allInnerTexts()
   const count = new RegExp(`([\\d,]+)\\s+${name}`)
   return texts.map((text) => Number(count.exec(text)?.[1]?.replaceAll(',', '') ?? 0))
 }
 
-test('a score is written, and the feed follows', { skip: browserMissing() }, async (t) => {
+test('editing the score reorders the feed', { skip: browserMissing() }, async (t) => {
   await using cluster = await UpCluster.start(() => [
     '--demo=feeds',
     '--nsqlookupd=0',
@@ -56,7 +56,7 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
     await page.getByText(/^Live: \S+ (?:liked|commented on) a post by/).waitFor({ timeout: 60_000 })
   })
 
-  await t.test('a mistake is shown at its place, and the feed stays', async () => {
+  await t.test('an error is shown at its position, and the feed is unchanged', async () => {
     await score.fill('simple_gaus(time) * likes')
     await message.filter({ hasText: 'did you mean simple_gauss?' }).waitFor()
     assert.equal(await page.locator('mark').allInnerTexts().then(String), 'simple_gaus')
@@ -66,7 +66,7 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
     assert.deepEqual([...new Set(await countsOf(page, 'higher'))], [0])
   })
 
-  await t.test('what is written can be taken along', async () => {
+  await t.test('the expression can be exported', async () => {
     const text = 'simple_gauss(time) * (topic == "stars" ? 2 : 1)'
     await score.fill(text)
     await page.getByText('Use it in your own feeds').click()
@@ -75,7 +75,7 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
     assert.equal(parseRanking('mine', groups[0].ranking.mine).score.text, text)
   })
 
-  await t.test('the keyboard leads through the next days', async () => {
+  await t.test('the keyboard steps through the next days', async () => {
     const slider = page.getByRole('slider', { name: 'Time' })
     await slider.focus()
     await page.keyboard.press('End')
@@ -84,13 +84,13 @@ test('a score is written, and the feed follows', { skip: browserMissing() }, asy
     await page.getByRole('heading', { name: /sees now$/ }).waitFor()
   })
 
-  await t.test('how fast posts reach their readers is shown', async () => {
+  await t.test('the fan-out latency is shown', async () => {
     await tile('Fan-out').filter({ hasText: /[1-9]/ }).waitFor()
     await tile('Lag, active readers').filter({ hasText: /\d/ }).waitFor()
     await tile('Lag, all others').filter({ hasText: /\d/ }).waitFor()
   })
 
-  await t.test('on a phone, in the dark, and for everybody', async () => {
+  await t.test('works on a phone and in dark mode, and is accessible', async () => {
     assert.deepEqual(await axeViolations(page), [])
     await page.emulateMedia({ colorScheme: 'dark' })
     assert.deepEqual(await axeViolations(page, 'colours'), [])

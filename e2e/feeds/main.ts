@@ -3,7 +3,7 @@
 import { runLongForm } from '../crash/long-form.ts'
 import { runRounds } from './rounds.ts'
 
-/** 2,500 activities a second are offered, so that 2,000 are taken, each for 500 followers. That is more than can be handed on. */
+/** Offers 2,500 activities per second so that 2,000 are accepted, each for 500 followers. That exceeds the fan-out rate. */
 const LOAD = {
   authors: 10,
   followers: 500,

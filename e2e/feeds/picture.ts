@@ -12,7 +12,7 @@ import { packed } from '../nsqadmin/packed.ts'
 
 const FOLDER = path.resolve(import.meta.dirname, '../../../docs/images')
 const SIZE = { width: 1280, height: 835 }
-/** Until posts came that are new, and likes. */
+/** Long enough for new posts and likes to arrive. */
 const LIFE_MS = 30_000
 
 await using cluster = await UpCluster.start(() => [

@@ -13,7 +13,7 @@ interface Owed {
   readonly deferred_count: number
 }
 
-/** An nsqd and the feeds that go through it, each of which comes back where it was. */
+/** An nsqd and the feeds service that uses it. Both restart on the same ports. */
 export class Processes {
   readonly #folder: string
   readonly #nsqdPort: number
@@ -44,7 +44,7 @@ export class Processes {
     return `${this.#nsqd?.output}\n${this.#feeds?.output}`
   }
 
-  /** The feeds, once they were started. */
+  /** The feeds service, once started. */
   get feeds(): DaemonProcess {
     return this.#feeds!
   }
@@ -88,7 +88,7 @@ export class Processes {
     }
   }
 
-  /** Whether feeds have done all that they were asked for. */
+  /** Whether the feeds service has processed all its jobs. */
   async isIdle(): Promise<boolean> {
     const stats = await this.#nsqd!.get(
       '/stats?format=json&include_clients=false&include_mem=false',

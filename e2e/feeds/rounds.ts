@@ -10,19 +10,19 @@ import { Processes } from './processes.ts'
 
 const PAGE_SIZE = 100
 const SHORTEST_LIFE_MS = 5
-/** How often a second kill follows at once, before anything comes in again. */
+/** How often a second kill follows immediately, before any new work arrives. */
 const TWICE = 0.25
-/** A request that a kill left without an answer is repeated after 15 seconds. */
+/** A request that a kill left without a response is retried after 15 seconds. */
 const BACK_WITHIN_MS = 60_000
 
-/** What goes on while processes are killed. */
+/** The load during the kills. */
 export interface Load extends Pace {
   readonly authors: number
   /** Each follows all authors. */
   readonly followers: number
-  /** Most lives are much shorter. */
+  /** Most runs between kills are much shorter. */
   readonly longestLifeMs: number
-  /** How long feeds may take at the end to do what is left. */
+  /** How long the feeds service may take to drain at the end. */
   readonly doneWithinMs: number
 }
 
@@ -36,11 +36,11 @@ const LIGHT: Load = {
   doneWithinMs: 300_000,
 }
 
-/** What went through. */
+/** The result of a run. */
 export interface Done {
   /** How many activities each follower has in the end. */
   readonly activities: number
-  /** How many were acknowledged a second, from when work came in after a kill until the next one. */
+  /** Acknowledgements per second, from the first work after a kill until the next kill. */
   readonly perSecond: number
 }
 
@@ -64,7 +64,7 @@ export async function runRounds({ seed, rounds, ackAfter }: Kills, load = LIGHT)
     await processes.startFeeds()
     await processes.followAll(load.followers, load.authors)
     const limits = { timeoutMs: load.doneWithinMs, everyMs: 200 }
-    // Some follows are still to be done.
+    // Some follows are still being processed.
     await processes.restartSome(random)
     await until('all follow', () => processes.isIdle(), limits)
     const writing = authors.map((author) => author.run())

@@ -1,7 +1,7 @@
 // node e2e/dist/feeds/soak.js [--minutes 60]
 //
-// Feeds that are posted to, changed and read at a steady pace. After the first quarter their memory must stay as it is, and in the end
-// every reader has the newest posts.
+// Posts to, changes and reads feeds at a steady rate. After the first quarter the memory must be stable, and in the end
+// every reader must have the newest posts.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ import { Processes } from './processes.ts'
 const AUTHORS = 20
 const READERS = 500
 const PAGE_SIZE = 100
-/** A second. Each post is written to every reader. */
+/** Per second. Each post is written to every reader. */
 const POSTS = 10
 const LIKES = 10
 const PAGES = 40
@@ -42,7 +42,7 @@ using folder = new TempFolder('feeds-soak')
 const config = folder.at('feeds.toml')
 writeFileSync(config, GROUPS)
 const ports = [await findFreePort(), await findFreePort()] as const
-// What is kept in memory is as much as it may be within the first quarter. Otherwise it would go on growing for hours.
+// Small enough that the cache fills within the first quarter. Otherwise it would keep growing for hours.
 const small = ['--cache-size=4', '--ranked-activities=5000']
 const processes = new Processes(folder.path, ports, 'write', [`--config=${config}`, ...small])
 const random = new Random(1)
@@ -81,7 +81,7 @@ async function read(): Promise<void> {
   pages += 1
 }
 
-/** Does it so many times a second, one at a time, until it is over. */
+/** Runs an action at the given rate per second, one at a time, until the soak ends. */
 async function steadily(perSecond: number, act: () => Promise<void>): Promise<void> {
   for (let dueMs = performance.now(); !end.signal.aborted; dueMs += 1_000 / perSecond) {
     await act()

@@ -6,7 +6,7 @@ import { readSideBySide } from './side-by-side.ts'
 
 const seed = SEED
 
-test('who asks for headers gets them, and everybody gets the same bodies', async (t) => {
+test('only consumers that request headers get them, and all get the same bodies', async (t) => {
   t.diagnostic(`seed ${seed}`)
   await readSideBySide(20_000, seed)
 })

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs'
 import { NsqdProcess } from '../crash/nsqd-process.ts'
 
 const TOPIC = 'mixed'
-const MOST_IN_A_BATCH = 100
+const MAX_BATCH_MESSAGES = 100
 const LONGEST_BODY = 300
 const QUIET_LIMIT_MS = 30_000
 
@@ -19,7 +19,7 @@ const LAYERS = {
   'tls-snappy': { ...TLS, snappy: true, requireCompression: true },
 }
 
-/** A consumer of a channel of its own. It asks for headers or does not. */
+/** A consumer on its own channel, with or without headers. */
 class Reader {
   readonly #consumer: Consumer
   readonly #seen: Uint8Array
@@ -64,10 +64,10 @@ class Reader {
 }
 
 /**
- * Publishes messages with and without headers, one half read from files by the next process and the other as it comes, to consumers that
- * ask for headers and others that don't, over plain, encrypted and compressed connections.
+ * Publishes messages with and without headers. Half are read from disk after a restart, and half are delivered live.
+ * Consumers with and without headers read them over plain, encrypted and compressed connections.
  *
- * @throws what is wrong first.
+ * @throws at the first mismatch.
  */
 export async function readSideBySide(messages: number, seed: number): Promise<void> {
   using folder = new TempFolder('headers')
@@ -84,7 +84,7 @@ export async function readSideBySide(messages: number, seed: number): Promise<vo
     const producer = new Producer({ nsqd: nsqd.tcpAddress })
     for (let batch = 0; published < end; batch++) {
       const isHeaded = random.chance(0.5)
-      const count = Math.min(random.between(1, MOST_IN_A_BATCH), end - published)
+      const count = Math.min(random.between(1, MAX_BATCH_MESSAGES), end - published)
       const bodies = Array.from({ length: count }, (_, i) =>
         `${published + i} ${isHeaded ? batch : '-'} `.padEnd(random.between(0, LONGEST_BODY), 'x'),
       )

@@ -32,7 +32,7 @@ export class AdminPage {
     await this.#page.screenshot({ path: path.join(this.#screenshots, `${name}.png`) })
   }
 
-  /** Checks the page as it stands on a phone and on a desk, in dark and in light. */
+  /** Checks the current page at phone and desktop sizes, in dark and light mode. */
   async inspect(name: string): Promise<void> {
     const page = this.#page
     for (const [device, viewport] of Object.entries(DEVICES)) {

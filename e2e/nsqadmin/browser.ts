@@ -18,7 +18,7 @@ function chromiumPath(): string | undefined {
   )
 }
 
-/** Returns why tests in a browser can't run here, or false when they must. */
+/** Returns the `skip` reason if browser tests cannot run here, otherwise false. */
 export function browserMissing(): string | false {
   if (chromiumPath() !== undefined) return false
   return missingTool('Chromium', 'apt-get install chromium, or set CHROMIUM_PATH')
@@ -28,12 +28,12 @@ export function launchBrowser(): Promise<Browser> {
   const executablePath = chromiumPath()
   assert.ok(executablePath, 'no Chromium found: apt-get install chromium, or set CHROMIUM_PATH')
   const flags = ['--disable-gpu', '--disable-dev-shm-usage']
-  // Chromium refuses its sandbox to root, as containers have it.
+  // Chromium's sandbox does not run as root, the usual user in containers.
   if (process.getuid?.() === 0) flags.push('--no-sandbox')
   return chromium.launch({ executablePath, args: flags })
 }
 
-/** Everything that went wrong inside a page: exceptions, and what the browser complains about. */
+/** All errors inside a page: exceptions and console errors. */
 export function watchErrors(page: Page): string[] {
   const errors: string[] = []
   page.on('pageerror', (error) => errors.push(error.message))
@@ -51,12 +51,12 @@ interface Violation {
   readonly nodes: readonly { readonly html: string; readonly failureSummary: string }[]
 }
 
-/** What axe finds wrong with the page as it stands; for other colours of the same page, with these only. */
+/** The axe violations of the current page. With 'colours', only the colour rules are checked. */
 export async function axeViolations(
   page: Page,
   what: 'all' | 'colours' = 'all',
 ): Promise<string[]> {
-  // Through the debugger: the page's content security policy lets no script in.
+  // Through the debugger, because the page's content security policy blocks injected scripts.
   if (!(await page.evaluate('Boolean(window.axe)'))) await page.evaluate(axe)
   const rules = what === 'all' ? '{}' : "{ runOnly: ['color-contrast'] }"
   const violations = await page.evaluate<readonly Violation[]>(

@@ -9,7 +9,7 @@ import { Consumer } from '@tsq/client'
 import { Daemon, type Program } from './daemon.ts'
 
 const PUBLISH_EVERY_MS = 50
-/** Whatever a client calls itself, it is text. */
+/** A client's name must be rendered as text, not as markup. */
 export const CLIENT_ID = '<img src=x onerror=alert(1)>'
 const ANY_TCP_PORT = '--tcp-address=127.0.0.1:0'
 

@@ -10,7 +10,7 @@ function ours(program: Program): readonly string[] {
   return [process.execPath, path.join(BINARIES, `${program}.js`)]
 }
 
-/** One of our programs, as people run it, on ports of its own. */
+/** One of our programs as a real process, on free ports. */
 export class Daemon implements AsyncDisposable {
   readonly #process: DaemonProcess
 
@@ -43,13 +43,13 @@ export class Daemon implements AsyncDisposable {
     return `127.0.0.1:${this.#process.httpPort}`
   }
 
-  /** @throws unless it answers 200 */
+  /** @throws unless the status is 200 */
   async post(url: string, body = ''): Promise<void> {
     const { status, text } = await this.#process.post(url, body)
     if (status !== 200) throw new Error(`POST ${url}: ${status} ${text}`)
   }
 
-  /** Suspends it: it still accepts connections, but does not answer. */
+  /** Suspends it: it still accepts connections, but does not respond. */
   freeze(): void {
     this.#process.signal('SIGSTOP')
   }

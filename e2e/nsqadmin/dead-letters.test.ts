@@ -1,4 +1,4 @@
-// A message that nobody could handle: found, understood, and delivered after the repair.
+// A message that keeps failing is found, inspected, and redelivered after a fix.
 
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
@@ -59,7 +59,7 @@ describe('dead letters in a browser', () => {
     await cluster?.close()
   })
 
-  it('are there once a message has failed as often as is allowed', async () => {
+  it('appear once a message has used up its attempts', async () => {
     await view.open('/topics/orders/billing?view=dead')
     await page.getByText('No dead letters.').waitFor()
     await page.getByRole('link', { name: 'Settings' }).last().click()
@@ -73,14 +73,14 @@ describe('dead letters in a browser', () => {
     await page.getByRole('link', { name: 'Dead letters (4)' }).waitFor()
   })
 
-  it('are told of on the first page', async () => {
+  it('are announced on the first page', async () => {
     await view.open('/')
     const warning = page.getByText('channel billing of orders has 4 dead letters')
     await warning.getByRole('link', { name: 'View', exact: true }).click()
     await page.getByText('4 dead letters').waitFor()
   })
 
-  it('say why they died', async () => {
+  it('show why they failed', async () => {
     await letter('"order":2').getByText('requeued').click()
     await page
       .getByText(/Its consumer worker-3 \(.*\) requeued it at delivery 2, the last/)
@@ -90,7 +90,7 @@ describe('dead letters in a browser', () => {
     await view.inspect('dead-letters')
   })
 
-  it('are returned by one press, and delivered', async () => {
+  it('are returned with one click, and delivered', async () => {
     isRepaired = true
     await letter('"order":2').getByRole('button', { name: 'Return' }).click()
     await page.getByText('Returned 1.').waitFor()
@@ -99,7 +99,7 @@ describe('dead letters in a browser', () => {
     await page.getByText('3 dead letters').waitFor()
   })
 
-  it('are chosen by what is in them, and dropped after a question', async () => {
+  it('are selected by content, and dropped after a confirmation', async () => {
     await page.getByLabel('Value in the body').fill('json:/customer=c7')
     await view.button('Filter').click()
     await page.getByText('2 dead letters').waitFor()
@@ -122,7 +122,7 @@ describe('dead letters in a browser', () => {
     await page.getByText('json:/customer/id=c7').waitFor()
   })
 
-  it('are all dropped only by who types the name', async () => {
+  it('are all dropped only after typing the name', async () => {
     await view.open('/topics/orders/billing?view=dead')
     await view.button('Drop all 1').click()
     await page.getByLabel('Type billing to confirm').fill('billing')
@@ -131,13 +131,13 @@ describe('dead letters in a browser', () => {
     assert.equal(delivered.length, 2)
   })
 
-  it('leave a trace in the audit log', async () => {
+  it('actions are recorded in the audit log', async () => {
     await view.open('/audit')
     await page.getByRole('row', { name: /drop_dead .* all/ }).waitFor()
     await page.getByRole('row', { name: /return_dead .* json:\/customer=c7/ }).waitFor()
   })
 
-  it('made the browser complain of nothing', () => {
+  it('cause no browser errors', () => {
     assert.deepEqual(errors, [])
   })
 })

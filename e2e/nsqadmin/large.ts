@@ -1,6 +1,6 @@
 // A big cluster in a browser: 81 nodes with 592 clients each and 2,000 topics, as in nsqio/nsq #1325.
 //   node e2e/dist/nsqadmin/large.js [--nodes=81 --clients=592 --topics=2000]
-// Prints what it measured, and ends with 1 when that is past what an operator puts up with.
+// Prints its measurements, and exits with 1 if they exceed the limits.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,7 +18,7 @@ const MAX_FIRST_PAINT_MS = 1_000
 const MAX_FIRST_PAGE_MS = 2_000
 const MAX_TASK_MS = 200
 const MAX_WEIGHT_BYTES = 200_000
-/** Nodes are sampled once before anybody looks, as on an nsqadmin that has been up for a while. */
+/** Nodes are sampled once before the page opens, as on an nsqadmin that has been up for a while. */
 const FIRST_SAMPLE_LIMIT_MS = 60_000
 
 async function firstSample(base: string): Promise<void> {

@@ -61,7 +61,7 @@ describe('publishing and cancelling in a browser', () => {
     await view.inspect('deferred')
   })
 
-  it('cancels a deferred message in every channel, after a question', async () => {
+  it('cancels a deferred message in every channel, after a confirmation', async () => {
     const cancel = page.getByRole('listitem').getByRole('button', { name: 'Cancel' })
     await cancel.click()
     await view.button('Keep it').click()

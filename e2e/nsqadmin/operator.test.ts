@@ -1,4 +1,4 @@
-// What an operator comes to the page for: who lags, who is stuck, who does not answer; on a desk and on a phone.
+// An operator's main tasks: finding lagging channels, stuck consumers and unresponsive nodes, on a desktop and a phone.
 
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
@@ -16,7 +16,7 @@ const LIMIT_MS = 20_000
 const DESK = { width: 1280, height: 800 }
 const PHONE = { width: 390, height: 844 }
 const BACKLOG = 3_000
-/** As long as a name may be. */
+/** A name of the maximum length. */
 const LONG = 'billing.invoices-created-by-the-nightly-run-of-all-subscriptions'
 
 function lines(count: number): string {
@@ -84,7 +84,7 @@ describe('an operator in a browser', () => {
     assert.equal(await page.title(), 'Overview · tsq')
   })
 
-  it('sees the lag as time, and where it goes', async () => {
+  it('sees the lag as a duration, with its trend', async () => {
     await view.open('/topics')
     await row('Choose growing').getByText('growing', { exact: true }).last().waitFor()
     await row(LONG)
@@ -105,7 +105,7 @@ describe('an operator in a browser', () => {
     )
   })
 
-  it('finds one depth wherever it is shown', async () => {
+  it('sees the same depth everywhere', async () => {
     const [node] = cluster.nsqds
     const waiting = new Set<string | null>()
     await view.open('/topics')
@@ -127,7 +127,7 @@ describe('an operator in a browser', () => {
     assert.match((await tile('Up for').textContent())!, /^\d+ (s|min)$/)
   })
 
-  it('is told in words what is wrong with a name, and what a new topic waits for', async () => {
+  it('gets an explanation for an invalid name, and for a new topic without channels', async () => {
     await view.open('/lookup')
     await page.getByLabel('Topic Name').fill('bad name!')
     await view.button('Create').click()
@@ -139,7 +139,7 @@ describe('an operator in a browser', () => {
     assert.equal(await page.getByText(/inactive/i).count(), 0)
   })
 
-  it('tails in a line a message, and opens one by a press', async () => {
+  it('tails one message per line, and expands one with a click', async () => {
     await view.open('/topics/growing?view=tail')
     await page.getByLabel('Maximum messages per second').selectOption('50')
     await view.button('Start').click()
@@ -154,7 +154,7 @@ describe('an operator in a browser', () => {
     await view.button('Stop').click()
   })
 
-  it('has charts with whole numbers of messages, and no column that says nothing', async () => {
+  it('sees integer message counts in charts, and no empty column', async () => {
     // What a canvas shows is not in the document.
     const texts: string[] = []
     await page.exposeFunction('noteText', (text: string) => texts.push(text))
@@ -215,7 +215,7 @@ describe('an operator in a browser', () => {
     assert.deepEqual(found, [])
   })
 
-  it('sees the other nodes while one is frozen, and that it does not answer', async () => {
+  it('sees the other nodes while one is frozen, and that it is unresponsive', async () => {
     const [well, frozen] = cluster.nsqds
     frozen.freeze()
     await view.open(`/topics/${LONG}`)
@@ -225,17 +225,17 @@ describe('an operator in a browser', () => {
     await row(frozen.http.split(':')[1]!).getByText('does not answer since').waitFor()
     await view.shoot('frozen')
     await view.open(`/topics/${LONG}`)
-    // Not "within": nobody waited for it.
+    // No "within": the request did not wait for the timeout.
     await page.getByText(`${frozen.http} does not answer (no answer for`).waitFor()
     frozen.thaw()
   })
 
-  it('made the browser complain of nothing', () => {
+  it('causes no browser errors', () => {
     assert.deepEqual(errors, [])
   })
 })
 
-/** What is cut off or torn on the page as it stands. Runs in the browser. */
+/** The clipped or broken elements of the current page. Runs in the browser. */
 const LOOK = `(() => {
   const found = []
   const nav = document.querySelector('nav[aria-label=Pages]')

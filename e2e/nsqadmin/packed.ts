@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core'
 
-/** A picture as WebP, packed by the browser: less than half of the PNG. */
+/** Converts a screenshot to WebP in the browser, which is less than half the size of the PNG. */
 export async function packed(page: Page, png: Buffer): Promise<Buffer> {
   const url = await page.evaluate<string>(`(async () => {
     const picture = new Image()

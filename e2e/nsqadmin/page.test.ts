@@ -152,7 +152,7 @@ describe('nsqadmin in a browser', () => {
       assert.equal(await page.locator('main img').count(), 0)
     })
 
-    it('asks as often as is chosen, and not at all when off', async () => {
+    it('polls at the chosen interval, and not at all when refresh is off', async () => {
       await open('/')
       let asked = 0
       const count = (request: Request): void => {
@@ -170,7 +170,7 @@ describe('nsqadmin in a browser', () => {
       await page.getByLabel('Refresh').selectOption('5')
     })
 
-    it('keeps filter and sort in the address, and goes to the filter by a key', async () => {
+    it('keeps filter and sort in the URL, and focuses the filter with a key', async () => {
       await open('/topics')
       await page.getByRole('searchbox').waitFor()
       await page.keyboard.press('/')
@@ -218,7 +218,7 @@ describe('nsqadmin in a browser', () => {
       pages.push(['node', `/nodes/${encodeURIComponent(cluster.nsqds[0].http)}`])
     })
 
-    it('has nothing that axe finds, in light and in dark, and fits a phone', async () => {
+    it('passes axe in light and dark mode, and fits a phone', async () => {
       const found: string[] = []
       for (const [name, url] of pages) {
         await open(url)
@@ -241,7 +241,7 @@ describe('nsqadmin in a browser', () => {
       assert.deepEqual(found, [])
     })
 
-    it('opens a help that axe finds nothing in, and gives the focus back', async () => {
+    it('opens a help dialog that passes axe, and restores the focus', async () => {
       await open('/topics')
       await page.keyboard.press('?')
       await dialog().getByText('Refresh now').waitFor()
@@ -250,7 +250,7 @@ describe('nsqadmin in a browser', () => {
       await dialog().waitFor({ state: 'detached' })
     })
 
-    it('says which node does not answer, and shows the others', async () => {
+    it('names the unresponsive node, and shows the others', async () => {
       const [frozen, well] = cluster.nsqds
       frozen.freeze()
       await open('/')
@@ -264,7 +264,7 @@ describe('nsqadmin in a browser', () => {
       assert.deepEqual(await axeViolations(page), [])
     })
 
-    it('made the browser complain of nothing', () => {
+    it('causes no browser errors', () => {
       assert.deepEqual(errors, [])
     })
   })

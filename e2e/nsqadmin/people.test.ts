@@ -1,4 +1,4 @@
-// Who sees what: nsqadmin with logins and roles, and one that only shows, in a browser.
+// nsqadmin with logins and roles, and in read-only mode, in a browser.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -18,7 +18,7 @@ const BASE_PATH = '/ops/nsq'
 
 const { after, before, it } = skipEach(browserMissing())
 
-describe('nsqadmin and who looks at it', () => {
+describe('nsqadmin logins and roles', () => {
   let cluster: Cluster
   let readOnly: Daemon
   let browser: Browser
@@ -31,7 +31,7 @@ describe('nsqadmin and who looks at it', () => {
     await page.getByLabel('Password').fill(password)
     await button('Log in').click()
   }
-  /** Who may act sees the buttons of the topic's page. */
+  /** A user who may act sees the buttons on the topic page. */
   const buttonsOfTopic = async (): Promise<string[]> => {
     await page.getByRole('heading', { name: 'orders', level: 1 }).waitFor()
     await page.getByRole('table').first().waitFor()
@@ -65,7 +65,7 @@ describe('nsqadmin and who looks at it', () => {
     await cluster?.close()
   })
 
-  it('asks for a login, and says when it is wrong', async () => {
+  it('asks for a login, and reports a wrong one', async () => {
     await page.goto(`http://${cluster.admin.http}${BASE_PATH}/topics/orders`)
     await page.getByLabel('Password').waitFor()
     assert.deepEqual(await axeViolations(page), [])
@@ -96,7 +96,7 @@ describe('nsqadmin and who looks at it', () => {
     }
   })
 
-  it('acts under a login, and writes down who did', async () => {
+  it('records the logged-in user of an action', async () => {
     await logIn('a-admin', PASSWORD)
     await button('Pause Topic').click()
     await page.getByRole('dialog').getByRole('button', { name: 'Pause' }).click()
@@ -106,7 +106,7 @@ describe('nsqadmin and who looks at it', () => {
     await page.getByRole('row', { name: /a-admin .* pause_topic/ }).waitFor()
   })
 
-  it('only shows, where it is read only', async () => {
+  it('offers no actions in read-only mode', async () => {
     await page.goto(`http://${readOnly.http}/topics/orders`)
     await page.getByText('read only').waitFor()
     assert.deepEqual(await buttonsOfTopic(), [])
@@ -115,7 +115,7 @@ describe('nsqadmin and who looks at it', () => {
     assert.equal(await button('Create').count(), 0)
   })
 
-  it('made the browser complain of nothing', () => {
+  it('causes no browser errors', () => {
     assert.deepEqual(errors, [])
   })
 })

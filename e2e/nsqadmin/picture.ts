@@ -19,15 +19,15 @@ const random = seededRandom()
 const FOLDER = path.resolve(import.meta.dirname, '../../../docs/images')
 const SIZE = { width: 1280, height: 760 }
 const PUBLISH_EVERY_MS = 250
-/** The rates go up and down in so long. */
+/** The period of the rate oscillation. */
 const WAVE_MS = 100_000
 
-/** What happens to a topic, in messages a second. */
+/** A topic's traffic, in messages per second. */
 interface Story {
   readonly topic: string
   readonly channels: readonly string[]
   readonly rate: number
-  /** What its consumers manage, by how much of the time is over; whatever comes where absent. */
+  /** Its consumers' capacity, by the fraction of time elapsed; unlimited if absent. */
   readonly capacity?: (share: number) => number
 }
 
@@ -39,7 +39,7 @@ const STORIES: readonly Story[] = [
   { topic: 'signups', channels: ['welcome'], rate: 4 },
 ]
 
-/** Lives the stories until it is disposed of. */
+/** Generates the traffic until it is disposed of. */
 function live({ nsqds }: Cluster, durationMs: number): AsyncDisposable {
   const started = Date.now()
   const share = (): number => (Date.now() - started) / durationMs

@@ -1,4 +1,4 @@
-// What an operator reads in nsqadmin when copies of replicated topics are in trouble, and when a node has died.
+// What nsqadmin shows when replication is degraded, and when a node has died.
 
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
@@ -15,7 +15,7 @@ const LIMIT_MS = 20_000
 const PHONE = { width: 390, height: 844 }
 const DESK = { width: 1360, height: 900 }
 const MIB = 1024 * 1024
-/** A node that is not there any more. */
+/** A dead node. */
 const DEAD = '127.0.0.9:4151'
 
 const WELL = {
@@ -77,7 +77,7 @@ describe('replicated topics in nsqadmin', () => {
     for (const node of nodes) await node[Symbol.asyncDispose]()
   })
 
-  /** Takes pictures of the page as it stands, and returns what is wrong with it. */
+  /** Takes screenshots of the current page, and returns its problems. */
   async function look(name: string): Promise<string[]> {
     const found: string[] = []
     for (const colorScheme of ['light', 'dark'] as const) {
@@ -94,7 +94,7 @@ describe('replicated topics in nsqadmin', () => {
     return found
   }
 
-  it('marks them, and says on each node that all is well', async () => {
+  it('marks them, and shows each node as healthy', async () => {
     await view.open('/topics')
     await page.getByRole('row', { name: /orders replicated/ }).waitFor()
     assert.deepEqual(await look('replicated-topics'), [])
@@ -105,7 +105,7 @@ describe('replicated topics in nsqadmin', () => {
     assert.equal(await page.getByText('Adopted from other nodes').count(), 0)
   })
 
-  it('tells how the messages of a dead node are taken over, until it is over', async () => {
+  it('shows the adoption of a dead node until it completes', async () => {
     const [heir] = nodes
     const reading = { state: 'reading', message_count: null, depth: null, read_bytes: 150 * MIB }
     heir!.replication = { ...WELL, adopted: [{ ...TAKEN, ...reading }] }
@@ -126,7 +126,7 @@ describe('replicated topics in nsqadmin', () => {
     await view.shoot('taken-over-done')
   })
 
-  it('warns that there is no quorum, and of what has no copy', async () => {
+  it('warns about a lost quorum and unreplicated messages', async () => {
     const cut = { ...WELL, state: 'no quorum', last_ok_ms: 41_000, error: 'insufficient storage' }
     nodes[0]!.replication = { ...cut, without_copy_bytes: 1_200 * MIB }
     nodes[1]!.replication = cut
@@ -144,7 +144,7 @@ describe('replicated topics in nsqadmin', () => {
       .waitFor()
   })
 
-  it('names topics that only some nodes replicate, and says nothing where none does', async () => {
+  it('names topics that only some nodes replicate, and shows nothing if none does', async () => {
     nodes[0]!.replication = WELL
     nodes[1]!.replication = undefined
     await view.open('/topics')

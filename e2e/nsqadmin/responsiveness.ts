@@ -1,15 +1,15 @@
-// How fast a page comes and how long it keeps the browser busy at a stretch.
+// Measures a page's load time and its longest blocking task.
 
 import type { Browser, Page } from 'playwright-core'
 
-export interface Figures {
-  /** From asking for the page to its first paint, and to its numbers being there. */
+export interface PageMetrics {
+  /** From the navigation to the first paint, and to the display of the numbers. */
   readonly firstPaintMs: number
   readonly firstPageMs: number
-  /** The longest stretch in which the browser could not answer to anything. */
+  /** The longest task that blocked the browser. */
   readonly longestTaskMs: number
   readonly requests: number
-  /** Of what the page is made of, and of what it asked the API for, as sent. */
+  /** Transferred bytes of the page's assets and of its API responses. */
   readonly weightBytes: number
   readonly dataBytes: number
 }
@@ -22,8 +22,8 @@ const WATCH_TASKS = `
 `
 const REFRESHES_MS = 12_000
 
-/** Opens nsqadmin as an operator would, looks round the topics, and stays for some refreshes. */
-export async function measure(browser: Browser, base: string): Promise<Figures> {
+/** Opens nsqadmin as an operator would, browses the topics, and stays for some refreshes. */
+export async function measure(browser: Browser, base: string): Promise<PageMetrics> {
   const page = await browser.newPage({ viewport: { width: 1360, height: 900 } })
   try {
     await page.addInitScript(WATCH_TASKS)

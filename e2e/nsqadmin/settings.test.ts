@@ -1,4 +1,4 @@
-// Settings and history from the page: what counts and why, and messages that come again.
+// Effective settings, their sources, and replay in the web UI.
 
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
@@ -58,7 +58,7 @@ describe('settings and replay in a browser', () => {
     await cluster?.close()
   })
 
-  it('sets what counts on every node, and says what is wrong', async () => {
+  it('changes settings on every node, and reports invalid ones', async () => {
     await view.open('/topics/orders')
     await page.getByRole('link', { name: 'Settings' }).click()
     await setting('max_attempts').getByText('default').waitFor()
@@ -84,7 +84,7 @@ describe('settings and replay in a browser', () => {
     await page.getByText('max_attempts=2 when_full=drop_oldest').waitFor()
   })
 
-  it('sees where a value of a channel comes from, and which nodes differ', async () => {
+  it('shows the source of a channel setting, and which nodes differ', async () => {
     const [first] = cluster.nsqds
     const url = `http://${first.http}/topic/settings?topic=orders&channel=billing`
     const { status } = await fetch(url, { method: 'PUT', body: '{"max_attempts":7}' })
@@ -100,7 +100,7 @@ describe('settings and replay in a browser', () => {
     assert.equal(await attempts.getByText('the topic').count(), 1)
   })
 
-  it('makes a channel that begins two hours ago', async () => {
+  it('creates a channel that starts two hours ago', async () => {
     await view.open('/topics/orders?view=new-channel')
     await page.getByLabel('Name of the channel').fill('reports')
     await page.getByLabel('How long ago').fill('2h')
@@ -113,7 +113,7 @@ describe('settings and replay in a browser', () => {
     await page.getByRole('heading', { name: 'reports', level: 1 }).waitFor()
   })
 
-  it('has messages delivered again', async () => {
+  it('replays messages', async () => {
     for (const node of cluster.nsqds) {
       await node.post('/channel/empty?topic=orders&channel=reports')
     }
@@ -128,7 +128,7 @@ describe('settings and replay in a browser', () => {
     await until('they wait again', async () => (await depth('reports')) === 6)
   })
 
-  it('keeps older unread messages unless told to skip them', async () => {
+  it('keeps older unread messages unless skipping is chosen', async () => {
     await view.open('/topics/orders/reports?view=replay')
     await page.getByLabel('How long ago').fill('1ms')
     await view.button('Replay 0 messages').click()
@@ -142,7 +142,7 @@ describe('settings and replay in a browser', () => {
     assert.equal(await depth('reports'), 0)
   })
 
-  it("shows nothing of it for NSQ's own nsqd", async () => {
+  it("hides these features for NSQ's own nsqd", async () => {
     await using theirs = await startStubNsqd('localhost', 'orders')
     const link = page.getByRole('link', { name: 'Settings' })
     {
@@ -159,7 +159,7 @@ describe('settings and replay in a browser', () => {
     assert.equal(await page.getByText('only on').count(), 0)
   })
 
-  it('made the browser complain of nothing', () => {
+  it('causes no browser errors', () => {
     assert.deepEqual(errors, [])
   })
 })

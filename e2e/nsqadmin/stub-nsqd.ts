@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** Answers nsqadmin as an nsqd with one topic and whatever replication a test wants to see. */
+/** A stub nsqd with one topic and a replication state that the test sets. */
 export interface StubNsqd extends AsyncDisposable {
   readonly address: string
-  /** What `/stats` says from now on; undefined for an nsqd that does not replicate. */
+  /** The replication state in `/stats`; undefined for an nsqd that does not replicate. */
   replication: object | undefined
 }
 

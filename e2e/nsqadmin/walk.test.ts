@@ -1,4 +1,4 @@
-// Somebody new: tsq up, and round nsqadmin's page with a topic of their own.
+// A new user's first session: `tsq up`, then a tour of nsqadmin with a new topic.
 
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
@@ -15,7 +15,7 @@ const LIMIT_MS = 30_000
 
 const { after, before, it } = skipEach(browserMissing())
 
-describe('the walk of somebody new', () => {
+describe('a first session in nsqadmin', () => {
   const topicPage = '/topics/walk'
   let cluster: UpCluster
   let nsqd: string
@@ -104,7 +104,7 @@ describe('the walk of somebody new', () => {
     await view.shoot('topic')
   })
 
-  it('peeks at what waits, without taking it', async () => {
+  it('peeks at waiting messages without consuming them', async () => {
     await page.getByRole('link', { name: 'Messages', exact: true }).click()
     await page.getByText('{"hello":"<i>wörld</i>"}').click()
     await page.getByText('"hello": "<i>wörld</i>"').waitFor()
@@ -176,7 +176,7 @@ describe('the walk of somebody new', () => {
     await view.shoot('audit')
   })
 
-  it('has not made the browser complain', () => {
+  it('causes no browser errors', () => {
     assert.deepEqual(errors, [])
   })
 })

@@ -9,7 +9,7 @@ const MSG_TIMEOUT_MS = 1_000
 const FAILS = 0.1
 const LONGEST_DELAY_MS = 200
 
-/** Finishes most messages. Of the others it requeues some, and does not answer the rest. */
+/** Finishes most messages, requeues some, and lets the rest time out. */
 export function consume(
   port: number,
   { topic, channel }: Names,

@@ -4,11 +4,11 @@ import type { Numbered, Random } from '@tsq/testing'
 import { Connection } from '../crash/connection.ts'
 
 const TICK_MS = 4
-/** Commands sent and not answered. */
+/** Maximum number of unacknowledged commands. */
 const WINDOW = 16
 const LARGEST_BATCH = 20
 
-/** Publishes the messages of its own keys in order. What was not answered is published again, in the same order. */
+/** Publishes the messages of its own keys in order. Unacknowledged ones are retried in the same order. */
 export class Publisher {
   failure: Error | undefined
   readonly #topic: TopicName
@@ -16,7 +16,7 @@ export class Publisher {
   readonly #keys: readonly number[]
   /** How many messages each key has. */
   readonly counts = new Map<number, number>()
-  /** Commands without an answer, oldest first. */
+  /** Unacknowledged commands, oldest first. */
   #open: (readonly Numbered[])[] = []
 
   constructor(topic: TopicName, random: Random, keys: readonly number[]) {
@@ -25,7 +25,7 @@ export class Publisher {
     this.#keys = keys
   }
 
-  /** Publishes until the connection is lost, or with `isLast` until everything is answered. */
+  /** Publishes until the connection is lost, or with `isLast` until everything is acknowledged. */
   async run(port: number, isLast = false): Promise<void> {
     let hasIdentified = false
     const connection = new Connection(

@@ -21,7 +21,7 @@ const FLAGS = ['--max-bytes-per-file=200000', '--sync-timeout=500ms']
  * Kills nsqd again and again while the messages of a thousand keys are published and consumed. Returns how many messages
  * there were.
  *
- * @throws if one came before the one before it was finished, or not at all.
+ * @throws if a message was delivered before its predecessor was finished, or never.
  */
 export async function runRounds({ seed, rounds, ackAfter }: Kills): Promise<number> {
   const random = new Random(seed)

@@ -6,7 +6,7 @@ import { Client, type DaemonProcess, type Frame } from '@tsq/testing'
 const READY_COUNT = 2_500
 const LOOK_EVERY_MS = 50
 
-/** How often each body is there. */
+/** A multiset of message bodies. */
 export class Bodies {
   total = 0
   readonly #counts = new Map<string, number>()
@@ -18,7 +18,7 @@ export class Bodies {
     this.total += 1
   }
 
-  /** These and those of another. */
+  /** The union with another. */
   with(other: Bodies): Bodies {
     const all = new Bodies()
     all.total = this.total + other.total
@@ -40,7 +40,7 @@ export class Bodies {
   }
 }
 
-/** Takes everything that a topic has, deferred messages too. @throws when nsqd closes the connection before */
+/** Consumes all messages of a topic, including deferred ones. @throws if nsqd closes the connection first */
 export async function takeAll(nsqd: DaemonProcess, topic: string): Promise<Bodies> {
   const bodies = new Bodies()
   using client = await Client.open(nsqd.tcpAddress)

@@ -1,4 +1,4 @@
-// Publishes in every way that nsqd has, with pauses as live traffic has them.
+// Publishes with every command that nsqd has, with realistic pauses.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -8,7 +8,7 @@ import { Bodies } from './bodies.ts'
 
 const CONNECTIONS = 8
 const MAX_BODY_BYTES = 1 << 20
-/** One in so many bodies is large. */
+/** One body in this many is large. */
 const LARGE_ONE_IN = 500
 const MAX_DELAY_MS = 300
 

@@ -1,4 +1,4 @@
-// A live run is recorded and played into other nsqds: to one, two mirrored and two that share it. Everything must be there.
+// Records live traffic and replays it into one nsqd, two mirrored ones, and two that share it. Nothing may be missing.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -100,7 +100,7 @@ class Node implements AsyncDisposable {
   }
 }
 
-/** @throws when a target lacks something, or has more than the replay says */
+/** @throws if a target lacks messages, or has more than the replay reports */
 export async function runStory(options: StoryOptions): Promise<void> {
   const { speeds, placements = Object.values(PLACEMENTS), note } = options
   using folder = new TempFolder('recording')
@@ -121,7 +121,7 @@ async function record(options: StoryOptions, file: string): Promise<Bodies> {
   return published
 }
 
-/** `tsq record`, which hears what is published to an nsqd. */
+/** `tsq record`, capturing the publishes to an nsqd. */
 class Recorder {
   readonly #command: Command
 
@@ -135,7 +135,7 @@ class Recorder {
     return recorder
   }
 
-  /** @throws when it heard another number of messages, unless it may miss some and says that it did */
+  /** @throws if it recorded a different number of messages, unless losses are allowed and it reported them */
   async end(expected: number, mayMiss = false): Promise<number> {
     this.#command.stop()
     const said = await this.#command.done()
@@ -159,7 +159,7 @@ async function play(
   const nodes = Array.from({ length: targets }, () => new Node())
   try {
     for (const node of nodes) await node.start()
-    // One that is killed gets some publishes that it doesn't keep.
+    // A killed target receives some publishes that it does not store.
     const watched = isKilled ? [] : nodes
     const watchers = await Promise.all(
       watched.map((node, index) => Recorder.start(node.process, folder.at(`${index}.tsqrec`))),
@@ -196,7 +196,7 @@ function maybeTwiceIn(said: string): number {
   )
 }
 
-/** Kills an nsqd when it has so many messages, and starts it again a little later. */
+/** Kills an nsqd when it has the given number of messages, and restarts it a little later. */
 async function killOnce(node: Node, messages: number): Promise<void> {
   await untilSome(node.process, messages)
   await node.process.end('SIGKILL')

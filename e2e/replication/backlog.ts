@@ -9,7 +9,7 @@ const PATTERN_BYTES = 65_536
 const UNANSWERED_BYTES = 16 * 1024 * 1024
 const TICK_MS = 20
 
-/** Numbered messages whose every byte is known. They are published to one node, and lie in its home until they are consumed. */
+/** Numbered messages with known content. They are published to one node, and stay in its replica stream until consumed. */
 export class Backlog {
   readonly topic: string
   readonly #count: number
@@ -44,7 +44,7 @@ export class Backlog {
     await Promise.all(pending)
   }
 
-  /** Consumes a channel until every message has come. @throws for one that is not as it was published. */
+  /** Consumes a channel until every message has arrived. @throws if one differs from what was published. */
   async consume(channel: string, nodes: readonly string[], limitMs: number): Promise<void> {
     const missing = new Set(Array(this.#count).keys())
     let damaged: number | undefined

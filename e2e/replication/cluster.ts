@@ -9,7 +9,7 @@ import { ReplicatedNode } from './node.ts'
 
 const NODES = 3
 
-/** Three NATS servers, and three nsqds that copy their topics to them. */
+/** Three NATS servers, and three nsqds that replicate their topics to them. */
 export class ReplicatedCluster implements AsyncDisposable {
   readonly nats: NatsCluster
   readonly nodes: ReplicatedNode[] = []
@@ -20,7 +20,7 @@ export class ReplicatedCluster implements AsyncDisposable {
   static async start(adoptAfterS: number): Promise<ReplicatedCluster> {
     const cluster = new ReplicatedCluster(await NatsCluster.start(await natsProgram()))
     try {
-      // A node that comes back empty learns from it which channels a new topic must have at once.
+      // A node that restarts empty learns from it which channels a new topic needs.
       const lookupd = await ClusterDaemon.start({
         kind: 'nsqlookupd',
         name: 'nsqlookupd',
@@ -55,7 +55,7 @@ export class ReplicatedCluster implements AsyncDisposable {
     this.nats = nats
   }
 
-  /** The homes of all nodes, for what is done to them behind the nodes' backs. */
+  /** Direct access to the replica streams of all nodes, for injecting faults. */
   get replicaStreams(): NatsLink['replicaStreams'] {
     return this.#side!.replicaStreams
   }
@@ -68,7 +68,7 @@ export class ReplicatedCluster implements AsyncDisposable {
     return this.nodes.map(({ address }) => address)
   }
 
-  /** Creates a topic and its channels on every node, so that each channel is owed all messages. */
+  /** Creates a topic and its channels on every node, so that each channel must deliver all messages. */
   async createTopic(topic: string, channels: readonly string[]): Promise<void> {
     await Promise.all(
       this.nodes.map(async (node) => {
@@ -80,14 +80,14 @@ export class ReplicatedCluster implements AsyncDisposable {
     )
   }
 
-  /** As nsqadmin does it: what nsqlookupd knows of a topic is created with it on another node. */
+  /** As nsqadmin does: the channels that nsqlookupd knows are created with the topic on other nodes. */
   async deleteChannel(node: ReplicatedNode, topic: string, channel: string): Promise<void> {
     const target = `/channel/delete?topic=${topic}&channel=${channel}`
     await fetch(`http://${this.#lookupd!.httpAddress}${target}`, { method: 'POST' })
     await node.post(target)
   }
 
-  /** What each nsqd has logged last, for a run that failed. */
+  /** The last log lines of each nsqd, for a failed run. */
   get output(): string {
     return this.nodes.map(({ name, daemon }) => `--- ${name}\n${daemon.output}`).join('\n')
   }
@@ -101,7 +101,7 @@ export class ReplicatedCluster implements AsyncDisposable {
   }
 }
 
-/** Runs a row's story on a cluster of its own. */
+/** Runs a row's scenario on its own cluster. */
 export async function onCluster<T>(
   adoptAfterS: number,
   story: (cluster: ReplicatedCluster) => Promise<T>,
@@ -110,7 +110,7 @@ export async function onCluster<T>(
   return await explained(cluster, () => story(cluster))
 }
 
-/** What goes wrong comes with the last lines of every nsqd. */
+/** An error includes the last log lines of every nsqd. */
 export async function explained<T>(
   cluster: ReplicatedCluster,
   story: () => Promise<T>,

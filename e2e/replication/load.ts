@@ -6,10 +6,10 @@ import type { Tally } from './tally.ts'
 
 const TICK_MS = 5
 const BODY_BYTES = 100
-/** So many publishes of one node wait for their answers at most. */
+/** Maximum number of unacknowledged publishes per node. */
 const MAX_UNANSWERED = 1_000
 const REPEAT_MS = 1_000
-/** A node that is paused keeps its connections, so that what they hold reaches it when it goes on. */
+/** A paused node keeps its connections, so that their buffered data reaches it when it resumes. */
 export const PATIENT = { readTimeoutMs: 120_000, writeTimeoutMs: 120_000, reconnectMaxMs: 1_000 }
 
 export interface PublishingJob {
@@ -18,14 +18,14 @@ export interface PublishingJob {
   readonly nodes: readonly string[]
   /** To all nodes together. */
   readonly perSecond: number
-  /** Whether what was refused is published again, until it is taken. Otherwise nothing is published twice. */
+  /** Whether refused publishes are retried until they succeed. Otherwise nothing is published twice. */
   readonly repeats: boolean
   readonly tally: Tally
   readonly onAcked: (number: number, node: number) => void
   readonly onRefused: (number: number, node: number) => void
 }
 
-/** Publishes numbered messages to all nodes in turn, at a steady rate as far as they take it. */
+/** Publishes numbered messages to all nodes in turn, at a steady rate if they keep up. */
 export class Publishing {
   readonly #job: PublishingJob
   readonly #producers: readonly Producer[]
@@ -38,7 +38,7 @@ export class Publishing {
     this.#producers = job.nodes.map((nsqd) => {
       const options = { nsqd, offlineQueue: false, keepConnected: true, ...PATIENT }
       const producer = new Producer(options)
-      // A publish that fails says so itself.
+      // Failures are reported by the publish itself.
       producer.on('error', () => {})
       return producer
     })
@@ -53,7 +53,7 @@ export class Publishing {
     await Promise.allSettled(this.#producers.map((producer) => producer.connect()))
     for (let turn = 0; !this.#stop.signal.aborted;) {
       const now = performance.now()
-      // What a standstill of this process left out is not made up for.
+      // Do not catch up after a stall of this process.
       due += (Math.min(now - doneMs, 100) * perSecond) / 1_000
       doneMs = now
       for (; due >= 1; due--) {
@@ -86,7 +86,7 @@ export class Publishing {
     this.#unanswered[node]!--
   }
 
-  /** Publishes nothing more, and waits until everything is answered or has failed. */
+  /** Stops publishing, and waits until every publish is acknowledged or has failed. */
   async close(): Promise<void> {
     this.#stop.abort()
     await this.#running
@@ -96,7 +96,7 @@ export class Publishing {
 
 export interface Delivered {
   readonly number: number
-  /** The place of the node that delivered it. */
+  /** The index of the node that delivered it. */
   readonly node: number
   readonly id: string
 }
@@ -126,16 +126,16 @@ export class Consuming {
         heartbeatIntervalMs: 5_000,
         ...PATIENT,
       })
-      // Nodes come and go here.
+      // Connection errors are expected.
       consumer.on('error', () => {})
       consumer.run((message) => {
         const number = Number.parseInt(message.text(), 10)
         onDelivered({ number, node: nodes.indexOf(message.address), id: message.id })
         const finish = (): void => {
-          // One whose node has gone meanwhile must come again.
+          // A message whose node has died in the meantime must be redelivered.
           if (!message.isStale) tally.deliver(place, number)
         }
-        // The first channel always goes on.
+        // The first channel is never held.
         if (!this.#isHeld || place === 0) return finish()
         return new Promise<void>((resolve) => {
           this.#held.push(() => {
@@ -148,12 +148,12 @@ export class Consuming {
     })
   }
 
-  /** Connections of the channel that has fewest. */
+  /** The lowest number of connections of any channel. */
   get connections(): number {
     return Math.min(...this.#consumers.map(({ stats }) => stats.connections))
   }
 
-  /** All channels but the first stand still, so that messages pile up there. */
+  /** Holds all channels but the first, so that they build up a backlog. */
   hold(): void {
     this.#isHeld = true
   }

@@ -1,5 +1,6 @@
-// Breaks a cluster with replicated topics, again and again, and counts: node e2e/dist/replication/main.js <row> [--rounds=N]
-// [--megabytes=N] [--seed=N] [--per-second=N] [--adopt-after=seconds]. The result is one line of JSON on standard output; the exit code is 1 when something did not hold.
+// Injects faults into a replicated cluster repeatedly: node e2e/dist/replication/main.js <row> [--rounds=N]
+// [--megabytes=N] [--seed=N] [--per-second=N] [--adopt-after=seconds]. The result is one line of JSON on standard
+// output; the exit code is 1 if a guarantee was violated.
 
 import { parseArgs } from 'node:util'
 

@@ -7,7 +7,7 @@ import { LOOPBACK } from '../cluster/place.ts'
 
 const ASK_MS = 5_000
 
-/** What `/stats` says of replication, as far as the rows look at it. */
+/** The replication fields of `/stats` that the rows use. */
 export interface ReplicationStats {
   readonly home: string | null
   readonly state: string
@@ -17,7 +17,7 @@ export interface ReplicationStats {
   readonly adopted: readonly {
     readonly home: string
     readonly from: string
-    /** What was left in it; null until all of it is served. */
+    /** Its remaining messages; null until it is fully restored. */
     readonly message_count: number | null
   }[]
 }
@@ -36,7 +36,7 @@ export interface TopicStats {
   }[]
 }
 
-/** An nsqd that copies its topics, and its folder. */
+/** A replicating nsqd, and its data folder. */
 export class ReplicatedNode {
   readonly daemon: ClusterDaemon
   readonly dataPath: string
@@ -96,7 +96,7 @@ export class ReplicatedNode {
     this.isPaused = false
   }
 
-  /** @throws without an answer, or for any but 200. */
+  /** @throws without a response, or for any status but 200. */
   async ask(
     target: string,
     method: 'GET' | 'POST' | 'PUT' = 'GET',
@@ -121,13 +121,13 @@ export class ReplicatedNode {
     }
   }
 
-  /** Whether it serves all of a home that was another node's. */
+  /** Whether it has fully adopted another node's replica stream. */
   async isServing(): Promise<boolean> {
     const adopted = (await this.replication())?.adopted ?? []
     return adopted.some(({ message_count: count }) => count !== null)
   }
 
-  /** What it says of replication; undefined while it does not answer. */
+  /** Its replication state; undefined while it does not respond. */
   async replication(): Promise<ReplicationStats | undefined> {
     if (this.isPaused) return undefined
     try {

@@ -6,9 +6,10 @@ import { batchesIn } from '@tsq/nsqd/testing'
 const LOOK_MS = 500
 
 /**
- * Reads a home as it grows, and makes sure that each message is there once and in order. Nothing may be copied forward meanwhile.
+ * Follows a replica stream, and checks that it has each message once and in order. Compaction must not copy records
+ * forward meanwhile.
  *
- * It reads all the time, since what is delivered is soon purged.
+ * It reads continuously, because delivered messages are soon purged.
  */
 export class RecordOrder {
   readonly home: string
@@ -28,7 +29,7 @@ export class RecordOrder {
     this.#reading = this.#run()
   }
 
-  /** @throws when something is missing, came twice or was out of order. */
+  /** @throws if a message is missing, duplicated or out of order. */
   check(): void {
     if (this.#fault !== undefined) throw new Error(`home ${this.home}: ${this.#fault}`)
   }
@@ -43,7 +44,7 @@ export class RecordOrder {
       try {
         await this.#readOn()
       } catch {
-        // NATS does not answer now.
+        // NATS is unavailable.
       }
       await sleep(LOOK_MS, undefined, { ref: false })
     }

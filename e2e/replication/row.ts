@@ -2,9 +2,9 @@ import type { Random } from '@tsq/testing'
 
 export interface Size {
   readonly rounds: number
-  /** Messages published in a second, by all together. */
+  /** Messages published per second, in total. */
   readonly perSecond: number
-  /** Of messages that lie in a home, in rows that are about many. */
+  /** The size of the backlog in a replica stream, for the rows that use a large one. */
   readonly megabytes: number
   /** `--adopt-after` of each nsqd. */
   readonly adoptAfterS: number
@@ -15,12 +15,15 @@ export interface RowOptions extends Size {
   readonly note: (text: string) => void
 }
 
-/** Numbers for the table. A row that does not hold throws instead, but for times: `late` says how often one was too long. */
+/**
+ * The results for the table. A violation throws instead, except for time limits: `late` counts how often one was
+ * exceeded.
+ */
 export type Result = Readonly<Record<string, number | string>>
 
-/** One promise of replicated topics, tried again and again. */
+/** A scenario that repeatedly tests one guarantee of replicated topics. */
 export interface Row {
-  /** What is done, and what must hold. */
+  /** The fault, and the guarantee. */
   readonly about: string
   /** The full size. */
   readonly rounds: number

@@ -10,7 +10,7 @@ import { Tally } from './tally.ts'
 export const TOPIC = 'orders'
 const CHANNELS = ['billing', 'archive']
 const START_MS = 60_000
-/** A node that dies is replaced after 20 s; so may its successor be, and the machine is small. */
+/** Failover takes 20 s, the adopter may die too, and the machine may be slow. */
 const DELIVERY_MS = 120_000
 const LOOK_MS = 250
 
@@ -21,11 +21,11 @@ interface StageEvents {
 }
 
 interface StageOptions {
-  /** Whether what was refused is published again. */
+  /** Whether refused publishes are retried. */
   readonly repeats?: boolean
 }
 
-/** A cluster under load, while a row breaks something in it. */
+/** A cluster under load, into which a row injects faults. */
 export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable {
   readonly cluster: ReplicatedCluster
   readonly tally = new Tally(CHANNELS)
@@ -78,8 +78,8 @@ export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable 
   /**
    * Resolves with the time it takes until another node delivers what this one had.
    *
-   * @param place of the node.
-   * @param since the first message that counts. Older ones may still come from an earlier home of the node.
+   * @param place the index of the node.
+   * @param since the first message that counts. Older ones may still come from an earlier stream of the node.
    */
   async secondHand(place: number, since: number, limitMs: number): Promise<number> {
     let isThere = false
@@ -110,7 +110,7 @@ export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable 
     }
   }
 
-  /** Waits until the node has another home than this one, which is whole. */
+  /** Waits until the node has a new replica stream that is fully synced. */
   async newHome(place: number, old: string | null, limitMs: number): Promise<number> {
     const node = this.cluster.nodes[place]!
     return timeUntil(`${node.name} has a new home`, limitMs, async () => {
@@ -119,14 +119,14 @@ export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable 
     })
   }
 
-  /** Ends a round: says how it was, and checks that nothing of earlier ones is missing for too long. */
+  /** Ends a round: logs its result, and checks that no message of earlier rounds is overdue. */
   async endRound(round: number, text: string): Promise<void> {
     const ended = this.cluster.nodes.find(({ daemon }) => !daemon.isRunning)
     if (ended !== undefined) throw new Error(`${ended.name} has ended by itself`)
     const now = performance.now()
     const old = this.#marks.findLast(({ ms }) => now - ms > DELIVERY_MS)
     if (old !== undefined && this.tally.missingCount(old.count) > 0) {
-      // On a channel that stands still they may wait behind others.
+      // On a held channel they may wait behind others.
       this.consuming.release()
       await this.allDelivered(old.count)
     }
@@ -138,7 +138,7 @@ export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable 
     )
   }
 
-  /** Waits until everything below `count` has been delivered that was acknowledged. */
+  /** Waits until every acknowledged message below `count` has been delivered. */
   async allDelivered(count = this.tally.count): Promise<void> {
     const { tally } = this
     const limit = performance.now() + DELIVERY_MS
@@ -166,7 +166,7 @@ export class Stage extends EventEmitter<StageEvents> implements AsyncDisposable 
   }
 }
 
-/** Runs a row's story on a stage of its own. What went wrong comes with the last lines of every nsqd. */
+/** Runs a row's scenario on its own stage. An error includes the last log lines of every nsqd. */
 export async function onStage<T>(
   options: RowOptions,
   story: (stage: Stage) => Promise<T>,

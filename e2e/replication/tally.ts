@@ -1,9 +1,9 @@
 const FIRST_SIZE = 1 << 20
 const ACKED = 1
 const REFUSED = 2
-const MOST_NAMED = 10
+const MAX_NAMED = 10
 
-/** What became of numbered messages, on each channel. Millions fit. */
+/** The outcome of numbered messages on each channel. Scales to millions. */
 export class Tally {
   readonly #channels: readonly string[]
   #flags = new Uint8Array(FIRST_SIZE)
@@ -15,7 +15,7 @@ export class Tally {
   count = 0
   acked = 0
   refused = 0
-  /** Over all channels: deliveries of what had been delivered there before. */
+  /** Duplicate deliveries, over all channels. */
   repeated = 0
   /** By channel: all below were delivered, or never acknowledged. */
   readonly #settled: number[]
@@ -26,7 +26,7 @@ export class Tally {
     this.#settled = channels.map(() => 0)
   }
 
-  /** Begins a message. Returns its number. */
+  /** Allocates a message. Returns its number. */
   publish(node: number): number {
     if (this.count === this.#flags.length) this.#grow()
     this.#nodes[this.count] = node
@@ -43,7 +43,7 @@ export class Tally {
     this.refused++
   }
 
-  /** @param channel its place in the list. */
+  /** @param channel its index in the list. */
   deliver(channel: number, number: number): void {
     const deliveries = this.#deliveries[channel]!
     if (deliveries[number]! > 0) this.repeated++
@@ -55,7 +55,7 @@ export class Tally {
     return this.#nodes[number]!
   }
 
-  /** How often one message has come on one channel at most, of those from this one on. */
+  /** The maximum number of deliveries of one message on one channel, from this message on. */
   mostDeliveries(from: number): number {
     let most = 0
     for (const deliveries of this.#deliveries) {
@@ -65,20 +65,20 @@ export class Tally {
     return most
   }
 
-  /** How many that were acknowledged have not come on a channel, of those below `end`. */
+  /** The number of acknowledged messages below `end` that a channel has not delivered. */
   missingCount(end = this.count): number {
     return this.#channels.reduce((sum, _, channel) => sum + this.#missing(channel, end).length, 0)
   }
 
-  /** Names the first that are missing, for people. */
+  /** Lists the first missing messages, for an error text. */
   describeMissing(end = this.count): string {
     return this.#channels
       .map((name, channel) => {
         const missing = this.#missing(channel, end)
         const named = missing
-          .slice(0, MOST_NAMED)
+          .slice(0, MAX_NAMED)
           .map((number) => `${number} (node ${this.nodeOf(number) + 1})`)
-        const more = missing.length > MOST_NAMED ? ` … ${missing.at(-1)}` : ''
+        const more = missing.length > MAX_NAMED ? ` … ${missing.at(-1)}` : ''
         return `${name}: ${missing.length} missing ${named.join(', ')}${more}`
       })
       .join('; ')
@@ -87,7 +87,7 @@ export class Tally {
   #missing(channel: number, end: number): number[] {
     const deliveries = this.#deliveries[channel]!
     const missing: number[] = []
-    // An answer may still come, so only what has arrived is settled.
+    // An acknowledgement may still arrive, so only delivered messages are settled.
     let isSettled = true
     for (let number = this.#settled[channel]!; number < end; number++) {
       const flags = this.#flags[number]!

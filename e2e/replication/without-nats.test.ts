@@ -1,4 +1,4 @@
-// An nsqd that copies nothing needs nothing of NATS.
+// An nsqd without replication does not load the NATS client.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -9,7 +9,7 @@ import { Client, DaemonProcess, TempFolder } from '@tsq/testing'
 const packages = path.resolve(import.meta.dirname, '../../../packages')
 const NSQD = path.join(packages, 'tsq/bin/nsqd.js')
 
-/** An nsqd that finds no module whose name matches, as if it had been taken away. */
+/** An nsqd in which modules with a matching name cannot be resolved, as if they were not installed. */
 function startWithout(missing: RegExp, dataPath: string, ...flags: string[]): DaemonProcess {
   const resolve = `export async function resolve(name, context, next) {
     if (!${missing}.test(name)) return next(name, context)
@@ -28,9 +28,9 @@ function asModule(source: string): string {
   return `data:text/javascript,${encodeURIComponent(source)}`
 }
 
-test('without --replicate-to an nsqd runs where nothing of NATS is installed', async () => {
+test('without --replicate-to an nsqd runs without the NATS client installed', async () => {
   using folder = new TempFolder('without-nats')
-  // The library, and also what is our own and uses it.
+  // The library, and our own modules that use it.
   await using nsqd = startWithout(/^@nats-io\/|^\..*\/nats\//, folder.path)
   await nsqd.listening()
   using client = await Client.open(nsqd.tcpAddress)
@@ -40,7 +40,7 @@ test('without --replicate-to an nsqd runs where nothing of NATS is installed', a
   assert.equal(message!.text, 'order 1')
 })
 
-test('with --replicate-to it says what is to be installed', async () => {
+test('with --replicate-to it names the package to install', async () => {
   using folder = new TempFolder('without-nats')
   await using nsqd = startWithout(/^@nats-io\//, folder.path, '--replicate-to=nats://127.0.0.1:1')
   assert.equal((await nsqd.ended).code, 1)

@@ -39,7 +39,7 @@ class Worker {
     this.#child.on('message', (done: Report) => (this.done = done))
   }
 
-  /** Lets a publisher get its last answers. */
+  /** Time for a publisher to receive its last acknowledgements. */
   async finish(): Promise<void> {
     const exited = once(this.#child, 'exit')
     this.#child.send('end')
@@ -57,7 +57,7 @@ class Worker {
 const FINISHED = /^nsqd_channel_finished_total\{.*\} (\d+)$/gm
 
 /**
- * Publishes and consumes at half of what this machine does, and kills consumers one after another.
+ * Publishes and consumes at half of this machine's capacity, and kills consumers one after another.
  *
  * @throws when a message was lost, or finished twice.
  */

@@ -4,7 +4,7 @@ import type { Vitals } from './vitals.ts'
 export interface Sign {
   readonly heading: string
   readonly of: keyof Vitals
-  /** How much more its median may be in the second half: a part of that of the first, or this much. */
+  /** The allowed increase of the median in the second half: a fraction of the first half's, or this absolute amount. */
   readonly mayGrow: readonly [part: number, atLeast: number]
 }
 
@@ -21,7 +21,7 @@ export function print(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
-/** Prints samples of a long run as they come, and tells in the end whether anything grew. */
+/** Prints the samples of a long run, and reports at the end whether any metric grew. */
 export class SoakTable {
   readonly #signs: readonly Sign[]
   readonly #samples: (readonly [second: number, vitals: Vitals])[] = []
@@ -42,7 +42,7 @@ export class SoakTable {
     )
   }
 
-  /** Prints how much each sign rose in an hour. Returns whether all stayed as they were after the first quarter. */
+  /** Prints each metric's growth per hour. Returns whether all were stable after the first quarter. */
   end(): boolean {
     const [last = 0] = this.#samples.at(-1) ?? []
     const warm = this.#samples.filter(([second]) => second > last / 4)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { trendOf } from './trend.ts'
 
-test('what grows is told from what only varies', () => {
+test('growth is distinguished from noise', () => {
   const minutes = Array.from({ length: 60 }, (_, minute) => minute)
   const growing = trendOf(minutes.map((minute) => [minute * 60, 100 + minute]))
   assert.ok(Math.abs(growing.anHour - 60) < 1e-9)

@@ -1,13 +1,13 @@
-/** How a figure went over time. */
+/** The trend of a metric over time. */
 export interface Trend {
   /** Its median in the first half and in the second. */
   readonly before: number
   readonly after: number
-  /** How much it rises in an hour, by the line that fits best. */
+  /** Its growth per hour, by linear regression. */
   readonly anHour: number
 }
 
-/** @param samples of one figure, each with its time in seconds. Two at least. */
+/** @param samples of one metric, each with its time in seconds. At least two. */
 export function trendOf(samples: readonly (readonly [seconds: number, value: number])[]): Trend {
   const half = samples.length >> 1
   const values = samples.map(([, value]) => value)

@@ -2,12 +2,12 @@ import { readdirSync } from 'node:fs'
 
 import type { DaemonProcess } from '@tsq/testing'
 
-/** How a daemon does at one moment. */
+/** One sample of a daemon's resource usage. */
 export interface Vitals {
   readonly residentMb: number
   readonly heapMb: number
   readonly descriptors: number
-  /** 99 of 100 looks at the event loop since the last sample were less late than this. Only nsqd tells it. */
+  /** The p99 event loop delay since the last sample. Only nsqd reports it. */
   readonly delayMs: number
   /** Of one core, since the last sample. */
   readonly cpuPercent: number
@@ -16,7 +16,7 @@ export interface Vitals {
 const BUCKET = /^nsqd_event_loop_delay_seconds_bucket\{le="([^"]+)"\} (\d+)$/gm
 const MB = 2 ** 20
 
-/** Takes samples of a daemon: of its metrics, and of what the kernel says. */
+/** Samples a daemon's own metrics and the kernel's statistics. */
 export class VitalSigns {
   readonly #daemon: DaemonProcess
   #buckets = new Map<number, number>()

@@ -7,7 +7,7 @@ import { Consumer, Producer } from '@tsq/client'
 export interface PublishJob {
   readonly nsqd: string
   readonly topic: string
-  /** Messages a second; 0 for as many as nsqd takes. */
+  /** Messages per second; 0 for unlimited. */
   readonly rate: number
 }
 
@@ -23,12 +23,12 @@ export type Report = number
 const BODY = Buffer.alloc(200, 'm')
 const BATCH = 200
 const EVERY_MS = 20
-/** Most of a backlog that a publisher makes up for after a stall, in ms. */
-const MOST_BEHIND_MS = 1_000
-/** One in so many is deferred, by this long. */
+/** The longest stall that a publisher catches up on, in ms. */
+const MAX_LAG_MS = 1_000
+/** One message in this many is deferred, by this long. */
 const DEFERRED_EVERY = 50
 const DEFERRED_MS = 5_000
-/** One in so many fails. */
+/** One message in this many fails. */
 const FAILS_EVERY = 200
 
 let done = 0
@@ -49,7 +49,7 @@ async function publish({ nsqd, topic, rate }: PublishJob): Promise<void> {
     await producer.publishMany(topic, batch)
     done += BATCH
     if (rate === 0) continue
-    dueMs = Math.max(dueMs, performance.now() - MOST_BEHIND_MS) + (BATCH / rate) * 1_000
+    dueMs = Math.max(dueMs, performance.now() - MAX_LAG_MS) + (BATCH / rate) * 1_000
     const earlyMs = dueMs - performance.now()
     if (earlyMs > EVERY_MS) await sleep(earlyMs)
   }

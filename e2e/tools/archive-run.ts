@@ -25,12 +25,12 @@ export interface ArchiveRun {
 export interface ArchiveReport {
   /** Lines published that are in no file. */
   readonly missing: number
-  /** Lines that are there more often than once. */
+  /** Duplicated lines. */
   readonly repeated: number
-  /** Whole lines nobody published. */
+  /** Complete lines that were never published. */
   readonly foreign: number
   readonly files: number
-  /** Files whose last piece was cut short by a kill; what is whole before it can be read. */
+  /** Files whose last piece was truncated by a kill; the pieces before it are readable. */
   readonly torn: number
   readonly seconds: number
 }
@@ -80,7 +80,7 @@ export async function runArchive(run: ArchiveRun): Promise<ArchiveReport> {
         }
         published = upTo
         if (round === kills) break
-        // Most die at work, some before they have begun.
+        // Most are killed while working, some during startup.
         const isAtWork = (): boolean => archiver.stderr.includes('opening')
         if (random.chance(0.8)) await until('nsq_to_file is at work', isAtWork)
         await sleep(random.between(0, 150))
@@ -143,7 +143,7 @@ function readArchive(bytes: Buffer): { readonly text: string; readonly isWhole: 
   try {
     return { text: gunzipSync(bytes).toString(), isWhole: true }
   } catch {
-    // As zcat does it: all there is, up to where it ends.
+    // Like zcat: decompress everything up to the truncation.
     const text = gunzipSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH }).toString()
     return { text, isWhole: false }
   }

@@ -8,7 +8,7 @@ import { describeArchive, runArchive } from './archive-run.ts'
 const seed = SEED
 const messages = 50_000
 
-test('what goes in at one end comes out at the other, each line once', async (t) => {
+test('every published line is archived exactly once', async (t) => {
   const report = await runArchive({ seed, messages, kills: 0 })
   t.diagnostic(`seed ${seed}: ${describeArchive(report)}`)
   const { missing, repeated, foreign, torn } = report

@@ -10,7 +10,7 @@ import { ToolProcess } from './tool-process.ts'
 
 const NSQLOOKUPD = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsqlookupd.js')
 
-test('nsq_to_file finds topics at the start and later, though one nsqlookupd is away', async () => {
+test('nsq_to_file discovers topics at startup and later, although one nsqlookupd is down', async () => {
   using folder = new TempFolder('discovery')
   for (const name of ['nsqd', 'output']) mkdirSync(folder.at(name))
   const ports = ['--tcp-address=127.0.0.1:0', '--http-address=127.0.0.1:0']

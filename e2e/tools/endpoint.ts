@@ -11,7 +11,7 @@ export interface Received {
   readonly body: string
 }
 
-/** How an endpoint behaves: a status to answer, or no answer at all. */
+/** An endpoint's behaviour: a response status, or no response. */
 export type Behaviour = number | 'stall'
 
 /** The HTTP server that nsq_to_http sends to. Close it to refuse connections. */
@@ -33,10 +33,10 @@ export class Endpoint {
     return `http://127.0.0.1:${this.#port}/`
   }
 
-  /** The bodies that were answered with success, sorted. */
+  /** The bodies that got a successful response, sorted. */
   readonly taken: string[] = []
 
-  /** On the port it had before, where it had one. */
+  /** Reuses its previous port, if any. */
   async open(): Promise<void> {
     const server = createServer((request, response) => {
       void text(request).then((body) => {
@@ -50,7 +50,7 @@ export class Endpoint {
     await once(server.listen(this.#port, '127.0.0.1'), 'listening')
   }
 
-  /** From now on connections are refused, and those there are end. */
+  /** Refuses new connections and closes the open ones. */
   async close(): Promise<void> {
     const server = this.#server
     this.#server = undefined

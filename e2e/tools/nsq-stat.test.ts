@@ -37,7 +37,7 @@ void suite('nsq_stat', () => {
     return tool
   }
 
-  void test('prints so many rows, to the byte as NSQ does', async (t) => {
+  void test('prints --count rows, byte for byte as NSQ does', async (t) => {
     const tool = start(t, ['--count=2'])
     assert.deepEqual(await tool.ended(), { code: 0, signal: null })
     const row =
@@ -62,7 +62,7 @@ void suite('nsq_stat', () => {
     )
   })
 
-  void test('finds the nsqd by nsqlookupd, and adds them up', async (t) => {
+  void test('discovers the nsqd through nsqlookupd, and sums their statistics', async (t) => {
     const lookupd = new ToolProcess('nsqlookupd', [
       '--tcp-address=127.0.0.1:0',
       '--http-address=127.0.0.1:0',
@@ -109,7 +109,7 @@ void suite('nsq_stat', () => {
     }
   })
 
-  void test('ends with 0 at once when it is told to', async (t) => {
+  void test('exits with 0 immediately on a signal', async (t) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
       const tool = start(t, ['--interval=1h'])
       await until('it began', () => tool.stdout.includes('ingress'))
@@ -117,7 +117,7 @@ void suite('nsq_stat', () => {
     }
   })
 
-  void test('ends with 1 when there is nothing to look at', async () => {
+  void test('exits with 1 when the channel or its nsqd cannot be found', async () => {
     const cases: readonly (readonly [string, readonly string[]])[] = [
       [
         'ERROR: failed to find channel(none) in stats metadata for topic(t)',

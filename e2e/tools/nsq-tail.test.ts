@@ -60,7 +60,7 @@ void suite('nsq_tail', () => {
     assert.deepEqual(tool.stdout.split('\n').toSorted(), ['', `${one} | a`, `${two} | b`])
   })
 
-  void test('on a channel of its own, which goes with it', async (t) => {
+  void test('uses an ephemeral channel, which is deleted when it exits', async (t) => {
     const topic = nsqd.freshName()
     const tool = start(t, [`--topic=${topic}`])
     const channels = async (): Promise<string[]> =>
@@ -73,7 +73,7 @@ void suite('nsq_tail', () => {
     await until('the channel is gone', async () => (await channels()).length === 0)
   })
 
-  void test('what was tried often is printed all the same', async (t) => {
+  void test('prints a message regardless of its attempts', async (t) => {
     const topic = await newTopic('stubborn')
     const failing = new ToolProcess('nsq_to_http', [
       `--topic=${topic}`,

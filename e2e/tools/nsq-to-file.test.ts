@@ -77,7 +77,7 @@ void suite('nsq_to_file', () => {
     assert.match(tool.stderr, / syncing \d+ records to disk$/m)
   })
 
-  test('an archiver begins again where a kill left half a line', async () => {
+  test('an archiver recovers from a partial line left by a kill', async () => {
     mkdirSync(folder.at('torn'))
     writeFileSync(folder.at('torn', 'torn.host.now.log'), 'whole\nhal')
     await using tool = await archive('torn', SOON)
@@ -87,7 +87,7 @@ void suite('nsq_to_file', () => {
     assert.match(tool.stderr, /WARNING: .* ends with an incomplete line/)
   })
 
-  test('a size begins a new revision once it is passed', async () => {
+  test('exceeding the size starts a new revision', async () => {
     await using tool = await archive('sized', SOON, '--rotate-size=10')
     await publishAndWait('sized', '12345', '12345', '67890', 'x')
     await tool.end()
@@ -121,7 +121,7 @@ void suite('nsq_to_file', () => {
     assert.deepEqual(files('idle'), {})
   })
 
-  test('a compressed file ends well at every sync, and every piece is a batch that was finished', async () => {
+  test('a compressed file is valid after every sync, and each piece is a finished batch', async () => {
     await using tool = await archive('zipped', '--sync-interval=100ms', '--gzip')
     for (let batch = 0; batch < 3; batch++) {
       const bodies = Array.from({ length: 10 }, (_, n) => `${batch}-${n}`)
@@ -138,7 +138,7 @@ void suite('nsq_to_file', () => {
     assert.ok(synced.length > 1 && (empty === 0 || empty === 1), `${synced.length} and ${empty}`)
   })
 
-  test('an empty compressed file is whole', async () => {
+  test('an empty compressed file is valid', async () => {
     await using tool = await archive('hollow', SOON, '--gzip')
     const folderOf = folder.at('hollow')
     await until('there is a file', () => existsSync(folderOf) && readdirSync(folderOf).length > 0)
@@ -178,7 +178,7 @@ void suite('nsq_to_file', () => {
     })
   }
 
-  test('an empty compressed file that is there is passed by', async () => {
+  test('an existing empty compressed file is skipped', async () => {
     mkdirSync(folder.at('begun'))
     writeFileSync(folder.at('begun', 'begun.host-000000.now.log.gz'), '')
     await using tool = await archive('begun', SOON, '--gzip')
@@ -218,14 +218,14 @@ void suite('nsq_to_file', () => {
     })
   }
 
-  test('what is finished never overwrites what is there', async () => {
+  test('a finished file never overwrites an existing one', async () => {
     const topic = 'clash'
     mkdirSync(folder.at(topic))
     const taken = folder.at(topic, 'clash.host-000000.now.log')
     writeFileSync(taken, 'theirs\n')
     await using tool = await archive(topic, SOON, `--work-dir=${folder.at('clash-work')}`)
     await publishAndWait(topic, 'mine')
-    // The name it is to get is taken while it is being written.
+    // Its final name is taken while it is being written.
     writeFileSync(folder.at(topic, 'clash.host-000001.now.log'), 'theirs too\n')
     await tool.end()
     assert.deepEqual(files(topic), {
@@ -254,7 +254,7 @@ void suite('nsq_to_file', () => {
     }
   })
 
-  test('a message that cannot be written ends it and is not finished', async () => {
+  test('a write failure ends the tool, and the message is not finished', async () => {
     const topic = 'unwritable'
     await using tool = await archive(topic, SOON, '--filename-format=taken/file')
     writeFileSync(folder.at('blocker'), '')
@@ -268,7 +268,7 @@ void suite('nsq_to_file', () => {
     await nsqd.publish(topic, 'kept')
     assert.equal((await blocked.ended()).code, 1)
     assert.match(blocked.stderr, /FATAL: \[unwritable\/nsq_to_file\] .*(ENOTDIR|EEXIST)/)
-    // NSQ's nsqd gives it out again when its time is over, ours at once.
+    // NSQ's nsqd redelivers it after its timeout, ours immediately.
     const stats = await nsqd.channel(topic, CHANNEL)
     assert.equal((stats?.depth ?? 0) + (stats?.in_flight_count ?? 0), 1)
   })
@@ -299,7 +299,7 @@ void suite('nsq_to_file', () => {
     assert.deepEqual(files(topic), { 'tried.host.now.log': 'again and again\n' })
   })
 
-  test('an nsqd that is away is told and tried again; a topic that cannot be is told', async () => {
+  test('an unreachable nsqd is logged and retried, and an invalid topic is logged', async () => {
     const args = ['--topic=away', '--topic=a b', `--output-dir=${folder.at('away')}`]
     await using tool = new ToolProcess('nsq_to_file', [...args, '--nsqd-tcp-address=127.0.0.1:1'])
     const refusals = (): number => tool.stderr.split('connect: connection refused').length - 1
@@ -331,7 +331,7 @@ void suite('nsq_to_file', () => {
     }
   })
 
-  test('it says who it is', async () => {
+  test('it identifies itself to nsqd', async () => {
     await using tool = await archive('known', SOON)
     await until('it consumes', async () => {
       const [client] = (await nsqd.channel('known', CHANNEL))?.clients ?? []
@@ -369,7 +369,7 @@ function openings({ stderr }: ToolProcess): number {
   return stderr.split('] opening ').length - 1
 }
 
-/** How many gzip members there are one after the other. */
+/** The number of concatenated gzip members. */
 function memberCount(bytes: Buffer): number {
   let count = 0
   // A member begins with these four: gzip, deflate, no flags, and the time left out.

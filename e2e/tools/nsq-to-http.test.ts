@@ -12,7 +12,7 @@ import { TestNsqd } from './nsqd-topics.ts'
 import { runTool, ToolProcess } from './tool-process.ts'
 
 const CHANNEL = 'nsq_to_http'
-/** What fails comes again soon, and slows nothing down, so that a test takes seconds. */
+/** Failed messages are redelivered quickly and without back-off, so that a test takes seconds. */
 const IMPATIENT = [
   '--consumer-opt=default_requeue_delay,100ms',
   '--consumer-opt=max_requeue_delay,300ms',
@@ -57,7 +57,7 @@ void suite('nsq_to_http', () => {
     return tool
   }
 
-  void test('posts the body, with its headers and those of the user over them', async (t) => {
+  void test('posts the body with the default headers, overridden by --header', async (t) => {
     const [target] = (await endpoints(t, 1)) as [Endpoint]
     const topic = await newTopic('{"a": 1}')
     const tool = start(t, topic, [
@@ -79,7 +79,7 @@ void suite('nsq_to_http', () => {
     assert.equal(target.received.length, 1)
   })
 
-  void test('gets a URL with the body in it; only 200 will do', async (t) => {
+  void test('gets a URL that contains the body; only 200 is a success', async (t) => {
     const [target] = (await endpoints(t, 1)) as [Endpoint]
     target.behaviour = 204
     const topic = await newTopic('a b&ü')
@@ -135,7 +135,7 @@ void suite('nsq_to_http', () => {
     })
   }
 
-  void test('with nobody to take it a message is requeued, never finished', async (t) => {
+  void test('a message that no endpoint accepts is requeued, never finished', async (t) => {
     const [bad] = (await endpoints(t, 1)) as [Endpoint]
     bad.behaviour = 500
     const topic = await newTopic('only one')
@@ -151,7 +151,7 @@ void suite('nsq_to_http', () => {
     assert.match(tool.stderr, /got status code 500/)
   })
 
-  void test('--retries tries again here, before the message goes back', async (t) => {
+  void test('--retries retries locally before the message is requeued', async (t) => {
     const [bad] = (await endpoints(t, 1)) as [Endpoint]
     bad.behaviour = 503
     const topic = await newTopic('only one')
@@ -163,7 +163,7 @@ void suite('nsq_to_http', () => {
     await tool.stop()
   })
 
-  void test('multicast: all get everything, one that fails later than the others, nobody twice', async (t) => {
+  void test('multicast: every endpoint gets every message once, a failing one later', async (t) => {
     const targets = (await endpoints(t, 3)) as [Endpoint, Endpoint, Endpoint]
     const [, bad] = targets
     bad.behaviour = 'stall'
@@ -177,7 +177,7 @@ void suite('nsq_to_http', () => {
     await until('the others have it all', () => good.every(({ taken }) => taken.length >= 20))
     const stats = (await nsqd.channel(topic, CHANNEL))!
     assert.equal(stats.depth + stats.in_flight_count + stats.deferred_count, 20)
-    // Without the 30 s that the dead have to wait: a new process knows nothing of them, nor of what was sent.
+    // Restart, to skip the 30 s pause of dead endpoints. A new process has no record of them or of what was sent.
     await tool.stop()
     bad.behaviour = 200
     const second = start(t, topic, [`--post=${bad.url}`])
@@ -188,7 +188,7 @@ void suite('nsq_to_http', () => {
   })
 
   for (const mode of ['hostpool', 'round-robin', 'multicast']) {
-    void test(`${mode}: one that stalls stops no other`, async (t) => {
+    void test(`${mode}: a stalled endpoint blocks no other`, async (t) => {
       const [good, bad] = (await endpoints(t, 2)) as [Endpoint, Endpoint]
       bad.behaviour = 'stall'
       const topic = await newTopic(...bodies(100))
@@ -196,7 +196,7 @@ void suite('nsq_to_http', () => {
       start(t, topic, [...posts([bad, good]), `--mode=${mode}`, ...limits])
       const expected = mode === 'multicast' ? 100 : 95
       await until('the other has what it can get', () => good.taken.length >= expected)
-      // Half of what can be under way is stuck; with multicast all that could be, before it was noticed.
+      // Half of the concurrent requests are stuck; with multicast all of them, until the stall is detected.
       assert.ok(bad.received.length <= (mode === 'multicast' ? 10 : 5), `${bad.received.length}`)
     })
   }
@@ -210,7 +210,7 @@ void suite('nsq_to_http', () => {
     assert.ok(target.taken.length > 50 && target.taken.length < 150, `${target.taken.length} sent`)
   })
 
-  void test('trusts the authorities it is given, and shows its own certificate', async (t) => {
+  void test('trusts the given authorities, and presents its client certificate', async (t) => {
     const { ca, cert, key, clientCert, clientKey } = makeCertificates()
     const bodiesSeen: string[] = []
     const server = createServer(
@@ -248,7 +248,7 @@ void suite('nsq_to_http', () => {
     assert.deepEqual(bodiesSeen, ['secret'])
   })
 
-  void test('tells how long requests take', async (t) => {
+  void test('reports request latencies', async (t) => {
     const targets = await endpoints(t, 2)
     const topic = await newTopic(...bodies(250))
     const flags = ['--mode=round-robin', '--status-every=100']

@@ -20,7 +20,7 @@ function to(...nsqds: readonly TestNsqd[]): string[] {
   return nsqds.map(({ address }) => `--destination-nsqd-tcp-address=${address}`)
 }
 
-/** What an nsqd has of a topic, by nsq_tail. */
+/** The messages of a topic, read with nsq_tail. */
 async function orderedBodiesIn(nsqd: TestNsqd, topic: string): Promise<string[]> {
   const count = (await nsqd.topic(topic))?.message_count ?? 0
   if (count === 0) return []
@@ -72,7 +72,7 @@ void suite('nsq_to_nsq', () => {
     assert.deepEqual(await bodiesIn(first, topic), [' two\t', 'one', '{ "a" : 1 }'])
   })
 
-  void test('passes headers on, but for what nsqd has done already', async (t) => {
+  void test('forwards headers, except those that nsqd has already applied', async (t) => {
     const topic = await newTopic()
     const headers = { 'x-nsqext-traceparent': '00-a-b' }
     const url = `http://${source.httpAddress}/pub?topic=${topic}&key=k&defer=50`
@@ -87,7 +87,7 @@ void suite('nsq_to_nsq', () => {
       headers: true,
     })
     for await (const message of consumer) {
-      // NSQ's nsqd knows none, and takes the message all the same.
+      // NSQ's nsqd does not support headers, but still gets the message.
       const isOurs = process.env['TSQ_E2E_NSQD'] === undefined
       assert.deepEqual(message.headers, isOurs ? { traceparent: '00-a-b', '##key': 'k' } : {})
       message.finish()
@@ -116,7 +116,7 @@ void suite('nsq_to_nsq', () => {
     assert.deepEqual(await bodiesIn(first, 'both'), ['left', 'right'])
   })
 
-  void test('by turns to several', async (t) => {
+  void test('distributes round-robin over several destinations', async (t) => {
     const topic = await newTopic(...bodies(12))
     const tool = start(t, topic, [...to(first, second), '--mode=round-robin'])
     await source.drained(topic, CHANNEL)
@@ -144,7 +144,7 @@ void suite('nsq_to_nsq', () => {
     }
   })
 
-  void test('past one that is down, to one that is not', async (t) => {
+  void test('fails over from a destination that is down', async (t) => {
     for (const mode of ['hostpool', 'round-robin', 'epsilon-greedy']) {
       const topic = await newTopic(...bodies(30))
       const down = '--destination-nsqd-tcp-address=127.0.0.1:1'
@@ -155,7 +155,7 @@ void suite('nsq_to_nsq', () => {
     }
   })
 
-  void test('requeues while no destination is there, and goes on when one is', async (t) => {
+  void test('requeues while no destination is up, and resumes when one is', async (t) => {
     using folder = new TempFolder('to-nsq-late')
     const address = `127.0.0.1:${await findFreePort()}`
     const topic = await newTopic(...bodies(10))
@@ -170,7 +170,7 @@ void suite('nsq_to_nsq', () => {
     assert.deepEqual(new Set(await bodiesIn(again, topic)), new Set(bodies(10)))
   })
 
-  void test('passes on what the filter lets through, and what of it', async (t) => {
+  void test('forwards only the messages and fields that the filter selects', async (t) => {
     const topic = await newTopic(
       '{"kind":"order","id":7,"z":{"b":1,"a":"<"}}',
       '{"kind":"bill","id":8}',

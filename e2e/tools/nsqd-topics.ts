@@ -1,4 +1,4 @@
-// What a test asks nsqd about its topics, over HTTP.
+// HTTP helpers for the topics of a test's nsqd.
 
 import { until } from '@tsq/testing'
 
@@ -20,7 +20,7 @@ interface TopicStats {
   readonly channels: readonly ChannelStats[]
 }
 
-/** An nsqd of its own, in a folder that is the caller's to remove. */
+/** A private nsqd. The caller removes its folder. */
 export class TestNsqd {
   readonly #process: NsqdProcess
   #names = 0
@@ -54,7 +54,7 @@ export class TestNsqd {
     return found?.channels.find(({ channel_name }) => channel_name === channel)
   }
 
-  /** The name of a topic that there is not yet. */
+  /** An unused topic name. */
   freshName(): string {
     this.#names += 1
     return `topic-${this.#names}`
@@ -73,7 +73,7 @@ export class TestNsqd {
     await this.#process.post(`/channel/create?topic=${topic}&channel=${channel}`)
   }
 
-  /** Says something of a topic, which is made if need be. */
+  /** Changes the settings of a topic, creating it if necessary. */
   async set(topic: string, settings: object): Promise<void> {
     const url = `http://${this.httpAddress}/topic/settings?topic=${topic}`
     const { status } = await fetch(url, { method: 'PUT', body: JSON.stringify(settings) })
@@ -87,7 +87,7 @@ export class TestNsqd {
     }
   }
 
-  /** Waits until a channel has nothing left to deliver or to be answered. */
+  /** Waits until a channel has no queued or in-flight messages. */
   async drained(topic: string, channel: string, timeoutMs = 20_000): Promise<void> {
     const isEmpty = async (): Promise<boolean> => {
       const found = await this.topic(topic)

@@ -61,7 +61,7 @@ void suite('to_nsq', () => {
     assert.ok(output.join('\n') === records.join('\n'))
   })
 
-  test('the shortest of records, however many', async () => {
+  test('any number of very short records', async () => {
     const count = 300_000
     const args = ['--topic=short', `--nsqd-tcp-address=${nsqd.address}`]
     const { code, stderr } = await runTool('to_nsq', args, 'x\n'.repeat(count))
@@ -75,7 +75,7 @@ void suite('to_nsq', () => {
     assert.equal((await readBack(second, 'both', 2)).toString(), 'a\nb\n')
   })
 
-  test('--rate holds it back', async () => {
+  test('--rate throttles it', async () => {
     const start = performance.now()
     await through('slow', '1\n2\n3\n4\n5\n6\n7\n8\n9\n', ['--rate=10'])
     assert.ok(performance.now() - start > 780, 'the ninth record goes after 0.8 s')
@@ -94,7 +94,7 @@ void suite('to_nsq', () => {
     assert.equal(tool.stdout, '')
   })
 
-  test('what nsqd refuses ends it with the text as received', async () => {
+  test('a refusal by nsqd ends it with the error text', async () => {
     const big = 'z'.repeat(1_200_000)
     const args = ['--topic=big', `--nsqd-tcp-address=${nsqd.address}`]
     const { code, stderr } = await runTool('to_nsq', args, `fits\n${big}\n`)
@@ -131,13 +131,13 @@ void suite('to_nsq', () => {
     })
   }
 
-  test('without input nobody is connected to', async () => {
+  test('without input it does not connect', async () => {
     const { code, stderr } = await runTool('to_nsq', ['--topic=t', nowhere], '')
     assert.deepEqual([code, stderr], [0, ''])
   })
 })
 
-/** Archives so many messages, and gives back what is in the file. */
+/** Archives the given number of messages, and returns the content of the file. */
 async function readBack(from: TestNsqd, topic: string, count: number): Promise<Buffer> {
   using output = new TempFolder('to-nsq-output')
   const args = [`--topic=${topic}`, `--channel=${CHANNEL}`, `--output-dir=${output.path}`]

@@ -8,7 +8,7 @@ const BIN = path.resolve(import.meta.dirname, '../../../packages/tsq/bin')
 const TIMEOUT_MS = 30_000
 const KEPT_BYTES = 1_000_000
 
-/** A utility under its drop-in name, killed when it goes out of scope still running. */
+/** A utility under its drop-in name. It is killed if it is still running at the end of its scope. */
 export class ToolProcess implements AsyncDisposable {
   readonly #name: string
   readonly #child: ChildProcess
@@ -45,7 +45,7 @@ export class ToolProcess implements AsyncDisposable {
     this.#child.stdin?.end(text)
   }
 
-  /** Gives it a part of its input; resolves when it may have more. */
+  /** Writes part of its input; resolves when it can take more. */
   async write(text: string): Promise<void> {
     const { stdin } = this.#child
     if (stdin === null || stdin.write(text)) return
@@ -56,7 +56,7 @@ export class ToolProcess implements AsyncDisposable {
     this.#child.kill(name)
   }
 
-  /** Resolves when it is gone. @throws when it does not go. */
+  /** Resolves when it has exited. @throws on timeout. */
   async ended(timeoutMs = TIMEOUT_MS): Promise<Ended> {
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_resolve, reject) => {
@@ -77,7 +77,7 @@ export class ToolProcess implements AsyncDisposable {
     await this.#ended
   }
 
-  /** Ends it as an operator does. @throws unless it goes with exit code 0. */
+  /** Stops it with a signal. @throws unless it exits with 0. */
   async stop(): Promise<void> {
     const { code, signal } = await this.end('SIGTERM')
     if (code !== 0) throw new Error(`${this.#name} ended with ${code ?? signal}:\n${this.stderr}`)

@@ -1,4 +1,4 @@
-// A data path goes from an older tsq to this one, which uses all it has, and back.
+// Upgrades a data path from an older tsq to this one, uses every feature on it, and downgrades it again.
 
 import assert from 'node:assert/strict'
 import path from 'node:path'
@@ -26,7 +26,7 @@ const SETTINGS = {
   rate: 100_000,
 }
 
-/** What came of it. */
+/** The result of a run. */
 export interface UpgradeReport {
   /** Whether the older version refused the topic with headers, or could read it. */
   readonly older: 'refuses' | 'serves'
@@ -105,12 +105,12 @@ async function ask(nsqd: DaemonProcess, url: string, body = ''): Promise<void> {
 
 async function publish(nsqd: DaemonProcess, from: number): Promise<void> {
   const bodies = Array.from({ length: PUBLISHED }, (_, i) => JSON.stringify({ id: from + i }))
-  // One comes with a delay, and is in the window of the channel when nsqd stops.
+  // One is deferred, so it is in the channel's window when nsqd stops.
   await ask(nsqd, `/pub?topic=${TOPIC}&defer=1000`, bodies.pop())
   await ask(nsqd, `/mpub?topic=${TOPIC}`, bodies.join('\n'))
 }
 
-/** Finishes messages until so many different ones have been seen in all. */
+/** Finishes messages until the given number of distinct ones has been seen. */
 async function consume(nsqd: DaemonProcess, seen: Set<string>, count: number): Promise<void> {
   const { tcpAddress } = nsqd
   await using consumer = new Consumer({ topic: TOPIC, channel: CHANNEL, nsqd: tcpAddress })

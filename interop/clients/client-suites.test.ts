@@ -1,4 +1,4 @@
-// The test suites of other people's clients, which start nsqd and nsqlookupd from the PATH: NSQ's there, then ours.
+// The test suites of third-party clients, which start nsqd and nsqlookupd from the PATH: first NSQ's, then ours.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -54,7 +54,7 @@ async function programsOf(binary: Binary): Promise<string> {
   return dirname(await buildReference('nsqd'))
 }
 
-/** A copy of the client's source package in which every port of NSQ's is a free one. */
+/** A copy of the client's source package, with NSQ's ports replaced by free ones. */
 async function unpack(t: TestContext, { name, version, fixtures }: ClientSuite): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), `tsq-interop-${name}-`))
   t.after(() => rm(folder, { recursive: true, force: true }))
@@ -70,7 +70,7 @@ async function unpack(t: TestContext, { name, version, fixtures }: ClientSuite):
   return folder
 }
 
-/** What pytest prints, with failures told in full. */
+/** The output of pytest, with full failure details. */
 function runPytest(prepared: {
   readonly python: string
   readonly source: string

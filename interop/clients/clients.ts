@@ -11,7 +11,7 @@ import { interopFolder } from '../folders.ts'
 
 export type CommandLine = readonly [command: string, ...args: string[]]
 
-/** Somebody else's client library, with our program that takes the scenario through it. */
+/** A third-party client library, with our program that runs the scenario on it. */
 export interface Client {
   readonly name: string
   readonly version: string

@@ -1,4 +1,4 @@
-// Other people's clients as programs that consume a topic from every nsqd they are told of, until they are killed.
+// Programs on third-party clients that consume a topic from every discovered nsqd, until they are killed.
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -8,7 +8,7 @@ import { interopFolder } from '../folders.ts'
 
 export type Programs = Readonly<Record<string, readonly string[]>>
 
-/** The programs by the name of the client, which is their channel too. They ask for nodes every second. */
+/** The programs by client name, which is also their channel. They poll for nodes every second. */
 export async function consumingPrograms(): Promise<Programs> {
   await installNsqjs()
   // nsq_tail is made with go-nsq.
@@ -23,7 +23,7 @@ export async function consumingPrograms(): Promise<Programs> {
 /**
  * Starts a consumer. Returns the bodies that it has printed so far.
  *
- * @param lookupd `host:port` that it asks for nodes
+ * @param lookupd `host:port` that it polls for nodes
  */
 export function consume(
   t: TestContext,

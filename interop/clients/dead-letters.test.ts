@@ -1,5 +1,5 @@
-// Unmodified clients whose handlers always fail. go-nsq and pynsq finish silently what they get a sixth time, so with
-// max_attempts=5 they never do.
+// Unmodified clients whose handlers always fail. go-nsq and pynsq silently finish a message on its sixth delivery,
+// which max_attempts=5 prevents.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -29,7 +29,7 @@ const clients: readonly FailingClient[] = [
       await buildReference('nsq_to_http'),
       '--post=http://127.0.0.1:9/bills',
       '--n=200',
-      // At once, since the test has no hours.
+      // No delay, to keep the test short.
       '--consumer-opt=default_requeue_delay,0',
       '--consumer-opt=max_backoff_duration,0',
     ],
@@ -48,7 +48,7 @@ const clients: readonly FailingClient[] = [
 ]
 
 for (const client of clients) {
-  test(`all that ${client.name} fails five times is among the dead letters`, async (t) => {
+  test(`every message that ${client.name} fails five times is dead-lettered`, async (t) => {
     const command = await prepareOrSkip(t, () => client.prepare())
     if (command === undefined) return
     const nsqd = await startNsqd({ binary: 'ours' })

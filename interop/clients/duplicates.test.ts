@@ -1,4 +1,4 @@
-// Unmodified clients publish each message three times, as after a lost answer: with dedupe_by it is stored once.
+// Unmodified clients publish each message three times, as after a lost response. With dedupe_by it is stored once.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -17,7 +17,7 @@ const LINES = Array.from({ length: MESSAGES }, (_, id) => `${JSON.stringify({ to
 
 interface Publisher {
   readonly name: string
-  /** Whether it publishes each line as often as asked. Otherwise it is run as often. */
+  /** Whether it repeats each line itself. Otherwise it is run several times. */
   readonly repeats: boolean
   prepare(): Promise<CommandLine>
 }
@@ -45,7 +45,7 @@ const publishers: readonly Publisher[] = [
 
 for (const publisher of publishers) {
   const { name, repeats } = publisher
-  test(`what ${name} publishes ${TIMES} times is stored once`, async (t) => {
+  test(`a message that ${name} publishes ${TIMES} times is stored once`, async (t) => {
     const command = await prepareOrSkip(t, () => publisher.prepare())
     if (command === undefined) return
     const nsqd = await startNsqd({ binary: 'ours' })

@@ -10,7 +10,7 @@ import { prepareOrSkip } from '../skip.ts'
 
 const MESSAGES = 1_000
 
-test('what a program put into its own broker go-nsq gets from nsqd on the same folder', async (t) => {
+test('go-nsq consumes the messages of an embedded broker from an nsqd on the same folder', async (t) => {
   // Built on go-nsq, as all of NSQ's utilities.
   const nsqTail = await prepareOrSkip(t, () => buildReference('nsq_tail'))
   if (nsqTail === undefined) return

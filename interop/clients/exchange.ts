@@ -1,5 +1,5 @@
-// A short exchange of messages by a client with TLS, compression, sampling or AUTH, against our nsqd and the
-// reference: what was negotiated is really spoken, and everything comes back whole.
+// A short exchange of messages with TLS, compression, sampling or AUTH, against our nsqd and the reference. Checks that
+// the negotiated features are really used, and that all messages arrive intact.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, suite, test } from 'node:test'
@@ -15,7 +15,7 @@ const MESSAGES = 1_000
 const LARGE_BYTES = 100_000
 const TIMEOUT_MS = 40_000
 const SAMPLE_RATE = 40
-/** Of 1,000 messages at 40 % fewer or more than this are delivered once in many billions of runs. */
+/** With 1,000 messages sampled at 40 %, a count outside this range occurs once in many billions of runs. */
 const SAMPLED = { least: 300, most: 500 }
 
 interface Report {
@@ -72,7 +72,7 @@ const exchanges: readonly Exchange[] = [
   { name: 'AUTH over TLS', isAuthorized: true, isTls: true },
 ]
 
-/** @param why says of what a client can't do at all, or not with the reference, why it is skipped. */
+/** @param why returns the skip reason for an exchange that the client does not support, at all or with the reference. */
 export function testExchanges(
   client: Client,
   why: (exchange: Exchange, binary: Binary) => string | undefined = () => undefined,

@@ -1,5 +1,5 @@
-// Unmodified clients with many handlers at once, of which some fail, and an nsqd that is killed: with order_by the messages of
-// one key are still handled one after another.
+// With order_by, the messages of a key are handled sequentially, even with unmodified clients that run many handlers at
+// once, failing handlers, and a kill of nsqd.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,7 @@ const MESSAGES: readonly Numbered[] = Array.from({ length: KEYS * MESSAGES_A_KEY
   key: i % KEYS,
   n: 1 + Math.floor(i / KEYS),
 }))
-/** This message fails more often than go-nsq and pynsq, by default, let one fail before they finish it silently. */
+/** This message fails more often than the default limit at which go-nsq and pynsq silently finish it. */
 const STUBBORN: Numbered = { key: 7, n: 3 }
 const STUBBORN_FAILURES = 8
 const KILLS = 2
@@ -40,10 +40,10 @@ const clients: readonly ForwardingClient[] = [
     prepare: async () => [
       await buildReference('nsq_to_http'),
       '--n=200',
-      // At once, since the test has no hours.
+      // No delay, to keep the test short.
       '--consumer-opt=default_requeue_delay,0',
       '--consumer-opt=max_backoff_duration,0',
-      // Else it finishes silently what it gets a sixth time.
+      // Otherwise it silently finishes a message on its sixth delivery.
       '--consumer-opt=max_attempts,0',
     ],
   },
@@ -60,7 +60,7 @@ const clients: readonly ForwardingClient[] = [
   },
 ]
 
-/** Where the messages go. One in ten fails, and one again and again. */
+/** The endpoint that receives the messages. One in ten fails, and one fails repeatedly. */
 async function startHandler(progress: KeyProgress, onHandled: () => void): Promise<Server> {
   const random = new Random(1)
   let failuresLeft = STUBBORN_FAILURES

@@ -1,4 +1,5 @@
-// What every client must do: which messages to publish, how, and how to answer them. The programs in go/, python/ and
+// The plan for every client: which messages to publish, how, and how to respond to them. The programs in go/, python/
+// and
 // nsqjs/ only follow this plan, so that the rules are written once.
 
 import { seededBytes } from '@tsq/testing'
@@ -19,7 +20,7 @@ type Action =
   | 'finish'
   /** REQ with `delayMs`, which may be 0. */
   | 'requeue'
-  /** No answer, so that nsqd times it out; a FIN when all else is done, which nsqd must refuse. */
+  /** No response, so that nsqd times it out. At the end a late FIN, which nsqd must refuse. */
   | 'leave'
   /** TOUCH at `touchAfterMs`, FIN at `finishTouchedAfterMs`, well past the message timeout. */
   | 'touch'

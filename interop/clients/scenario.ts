@@ -1,5 +1,5 @@
-// Takes a client through the plan against an nsqd, then holds the client's report and nsqd's own
-// statistics to the plan and to each other.
+// Runs the plan on a client against an nsqd, then checks the client's report and nsqd's statistics against the plan and
+// each other.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

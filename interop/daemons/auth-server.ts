@@ -1,26 +1,26 @@
-// An auth server that finds its answers in the secret itself, so that it shares no state with the tests.
+// An auth server that reads its responses from the secret itself, so that it shares no state with the tests.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 
-/** The answers to a secret's queries, in order. The last one is repeated. */
-export type Told = readonly { readonly status: number; readonly body: string }[]
+/** The responses to a secret's queries, in order. The last one is repeated. */
+export type AuthResponses = readonly { readonly status: number; readonly body: string }[]
 
 export interface AuthServer extends AsyncDisposable {
-  /** Each nsqd has its own address, as what was asked before counts for it alone. */
+  /** Each nsqd has its own address, so that its queries are counted separately. */
   addressFor(nsqd: string): string
 }
 
-/** Answers what the secret says. */
+/** Responds as the secret specifies. */
 export async function startAuthServer(): Promise<AuthServer> {
   const asked = new Map<string, number>()
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://nowhere')
     const secret = searchParams.get('secret') ?? ''
-    const told = parseSecret(secret)
+    const responses = parseSecret(secret)
     const key = `${pathname} ${secret}`
     const count = asked.get(key) ?? 0
-    if (told.length > 1) asked.set(key, count + 1)
-    const answer = told[Math.min(count, told.length - 1)]
+    if (responses.length > 1) asked.set(key, count + 1)
+    const answer = responses[Math.min(count, responses.length - 1)]
     response.statusCode = answer?.status ?? 403
     response.end(answer?.body)
   })
@@ -36,12 +36,12 @@ export async function startAuthServer(): Promise<AuthServer> {
   }
 }
 
-/** A secret to which the auth server answers so. Secrets of other names are others. */
-export function secretFor(name: string, told: Told): string {
-  return name + JSON.stringify(told)
+/** A secret that encodes these responses. The name makes it unique. */
+export function secretFor(name: string, responses: AuthResponses): string {
+  return name + JSON.stringify(responses)
 }
 
-function parseSecret(secret: string): Told {
+function parseSecret(secret: string): AuthResponses {
   const separator = secret.indexOf('[')
-  return separator < 0 ? [] : (JSON.parse(secret.slice(separator)) as Told)
+  return separator < 0 ? [] : (JSON.parse(secret.slice(separator)) as AuthResponses)
 }

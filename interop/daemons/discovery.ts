@@ -13,7 +13,7 @@ export class ReferenceDaemon implements AsyncDisposable {
     this.#process = process
   }
 
-  /** Starts it; on ports of the system's choosing unless told otherwise. */
+  /** Starts it, on ephemeral ports by default. */
   static async start(
     name: 'nsqlookupd' | 'nsqadmin',
     args: readonly string[] = [],
@@ -54,7 +54,7 @@ export class ReferenceDaemon implements AsyncDisposable {
   }
 }
 
-/** Asks until the answer is as wanted, and returns it. */
+/** Polls until the response matches, and returns it. */
 export async function eventually<T>(
   ask: () => Promise<T>,
   isWanted: (answer: T) => boolean,

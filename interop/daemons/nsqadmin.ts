@@ -5,7 +5,7 @@ export interface AdminAnswer {
   readonly status: number
   readonly headers: Headers
   readonly text: string
-  /** Undefined where the answer is no JSON. */
+  /** Undefined if the response is not JSON. */
   readonly json: unknown
 }
 

@@ -104,7 +104,7 @@ export class RunningNsqd implements AsyncDisposable {
     if (!response.ok) throw new Error(`${pathAndQuery} answered ${response.status}`)
   }
 
-  /** Asks it to end, insists after a while, and removes its data. Rejects if it had to be killed. */
+  /** Sends SIGTERM, then SIGKILL after a timeout, and removes its data. Rejects if it had to be killed. */
   stop(): Promise<void> {
     return (this.#stopping ??= this.#stop())
   }

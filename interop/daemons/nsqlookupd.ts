@@ -2,7 +2,7 @@ import { Agent, request } from 'node:http'
 import { DaemonProcess } from '@tsq/testing'
 import { type Binary, commandOf } from './command.ts'
 
-/** What both are told, so that their answers can be compared. */
+/** The flags that both get, so that their responses can be compared. */
 const BROADCAST_ADDRESS = 'lookupd.test'
 
 export interface HttpAnswer {

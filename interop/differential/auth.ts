@@ -1,19 +1,19 @@
-// AUTH, right and wrong; what the auth server answers stands in the secret.
-import { secretFor, type Told } from '../daemons/auth-server.ts'
+// Valid and invalid AUTH commands. The secret encodes the auth server's responses.
+import { secretFor, type AuthResponses } from '../daemons/auth-server.ts'
 import { type Command, int32, line, sized } from './commands.ts'
 import { MAX_BODY_SIZE } from './limits.ts'
 import type { Random } from '@tsq/testing'
 
 const head = line('AUTH')
 
-/** AUTH as it should be. What it allows may still not suffice for what follows. */
+/** A valid AUTH. Its permissions may still not cover the later steps. */
 export function auth(random: Random, name: string, topics: readonly string[]): Command {
   const answer = { status: 200, body: JSON.stringify(grant(random, name, topics)) }
   return authWith(name, [answer])
 }
 
 /**
- * An AUTH that allows everything for a second. Then the auth server is asked again and answers differently.
+ * An AUTH that allows everything for a second. The next query to the auth server gets a different response.
  *
  * @returns the command, and how long to wait.
  */
@@ -56,7 +56,7 @@ export function badAuth(random: Random, name: string): Command {
     `{"ttl":60,"authorizations":[{"topic":".*","channels":[".*"],"permissions":[""]}]}`,
     `{"ttl":60,"authorizations":[{"topic":1,"channels":[],"permissions":["publish"]}]}`,
     `{"ttl":60,"authorizations":[{"topic":".*","channels":"c","permissions":["publish"]}]}`,
-    // These are odd but right.
+    // These are unusual but valid.
     `{"TTL":60,"Identity":"case","Authorizations":[${all}]}`,
     `{"ttl":60,"identity":null,"identity_url":null,"authorizations":[${all}],"more":[{}]}`,
     `{"ttl":60,"identity":"<\u00e9&\\u2028\\n>","identity_url":"http://x/?a=1&b","authorizations":[${all}]}`,
@@ -85,8 +85,8 @@ export function badAuth(random: Random, name: string): Command {
   ])()
 }
 
-function authWith(name: string, told: Told): Command {
-  return { parts: [head, sized(Buffer.from(secretFor(name, told)))], hasAnswer: true }
+function authWith(name: string, responses: AuthResponses): Command {
+  return { parts: [head, sized(Buffer.from(secretFor(name, responses)))], hasAnswer: true }
 }
 
 /** Expressions match whole names here: ours anchors them. */

@@ -1,18 +1,18 @@
-// The TCP commands of the scripts: what a client may send, right and wrong.
+// The TCP commands of the scripts, valid and invalid.
 import { badName, oddNumber, withoutSeparators } from './names.ts'
 import type { Random } from '@tsq/testing'
 import type { Part, Upgrade } from './script.ts'
 import { MAX_BODY_SIZE, MAX_MSG_SIZE } from './limits.ts'
 
-/** What to send, and whether something must come back however the connection stands. */
+/** The bytes to send, and whether a response is expected in every connection state. */
 export interface Command {
   readonly parts: readonly Part[]
   readonly hasAnswer: boolean
-  /** The body is cut off: the connection must be half-closed to be answered. */
+  /** The body is truncated, so the connection must be half-closed to get a response. */
   readonly isTruncated?: boolean
   /** An IDENTIFY whose granted upgrades the client starts. */
   readonly upgrade?: Upgrade
-  /** Sent past compression. */
+  /** Sent without compression. */
   readonly isRaw?: boolean
 }
 
@@ -117,7 +117,7 @@ export function answer(random: Random, body: string | undefined, mayRequeue: boo
   }
 }
 
-/** PUB, MPUB or DPUB of the bodies, in good order. */
+/** A valid PUB, MPUB or DPUB of the bodies. */
 export function publish(random: Random, topic: string, bodies: readonly Buffer[]): Command {
   const [first] = bodies
   if (bodies.length !== 1 || first === undefined) {
@@ -175,7 +175,7 @@ function cut(...parts: readonly Buffer[]): Command {
   return { parts, hasAnswer: false, isTruncated: true }
 }
 
-/** An MPUB whose declared size is not that of its messages; nsqd goes by count and sizes. */
+/** An MPUB whose declared size differs from that of its messages; nsqd uses the count and the individual sizes. */
 export function lyingBatch(random: Random, topic: string, bodies: readonly Buffer[]): Command {
   const declared = random.pick([1, 4, 8, 8_000])
   return { parts: [line('MPUB', topic), int32(declared), batch(bodies)], hasAnswer: true }

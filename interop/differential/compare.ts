@@ -1,15 +1,15 @@
-// Takes both nsqds through a script in step and compares what they show.
+// Runs a script on both nsqds in lockstep and compares the observations.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Difference, differences, type Pair } from './differences.ts'
 import * as http from './http.ts'
 import type { Play, Player } from './player.ts'
 import { describeStep, MAGIC, type Script, type Step } from './script.ts'
 
-/** How long after a step to look for things that the step does not wait for: a message, the end of a connection. */
+/** How long to wait after a step for asynchronous effects: a message, or a closed connection. */
 const QUIET_MS = 15
 /** The same when a script is played again, in case the machine was too busy before. */
 const PATIENT_QUIET_MS = [150, 600]
-/** While the two differ they are given more time, ever longer: a busy machine may be late. */
+/** While the two differ, they get increasingly more time, in case the machine is busy. */
 const PATIENCE_MS = [20, 40, 80, 160, 320, 640]
 
 /** The first step at which the two nsqds differ. */
@@ -87,7 +87,7 @@ async function takeBoth(step: Step, plays: Plays, quietMs: number): Promise<Comp
   return compared
 }
 
-/** Whether nothing can come of it: nsqd says nothing to a good magic. */
+/** Whether the step can have no visible effect: nsqd does not respond to a valid magic. */
 function isSilent(step: Step): boolean {
   return step.kind === 'open' && step.magic === MAGIC
 }

@@ -28,9 +28,9 @@ export interface Delivery {
 /** How a client performs the upgrades that IDENTIFY grants. */
 export interface UpgradeManner {
   readonly tls: ConnectionOptions
-  /** Sent in the place of a TLS handshake. */
+  /** Sent instead of a TLS handshake. */
   readonly insteadOfTls: Buffer | undefined
-  /** Compressed bytes are written in pieces of so many. */
+  /** The piece size for writing compressed bytes. */
   readonly pieceBytes: number
 }
 
@@ -97,7 +97,7 @@ export class Connection {
     else this.#layer.compress(bytes)
   }
 
-  /** Past compression, if there is any. */
+  /** Bypasses compression, if there is any. */
   sendRaw(bytes: Buffer): void {
     if (this.state === 'open' && this.#socket.writable) this.#socket.write(bytes)
   }
@@ -167,7 +167,7 @@ export class Connection {
     if (held.length > 0) layer.restore(held)
   }
 
-  /** Waits until there are so many frames, and reads no more of them. */
+  /** Waits for the given number of frames, and reads no further. */
   async #readUpTo(count: number): Promise<void> {
     this.#limit = count
     this.#read(Buffer.alloc(0))

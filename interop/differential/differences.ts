@@ -1,4 +1,4 @@
-// Where our nsqd deliberately is not like nsqd 1.3.0. Every entry is also told in docs/differences.md.
+// The deliberate differences from nsqd 1.3.0. Every entry is also documented in docs/differences.md.
 import type { Observation, Seen } from './player.ts'
 
 /** What the two nsqds showed at the same step. */
@@ -211,7 +211,7 @@ function withoutHandshakeReason(text: string): string {
   return text.replace(/^(1 E_IDENTIFY_FAILED IDENTIFY failed) .*$/s, '$1')
 }
 
-/** Of characters that Go's literals escape by number. Answers are shown byte by byte. */
+/** Characters that Go's literals escape numerically. Responses are shown byte by byte. */
 function withoutEscapes(text: string): string {
   return text.replaceAll(/\\u([0-9a-f]{4})|\\U([0-9a-f]{8})/g, (_, short?: string, long?: string) =>
     Buffer.from(String.fromCodePoint(Number.parseInt(short ?? long ?? '', 16))).toString('latin1'),

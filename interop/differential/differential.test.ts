@@ -20,7 +20,7 @@ void test(`${SCRIPTS} generated scripts show no difference that is not on the li
   assert.deepEqual(mismatches.map(describeMismatch), [])
 })
 
-void test('every deliberate difference is told to users', async () => {
+void test('every deliberate difference is documented', async () => {
   const page = await readFile(join(repositoryFolder, 'docs', 'differences.md'), 'utf8')
   const told = page.toLowerCase().replaceAll(/\s+/g, ' ')
   const missing = differences.filter(({ name }) => !told.includes(`**${name}.**`.toLowerCase()))

@@ -1,7 +1,7 @@
 // Makes scripts. A new feature comes in as a file of steps like the others and a line in `nextSteps`.
 //
-// What the reference leaves to chance stays out: two ready consumers of one channel, a sample rate with messages, a
-// requeued message with others waiting. So does what it does only after seconds: timeouts and deferred messages.
+// Scripts avoid what is nondeterministic in the reference: two ready consumers of one channel, a sample rate with
+// messages, a requeued message with others waiting. They also avoid what takes seconds: timeouts and deferred messages.
 import {
   answer,
   badPublish,
@@ -25,7 +25,7 @@ import { badUpgrade, garbage, upgrade } from './upgrades.ts'
 const MAX_CONNECTIONS = 4
 const MAX_BATCH = 6
 
-/** What the nsqds demand: nothing, that clients authorize themselves, that they speak TLS. */
+/** What the nsqds require: nothing, AUTH, or TLS. */
 export type Demand = 'open' | 'auth' | 'tls'
 
 /** The script with the given number; always the same one for the same seed. */
@@ -36,7 +36,7 @@ export function generate(seed: number, number: number, demand: Demand): Script {
 interface Line {
   readonly on: number
   readonly clientId: string
-  /** What it publishes to: always the same, because nsqd tells of only one. */
+  /** The topic it publishes to: always the same, because nsqd reports only one. */
   readonly topic: string
   isSubscribed: boolean
   mayReady: boolean
@@ -113,7 +113,7 @@ class Generator {
     return opened
   }
 
-  /** Somebody who does not speak the protocol. */
+  /** A peer that does not speak the protocol. */
   #strangerOpens(): void {
     const random = this.#random
     const magic = random.pick([
@@ -226,7 +226,7 @@ class Generator {
     this.#subscribe(on)
   }
 
-  /** What is sampled is left to chance, so that nothing is delivered. */
+  /** Sampling is random, so nothing may be delivered. */
   #sampled(on: Line): void {
     const random = this.#random
     this.#send(on, identifySampled(random, on.clientId))
@@ -256,7 +256,7 @@ class Generator {
     this.#sendFatal(on, badPublish(this.#random, on.topic))
   }
 
-  /** The reference makes the topic even where it refuses the message. Ours does not, so it is there before. */
+  /** The reference creates the topic even if it refuses the message. Ours does not, so it is created first. */
   #make(topic: string): void {
     const via = this.#demand === 'tls' ? 'https' : 'http'
     this.#steps.push({ ...http.http('POST', `/topic/create?${http.topicQuery(topic)}`), via })
@@ -297,7 +297,7 @@ class Generator {
     this.#call(http.badPublish(this.#random, topic))
   }
 
-  /** Takes HTTPS where that is demanded, and now and then where it isn't. */
+  /** Uses HTTPS where it is required, and sometimes where it is not. */
   #call(step: HttpStep): void {
     const random = this.#random
     const isDemanded = this.#demand === 'tls'

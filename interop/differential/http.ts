@@ -1,4 +1,4 @@
-// HTTP calls of the scripts, right and wrong.
+// The HTTP calls of the scripts, valid and invalid.
 import { batch, int32, sized } from './commands.ts'
 import { MAX_BODY_SIZE, MAX_MSG_SIZE } from './limits.ts'
 import { badName } from './names.ts'
@@ -74,7 +74,7 @@ export function publish(random: Random, topic: string, bodies: readonly Buffer[]
   return http('POST', `/mpub?${topicQuery(topic)}${flag}`, body, isChunked)
 }
 
-/** A publish that is refused, or is nearly. The topic is there already. */
+/** A publish that is invalid or borderline. The topic already exists. */
 export function badPublish(random: Random, topic: string): HttpStep {
   const isChunked = random.chance(0.3)
   const body = Buffer.from('body')
@@ -128,7 +128,7 @@ export function badPublish(random: Random, topic: string): HttpStep {
   ])()
 }
 
-/** Paths and methods that lead elsewhere than to a handler. */
+/** Paths and methods without a handler. */
 export function stray(random: Random): HttpStep {
   const method = random.pick(['GET', 'POST', 'PUT', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH'])
   const path = random.pick([
@@ -162,7 +162,7 @@ export function stray(random: Random): HttpStep {
   return http(method, path)
 }
 
-/** What nsqd says of itself and of one topic, with every parameter. */
+/** nsqd's information about itself and one topic, with every parameter. */
 export function status(random: Random, topic: string, channel: string): HttpStep {
   const c = encodeURIComponent(channel)
   const flags = ['', '=', '=true', '=false', '=0', '=1', '=maybe', '=TRUE']

@@ -1,4 +1,4 @@
-// IDENTIFY, right and wrong. What nsqd would upgrade to (TLS, deflate, snappy) is asked for in upgrades.ts.
+// Valid and invalid IDENTIFY commands. Upgrades (TLS, deflate, snappy) are in upgrades.ts.
 import { type Command, int32, line, sized } from './commands.ts'
 import { MAX_BODY_SIZE } from './limits.ts'
 import type { Random } from '@tsq/testing'
@@ -19,13 +19,13 @@ const fields: readonly Field[] = [
   {
     name: 'heartbeat_interval',
     good: ['0', '60000', '30000', 'null', '-0'],
-    // The shortest is good, but the connection does not live long with it.
+    // The shortest is valid, but the connection soon times out with it.
     bad: ['1000', '999', '60001', '-2', '1', ...integers, ...huge],
   },
   {
     name: 'output_buffer_timeout',
     good: ['0', '5', '25', 'null'],
-    // The first two are good, but the reference then sits on messages.
+    // The first two are valid, but the reference then holds messages back.
     bad: ['-1', '30000', '4', '30001', '-2', ...integers, ...huge],
   },
   {
@@ -51,7 +51,7 @@ const fields: readonly Field[] = [
   { name: 'deflate', good: ['false', 'null'], bad: ['0', '"x"'] },
   { name: 'snappy', good: ['false', 'null'], bad: ['0', '[]'] },
   { name: 'deflate_level', good: ['0', '-5', '3', '99', 'null'], bad: integers },
-  // The release knows no topology, so what is wrong with these does not matter to it.
+  // The 1.3.0 release has no topology, so it ignores invalid values here.
   { name: 'topology_region', good: ['"eu"', 'null'], bad: ['""'] },
   { name: 'topology_zone', good: ['"eu-1"', 'null'], bad: ['""'] },
   // Only `true` asks for messages with headers, which the reference does not have.
@@ -63,13 +63,13 @@ const fields: readonly Field[] = [
   },
 ]
 
-/** A good IDENTIFY, always with feature negotiation's answer or without it at random. */
+/** A valid IDENTIFY, randomly with or without feature negotiation. */
 export function identify(random: Random, clientId: string, isAgain = false): Command {
   const members = [`"client_id":${JSON.stringify(clientId)}`]
   for (const field of fields) {
     if (field.name === 'client_id' || !random.chance(0.3)) continue
     const member = `"${spell(random, field.name)}":${random.pick(field.good)}`
-    // With a buffer that was turned off and on again the reference keeps the last messages for itself.
+    // After its buffer was turned off and on again, the reference holds back the last messages.
     if (!isAgain || !field.name.startsWith('output_buffer')) members.push(member)
   }
   return whole(Buffer.from(object(random, members)))

@@ -1,4 +1,4 @@
-// The client's side of compression: what is sent goes in, what came comes out.
+// The client's side of compression.
 import {
   constants,
   createDeflateRaw,
@@ -17,10 +17,10 @@ export interface Layer {
 }
 
 export interface LayerEvents {
-  /** What became of bytes to send. */
+  /** The encoded bytes to send. */
   onCompressed(bytes: Buffer): void
   onRestored(bytes: Buffer): void
-  /** What came is no such stream. */
+  /** The received bytes are not a valid stream. */
   onBroken(): void
 }
 

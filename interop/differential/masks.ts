@@ -1,10 +1,10 @@
-// Takes out of an HTTP body what differs from nsqd to nsqd and from run to run, and nothing else.
+// Masks exactly those parts of an HTTP body that vary between nsqds and runs.
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
-/** Figures whose value says nothing. */
+/** Fields whose values are not comparable. */
 const MASKED_KEYS = new Set(['start_time', 'http_port', 'tcp_port'])
-/** Options that are each nsqd's own. */
+/** Options that are specific to each nsqd. */
 const OWN_OPTIONS = new Set(['/config/auth_http_addresses'])
 
 /** @param ports of the script's connections, each with the connection's number. */

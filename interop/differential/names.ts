@@ -4,7 +4,7 @@ import type { Random } from '@tsq/testing'
 const LONGEST = 64
 const SUFFIX = '#ephemeral'
 
-/** A name that no nsqd takes, as the bytes to send. Without space and line feed, which would end it. */
+/** An invalid name, as the bytes to send. Without space or line feed, which would end it. */
 export function badName(random: Random): Buffer {
   return random.pick([
     () => Buffer.alloc(0),
@@ -27,7 +27,7 @@ export function badName(random: Random): Buffer {
   ])()
 }
 
-/** What may be written for a number where digits are due. */
+/** Unusual values for a numeric parameter. */
 export function oddNumber(random: Random): string {
   return random.pick([
     '',

@@ -1,11 +1,11 @@
-// Scripts that have both nsqds to themselves: they look at everything, and change what holds for everybody.
+// Scripts that need both nsqds exclusively, because they read or change global state.
 import { status as anyStatus } from './http.ts'
 import * as http from './http.ts'
 import { badName } from './names.ts'
 import { Random } from '@tsq/testing'
 import type { HttpStep, Script, Step } from './script.ts'
 
-/** Every option by its key in the configuration file, and some that are none. */
+/** Every option by its key in the configuration file, and some unknown keys. */
 export const OPTION_KEYS = [
   'log_level',
   'log_prefix',
@@ -57,7 +57,7 @@ export const OPTION_KEYS = [
   'nothing',
 ]
 
-/** Ports on which nobody listens. */
+/** Ports without a listener. */
 const lists = [
   '[]',
   'null',
@@ -154,7 +154,7 @@ function everything(random: Random, channel: string): HttpStep {
   return http.http('GET', `/stats?${parameters.filter((text) => text !== '').join('&')}`)
 }
 
-/** What can be compared of the Go runtime's pages: that they are there or not, and how they are called. */
+/** The comparable part of the Go runtime's pages: their presence and names. */
 export function debug(random: Random): HttpStep {
   const rates = ['x', '', '1.5', '99999999999999999999', '0x10', '1_0', '%201', '+1x', '%22']
   const [method, target] = random.pick([

@@ -1,4 +1,4 @@
-// Plays a script against one nsqd, step by step, and tells what is seen, with everything masked that must differ.
+// Plays a script against one nsqd, step by step, and returns the observations with all variable parts masked.
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { Agent as SecureAgent, request as requestSecurely } from 'node:https'
 import { connect } from 'node:net'
@@ -17,7 +17,7 @@ const HEARTBEAT = '_heartbeat_'
 
 /** What one step made visible. */
 export interface Observation {
-  /** Per connection that changed: answers in order, messages (`attempts body`) sorted, and how it stands. */
+  /** Per changed connection: its responses in order, its messages (`attempts body`) sorted, and its state. */
   readonly connections: Readonly<Record<number, Seen>>
   readonly http: HttpSeen | undefined
 }
@@ -36,7 +36,7 @@ export interface HttpSeen {
 
 const COMPARED_HEADERS = ['content-type', 'x-nsq-content-type', 'allow', 'location']
 
-/** What a client of TLS shows, in PEM. */
+/** A TLS client's certificate, in PEM. */
 export interface ClientKeys {
   readonly cert: Buffer
   readonly key: Buffer
@@ -113,7 +113,7 @@ async function readAnswer(response: IncomingMessage): Promise<HttpSeen> {
   return { status: response.statusCode ?? 0, headers, body }
 }
 
-/** What comes back for bytes that need not be HTTP: the statuses of the answers, one after the other. */
+/** The statuses of the responses to raw bytes that need not be valid HTTP. */
 function sendBytes(address: string, bytes: Buffer): Promise<HttpSeen> {
   const [host = '', port] = address.split(':')
   const socket = connect({ host, port: Number(port), allowHalfOpen: true })
@@ -131,13 +131,13 @@ function sendBytes(address: string, bytes: Buffer): Promise<HttpSeen> {
   })
 }
 
-/** What has come on a connection since the step began. */
+/** What a connection has received since the step began. */
 interface Arrived {
   readonly answers: string[]
   readonly messages: string[]
 }
 
-/** One script under way on one nsqd. */
+/** One script in progress on one nsqd. */
 export class Play {
   readonly #address: string
   readonly #keys: Keys
@@ -163,7 +163,7 @@ export class Play {
     this.#http = http
   }
 
-  /** Takes a step, and waits for its answer if it has one. */
+  /** Performs a step, and waits for its response if it has one. */
   async take(step: Step): Promise<void> {
     this.#arrived.clear()
     this.#httpSeen = undefined

@@ -9,13 +9,13 @@ export interface Upgrade {
   /** The one cipher it offers. */
   readonly cipher: string
   readonly certificate: ClientCertificate
-  /** Sent in the place of a TLS handshake. */
+  /** Sent instead of a TLS handshake. */
   readonly insteadOfTls: Buffer | undefined
-  /** Compressed bytes are written in pieces of so many. */
+  /** The piece size for writing compressed bytes. */
   readonly pieceBytes: number
 }
 
-/** What it shows when it is asked: nothing, one signed by nsqd's authority, one by its own. */
+/** Its client certificate: none, one signed by nsqd's authority, or a self-signed one. */
 export type ClientCertificate = 'none' | 'good' | 'stranger'
 
 /** How a call goes: by HTTP, by HTTPS, or by HTTP to the port of HTTPS. */
@@ -30,9 +30,9 @@ export type Step =
       readonly parts: readonly Part[]
       /** Something should come back: a frame, or the end of the connection. */
       readonly hasAnswer: boolean
-      /** It is an IDENTIFY whose answer is acted upon. */
+      /** It is an IDENTIFY whose granted upgrades the client performs. */
       readonly upgrade?: Upgrade
-      /** Sent as it is, past compression. */
+      /** Sent raw, without compression. */
       readonly isRaw?: boolean
     }
   /** Half-closes: what is sent still arrives, nothing more follows. */

@@ -3,7 +3,7 @@ import { type Command, line, sized } from './commands.ts'
 import type { Random } from '@tsq/testing'
 import type { Upgrade } from './script.ts'
 
-/** Both nsqds are left one cipher to choose, so that `/stats` tells the same of both. */
+/** Both nsqds get a single cipher to choose from, so that their `/stats` agree. */
 const ciphers = {
   'TLSv1.2': [
     'ECDHE-RSA-AES128-GCM-SHA256',
@@ -14,7 +14,7 @@ const ciphers = {
   'TLSv1.3': ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'],
 } as const
 
-/** Long enough for both to see that it is none. */
+/** Long enough for both to reject it. */
 const handshakeless = [
   'NOP\nNOP\n',
   'GET / HTTP/1.0\r\n\r\n',
@@ -40,7 +40,7 @@ export function upgrade(random: Random, clientId: string, isTlsRequired: boolean
     )
   }
   if (random.chance(0.3)) {
-    // Not -1: with compression the reference then sits on messages.
+    // Not -1: with compression the reference then holds messages back.
     members.push(`"output_buffer_size":${random.pick(['0', '64', '65536'])}`)
   }
   if (random.chance(0.2)) members.push('"user_agent":"upgrading/1.0"')
@@ -49,7 +49,7 @@ export function upgrade(random: Random, clientId: string, isTlsRequired: boolean
   return { parts: [line('IDENTIFY'), sized(body)], hasAnswer: true, upgrade: manner(random) }
 }
 
-/** One that ends with the TLS handshake, or what is sent in its place. */
+/** A step that ends with the TLS handshake, or with garbage instead of it. */
 export function badUpgrade(random: Random, clientId: string, mayLackCertificate: boolean): Command {
   const bad = random.chance(0.5) && mayLackCertificate
   return {
@@ -71,11 +71,11 @@ function manner(random: Random): Upgrade {
   }
 }
 
-/** What is no compressed stream. */
+/** Bytes that are not a valid compressed stream. */
 export function garbage(random: Random): Command {
   const bytes = random.pick([
-    // Not a chunk that is to be passed over: the reference limits those.
-    // Nor a block that deflate knows: what comes of one before it breaks depends on the library.
+    // Not a skippable chunk: the reference limits those.
+    // Not a valid deflate block type either: the output before the error depends on the library.
     () => notDeflate(random.bytes(random.between(1, 40)).map((byte) => byte & 0x7f)),
     () => Buffer.from('NOP\nNOP\n'),
     () => Buffer.from('\xff\x06\0\0sNaPpY\x01\x04\0\0abcd', 'latin1'),
@@ -87,7 +87,7 @@ export function garbage(random: Random): Command {
   return { parts: [bytes], hasAnswer: false, isRaw: true, isTruncated: true }
 }
 
-/** The first bits name a kind of block that there is not. */
+/** The first bits specify a reserved block type. */
 function notDeflate(bytes: Uint8Array): Buffer {
   const changed = Buffer.from(bytes)
   changed[0]! |= 0b110

@@ -1,4 +1,4 @@
-// The worlds that scripts are played in: a pair of nsqds with the same flags each, and the scripts that suit them.
+// The configurations that scripts run in. Each is a pair of nsqds with the same flags, and the scripts that suit them.
 import { readFile } from 'node:fs/promises'
 import { makeCertificates } from '@tsq/testing'
 import { startAuthServer } from '../daemons/auth-server.ts'
@@ -16,7 +16,7 @@ export type WorldName = 'open' | 'auth' | 'tls' | 'alone'
 
 interface WorldPlan {
   readonly flags: readonly string[]
-  /** Scripts under way at once: most of a script's time is waiting whether something more comes. */
+  /** Concurrent scripts. A script spends most of its time waiting for further output. */
   readonly atOnce: number
 }
 
@@ -27,16 +27,16 @@ const plans: Readonly<Record<WorldName, WorldPlan>> = {
   },
   /** An auth server is asked, and deflate is off. */
   auth: { flags: ['--deflate=false'], atOnce: 16 },
-  /** Nothing goes without TLS and a client's certificate; snappy is off. */
+  /** TLS and a client certificate are required; snappy is off. */
   tls: {
     flags: ['--snappy=false', '--max-deflate-level=3', '--tls-client-auth-policy=require-verify'],
     atOnce: 16,
   },
-  /** Scripts that change what holds for everybody. */
+  /** Scripts that change global state. */
   alone: { flags: ['--e2e-processing-latency-percentile=0.99'], atOnce: 1 },
 }
 
-/** Of so many scripts in a row, how many are of which kind. */
+/** The mix of script kinds in each cycle. */
 const SHARES = { open: 10, broken: 4, auth: 3, tls: 2, alone: 1 } as const
 
 type Kind = keyof typeof SHARES

@@ -1,4 +1,4 @@
-// What other people's tools say of our files for containers and for systemd.
+// Checks our container and systemd files with third-party linters.
 
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'

@@ -1,5 +1,5 @@
-// Our client under the versions of Node it promises: npm installs it without a word of warning, and it loads. By command
-// the tests of every package run under them too: node interop/dist/install/node-versions.js [major…]
+// Checks that the client installs without warnings and loads on every supported Node version. To run the tests of every
+// package on them too: node interop/dist/install/node-versions.js [major…]
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 5 * 60_000
 const TESTS_TIMEOUT_MS = 20 * 60_000
 const MAX_REPORT_BYTES = 64 * 1024 * 1024
 
-/** Major versions, beside the one that runs this. */
+/** Major versions other than the current one. */
 export const NODE_VERSIONS = ['20', '22', '24', '26']
 
 /** What a user's first lines do; both kinds of import. */
@@ -66,14 +66,14 @@ export async function packClient(into: string): Promise<string[]> {
 /**
  * Installs the client in a new folder with this Node and loads it.
  *
- * @returns everything that was said on standard error; nothing, as it should be.
+ * @returns the standard error output, which should be empty.
  */
 export async function installAndLoad(node: string): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'tsq-interop-install-'))
   try {
     const packed = await packClient(folder)
     await writeFile(join(folder, 'package.json'), '{"private":true}')
-    // Nobody's settings, and nothing from the registry: there is nothing to fetch.
+    // Ignore the user's npm settings and the registry: there is nothing to fetch.
     const settings = Object.entries(process.env).filter(([name]) => !/^npm_config_/i.test(name))
     const path = `${dirname(node)}:${process.env['PATH']}`
     const env = { ...Object.fromEntries(settings), PATH: path }

@@ -1,5 +1,5 @@
-// How soon members see each other, and a death, in clusters of ours and of HashiCorp's memberlist in turn. Each member is a
-// process of its own: node interop/dist/memberlist/beside.js [rounds] [members]
+// Compares how soon members detect a join and a death, in our memberlist and HashiCorp's. Each member is a separate
+// process: node interop/dist/memberlist/beside.js [rounds] [members]
 
 import { seededRandom } from '@tsq/testing'
 import { MemberProcess, type MemberKind } from './member-process.ts'
@@ -30,7 +30,7 @@ async function playRound(kind: MemberKind): Promise<Round> {
       ),
     )
     const joinedMs = performance.now() - startedAtMs
-    // What is new is passed on for a while, and nobody dies on time.
+    // Let the broadcasts settle, and vary the time of the kill.
     await new Promise((resolve) => setTimeout(resolve, 2_000 + 1_000 * random()))
     const victim = members.pop()!
     const killedAtMs = performance.now()

@@ -24,10 +24,10 @@ async function commandOf(kind: MemberKind): Promise<readonly string[]> {
   return [process.execPath, join(import.meta.dirname, 'our-member.js')]
 }
 
-/** A process with one member that is told what to do; see `go/main.go`. */
+/** A process with one member, controlled by commands; see `go/main.go`. */
 export class MemberProcess {
   readonly name: string
-  /** What it told so far: a word and its details. */
+  /** The events that it has reported: a word and its details. */
   readonly told: (readonly string[])[] = []
   readonly #child: ChildProcess
 
@@ -56,7 +56,7 @@ export class MemberProcess {
     this.#child.stdin!.write(`${command}\n`)
   }
 
-  /** Waits until it tells this, or has told it. */
+  /** Waits until it has reported this event. */
   async tells(...told: readonly string[]): Promise<void> {
     const has = (): boolean => this.told.some((line) => told.every((word, i) => line[i] === word))
     await until(`${this.name} tells ${told.join(' ')}`, has, { timeoutMs: 30_000 })

@@ -1,4 +1,4 @@
-// Our member beside HashiCorp's own, in one cluster.
+// Our member and HashiCorp's in one cluster.
 
 import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
@@ -181,7 +181,7 @@ for (const version of ['0.6.0', '0.1.5'] as const) {
         t.after(() => b.signal('SIGCONT'))
         await hears(heard.events, `dead ${b.name}`)
         await a.tells('leave', b.name)
-        // A relay that says no keeps the one who asked from blaming itself.
+        // A nack from the relay keeps the prober from lowering its own health score.
         assert.ok(list.healthScore <= 1, `${list.healthScore}`)
         b.signal('SIGCONT')
         heard.events.length = 0
@@ -230,7 +230,7 @@ void test(
     })
     const until3s = performance.now() + 3_000
     while (performance.now() < until3s);
-    // Whoever is still suspected after this is declared dead.
+    // A member that is still suspected after this is declared dead.
     await sleep(8_000)
     others[0]!.signal('SIGSTOP')
     await sleep(3_000)

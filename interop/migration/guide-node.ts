@@ -25,7 +25,7 @@ export class GuideNode {
   #command: readonly string[] = []
   #process: ChildProcess | undefined
 
-  /** One that runs NSQ's nsqd; it is gone when the test is over. */
+  /** A node that runs NSQ's nsqd. It is removed when the test ends. */
   static async start(t: TestContext, lookupd: ReferenceDaemon): Promise<GuideNode> {
     const folder = new TempFolder('guide-node')
     const [nsqd, withPorts] = [await buildReference('nsqd'), await takePorts()]
@@ -67,7 +67,7 @@ export class GuideNode {
     const shell = spawn('sh', ['-ec', this.#translate(commands)], {
       env: { ...process.env, PATH: path },
       stdio: ['ignore', 'pipe', 'pipe'],
-      // A group of its own, to end what it leaves in the background.
+      // Its own process group, so that its background processes can be stopped.
       detached: true,
     })
     const exited = once(shell, 'exit')
@@ -123,6 +123,6 @@ function endGroup({ pid }: ChildProcess): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
   } catch {
-    // Nothing of it is left.
+    // The group has already exited.
   }
 }

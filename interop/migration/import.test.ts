@@ -1,5 +1,5 @@
-// Data paths written by nsqd 1.3.0 under load, stopped cleanly or killed, and then started by ours. What must arrive is
-// told by nsqd 1.3.0 itself, started on a copy.
+// Data paths written by nsqd 1.3.0 under load, stopped cleanly or killed, and then opened by ours. The expected
+// messages come from nsqd 1.3.0 itself, started on a copy.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -40,7 +40,7 @@ async function post(nsqd: DaemonProcess, pathAndQuery: string): Promise<void> {
   assert.equal((await nsqd.post(pathAndQuery)).status, 200, pathAndQuery)
 }
 
-/** Bodies of all sizes; the number in front tells them apart, the rest follows from it. */
+/** Bodies of all sizes. The leading number identifies each, and determines the rest. */
 function bodyOf(number: number): Buffer {
   const size = number % 997 === 0 ? 60_000 : 20 + ((number * 37) % 300)
   const body = Buffer.alloc(size, 97 + (number % 26))
@@ -123,7 +123,7 @@ function shapeOf({ topics }: Stats): string[] {
   ])
 }
 
-/** Everything a channel gives until it is empty, by number: how many attempts were told. */
+/** Drains a channel. Returns the attempts of each message, by number. */
 async function drain(
   nsqd: DaemonProcess,
   topic: string,
@@ -233,7 +233,7 @@ async function comeOver(t: TestContext, reference: string, signal: 'SIGTERM' | '
 }
 
 describe('a data path of nsqd 1.3.0', () => {
-  it('stopped in order is taken over to the message, states and attempts', async (t) => {
+  it('after a graceful shutdown is imported with every message, state and attempt count', async (t) => {
     const reference = await prepareOrSkip(t, () => buildReference('nsqd'))
     if (reference === undefined) return
     const { shape, wantedShape, got, wanted, log } = await comeOver(t, reference, 'SIGTERM')
@@ -246,7 +246,7 @@ describe('a data path of nsqd 1.3.0', () => {
     assert.ok(wanted.get('orders/audit')!.size === BATCH * BATCHES + BATCHES / 4 + 2)
   })
 
-  it('that was killed is taken over with all that nsqd itself can read', async (t) => {
+  it('after a kill is imported with everything that nsqd itself can read', async (t) => {
     const reference = await prepareOrSkip(t, () => buildReference('nsqd'))
     if (reference === undefined) return
     const { shape, wantedShape, got, wanted } = await comeOver(t, reference, 'SIGKILL')

@@ -78,7 +78,7 @@ function readGuide(): ReadonlyMap<string, string> {
 
 /** Publishes each message to both topics, at the next node that takes it. */
 class Publisher {
-  /** What was answered with `OK`. */
+  /** The acknowledged messages. */
   readonly published: string[] = []
   readonly #nodes: readonly GuideNode[]
   #turn = 0

@@ -1,5 +1,4 @@
-// Our nsqadmin and NSQ's, asked the same over the same cluster, must answer the same, apart from defects of NSQ's that
-// ours does not have.
+// Our nsqadmin and NSQ's must give the same responses for the same cluster, apart from NSQ's defects.
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { suite, test, type TestContext } from 'node:test'
@@ -177,8 +176,8 @@ const REFUSED: readonly (readonly [string, string, unknown?])[] = [
   ['GET', '/render'],
 ]
 
-void suite('our nsqadmin beside nsqadmin 1.3.0', { timeout: 180_000 }, () => {
-  void test('reads are answered alike, with two nsqlookupd that know different things', async (t) => {
+void suite('our nsqadmin compared with nsqadmin 1.3.0', { timeout: 180_000 }, () => {
+  void test('reads give the same responses, with two nsqlookupd that list different nodes', async (t) => {
     const cluster = await prepareOrSkip(t, () => startCluster(t, 'reference'))
     if (cluster === undefined) return
     await fill(cluster)
@@ -211,7 +210,7 @@ void suite('our nsqadmin beside nsqadmin 1.3.0', { timeout: 180_000 }, () => {
     }
   })
 
-  void test('what is refused is refused alike', async (t) => {
+  void test('both refuse the same calls', async (t) => {
     const cluster = await prepareOrSkip(t, () => startCluster(t, 'reference'))
     if (cluster === undefined) return
     const [ours, reference] = await startPair(t, lookupFlags(cluster))
@@ -229,7 +228,7 @@ void suite('our nsqadmin beside nsqadmin 1.3.0', { timeout: 180_000 }, () => {
     }
   })
 
-  void test('an nsqlookupd or nsqd that is away is a warning, all of them are 502', async (t) => {
+  void test('one unreachable nsqlookupd or nsqd gives a warning, and all of them give 502', async (t) => {
     const cluster = await prepareOrSkip(t, () => startCluster(t, 'reference'))
     if (cluster === undefined) return
     await fill(cluster)
@@ -255,7 +254,7 @@ void suite('our nsqadmin beside nsqadmin 1.3.0', { timeout: 180_000 }, () => {
     }
   })
 
-  void test('writes do the same to a cluster, called as its own page calls them', async (t) => {
+  void test('writes in the format of its own page have the same effect', async (t) => {
     const outcomes = []
     for (const binary of ['ours', 'reference'] as const) {
       const cluster = await prepareOrSkip(t, () => startCluster(t, 'reference'))
@@ -267,7 +266,7 @@ void suite('our nsqadmin beside nsqadmin 1.3.0', { timeout: 180_000 }, () => {
     assert.deepEqual(outcomes[0], outcomes[1])
   })
 
-  void test('ours works on nsqd 1.3.0 and on ours; what 1.3.0 lacks is told', async (t) => {
+  void test('ours works on nsqd 1.3.0 and on ours, and reports the features that 1.3.0 lacks', async (t) => {
     for (const binary of ['ours', 'reference'] as const) {
       const cluster = await prepareOrSkip(t, () => startCluster(t, binary))
       if (cluster === undefined) return

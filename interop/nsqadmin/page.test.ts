@@ -61,7 +61,7 @@ async function withCluster(
 }
 
 describe('nsqadmin in a browser', () => {
-  it('shows and steers daemons of NSQ 1.3.0, without what they lack', async (t) => {
+  it('shows and controls daemons of NSQ 1.3.0, and hides the features they lack', async (t) => {
     await withCluster(t, async (page, { admin, node }) => {
       await page.goto(`http://${admin}/topics`)
       await page.getByRole('link', { name: 'orders' }).click()
@@ -94,7 +94,7 @@ describe('nsqadmin in a browser', () => {
     })
   })
 
-  it('answers the page of nsqadmin 1.3.0', async (t) => {
+  it('serves the API for the page of nsqadmin 1.3.0', async (t) => {
     const program = await prepareOrSkip(t, () => buildReference('nsqadmin'))
     if (program === undefined) return
     await withCluster(t, async (page, { admin, lookupd, node }) => {
@@ -116,7 +116,7 @@ describe('nsqadmin in a browser', () => {
       await page.getByRole('link', { name: 'billing', exact: true }).click()
       await page.getByText('No clients connected to this channel').waitFor()
       await page.getByRole('button', { name: 'Pause Channel', exact: true }).click()
-      // Its dialog is hidden from readers, so it has no role.
+      // Its dialog is hidden from screen readers, so it has no role.
       await page.locator('.bootbox-accept').click()
       await page.getByRole('button', { name: 'UnPause Channel' }).waitFor()
       await open('/nodes')

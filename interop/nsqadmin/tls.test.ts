@@ -16,7 +16,7 @@ interface Topics {
 
 void suite('nsqadmin and TLS', { timeout: 120_000 }, () => {
   for (const binary of ['ours', 'reference'] as const) {
-    void test(`${nsqdBinaries[binary]} that requires it is asked by HTTPS`, async (t) => {
+    void test(`${nsqdBinaries[binary]} that requires TLS is queried over HTTPS`, async (t) => {
       const pem = await prepareOrSkip(t, makeCertificate)
       if (pem === undefined) return
       t.after(() => pem.remove())
@@ -58,7 +58,7 @@ void suite('nsqadmin and TLS', { timeout: 120_000 }, () => {
     })
   }
 
-  void test('its own listener speaks HTTPS, and tells plain HTTP so', async (t) => {
+  void test('its own listener serves HTTPS, and rejects plain HTTP with an explanation', async (t) => {
     const pem = await prepareOrSkip(t, makeCertificate)
     if (pem === undefined) return
     t.after(() => pem.remove())

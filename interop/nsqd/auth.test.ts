@@ -42,7 +42,7 @@ const answers: Readonly<Record<string, object | string>> = {
   garbage: '{',
 }
 
-/** Answers by secret, and keeps what it was asked. */
+/** Responds by secret, and records the requests. */
 async function startAuthServer(t: TestContext): Promise<{ address: string; asked: string[] }> {
   const asked: string[] = []
   const server = createServer((request, response) => {
@@ -181,7 +181,7 @@ async function runTool(
 
 for (const binary of ['ours', 'reference'] as const) {
   void suite(`AUTH with ${nsqdBinaries[binary]}`, () => {
-    void test('scripts are answered as expected', async (t) => {
+    void test('scripts get the expected responses', async (t) => {
       const started = await start(t, binary)
       if (started === undefined) return
       for (const [what, commands, frames] of scripts) {

@@ -1,4 +1,4 @@
-// Three nsqds that gossip, without any nsqlookupd: clients and programs of others are given an nsqd in its place.
+// Three nsqds that gossip, without nsqlookupd. Third-party clients and programs use an nsqd as their lookup address.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -27,7 +27,7 @@ async function startNodes(t: TestContext): Promise<Nodes.GossipingNodes> {
   return cluster
 }
 
-test('go-nsq, pynsq and nsqjs go on while an nsqd is killed, find it again, and miss nothing', async (t) => {
+test('go-nsq, pynsq and nsqjs survive a kill of an nsqd, rediscover it, and lose nothing', async (t) => {
   const programs = await prepareOrSkip(t, consumingPrograms)
   if (programs === undefined) return
   const cluster = await startNodes(t)

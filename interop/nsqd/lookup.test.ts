@@ -1,4 +1,4 @@
-// NSQ's own nsqlookupd, and what stands on it, with an nsqd.
+// NSQ's own nsqlookupd, and the programs that use it, with an nsqd.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -93,7 +93,7 @@ function isListed(known: { nodes: Node[] } | undefined): boolean {
 
 for (const binary of ['ours', 'reference'] as const) {
   void suite(`nsqlookupd 1.3.0 with ${nsqdBinaries[binary]}`, () => {
-    void test('knows the node, its topics and channels, as they come and go', async (t) => {
+    void test('tracks the node, its topics and channels as they are created and deleted', async (t) => {
       const both = await startBoth(t, binary)
       if (both === undefined) return
       const { lookupd, nsqd } = both
@@ -117,7 +117,7 @@ for (const binary of ['ours', 'reference'] as const) {
       )
     })
 
-    void test('hides a tombstoned node until the topic is made anew', async (t) => {
+    void test('hides a tombstoned node until the topic is recreated', async (t) => {
       const both = await startBoth(t, binary)
       if (both === undefined) return
       const { lookupd, nsqd } = both
@@ -135,7 +135,7 @@ for (const binary of ['ours', 'reference'] as const) {
       await eventually(() => lookUp(lookupd, 'orders'), isListed, 'the node is listed again')
     })
 
-    void test('is told everything again after a restart', async (t) => {
+    void test('gets all registrations again after a restart', async (t) => {
       const ports = [
         `-tcp-address=127.0.0.1:${await findFreePort()}`,
         `-http-address=127.0.0.1:${await findFreePort()}`,
@@ -158,7 +158,7 @@ for (const binary of ['ours', 'reference'] as const) {
       assert.equal((await lookUp(again, 'empty'))?.nodes.length, 1)
     })
 
-    void test('tells a second node the channels of the first', async (t) => {
+    void test('gives a second node the channels of the first', async (t) => {
       const both = await startBoth(t, binary)
       if (both === undefined) return
       const { lookupd, nsqd } = both

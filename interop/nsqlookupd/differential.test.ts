@@ -11,7 +11,7 @@ import { makeScript, type Step } from './script.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const STEPS = 120
-/** Everything is asked after so many steps. */
+/** All queries are compared at this interval, in steps. */
 const SNAPSHOT_EVERY = 5
 const [FIRST_SEED = 1, LAST_SEED = 30] = (process.env['TSQ_LOOKUPD_SEEDS'] ?? '1-30')
   .split('-')
@@ -31,7 +31,7 @@ async function startPair(t: TestContext, flags: readonly string[] = []): Promise
   return ours && reference && [ours, reference]
 }
 
-void suite('our nsqlookupd beside nsqlookupd 1.3.0', () => {
+void suite('our nsqlookupd compared with nsqlookupd 1.3.0', () => {
   const seeds = LAST_SEED - FIRST_SEED + 1
   void test(`${seeds} scripts of ${STEPS} calls`, { timeout: 600_000 }, async (t) => {
     const pair = await startPair(t)

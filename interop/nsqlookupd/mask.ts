@@ -37,7 +37,7 @@ export function maskAnswer(exchange: {
   const masked = { status, contentType, nsqHeader, allow, location }
 
   if (method === 'POST' && path === '/channel/delete' && (status === 200 || status === 404)) {
-    // Nobody can have been registered there if the one has it and the other has not: /debug would tell.
+    // If only one of the two has it, it has no registrations; otherwise /debug would differ.
     if (/ephemeral/.test(target)) return { answer: 'deleted or not found', leftOver: [] }
   }
   if (method !== 'GET' || status !== 200 || contentType?.startsWith('application/json') !== true) {
@@ -110,7 +110,7 @@ function isRecent(ns: number): boolean {
   return agoMs > -1_000 && agoMs < 60_000
 }
 
-/** Whether a name is ephemeral, or belongs to an ephemeral topic, and nobody is registered there. */
+/** Whether a name is ephemeral, or belongs to an ephemeral topic, and has no registrations. */
 function isLeftOver(
   carried: ReadonlySet<string> | undefined,
   topic: string,

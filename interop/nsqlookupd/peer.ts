@@ -48,7 +48,7 @@ export class LookupdPeer {
     this.#socket.destroy()
   }
 
-  /** The next `count` answers, fewer if the connection ends before; then `<end>`. */
+  /** The next `count` responses, or fewer followed by `<end>` if the connection closes. */
   async answers(count: number): Promise<string[]> {
     const all: string[] = []
     while (all.length < count) {

@@ -1,4 +1,4 @@
-// Runs a script against one nsqlookupd and tells what it answered, in a form that can be compared.
+// Runs a script against one nsqlookupd, and returns its responses in a comparable form.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { maskAnswer, maskDebug, type Naming } from './mask.ts'
@@ -8,10 +8,10 @@ import { SCRIPT_TOPICS, type Step } from './script.ts'
 
 const FORGET_LIMIT_MS = 10_000
 
-/** What one step brought. */
+/** The result of one step. */
 export interface Outcome {
   readonly answer: unknown
-  /** Names left out because nobody is registered there and they are ephemeral. */
+  /** Ephemeral names without registrations, which were omitted. */
   readonly leftOver: readonly string[]
 }
 
@@ -19,7 +19,7 @@ export interface Outcome {
 export class ScriptRunner {
   readonly #lookupd: RunningLookupd
   readonly #peers = new Map<number, LookupdPeer>()
-  /** Addresses of peers, past ones included, by what they are called in answers. */
+  /** The names in responses for the addresses of current and past peers. */
   readonly #names = new Map<string, string>()
 
   constructor(lookupd: RunningLookupd) {
@@ -31,7 +31,7 @@ export class ScriptRunner {
     return { answer: await this.#tcp(step), leftOver: [] }
   }
 
-  /** Asks every question that an nsqlookupd answers. */
+  /** Queries every read endpoint of nsqlookupd. */
   async snapshot(): Promise<Outcome> {
     const topics = SCRIPT_TOPICS.map((name) => encodeURIComponent(name))
     const targets = [

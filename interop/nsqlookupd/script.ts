@@ -26,7 +26,7 @@ export function makeScript(seed: number, length: number): Step[] {
   return new ScriptMaker(seed).make(length)
 }
 
-/** How far a peer has come. A dead one was cut off and is connected anew when its turn comes. */
+/** A peer's state. A dead peer was disconnected, and reconnects on its next turn. */
 type PeerState = 'dead' | 'connected' | 'identified'
 
 class ScriptMaker {

@@ -1,4 +1,4 @@
-// Consumers made with other people's clients read from three replicated nsqds while one of them is lost with its disk.
+// Consumers on third-party clients read from three replicated nsqds while one of them is lost with its disk.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Producer } from '@tsq/client'
@@ -12,7 +12,7 @@ import { startReplicated } from './nodes.ts'
 
 const TOPIC = 'orders'
 const MESSAGES_PER_NODE = 2_000
-/** The messages of a node come due one after the other within this time, so that it still owes some when it dies. */
+/** A node's messages become due over this period, so that some are still pending when it dies. */
 const DUE_WITHIN_MS = 15_000
 const START_MS = 60_000
 const ADOPTED_MS = 60_000

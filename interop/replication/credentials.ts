@@ -18,12 +18,12 @@ const LIMITS = {
   consumer: -1,
 }
 
-/** What a user of tsq must be allowed, as the guide says. */
+/** The permissions that a tsq user needs, as listed in the guide. */
 const SUBJECTS = ['tsq.>', '_INBOX.>', '$JS.API.>']
 
 /** An operator, its accounts and a user, as `nsc` would make them. */
 export interface Operation {
-  /** What the servers' configuration says of them. */
+  /** Their part of the server configuration. */
   readonly config: string
   /** What the user's `.creds` file holds. */
   readonly credentials: string

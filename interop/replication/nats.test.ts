@@ -13,7 +13,7 @@ const OWNER = 1
 const BATCH = 4
 const MIB = 1024 * 1024
 
-/** NATS looks at nothing in a record, and what asks it only at the kind of the first entry. */
+/** NATS treats a record as opaque, and our client reads only the kind of its first entry. */
 function record(kind: number, bytes = 100): Buffer {
   return Buffer.alloc(bytes, kind)
 }
@@ -30,13 +30,13 @@ function connect(nats: NatsCluster, options: Partial<NatsOptions> = {}): Promise
   })
 }
 
-/** Makes a home with one copy in memory, which is faster. */
+/** Creates a stream with one replica in memory, which is faster. */
 function createSmall(connection: NatsLink, home: string): Promise<Buffer> {
   const config = { name: `TSQ_${home}`, subjects: [`tsq.home.${home}`], storage: 'memory' }
   return connection.request(`$JS.API.STREAM.CREATE.TSQ_${home}`, JSON.stringify(config))
 }
 
-test('homes on a NATS cluster', async (t) => {
+test('replica streams on a NATS cluster', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
@@ -92,7 +92,7 @@ test('homes on a NATS cluster', async (t) => {
     },
   )
 
-  await t.test('a home is written again once another server leads it', async () => {
+  await t.test('a stream accepts writes again after a leader change', async () => {
     await replicaStreams.create('1_killed', 1, 'key')
     const stream = replicaStreams.stream('1_killed')
     await stream.append(record(OWNER), 0)
@@ -113,8 +113,8 @@ test('homes on a NATS cluster', async (t) => {
     assert.equal((await replicaStreams.read('1_killed', 1)).length, 2)
   })
 
-  await t.test('a server that is paused is left, even if it takes no bytes', async () => {
-    // The others take a while to notice that the one before is back.
+  await t.test('the client leaves a paused server, even if that reads nothing', async () => {
+    // The others take a while to notice that the previous server is back.
     const isMade = (): Promise<boolean> =>
       replicaStreams.create('1_paused', 1, 'key').then(
         () => true,
@@ -127,7 +127,7 @@ test('homes on a NATS cluster', async (t) => {
     left.pause()
     try {
       await left.paused()
-      // Enough to fill what the system takes for it.
+      // Enough to fill the socket buffers.
       const waiting = Array.from({ length: 20 }, () => stream.append(record(OWNER, MIB / 2), 0))
       await new Promise((resolve) => setImmediate(resolve))
       connection.reconnect()
@@ -140,7 +140,7 @@ test('homes on a NATS cluster', async (t) => {
     await nats.healthy()
   })
 
-  await t.test('all homes are listed, however many there are', async () => {
+  await t.test('all streams are listed, however many there are', async () => {
     const before = (await replicaStreams.list()).length
     const made = Array.from({ length: 300 }, (_, i) => `${i}_many`)
     await Promise.all(made.map((home) => createSmall(connection, home)))
@@ -150,7 +150,7 @@ test('homes on a NATS cluster', async (t) => {
     await Promise.all(made.map((home) => replicaStreams.delete(home)))
   })
 
-  await t.test('without a quorum nothing is written, and all is there again after it', async () => {
+  await t.test('without a quorum nothing is written, and no data is lost', async () => {
     await replicaStreams.create('23_alone', 23, 'key')
     const [, second, third] = nats.servers
     await second!.kill()
@@ -168,8 +168,8 @@ test('homes on a NATS cluster', async (t) => {
   })
 })
 
-// What docs/guides/operate/losing-a-machine.md says of a new machine.
-test('a server that returns with an empty disk gets its copies back', async (t) => {
+// The procedure for a new machine in docs/guides/operate/losing-a-machine.md.
+test('a server that returns with an empty disk restores its replicas', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return
   await using nats = await NatsCluster.start(program)
@@ -209,7 +209,7 @@ test('with TLS, and credentials that allow no more than tsq needs', async (t) =>
   await replicaStreams.delete('1_secret')
 })
 
-test('servers that sync now and then are refused, if they can be asked', async (t) => {
+test('servers that sync only periodically are refused, if their monitoring port is known', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return
   await using nats = await NatsCluster.start(program, { syncInterval: '2m' })

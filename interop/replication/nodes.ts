@@ -2,7 +2,7 @@ import type { NatsCluster } from '@tsq/testing'
 import { type RunningNsqd, startNsqd } from '../daemons/nsqd.ts'
 import type { RunningLookupd } from '../daemons/nsqlookupd.ts'
 
-/** Starts an nsqd whose topics are copied to the NATS servers. */
+/** Starts an nsqd that replicates its topics to the NATS servers. */
 export function startReplicated(
   nodeId: number,
   lookupd: RunningLookupd,

@@ -30,7 +30,7 @@ async function startNode(
   return node
 }
 
-test('the page tells what becomes of a dead node and its messages, until it is over', async (t) => {
+test('the page shows the failover of a dead node until it completes', async (t) => {
   const { AdminPage, browserMissing, Daemon, launchBrowser, watchErrors } = await helpers()
   const missing = browserMissing()
   if (missing !== false) return t.skip(missing)
@@ -47,7 +47,7 @@ test('the page tells what becomes of a dead node and its messages, until it is o
     '--sample-interval=1s',
   ])
 
-  // Of the dead node's messages it finishes as many as the test allows, and of the others all once that is more than none.
+  // It finishes as many of the dead node's messages as the test allows, and all others once that is above zero.
   let allowed = 0
   const received = new Set<string>()
   await using consumer = new Consumer({

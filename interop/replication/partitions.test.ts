@@ -193,20 +193,23 @@ test('the catalog and partitioned topics', async (t) => {
     assert.equal(led.length, 3)
   })
 
-  await t.test('what decides routing is fixed, and one node cannot discard the topic', async () => {
-    for (const change of [{ dedupe_count: 5_000 }, { order_by: 'key' }, { dedupe_by: null }]) {
-      const refused = withAdmin((admin) => admin.setTopicSettings('invoices', change))
-      await assert.rejects(refused, /is fixed at/)
-    }
-    const reorder = withAdmin((admin) =>
-      admin.setChannelSettings('invoices', 'audit', { order_by: 'key' }),
-    )
-    await assert.rejects(reorder, /must use the topic's order_by/)
-    await assert.rejects(
-      withAdmin((admin) => admin.deleteTopic('invoices'), false),
-      /whole-cluster/,
-    )
-  })
+  await t.test(
+    'routing settings are immutable, and one node cannot discard the topic',
+    async () => {
+      for (const change of [{ dedupe_count: 5_000 }, { order_by: 'key' }, { dedupe_by: null }]) {
+        const refused = withAdmin((admin) => admin.setTopicSettings('invoices', change))
+        await assert.rejects(refused, /is fixed at/)
+      }
+      const reorder = withAdmin((admin) =>
+        admin.setChannelSettings('invoices', 'audit', { order_by: 'key' }),
+      )
+      await assert.rejects(reorder, /must use the topic's order_by/)
+      await assert.rejects(
+        withAdmin((admin) => admin.deleteTopic('invoices'), false),
+        /whole-cluster/,
+      )
+    },
+  )
 
   await t.test('empty, seek and a new channel in the past cover all partitions', async () => {
     assert.equal((await http(3, 'POST', '/channel/empty?topic=invoices&channel=audit')).status, 200)

@@ -1,4 +1,4 @@
-// What replicated topics promise, each in a short form. `node e2e/dist/replication/main.js` has the full sizes.
+// Short forms of the guarantees of replicated topics. `node e2e/dist/replication/main.js` runs the full sizes.
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'

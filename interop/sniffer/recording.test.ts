@@ -1,4 +1,4 @@
-// What other people's clients say to NSQ's own nsqd is counted and recorded from the wire, and played into ours.
+// Traffic from third-party clients to NSQ's own nsqd is counted and recorded from the wire, and replayed into ours.
 
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
@@ -29,7 +29,7 @@ interface Captured {
   readonly stderr: string
 }
 
-/** Starts one of our commands that hear a port. Returns a function that ends it. */
+/** Starts one of our capturing commands. Returns a function that stops it. */
 async function capture(
   port: string,
   ...words: readonly string[]
@@ -50,7 +50,7 @@ async function capture(
   }
 }
 
-/** What a summary tells of topics and channels. */
+/** The topics and channels in a summary. */
 function countsIn(summary: string): unknown {
   const { topics, channels } = JSON.parse(summary) as Readonly<
     Record<'topics' | 'channels', readonly Readonly<Record<string, unknown>>[]>
@@ -101,7 +101,7 @@ function bodiesOf(published: readonly Published[]): readonly string[] {
   return published.map(({ body }) => body).toSorted()
 }
 
-/** How late the messages came that were played, by the median, when the first one on time counts as 0. */
+/** The median lateness of the replayed messages, relative to the most punctual one. */
 function medianLatenessMs(
   played: readonly Published[],
   recorded: readonly Published[],

@@ -7,7 +7,7 @@ import type { TestContext } from 'node:test'
 
 const TIMEOUT_MS = 20_000
 
-/** A utility that runs; it is gone when the test is over. */
+/** A running utility. It is killed when the test ends. */
 export interface Tool {
   input(data: string): void
   /** What it prints on stdout until it ends by itself, which must be with exit code 0. */

@@ -1,4 +1,4 @@
-// Our utilities beside NSQ's own: the same flags and the same messages, and what comes out of both is compared.
+// Compares the output of our utilities with NSQ's own, for the same flags and messages.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
@@ -56,8 +56,8 @@ const FILTERS: readonly (readonly string[])[] = [
 ]
 
 for (const binary of ['ours', 'reference'] as const) {
-  void suite(`our utilities beside NSQ's, with ${nsqdBinaries[binary]}`, () => {
-    void test('nsq_to_nsq passes on the same', async (t) => {
+  void suite(`our utilities compared with NSQ's, with ${nsqdBinaries[binary]}`, () => {
+    void test('nsq_to_nsq forwards the same messages', async (t) => {
       const nsqd = await start(t, binary)
       if (nsqd === undefined) return
       for (const [index, filter] of FILTERS.entries()) {
@@ -82,7 +82,7 @@ for (const binary of ['ours', 'reference'] as const) {
       }
     })
 
-    void test('nsq_to_http asks for the same', async (t) => {
+    void test('nsq_to_http sends the same requests', async (t) => {
       const nsqd = await start(t, binary)
       if (nsqd === undefined) return
       const bodies = ['plain', 'a b&c=d/ü%~+"', '{"a":1}', 'x'.repeat(300)]
@@ -187,7 +187,7 @@ async function publish(nsqd: RunningNsqd, topic: string, bodies: readonly string
   for (const body of bodies) await nsqd.post(`/pub?topic=${topic}`, body)
 }
 
-/** Waits until each message is finished or put aside, and says how many are put aside. */
+/** Waits until each message is finished or deferred, and returns the number deferred. */
 async function settled(nsqd: RunningNsqd, topic: string): Promise<number> {
   const giveUpMs = Date.now() + TIMEOUT_MS
   for (;;) {
@@ -229,7 +229,7 @@ async function listen(t: TestContext): Promise<Receiver> {
   return { port: address.port, requests }
 }
 
-/** What is said of the message and the sender; how the connection is kept is each client's own affair. */
+/** The headers about the message and the sender. Connection management may differ between clients. */
 function shown({ host, connection, ...headers }: IncomingHttpHeaders): string {
   assert.match(host ?? '', /^127\.0\.0\.1:\d+$/)
   assert.ok(connection === undefined || connection === 'keep-alive')

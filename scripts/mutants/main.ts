@@ -1,5 +1,5 @@
-// Breaks a copy of what is built, one mistake at a time, and says which tests notice: npm run test:mutants
-// Only those whose names have a word: npm run test:mutants -- <word>
+// Applies one mutant at a time to a copy of the build, and reports which tests catch it: npm run test:mutants
+// To run only those whose names contain a word: npm run test:mutants -- <word>
 //
 // The copy has packages of its own, and shares all other modules.
 
@@ -34,7 +34,7 @@ const PACKAGES = [
   'tsq',
 ] as const
 
-/** They are tried in this order until one notices. */
+/** The tests are tried in this order until one fails. */
 const TESTS = {
   simulation: 'nsqd/dist/test/simulation/simulation.test.js',
   'operator actions': 'nsqd/dist/test/replication/operator-actions.test.js',
@@ -55,7 +55,7 @@ const TESTS = {
 } as const
 type TestName = keyof typeof TESTS
 const NAMES = Object.keys(TESTS) as TestName[]
-/** A mutant may wait for ever. That is noticed too. */
+/** A mutant may hang. A timeout counts as caught. */
 const TEST_TIMEOUT_MS = 600_000
 
 function copyTo(folder: string): void {
@@ -89,7 +89,7 @@ function isOfFeeds(file: string): boolean {
   return file.startsWith('feeds/')
 }
 
-/** Returns the first test that fails. Those of feeds know nothing of nsqd, and the other way round. */
+/** Returns the first test that fails. The feeds tests do not cover nsqd, and vice versa. */
 async function findFailing(
   folder: string,
   { file, caughtBy }: Mutant,
@@ -116,7 +116,7 @@ async function run(folder: string): Promise<void> {
     if (test === undefined) process.exitCode = 1
     else used.add(test)
   }
-  // What fails anyway has caught nothing.
+  // A test that also fails without a mutant proves nothing.
   for (const test of used) {
     if (!(await passes(folder, test))) throw new Error(`"${test}" fails without a mutant too`)
   }

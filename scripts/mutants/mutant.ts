@@ -1,10 +1,10 @@
-/** A small mistake in what was built, which some test must notice. */
+/** A small bug injected into the compiled code, which some test must catch. */
 export interface Mutant {
-  /** What nsqd or feeds does then. */
+  /** The resulting misbehaviour. */
   readonly name: string
   /** Under `packages`. */
   readonly file: string
-  /** Is there once. */
+  /** Must occur exactly once in the file. */
   readonly text: string
   readonly replacement: string
   /** The only test to try, by its name in `main.ts`. */

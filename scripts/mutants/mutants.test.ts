@@ -5,6 +5,6 @@ import { MUTANTS, mutate } from './mutants.ts'
 
 const packages = path.resolve(import.meta.dirname, '../../../packages')
 
-test('every mutant still has its place in what is built', () => {
+test('every mutant still matches the compiled code', () => {
   for (const mutant of MUTANTS) mutate(packages, mutant)
 })

@@ -18,7 +18,7 @@ interface Component {
   readonly version: string
 }
 
-/** npm's list of everything in the checkout, without what users don't get. */
+/** npm's dependency list for the checkout, without the packages that users don't get. */
 function billOfMaterials(bundled: readonly Bundled[]): string {
   const given = new Set(bundled.map(({ name, version }) => `${name}@${version}`))
   const installed = [...INSTALLED, ...BROUGHT_ALONG]

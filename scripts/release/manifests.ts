@@ -3,7 +3,7 @@ import path from 'node:path'
 
 export const root = path.resolve(import.meta.dirname, '../../..')
 
-/** A package of someone else that is bundled in ours. */
+/** A third-party package that is bundled in ours. */
 export interface Bundled {
   readonly name: string
   readonly version: string

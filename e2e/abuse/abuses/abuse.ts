@@ -2,7 +2,7 @@
 export interface Abuse {
   readonly name: string
   readonly about: string
-  /** Goes on for as long as nsqd lets it. */
+  /** Runs for as long as nsqd allows. */
   run(nsqd: Ports): Promise<void>
 }
 

@@ -7,7 +7,7 @@ import { httpCalls, httpChunks, httpPings, httpVisits } from './requests.ts'
 
 export type { Abuse }
 
-/** What the others are measured against. */
+/** The baseline for the others. */
 const nothing: Abuse = { name: 'nothing', about: 'nobody else is there', run: async () => {} }
 
 export const tcpAbuses: readonly Abuse[] = [

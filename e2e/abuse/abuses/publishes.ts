@@ -17,11 +17,11 @@ export const plainPubs: Abuse = {
 }
 
 const DECLARED_BODY_BYTES = 5 * 1024 * 1024
-/** As many as such a body could hold were they all of one byte. */
+/** The number of one-byte messages that fit in such a body. */
 const DECLARED_MESSAGES = 1_048_575
 const MESSAGE_BYTES = 1024 * 1024
 /** More than one ArrayBuffer holds. */
-const MOST_MESSAGES = 5_000
+const MAX_MESSAGES = 5_000
 
 export const mpubHeld: Abuse = {
   name: 'mpub-held',
@@ -36,7 +36,7 @@ export const mpubHeld: Abuse = {
       using socket = await RudeSocket.speaking(tcp)
       socket.ignoreAnswers()
       await socket.send(Buffer.concat([Buffer.from(`MPUB ${TOPIC}\n`), sizes]))
-      for (let i = 0; i < MOST_MESSAGES && socket.isOpen; i++) await socket.send(message)
+      for (let i = 0; i < MAX_MESSAGES && socket.isOpen; i++) await socket.send(message)
     }
   },
 }

@@ -5,12 +5,12 @@ import { MAGIC_V2 } from '@tsq/protocol'
 
 const BURST_BYTES = 8 * 1024 * 1024
 
-/** 8 MB of a command. Whole ones, so that a burst can follow another. */
+/** 8 MB of complete commands, so that one burst can follow another. */
 export function burstOf(command: Uint8Array): Buffer {
   return Buffer.alloc(Math.ceil(BURST_BYTES / command.length) * command.length, command)
 }
 
-/** A connection that sends whatever it likes, as fast as the other side takes it. */
+/** A connection that sends arbitrary bytes, as fast as the peer reads them. */
 export class RudeSocket implements Disposable {
   readonly #socket: Socket
 
@@ -19,14 +19,14 @@ export class RudeSocket implements Disposable {
     socket.on('error', () => {})
   }
 
-  /** @throws when nobody listens any more. */
+  /** @throws if the connection is refused. */
   static async connect(port: number): Promise<RudeSocket> {
     const socket = connect(port, '127.0.0.1')
     await once(socket, 'connect')
     return new RudeSocket(socket)
   }
 
-  /** A connection that has said it speaks V2. */
+  /** A connection that has sent the V2 magic. */
   static async speaking(port: number): Promise<RudeSocket> {
     const rude = await RudeSocket.connect(port)
     await rude.send(Buffer.from(MAGIC_V2))
@@ -50,7 +50,7 @@ export class RudeSocket implements Disposable {
     })
   }
 
-  /** What came next, or nothing where the connection is gone. Until this is called nothing is read. */
+  /** The next bytes received, or none if the connection is closed. Nothing is read until this is called. */
   async receive(): Promise<Buffer> {
     for (;;) {
       const bytes = this.#socket.read() as Buffer | null
@@ -60,12 +60,12 @@ export class RudeSocket implements Disposable {
     }
   }
 
-  /** Reads all that comes, and forgets it. */
+  /** Reads and discards all input. */
   ignoreAnswers(): void {
     this.#socket.resume()
   }
 
-  /** Ends it by a reset, so that no port waits for stragglers. */
+  /** Closes it with a reset, so that no port stays in TIME_WAIT. */
   [Symbol.dispose](): void {
     this.#socket.resetAndDestroy()
   }

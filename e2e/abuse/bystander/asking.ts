@@ -3,7 +3,7 @@ import { Agent, get } from 'node:http'
 import { type Bystander, EVERY_MS, type Sight, untilOver } from './bystander.ts'
 import { Waits } from './waits.ts'
 
-/** Asks any daemon the same thing over HTTP. */
+/** Repeats one HTTP request to any daemon. */
 export class AskingBystander implements Bystander {
   readonly #url: string
   readonly #agent = new Agent({ keepAlive: true })

@@ -2,31 +2,31 @@ import { until } from '@tsq/testing'
 
 import type { Latencies, Waits } from './waits.ts'
 
-/** How often a bystander asks for something. */
+/** The interval between a bystander's requests. */
 export const EVERY_MS = 4
 const LAST_ANSWERS_MS = 20_000
 
 /**
- * A client that does nothing wrong, and measures. It asks at a fixed rate, whether or not answers arrive, so that a
- * longer stall delays more requests.
+ * A well-behaved client that measures latency. It sends requests at a fixed rate, whether or not responses arrive, so
+ * that a longer stall delays more requests.
  */
 export interface Bystander {
-  /** Forgets what it measured so far. */
+  /** Discards the measurements so far. */
   measure(): void
-  /** Stops asking, waits for the outstanding answers and reports. */
+  /** Stops sending, waits for the outstanding responses and reports. */
   finish(): Promise<Sight>
 }
 
 export interface Sight {
-  /** From a question to its answer. */
+  /** From a request to its response. */
   readonly answered: Latencies
-  /** From a publish to its message at the consumer, where it publishes. */
+  /** From a publish to its delivery, for a bystander that publishes. */
   readonly delivered?: Latencies
   /** Why it had to stop, if it did. */
   readonly failure: string | undefined
 }
 
-/** @returns why some never came, or undefined. */
+/** @returns why some never arrived, or undefined. */
 export async function untilOver(
   waits: readonly Waits[],
   failure: () => string | undefined,

@@ -9,7 +9,7 @@ import type { Order } from './main.ts'
 const MAIN = path.resolve(import.meta.dirname, 'main.js')
 const WARM_UP_MS = 500
 
-/** A bystander in a process of its own, so that nobody but the daemon keeps it waiting. */
+/** A bystander in its own process, so that only the daemon can delay it. */
 export class BystanderProcess implements Disposable {
   readonly #child: ChildProcess
 
@@ -22,7 +22,7 @@ export class BystanderProcess implements Disposable {
     return BystanderProcess.#warm([String(tcpPort)])
   }
 
-  /** One that asks for something over HTTP. */
+  /** One that sends HTTP requests. */
   static asking(httpPort: number, target: string): Promise<BystanderProcess> {
     return BystanderProcess.#warm([String(httpPort), target])
   }
@@ -33,7 +33,7 @@ export class BystanderProcess implements Disposable {
     return bystander
   }
 
-  /** Forgets what it measured so far. */
+  /** Discards the measurements so far. */
   measure(): void {
     this.#tell('measure')
   }

@@ -36,7 +36,7 @@ export class PublishingBystander implements Bystander {
     this.#consumer = new Connection(
       port,
       { response: () => {}, error, message },
-      // Messages are sent as they come, not gathered for a while.
+      // Disables output buffering, so that messages are sent immediately.
       { ...settings, output_buffer_size: -1 },
     )
     for (const connection of [this.#publisher, this.#consumer]) {

@@ -1,11 +1,11 @@
-/** How long somebody waited. */
+/** Latency statistics. */
 export interface Latencies {
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number
 }
 
-/** Things asked for, in their order, and how long each took to come. */
+/** Requests in order, with the latency of each. */
 export class Waits {
   readonly #askedAt: number[] = []
   readonly #ms: (number | undefined)[] = []
@@ -24,7 +24,7 @@ export class Waits {
     this.#askedAt.push(performance.now())
   }
 
-  /** Ignores answers that were not asked for or have arrived already. */
+  /** Ignores unsolicited and duplicate responses. */
   came(index: number): void {
     const askedAt = this.#askedAt[index]
     if (askedAt === undefined || this.#ms[index] !== undefined) return
@@ -32,12 +32,12 @@ export class Waits {
     this.#came += 1
   }
 
-  /** Measures only what is asked for from here on. */
+  /** Measures only later requests. */
   measure(): void {
     this.#firstMeasured = this.count
   }
 
-  /** Outstanding answers count as if they arrived now. */
+  /** Outstanding responses count as if they arrived now. */
   summarize(): Latencies {
     const now = performance.now()
     const sorted = this.#askedAt

@@ -1,4 +1,4 @@
-// Random streams to each port of each daemon, beside a client that uses it normally.
+// Sends random streams to each port of each daemon, while a normal client uses it.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,16 +12,16 @@ import type { Sent } from './sender.ts'
 
 const SENDER = path.resolve(import.meta.dirname, 'main.js')
 const MIB = 1024 * 1024
-/** What a daemon has without any load, and what its garbage collector leaves for later. */
+/** A daemon's idle memory, plus uncollected garbage. */
 const BASE_BYTES = 256 * MIB
 /** `--connection-bytes`, unless given. */
 const CONNECTION_BYTES = 256 * MIB
 /** `--tail-bytes`, unless given. */
 const TAIL_BYTES = 64 * MIB
 
-/** Far longer than an answer takes, so that exceeding it means a fault. */
-const MOST_MS_AN_ANSWER = 10
-const MOST_START_MS = 120_000
+/** Far longer than a response takes, so that exceeding it means a fault. */
+const MAX_RESPONSE_MS = 10
+const MAX_START_MS = 120_000
 
 export const portNames = Object.keys(dialects) as PortName[]
 
@@ -30,7 +30,7 @@ export interface Attack extends Outcome, Sent {
   readonly limitBytes: number
 }
 
-/** @param answers so many are waited for. */
+/** @param answers the number of responses to wait for. */
 export async function attack(
   cluster: Cluster,
   name: PortName,
@@ -45,7 +45,7 @@ export async function attack(
     : BystanderProcess.asking(daemon.httpPort, '/ping'))
   const port = kind === 'tcp' ? daemon.tcpPort : daemon.httpPort
   const sender = fork(SENDER, [name, String(port), String(seed), String(answers)])
-  const limitMs = MOST_START_MS + answers * MOST_MS_AN_ANSWER
+  const limitMs = MAX_START_MS + answers * MAX_RESPONSE_MS
   try {
     const sent = once(sender, 'message', { signal: AbortSignal.timeout(limitMs) }) as Promise<
       [Sent]

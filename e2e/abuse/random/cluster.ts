@@ -5,7 +5,7 @@ import { DaemonProcess, SMALL_LIMITS, type TempFolder } from '@tsq/testing'
 const OURS = path.resolve(import.meta.dirname, '../../../../packages/tsq/bin')
 const ANY_TCP_PORT = '--tcp-address=127.0.0.1:0'
 
-/** One daemon of each kind, as people start them but on ports of their own. */
+/** One daemon of each kind, with default options but on free ports. */
 export interface Cluster {
   readonly nsqlookupd: DaemonProcess
   readonly nsqd: DaemonProcess

@@ -4,11 +4,11 @@ import { oddRequests } from './http-requests.ts'
 import { nsqadminRoutes, nsqdRoutes, nsqlookupdRoutes } from './routes.ts'
 import { nsqdStream, nsqlookupdStream } from './tcp-commands.ts'
 
-/** How a port is talked to. */
+/** The protocol of a port. */
 export interface Dialect {
   /** All that one connection sends. */
   stream(random: Random): Buffer
-  /** How many answers are in all that came back. */
+  /** Counts the responses in the received bytes. */
   answersIn(bytes: Buffer): number
 }
 
@@ -33,7 +33,7 @@ function statusLinesIn(bytes: Buffer): number {
   return count
 }
 
-/** Both daemons put the size of an answer in front. */
+/** Both daemons prefix a response with its size. */
 function framesIn(bytes: Buffer): number {
   let count = 0
   for (let at = 0; at + 4 <= bytes.length; at += 4 + bytes.readUInt32BE(at)) count += 1

@@ -1,6 +1,6 @@
 import { damage, type Random } from '@tsq/testing'
 
-const MOST_REQUESTS = 30
+const MAX_REQUESTS = 30
 const LONGEST_BODY = 20_000
 /** Longer than a URL or a header may be. */
 const HUGE = 100_000
@@ -33,9 +33,9 @@ const BODIES = [
   '[[[[[[',
 ]
 
-/** What one connection sends, given what the daemon answers. */
+/** The bytes that one connection sends, given the daemon's routes. */
 export function oddRequests(random: Random, routes: readonly string[]): Buffer {
-  const count = random.between(1, MOST_REQUESTS)
+  const count = random.between(1, MAX_REQUESTS)
   const requests = Array.from({ length: count }, (_, i) => request(random, routes, i === count - 1))
   return damage(random, Buffer.concat(requests))
 }
@@ -91,7 +91,7 @@ function bodyOf(random: Random): Buffer {
     : random.bytes(random.below(LONGEST_BODY))
 }
 
-/** The rest of the head, and the body: with its length, one that lies, or in chunks. */
+/** The rest of the head, and the body: with a correct length, a wrong length, or chunked. */
 function framedBody(random: Random, body: Buffer): Buffer {
   const withLength = (length: number): Buffer =>
     Buffer.concat([Buffer.from(`\r\nContent-Length: ${length}\r\n\r\n`), body])

@@ -1,4 +1,4 @@
-// The process that sends at random: node main.js <dialect> <port> <seed> <answers>. It tells its parent what it sent.
+// The fuzzing process: node main.js <dialect> <port> <seed> <answers>. It reports to its parent what it sent.
 
 import { dialects, type PortName } from './dialects.ts'
 import { sendAtRandom } from './sender.ts'

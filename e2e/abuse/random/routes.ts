@@ -1,4 +1,4 @@
-// What the daemons answer over HTTP. NAME, CHANNEL and NODE stand for a random one.
+// The daemons' HTTP routes. NAME, CHANNEL and NODE are replaced with random values.
 
 const TOPIC_ACTIONS = ['create', 'delete', 'empty', 'pause', 'unpause']
 

@@ -5,9 +5,9 @@ import { Random } from '@tsq/testing'
 
 import type { Dialect } from './dialects.ts'
 
-/** Connections at a time: enough to keep a daemon busy although some of them are left hanging until they are given up. */
+/** Concurrent connections: enough to keep a daemon busy although some hang until they time out. */
 const AT_ONCE = 32
-/** A connection on which nothing happens for so long is given up. */
+/** The idle timeout of a connection. */
 const PATIENCE_MS = 1_000
 
 export interface Sent {
@@ -15,7 +15,7 @@ export interface Sent {
   readonly answers: number
 }
 
-/** Opens connection after connection, each with a stream of its own, until there were so many answers. */
+/** Opens connections, each with its own random stream, until the given number of responses has arrived. */
 export async function sendAtRandom(
   port: number,
   dialect: Dialect,
@@ -36,13 +36,13 @@ export async function sendAtRandom(
   return { connections, answers }
 }
 
-/** @returns all that came back until one of the sides had enough. */
+/** @returns all bytes received until either side closed. */
 async function converse(port: number, stream: Buffer, random: Random): Promise<Buffer> {
   const socket = connect({ port, host: '127.0.0.1', noDelay: true, allowHalfOpen: true })
   const came: Buffer[] = []
   socket.on('data', (bytes: Buffer) => came.push(bytes))
   socket.on('end', () => socket.end())
-  // A reset that the kernel refuses, since the end is on its way already, fails without a 'close'.
+  // If the kernel refuses a reset because a FIN is already being sent, there is no 'close' event.
   const closed = new Promise<void>((resolve) => {
     socket.once('close', resolve)
     socket.on('error', () => resolve())

@@ -14,12 +14,12 @@ const BODY_BYTES = 10_000
 const CHANNEL = 'slow'
 const STEPS = ['given up', 'reading', 'served'] as const
 
-/** A node dies, and then the one that adopts its home. */
+/** A node dies, and then the node that adopts its replica stream. */
 async function run(options: RowOptions): Promise<Result> {
   const { rounds, random, megabytes } = options
   return onStage(options, async (stage) => {
     const { cluster } = stage
-    // So that reading a home takes a while.
+    // So that restoring the stream takes a while.
     const count = Math.ceil((megabytes * MIB) / BODY_BYTES / cluster.nodes.length)
     const backlogs = cluster.nodes.map(({ name }) => new Backlog(name, count, BODY_BYTES))
     for (const [place, backlog] of backlogs.entries()) {

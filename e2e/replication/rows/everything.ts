@@ -10,11 +10,11 @@ import { PATIENT } from '../load.ts'
 import type { ReplicatedNode } from '../node.ts'
 import type { Result, Row, RowOptions } from '../row.ts'
 
-/** What is deferred is due this much later than the home is given up: another node has it by then. */
+/** Deferred messages are due this long after the failover timeout, when another node has adopted them. */
 const LATER_MS = 8_000
 /** Checkpoints are written every second. */
 const CHECKPOINT_MS = 2_500
-/** A clock of the wall and one that never goes back may differ by this much. */
+/** The allowed difference between the wall clock and the monotonic clock. */
 const EARLY_MS = 50
 const PATIENCE_MS = 60_000
 const SETTINGS = { max_attempts: 5, retain_for: '7d' }
@@ -26,7 +26,7 @@ interface Received {
   readonly atMs: number
 }
 
-/** Everything that a node can owe, found by the next one as a restart would find it. */
+/** The adopter restores every kind of pending message, as a restart would. */
 async function run({ adoptAfterS }: RowOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     const [node, ...others] = cluster.nodes
@@ -44,7 +44,7 @@ async function run({ adoptAfterS }: RowOptions): Promise<Result> {
   })
 }
 
-/** Returns a time before which nothing that is deferred is due. */
+/** Returns a time before which no deferred message is due. */
 async function make(
   cluster: ReplicatedCluster,
   node: ReplicatedNode,
@@ -85,7 +85,7 @@ async function make(
   return dueMs
 }
 
-/** The message is attempted twice, and comes back as late as the deferred one. */
+/** The message is attempted twice, and requeued until the deferred one is due. */
 async function tryTwice(node: ReplicatedNode, delayMs: number): Promise<void> {
   let attempts = 0
   const options = { topic: 'tried', channel: 'c', nsqd: node.address, maxBackoffMs: 0 }

@@ -7,12 +7,15 @@ import type { Result, Row, RowOptions } from '../row.ts'
 import { onStage, type Stage } from '../stage.ts'
 
 const PATIENCE_MS = 60_000
-/** The node stands still for this long at most while somebody else writes to its home. It writes so often that nobody else could. */
+/**
+ * How long the node is suspended at most while another writer claims its stream. It writes too often for a claim to
+ * succeed otherwise.
+ */
 const STILL_MS = 200
 
 /**
- * Takes the home of a node that is alive. It finds out with its next record. Whoever took it falls silent, so a third node adopts
- * it. A message that was answered with OK after the takeover is in no home, and would be missing.
+ * Claims the replica stream of a live node, which is fenced on its next write. The claimant then goes silent, so a
+ * third node adopts the stream. A message acknowledged after the takeover would be in no stream, and go missing.
  *
  * @param meanwhile what else happens at that moment.
  */
@@ -36,7 +39,7 @@ async function takeHome(
       node.resume()
       return await seized
     } catch {
-      // NATS does not answer while it elects a leader.
+      // NATS does not respond while it elects a leader.
       return false
     } finally {
       node.resume()
@@ -44,7 +47,7 @@ async function takeHome(
   })
   await happening
   const backMs = await stage.newHome(place, home, PATIENCE_MS)
-  // What it held was delivered by the old home, and must come again.
+  // The messages that it held were delivered from the old stream, and must be redelivered.
   consuming.release()
   await stage.acknowledges(place, PATIENCE_MS)
   return backMs
@@ -64,7 +67,7 @@ async function run(options: RowOptions): Promise<Result> {
   })
 }
 
-const MOST_APART_MS = 20
+const MAX_APART_MS = 20
 
 async function runWithLeaderKilled(options: RowOptions): Promise<Result> {
   const { rounds, random } = options
@@ -76,7 +79,7 @@ async function runWithLeaderKilled(options: RowOptions): Promise<Result> {
       const place = random.below(nodes.length)
       const { home } = (await nodes[place]!.stats()).replication
       const leader = await nats.leaderOf(`TSQ_${home}`)
-      const apartMs = random.between(0, MOST_APART_MS)
+      const apartMs = random.between(0, MAX_APART_MS)
       const backMs = await takeHome(stage, place, async () => {
         await sleep(apartMs)
         await leader?.kill()

@@ -9,7 +9,7 @@ const CHANNEL = 'readers'
 const STATED_MS = 30_000
 const PATIENCE_MS = 120_000
 
-/** Somebody deletes a home, or takes records out of it. In the end its node dies. */
+/** A replica stream is deleted, or records are removed from it. Then its node dies. */
 async function run({ rounds, megabytes, adoptAfterS, random, note }: RowOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     const [node] = cluster.nodes

@@ -14,7 +14,7 @@ import { still } from './still.ts'
 
 export type { Size } from '../row.ts'
 
-/** By the word that runs it. Those that take longest in their short form come first. */
+/** By command-line name, with the slowest short forms first. */
 export const rows = {
   quorum,
   adopter,

@@ -15,7 +15,10 @@ const PER_ROUND = 20
 const MORE_MS = 7_000
 const PATIENCE_MS = 60_000
 
-/** A node stands still until another one has its home. It keeps its history, and stores what it had refused. */
+/**
+ * A node stalls until another has adopted its stream. It keeps its history, and stores the retries of refused
+ * publishes.
+ */
 async function run({ adoptAfterS, rounds, random, note }: RowOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     await cluster.createTopic(TOPIC, ['c'])
@@ -64,7 +67,7 @@ async function isTaken(node: ReplicatedNode, body: string): Promise<boolean> {
   }
 }
 
-/** @returns whether it has taken what was published to it meanwhile. */
+/** @returns whether it accepted the publishes sent during the stall. */
 async function pause(node: ReplicatedNode, body: string, pausedMs: number): Promise<boolean> {
   const before = await node.replication()
   node.pause()

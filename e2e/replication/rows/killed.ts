@@ -5,9 +5,9 @@ import type { Random } from '@tsq/testing'
 import type { Result, Row, RowOptions } from '../row.ts'
 import { onStage, type Stage } from '../stage.ts'
 
-/** The first message of a dead node comes from another one within this time after it was given up. */
+/** Another node must deliver a dead node's first message within this time after the failover timeout. */
 const TAKEN_S = 5
-/** What a test waits at most, to say by how much it was too late. */
+/** How long a test waits, so that it can report by how much the limit was missed. */
 const PATIENCE_MS = 60_000
 
 /** nsqd is killed under load, its folder is deleted, and it comes back empty. */
@@ -34,7 +34,7 @@ async function run(options: RowOptions): Promise<Result> {
 /** Returns how long it takes until another node delivers what this one had. */
 async function lose(stage: Stage, victim: number, random: Random): Promise<number> {
   const node = stage.cluster.nodes[victim]!
-  // On the second channel a backlog piles up, which only the copy has then.
+  // The second channel builds up a backlog, which then exists only in the replica.
   stage.consuming.hold()
   const { count } = stage.tally
   await sleep(random.between(2_000, 5_000))
@@ -47,7 +47,7 @@ async function lose(stage: Stage, victim: number, random: Random): Promise<numbe
 
 const REMEMBERED = 500_000
 
-/** Makes sure that no two messages of the cluster have one id, as far as it remembers them. */
+/** Checks that no two recent messages in the cluster have the same id. */
 class Ids {
   #numbers = new Map<string, number>()
   #older: ReadonlyMap<string, number> = new Map()
@@ -66,7 +66,7 @@ class Ids {
     })
   }
 
-  /** @throws when there were two. */
+  /** @throws if an id was reused. */
   check(): void {
     if (this.#twice !== undefined) throw new Error(this.#twice)
   }

@@ -4,12 +4,12 @@ import type { Result, Row, RowOptions } from '../row.ts'
 
 const MIB = 1024 * 1024
 const TOGETHER = 5
-/** The numbers in an MPUB: of its messages, and the size of each. */
+/** The overhead of an MPUB: its message count, and the size of each message. */
 const OVERHEAD_BYTES = 4
 const CHANNEL = 'readers'
 const PATIENCE_MS = 300_000
 
-/** The largest messages, alone and several at once, come from another node as they were published. */
+/** Messages of the maximum size, alone and in batches, survive a failover intact. */
 async function run({ megabytes, adoptAfterS, note }: RowOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     const [node] = cluster.nodes

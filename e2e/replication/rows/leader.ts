@@ -9,7 +9,7 @@ import { onStage } from '../stage.ts'
 const PATIENCE_MS = 60_000
 const RESUMED_MS = 10_000
 
-/** What is done to the NATS server that leads a home, and undone. */
+/** A fault of the NATS server that leads a replica stream, and its repair. */
 const WAYS: readonly {
   readonly name: string
   readonly begin: (server: NatsServer) => Promise<void> | void

@@ -7,10 +7,10 @@ import { onStage, type Stage } from '../stage.ts'
 
 const PATIENCE_MS = 60_000
 /** How much longer than `--adopt-after` a pause lasts, from the first round to the last. */
-const LEAST_MORE_MS = 7_000
-const MOST_MORE_MS = 55_000
+const MIN_EXTRA_MS = 7_000
+const MAX_EXTRA_MS = 55_000
 
-/** An nsqd stands still until its home was adopted, and goes on. */
+/** An nsqd stalls until its replica stream is adopted, and then resumes. */
 async function run(options: RowOptions): Promise<Result> {
   const { rounds, random } = options
   return onStage(options, async (stage) => {
@@ -18,7 +18,7 @@ async function run(options: RowOptions): Promise<Result> {
     for (let round = 1; round <= rounds; round++) {
       const place = random.below(stage.cluster.nodes.length)
       const share = (round - 1) / Math.max(rounds - 1, 1)
-      const moreMs = Math.round(LEAST_MORE_MS + share * (MOST_MORE_MS - LEAST_MORE_MS))
+      const moreMs = Math.round(MIN_EXTRA_MS + share * (MAX_EXTRA_MS - MIN_EXTRA_MS))
       const pausedMs = options.adoptAfterS * 1_000 + moreMs
       const backMs = await pause(stage, place, pausedMs, random)
       slowestMs = Math.max(slowestMs, backMs)
@@ -29,7 +29,7 @@ async function run(options: RowOptions): Promise<Result> {
   })
 }
 
-/** Returns how long it takes from the end of the pause until the node acknowledges in a new home. */
+/** Returns the time from the end of the pause until the node acknowledges a publish in a new stream. */
 async function pause(
   stage: Stage,
   place: number,

@@ -4,11 +4,11 @@ import type { Result, Row, RowOptions } from '../row.ts'
 import { onStage, type Stage } from '../stage.ts'
 
 const LOST_MS = 30_000
-/** `--quorum-timeout`, and the look that finds it has passed. */
+/** `--quorum-timeout`, plus the poll that detects its expiry. */
 const REFUSED_MS = [14_000, 18_000] as const
 const WELL_MS = 15_000
 const PATIENCE_MS = 60_000
-const MOST_DELIVERIES = 2
+const MAX_DELIVERIES = 2
 
 async function run(options: RowOptions): Promise<Result> {
   const { rounds, random, perSecond } = options
@@ -39,7 +39,7 @@ async function run(options: RowOptions): Promise<Result> {
       if (wellMs > WELL_MS) late++
       slowestMs = Math.max(slowestMs, wellMs)
       const most = stage.tally.mostDeliveries(count)
-      if (most > MOST_DELIVERIES) throw new Error(`a message was delivered ${most} times`)
+      if (most > MAX_DELIVERIES) throw new Error(`a message was delivered ${most} times`)
       await stage.endRound(round, `publishes resume after ${wellMs} ms`)
     }
     return { rounds, ...(await stage.finish()), slowest_resume_ms: slowestMs, late }
@@ -61,7 +61,7 @@ function firstRefusals(stage: Stage): () => number[] {
   }
 }
 
-/** What was there before is delivered without a quorum. @param least what was published in a second. */
+/** Earlier messages are delivered without a quorum. @param least the number published per second. */
 async function checkDeliveries(stage: Stage, least: number): Promise<void> {
   let delivered = 0
   const look = (): void => {

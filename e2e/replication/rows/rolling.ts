@@ -11,7 +11,7 @@ async function run(options: RowOptions): Promise<Result> {
     const homes = await homesOf(stage)
     for (let round = 1; round <= rounds; round++) {
       await restartAll(stage)
-      // Had one been adopted, its node would have a new one.
+      // If a stream had been adopted, its node would have a new one.
       const now = await homesOf(stage)
       if (now.join() !== homes.join()) throw new Error(`homes ${homes.join()} are ${now.join()}`)
       await stage.endRound(round, 'all are back')

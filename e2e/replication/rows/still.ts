@@ -7,19 +7,19 @@ import type { Result, Row, RowOptions } from '../row.ts'
 const MB = 1_000_000
 const BODY_BYTES = 10_000
 const MB_PER_SECOND = 2
-/** What is not needed may take as much as what is, and this much at least. */
+/** Dead records may take as much space as live ones, and at least this much. */
 const UNNEEDED_MB = 67
-/** What is needed is copied forward so much at a time. Then the originals go. */
+/** Compaction copies live records forward in steps of this size, then purges the originals. */
 const COPIED_MB = 21
-/** What comes until a round begins, what it cannot touch since it was synced only now, and what comes until it ends. */
+/** Slack for records written before a compaction starts, too recently synced to purge, or written while it runs. */
 const ROUND_S = 35
-/** What nobody reads, for each megabyte that is published beside it. */
+/** The unread backlog per megabyte published to the other topic. */
 const UNREAD = 0.05
 const CHANNEL = 'readers'
 const LOOK_MS = 500
 const PATIENCE_MS = 120_000
 
-/** A channel stands still while much is published to another topic of its node, and consumed. */
+/** One channel is stalled while another topic on its node has heavy traffic. */
 async function run({ megabytes, adoptAfterS, note }: RowOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     const [node] = cluster.nodes

@@ -1,4 +1,4 @@
-// Publishes and consumes with nsqjs as told on standard input. client-process.ts documents the protocol.
+// Publishes and consumes with nsqjs, driven by commands on standard input. client-process.ts documents the protocol.
 
 import type { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
