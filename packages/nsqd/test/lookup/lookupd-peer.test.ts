@@ -51,6 +51,7 @@ void suite('the connection to an nsqlookupd', () => {
       await until('a command', () => lookupd.received.length === 1)
       clock.advance(1)
       await until('2 commands', () => lookupd.received.length === 2)
+      await until('both are answered', () => clock.pending === 1)
       clock.advance(15_000)
       await until('3 commands', () => lookupd.received.length === 3)
       assert.deepEqual(lookupd.received, ['REGISTER new', 'PING', 'PING'])

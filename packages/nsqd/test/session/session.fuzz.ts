@@ -24,7 +24,10 @@ export interface FuzzResult {
 }
 
 /** @throws {AssertionError} with the seed and the connection's number. */
-export async function fuzzSessions(seed: number, durationMs: number): Promise<FuzzResult> {
+export async function fuzzSessions(
+  seed: number,
+  { durationMs = Infinity, maxConnections = Infinity },
+): Promise<FuzzResult> {
   const dataPath = await mkdtemp(path.join(tmpdir(), 'tsq-fuzz-'))
   const nsqd = await Nsqd.start({
     tcpAddress: '127.0.0.1:0',
@@ -41,7 +44,7 @@ export async function fuzzSessions(seed: number, durationMs: number): Promise<Fu
     let connections = 0
     let bytes = 0
     const work = async (): Promise<void> => {
-      while (performance.now() < endMs) {
+      while (performance.now() < endMs && connections < maxConnections) {
         connections += 1
         bytes += await fuzzConnection(nsqd.tcpAddress, seed, connections)
       }
@@ -93,5 +96,5 @@ if (process.argv[1] === import.meta.filename) {
   const seconds = Number(process.argv[2] ?? 60)
   const seed = Number(process.argv[3] ?? SEED)
   console.log(`seed ${seed}`)
-  console.log(await fuzzSessions(seed, seconds * 1000))
+  console.log(await fuzzSessions(seed, { durationMs: seconds * 1000 }))
 }
