@@ -1,4 +1,5 @@
-// Upgrades a replicated cluster node by node under load, and then partitions its topic.
+// Upgrades a replicated cluster node by node under load. Its topic is partitioned from the start if the older release
+// supports that, and otherwise after the upgrade.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -11,12 +12,13 @@ import { createNetwork } from './cluster/network.ts'
 import { FAULTS } from './faults.ts'
 import { sentSince } from './history.ts'
 import { assertNoViolations, Scenario, summarize } from './scenario.ts'
-import { assertOk, createUnpartitioned, setPartitions } from './topic.ts'
+import { assertOk, createPartitioned, createUnpartitioned, setPartitions, TOPIC } from './topic.ts'
 
 const USAGE = `Usage: node interop/dist/partitions/upgrade.js <older-checkout>
 
-The older checkout must be built, and predate partitioned topics. Needs root.`
+The older checkout must be built. Needs root.`
 const PER_SECOND = 30
+const FAULT = { isPartitioned: true, round: 1, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 
 function fail(text: string): never {
   process.stderr.write(`${text}\n`)
@@ -39,7 +41,7 @@ async function assertRefused(scenario: Scenario, machine: Machine): Promise<void
   assert.match(text, /version|upgrade/i)
 }
 
-async function run(scenario: Scenario, older: string): Promise<void> {
+async function upgradeThenPartition(scenario: Scenario, older: string): Promise<void> {
   const { cluster, channels } = scenario
   await cluster.start(older)
   await createUnpartitioned(cluster, channels)
@@ -58,14 +60,7 @@ async function run(scenario: Scenario, older: string): Promise<void> {
   })
   scenario.log('the topic is partitioned')
   await load.untilRecovered()
-  const fault = {
-    isPartitioned: true,
-    round: 1,
-    partitionMs: 0,
-    pauseMs: 0,
-    awaitsBalancing: false,
-  }
-  await FAULTS.machine(scenario, fault)
+  await FAULTS.machine(scenario, FAULT)
   await load.untilRecovered()
 
   const whole = await scenario.verdict()
@@ -73,6 +68,40 @@ async function run(scenario: Scenario, older: string): Promise<void> {
   console.log(`whole run: ${summarize(whole)}\nsince partitioning: ${summarize(partitioned)}`)
   assert.deepEqual([...whole.violations.lost, ...whole.violations.unexpected], [])
   assertNoViolations(partitioned)
+  scenario.pass()
+}
+
+/** Halfway, a new node is killed and comes back with the older release, which must read what the new one wrote. */
+async function upgradePartitioned(scenario: Scenario, older: string): Promise<void> {
+  const { cluster, channels } = scenario
+  await cluster.start(older)
+  await createPartitioned(cluster, channels)
+  await scenario.startLoad()
+  const { load } = scenario
+  const [first, second, third] = [...cluster.members] as [Machine, Machine, Machine]
+  await upgrade(scenario, first)
+  await upgrade(scenario, second)
+
+  // A new node writes the catalog, and the older node applies it.
+  const created = `topic=${TOPIC}&channel=mixed`
+  assertOk(await cluster.request(first, 'POST', `/channel/create?${created}`))
+  await cluster.until('the older node has the new channel', async () => {
+    const { text } = await cluster.request(third, 'GET', `/stats?format=json&${created}`)
+    return text.includes('"mixed"')
+  })
+
+  await load.withBacklog(() => first.nsqd!.kill())
+  await cluster.startNsqd(first, older)
+  await load.untilRecovered()
+  scenario.log(`${first.name} is downgraded`)
+  // The older nodes take over every partition from the only new one.
+  await upgrade(scenario, second)
+  await upgrade(scenario, third)
+  await upgrade(scenario, first)
+
+  const verdict = await scenario.verdict()
+  console.log(summarize(verdict))
+  assertNoViolations(verdict)
   scenario.pass()
 }
 
@@ -93,4 +122,5 @@ await using scenario = await Scenario.create({
   seed: SEED,
   log: console.error,
 })
-await run(scenario, resolve(older))
+const hasPartitions = existsSync(join(older, 'packages', 'nsqd', 'src', 'cluster', 'catalog'))
+await (hasPartitions ? upgradePartitioned : upgradeThenPartition)(scenario, resolve(older))
