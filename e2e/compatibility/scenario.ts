@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
 
-import { DaemonProcess } from '@tsq/testing'
+import { Consumer, type Message } from '@tsq/client'
+import { DaemonProcess, until } from '@tsq/testing'
 
 export const FIXTURES = path.resolve(import.meta.dirname, '../../compatibility/fixtures')
 export const THIS_CHECKOUT = path.resolve(import.meta.dirname, '../../..')
@@ -20,6 +21,9 @@ export const SETTINGS = {
   max_attempts: 1,
   max_depth: '20GB',
 }
+/** What remains of the orders in the compacted fixture. */
+export const DEFERRED_IDS = [2, 18, 33]
+export const DEAD_ORDERS = ['{"id":40}', '{"id":41}']
 export const RECORDED = [
   { t: '1700000000000001000', cmd: 'PUB', topic: 'a', answer: 'OK', messages: [{ body: 'one' }] },
   {
@@ -56,7 +60,11 @@ export function tsq(checkout: string, args: readonly string[], input = ''): stri
   })
 }
 
-export async function startNsqd(checkout: string, dataPath: string): Promise<DaemonProcess> {
+export async function startNsqd(
+  checkout: string,
+  dataPath: string,
+  flags: readonly string[] = [],
+): Promise<DaemonProcess> {
   const nsqd = new DaemonProcess([
     process.execPath,
     commandOf(checkout),
@@ -67,6 +75,7 @@ export async function startNsqd(checkout: string, dataPath: string): Promise<Dae
     '--http-address=127.0.0.1:0',
     '--max-bytes-per-file=4096',
     `--max-req-timeout=${TEN_YEARS_MS}ms`,
+    ...flags,
   ])
   await nsqd.listening()
   return nsqd
@@ -106,4 +115,62 @@ export async function readFeed(
   return (
     JSON.parse(await feeds.get(`/api/v1.0/feed/${feed}`)) as { results: Record<string, unknown>[] }
   ).results
+}
+
+interface ChannelStats {
+  readonly depth: number
+  readonly in_flight_count: number
+  readonly paused: boolean
+}
+
+export async function channelStats(
+  nsqd: DaemonProcess,
+  topic: string,
+  channel: string,
+): Promise<ChannelStats | undefined> {
+  return JSON.parse(await nsqd.get(`/stats?format=json&topic=${topic}&channel=${channel}`))
+    .topics[0]?.channels[0]
+}
+
+/** Consumes everything that is due. Returns the bodies, each after its key if it has one. */
+export async function drain(
+  nsqd: DaemonProcess,
+  topic: string,
+  channel: string,
+): Promise<string[]> {
+  const received: string[] = []
+  await using consumer = new Consumer({ topic, channel, nsqd: nsqd.tcpAddress, headers: true })
+  consumer.run((message) => void received.push((message.key ?? '') + message.text()))
+  await until(`${topic}/${channel} is empty`, async () => {
+    const stats = await channelStats(nsqd, topic, channel)
+    return received.length > 0 && stats?.depth === 0 && stats.in_flight_count === 0
+  })
+  return received
+}
+
+/** Consumes `count` orders from the channel `billing`, and finishes those that `answer` leaves unanswered. */
+export async function handle(
+  nsqd: DaemonProcess,
+  topic: string,
+  count: number,
+  answer: (message: Message, id: number) => void,
+): Promise<void> {
+  await using consumer = new Consumer({ topic, channel: 'billing', nsqd: nsqd.tcpAddress })
+  let handled = 0
+  consumer.run((message) => {
+    answer(message, message.json<{ id: number }>().id)
+    handled += 1
+  })
+  await until('all are handled', () => handled === count)
+}
+
+export async function deferredBodies(
+  nsqd: DaemonProcess,
+  topic: string,
+  channel: string,
+): Promise<string[]> {
+  const { messages } = JSON.parse(
+    await nsqd.get(`/peek?topic=${topic}&channel=${channel}&state=deferred`),
+  ) as { messages: { body_base64: string }[] }
+  return messages.map((message) => Buffer.from(message.body_base64, 'base64').toString())
 }

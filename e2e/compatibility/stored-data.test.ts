@@ -1,5 +1,5 @@
 // Data that a release stored opens whole. write-fixture.ts shows how it was written; replication's formats have their
-// fixture in packages/nsqd/test/replication.
+// fixture in packages/nsqd/test/replication, and interop/replication opens the partitions, which need NATS.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -7,11 +7,15 @@ import { cpSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { Consumer } from '@tsq/client'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
 import {
+  channelStats,
+  DEAD_ORDERS,
+  DEFERRED_IDS,
+  deferredBodies,
+  drain,
   FIXTURES,
   ORDERS,
   post,
@@ -24,24 +28,9 @@ import {
   tsq,
 } from './scenario.ts'
 
-async function channelStats(nsqd: DaemonProcess, topic: string, channel: string) {
-  return JSON.parse(await nsqd.get(`/stats?format=json&topic=${topic}&channel=${channel}`))
-    .topics[0]?.channels[0]
-}
+const FEEDS_FORMAT_1 = '9684ef57'
 
-/** Consumes everything that is due. Returns the bodies, each after its key if it has one. */
-async function drain(nsqd: DaemonProcess, topic: string, channel: string) {
-  const received: string[] = []
-  await using consumer = new Consumer({ topic, channel, nsqd: nsqd.tcpAddress, headers: true })
-  consumer.run((message) => void received.push((message.key ?? '') + message.text()))
-  await until(`${topic}/${channel} is empty`, async () => {
-    const stats = await channelStats(nsqd, topic, channel)
-    return received.length > 0 && stats?.depth === 0 && stats.in_flight_count === 0
-  })
-  return received
-}
-
-async function checkFeeds(dataPath: string, store: string) {
+async function checkFeeds(dataPath: string, store: string, release: string) {
   await using nsqd = await startNsqd(THIS_CHECKOUT, dataPath)
   await using feeds = await startFeeds(THIS_CHECKOUT, nsqd, store)
   await until(
@@ -63,40 +52,79 @@ async function checkFeeds(dataPath: string, store: string) {
     groups.map((group) => [group['activity_count'], group['is_seen'], group['is_read']]),
     [[1, true, false]],
   )
+  // These two read indexes, which a store of format 1 gets when it is upgraded.
+  const followers = await readFeed(feeds, 'user/ann/followers/')
+  assert.deepEqual(
+    followers.map((follow) => follow['feed_id']),
+    ['timeline:bob'],
+  )
+  const exported = JSON.parse(await feeds.get('/api/v1.0/data_privacy/export_ids/ann'))
+  assert.equal(exported.export.activity_ids.length, 3)
+  if (release !== FEEDS_FORMAT_1) await checkRecords(feeds)
 }
 
-const CHECKS: Record<string, (folder: string) => Promise<void> | void> = {
-  async log(folder) {
+/** What format 2 added. */
+async function checkRecords(feeds: DaemonProcess) {
+  const get = async (url: string) => JSON.parse(await feeds.get(`/api/v1.0/${url}`))
+  assert.deepEqual((await get('user/ann/')).data, { name: 'Ann' })
+  assert.deepEqual((await get('collections/photos/1/')).data, { title: 'Sea' })
+  const activity = (await get('enrich/feed/user/ann/?withReactionCounts=true')).results.at(-1)
+  assert.deepEqual(activity.reaction_counts, { comment: 1 })
+  const [comment, ...others] = (await get(`reaction/activity_id/${activity.id}/`)).results
+  assert.deepEqual(
+    [comment.user_id, comment.data, comment.children_counts, others],
+    ['bob', { text: 'nice' }, { like: 1 }, []],
+  )
+  assert.equal((await get('reaction/user_id/ann/like/')).results[0].parent, comment.id)
+}
+
+async function checkLog(folder: string) {
+  tsq(THIS_CHECKOUT, ['check', folder])
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
+  assert.deepEqual(await drain(nsqd, 'Orders', 'billing'), ORDERS.slice(20))
+  assert.deepEqual(await deferredBodies(nsqd, 'Orders', 'billing'), [ORDERS[3], 'deferred'])
+  assert.equal((await channelStats(nsqd, 'Orders', 'paused'))?.paused, true)
+  await post(nsqd, '/channel/unpause?topic=Orders&channel=paused')
+  assert.deepEqual(await drain(nsqd, 'Orders', 'paused'), ORDERS)
+  assert.deepEqual(await drain(nsqd, 'unread', 'first'), ['without a channel'])
+}
+
+async function checkSettings(folder: string) {
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
+  const channel = 'topic=invoices&channel=billing'
+  assert.deepEqual(JSON.parse(await nsqd.get('/topic/settings?topic=invoices')).own, SETTINGS)
+  assert.deepEqual(JSON.parse(await nsqd.get(`/topic/settings?${channel}`)).own, { rate: 5000 })
+  await post(nsqd, `/channel/create?topic=invoices&channel=replay&from=beginning`)
+  assert.deepEqual(
+    await drain(nsqd, 'invoices', 'replay'),
+    ORDERS.map((body) => `ann${body}`),
+  )
+  await post(nsqd, `/dead/return?${channel}`)
+  assert.deepEqual(await drain(nsqd, 'invoices', 'billing'), [`ann${ORDERS[7]}`])
+}
+
+const CHECKS: Record<string, (folder: string, release: string) => Promise<void> | void> = {
+  log: checkLog,
+  settings: checkSettings,
+
+  async compacted(folder) {
     tsq(THIS_CHECKOUT, ['check', folder])
     await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
-    assert.deepEqual(await drain(nsqd, 'Orders', 'billing'), ORDERS.slice(20))
-    const { messages } = JSON.parse(
-      await nsqd.get('/peek?topic=Orders&channel=billing&state=deferred'),
-    )
     assert.deepEqual(
-      messages.map((message: { body_base64: string }) =>
-        Buffer.from(message.body_base64, 'base64').toString(),
-      ),
-      [ORDERS[3], 'deferred'],
+      await deferredBodies(nsqd, 'orders', 'billing'),
+      DEFERRED_IDS.map((id) => ORDERS[id]),
     )
-    assert.equal((await channelStats(nsqd, 'Orders', 'paused')).paused, true)
-    await post(nsqd, '/channel/unpause?topic=Orders&channel=paused')
-    assert.deepEqual(await drain(nsqd, 'Orders', 'paused'), ORDERS)
-    assert.deepEqual(await drain(nsqd, 'unread', 'first'), ['without a channel'])
+    assert.deepEqual(await drain(nsqd, 'orders', 'billing'), ['waiting'])
+    await post(nsqd, '/dead/return?topic=orders&channel=billing')
+    assert.deepEqual(await drain(nsqd, 'orders', 'billing'), DEAD_ORDERS)
   },
 
-  async settings(folder) {
-    await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
-    const channel = 'topic=invoices&channel=billing'
-    assert.deepEqual(JSON.parse(await nsqd.get('/topic/settings?topic=invoices')).own, SETTINGS)
-    assert.deepEqual(JSON.parse(await nsqd.get(`/topic/settings?${channel}`)).own, { rate: 5000 })
-    await post(nsqd, `/channel/create?topic=invoices&channel=replay&from=beginning`)
-    assert.deepEqual(
-      await drain(nsqd, 'invoices', 'replay'),
-      ORDERS.map((body) => `ann${body}`),
-    )
-    await post(nsqd, `/dead/return?${channel}`)
-    assert.deepEqual(await drain(nsqd, 'invoices', 'billing'), [`ann${ORDERS[7]}`])
+  async backup(folder) {
+    for (const [part, check] of Object.entries({ log: checkLog, settings: checkSettings })) {
+      const restored = path.join(folder, part)
+      tsq(THIS_CHECKOUT, ['restore', `${restored}.tsqbackup`, restored])
+      await check(restored)
+    }
   },
 
   recording(folder) {
@@ -108,12 +136,12 @@ const CHECKS: Record<string, (folder: string) => Promise<void> | void> = {
       assert.deepEqual(JSON.parse(line), { ...JSON.parse(line), ...RECORDED[i] })
   },
 
-  'feeds-level': (folder) => checkFeeds(folder, `--data-path=${folder}`),
+  'feeds-level': (folder, release) => checkFeeds(folder, `--data-path=${folder}`, release),
 
-  async 'feeds-postgres'(folder) {
+  async 'feeds-postgres'(folder, release) {
     await using postgres = await TestPostgres.start()
     execFileSync('psql', ['--quiet', `--file=${path.join(folder, 'dump.sql')}`, postgres.url])
-    await checkFeeds(folder, `--postgres-url=${postgres.url}`)
+    await checkFeeds(folder, `--postgres-url=${postgres.url}`, release)
   },
 }
 
@@ -121,13 +149,14 @@ for (const release of readdirSync(FIXTURES, { withFileTypes: true }).filter((ent
   entry.isDirectory(),
 )) {
   for (const part of readdirSync(path.join(FIXTURES, release.name))) {
+    if (part === 'partitions') continue
     test(
       `${part} of ${release.name} opens whole`,
       { skip: part === 'feeds-postgres' && postgresMissing() },
       async () => {
         using copy = new TempFolder('compatibility')
         cpSync(path.join(FIXTURES, release.name, part), copy.path, { recursive: true })
-        await CHECKS[part]!(copy.path)
+        await CHECKS[part]!(copy.path, release.name)
       },
     )
   }

@@ -1,18 +1,33 @@
 // Lets a release write the data that stored-data.test.ts opens. Run it once per release, and never change the result:
 //
 //   node e2e/dist/compatibility/write-fixture.js <built checkout of the release> <name of the fixture>
+//
+// Dead letters and owner records contain the host name. On Linux, set a neutral one in `unshare --uts` first.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, lstatSync, mkdirSync, writeFileSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import {
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import path from 'node:path'
 
-import { Consumer, type Message } from '@tsq/client'
 import { TestPostgres } from '@tsq/testing/postgres'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
+import { natsProgram } from '../replication/nats-program.ts'
+import { writePartitions } from './partitions.ts'
 import {
+  DEAD_ORDERS,
+  DEFERRED_IDS,
   FIXTURES,
+  handle,
   ORDERS,
   post,
   readFeed,
@@ -27,6 +42,8 @@ import {
 const [release = '', name = ''] = process.argv.slice(2)
 assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name>')
 using work = new TempFolder('fixture')
+/** Compaction, backups and format 2 of feeds came in the same release as partitions. */
+const hasPartitions = existsSync(path.join(release, 'packages/nsqd/src/cluster'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -36,21 +53,6 @@ function folder(part: string): string {
 async function createChannel(nsqd: DaemonProcess, topic: string, channel: string): Promise<void> {
   await post(nsqd, `/topic/create?topic=${topic}`)
   await post(nsqd, `/channel/create?topic=${topic}&channel=${channel}`)
-}
-
-async function handle(
-  nsqd: DaemonProcess,
-  topic: string,
-  count: number,
-  answer: (message: Message, id: number) => void,
-): Promise<void> {
-  await using consumer = new Consumer({ topic, channel: 'billing', nsqd: nsqd.tcpAddress })
-  let handled = 0
-  consumer.run((message) => {
-    answer(message, message.json<{ id: number }>().id)
-    handled += 1
-  })
-  await until('all are handled', () => handled === count)
 }
 
 /** Segments, indexes, checkpoints and topic.json, after a graceful shutdown and then a kill. */
@@ -90,6 +92,33 @@ async function writeSettings(): Promise<void> {
   await nsqd.stop()
 }
 
+/** Segments from which compaction has removed all but the deferred messages, and dead letters whose originals are gone. */
+async function writeCompacted(): Promise<void> {
+  await using nsqd = await startNsqd(release, folder('compacted'))
+  await createChannel(nsqd, 'orders', 'billing')
+  for (const body of ORDERS) await post(nsqd, '/pub?topic=orders', body)
+  await handle(nsqd, 'orders', ORDERS.length, (message, id) => {
+    if (DEFERRED_IDS.includes(id)) message.requeue(TEN_YEARS_MS, { backoff: false })
+  })
+  assert.equal((await nsqd.put('/topic/settings?topic=orders', '{"max_attempts":1}')).status, 200)
+  for (const body of DEAD_ORDERS) await post(nsqd, '/pub?topic=orders', body)
+  await handle(nsqd, 'orders', DEAD_ORDERS.length, (message) =>
+    message.requeue(0, { backoff: false }),
+  )
+  const topic = work.at('compacted/topics/orders')
+  const logBytes = (): number =>
+    readdirSync(topic)
+      .filter((file) => file.endsWith('.log'))
+      .reduce(
+        (sum, file) =>
+          sum + (statSync(path.join(topic, file), { throwIfNoEntry: false })?.size ?? 0),
+        0,
+      )
+  await until('the log is compacted', () => logBytes() < 1_500, { timeoutMs: 60_000 })
+  await post(nsqd, '/pub?topic=orders', 'waiting')
+  await nsqd.stop()
+}
+
 /** A store, and a queue that still holds fan-out jobs and a command. */
 async function writeFeeds(dataPath: string, store: string): Promise<void> {
   await using nsqd = await startNsqd(release, dataPath)
@@ -105,12 +134,24 @@ async function writeFeeds(dataPath: string, store: string): Promise<void> {
   for (const feed of ['timeline/bob/', 'notification/bob/?mark_seen=true']) {
     await until(`${feed} has the post`, async () => (await readFeed(feeds, feed)).length === 1)
   }
+  if (hasPartitions) {
+    const [activity] = await readFeed(feeds, 'user/ann/')
+    const comment = { id: randomUUID(), kind: 'comment', user_id: 'bob', data: { text: 'nice' } }
+    await send('user/', { id: 'ann', data: { name: 'Ann' } })
+    await send('collections/photos/', { id: '1', data: { title: 'Sea' } })
+    await send('reaction/', { ...comment, activity_id: activity!['id'] })
+    await send('reaction/', { kind: 'like', user_id: 'ann', parent: comment.id })
+  }
   await post(nsqd, '/topic/pause?topic=feeds.fanout.high')
   await post(nsqd, '/topic/pause?topic=feeds.fanout.low')
   await add('queued job')
   await post(nsqd, '/topic/pause?topic=feeds.activities')
-  await add('queued command')
-  assert.equal((await readFeed(feeds, 'timeline/bob/')).length, 1)
+  // With PostgreSQL, newer releases wait for the command to be applied and then report that it is only queued.
+  await add('queued command').catch((error: Error) =>
+    assert.match(error.message, /503 .*the change is queued/),
+  )
+  // Newer releases run a command's high-priority jobs at once, and queue only the others.
+  assert.equal((await readFeed(feeds, 'timeline/bob/')).length, hasPartitions ? 2 : 1)
   await feeds.stop()
   for (const topic of ['activities', 'fanout.high', 'fanout.low'])
     await post(nsqd, `/topic/unpause?topic=feeds.${topic}`)
@@ -130,6 +171,13 @@ if (existsSync(path.join(release, 'packages/feeds'))) {
     work.at('feeds-postgres/dump.sql'),
     execFileSync('pg_dump', ['--no-owner', postgres.url]),
   )
+}
+if (hasPartitions) {
+  await writeCompacted()
+  for (const part of ['log', 'settings']) {
+    tsq(release, ['backup', work.at(part), path.join(folder('backup'), `${part}.tsqbackup`)])
+  }
+  await writePartitions(release, folder('partitions'), await natsProgram())
 }
 cpSync(work.path, path.join(FIXTURES, name), {
   recursive: true,

@@ -1,0 +1,60 @@
+// Saves tsq's NATS streams as JSON, and loads them into another NATS cluster with the same sequence numbers.
+
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+
+import { jetstreamManager, type StreamConfig } from '@nats-io/jetstream'
+import { connect } from '@nats-io/transport-node'
+import type { NatsCluster } from '@tsq/testing'
+
+/** Replica streams, shards and the catalog. The storage reserve is only padding. */
+const SAVED_STREAMS = /^(TSQ_|TSQSHARD_|TSQCATALOG$)/
+
+interface SavedStream {
+  readonly config: StreamConfig
+  readonly messages: { readonly seq: number; readonly subject: string; readonly base64: string }[]
+}
+
+export async function saveStreams(nats: NatsCluster, file: string): Promise<void> {
+  const connection = await connect({ servers: nats.urls })
+  try {
+    const { streams } = await jetstreamManager(connection)
+    const saved: SavedStream[] = []
+    for await (const { config, state } of streams.list()) {
+      if (!SAVED_STREAMS.test(config.name)) continue
+      const messages: SavedStream['messages'] = []
+      for (let seq = state.first_seq; seq <= state.last_seq; seq++) {
+        const message = await streams.getMessage(config.name, { seq })
+        if (message === null) continue
+        const base64 = Buffer.from(message.data).toString('base64')
+        messages.push({ seq, subject: message.subject, base64 })
+      }
+      assert.equal(messages.length, state.messages, config.name)
+      saved.push({ config, messages })
+    }
+    writeFileSync(file, `${JSON.stringify(saved)}\n`)
+  } finally {
+    await connection.close()
+  }
+}
+
+export async function loadStreams(nats: NatsCluster, file: string): Promise<void> {
+  const connection = await connect({ servers: nats.urls })
+  try {
+    const manager = await jetstreamManager(connection, { timeout: 60_000 })
+    const client = manager.jetstream()
+    for (const { config, messages } of JSON.parse(readFileSync(file, 'utf8')) as SavedStream[]) {
+      await manager.streams.add(config)
+      let last = 0
+      for (const { seq, subject, base64 } of messages) {
+        // Copies fill a gap. The catalog keeps one message per subject, and other streams have gaps only at the start.
+        while (last < seq) last = (await client.publish(subject, Buffer.from(base64, 'base64'))).seq
+      }
+      const first = messages[0]!.seq
+      if (first > 1) await manager.streams.purge(config.name, { seq: first })
+      assert.equal((await manager.streams.info(config.name)).state.messages, messages.length)
+    }
+  } finally {
+    await connection.close()
+  }
+}

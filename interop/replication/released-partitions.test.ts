@@ -1,0 +1,29 @@
+// The catalog and the shards that a release stored in NATS open whole. e2e/compatibility has the fixtures.
+
+import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { TempFolder } from '@tsq/testing'
+import type * as Partitions from '../../e2e/compatibility/partitions.ts'
+import { buildNatsServer } from '../build.ts'
+import { repositoryFolder } from '../folders.ts'
+import { prepareOrSkip } from '../skip.ts'
+
+const FIXTURES = join(repositoryFolder, 'e2e', 'compatibility', 'fixtures')
+const MODULE = join(repositoryFolder, 'e2e', 'dist', 'compatibility', 'partitions.js')
+
+for (const release of readdirSync(FIXTURES)) {
+  const fixture = join(FIXTURES, release, 'partitions')
+  if (!existsSync(fixture)) continue
+  for (const disk of ['its data path', 'an empty disk']) {
+    test(`partitions of ${release} open whole on a node with ${disk}`, async (t) => {
+      const natsServer = await prepareOrSkip(t, buildNatsServer)
+      if (natsServer === undefined) return
+      const { checkPartitions } = (await import(MODULE)) as typeof Partitions
+      using copy = new TempFolder('compatibility')
+      cpSync(fixture, copy.path, { recursive: true })
+      if (disk === 'an empty disk') rmSync(copy.at('node'), { recursive: true })
+      await checkPartitions(copy.path, natsServer)
+    })
+  }
+}
