@@ -11,6 +11,8 @@ const TOPIC = 'plain'
 /** Its messages have headers, which an older tsq would take for a part of the body. */
 const HEADED = 'headed'
 const CHANNEL = 'c'
+/** Outlasts the run, so that every checkpoint after the upgrade has a due time. */
+const LONG_DEFER_MS = 1_800_000
 /** How many messages are published in each version, and how many are finished at each stop. */
 const PUBLISHED = 300
 const FINISHED = 100
@@ -58,6 +60,7 @@ export async function upgradeAndBack(
   await run(OURS, async (nsqd) => {
     const { status, text } = await nsqd.put(settingsOf(TOPIC), JSON.stringify(SETTINGS))
     assert.equal(status, 200, text)
+    await ask(nsqd, `/pub?topic=${TOPIC}&defer=${LONG_DEFER_MS}`, '{"id":"deferred"}')
     await publish(nsqd, PUBLISHED)
     await consume(nsqd, seen, 2 * FINISHED)
     await ask(nsqd, `/pub?topic=${HEADED}&key=k`, 'with a header')
@@ -69,7 +72,11 @@ export async function upgradeAndBack(
     await ask(nsqd, `/topic/delete?topic=${HEADED}`)
     await consume(nsqd, seen, 3 * FINISHED)
   })
-  await run(older, (nsqd) => consume(nsqd, seen, 2 * PUBLISHED))
+  await run(older, async (nsqd) => {
+    await consume(nsqd, seen, 2 * PUBLISHED)
+    const { topics } = JSON.parse(await nsqd.get(`/stats?format=json&topic=${TOPIC}`))
+    assert.equal(topics[0].channels[0].deferred_count, 1)
+  })
   return report
 }
 

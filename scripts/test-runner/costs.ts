@@ -39,6 +39,7 @@ export const SLOW: Readonly<Record<string, number>> = {
   'interop/replication/partition-admin': 60,
   'interop/replication/partitions': 20,
   'interop/replication/partitions-guide': 25,
+  'interop/replication/released-partitions': 25,
   'interop/replication/resize': 30,
   'interop/replication/rows': 75,
   'interop/replication/secrets': 20,
