@@ -6,7 +6,6 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { randomUUID } from 'node:crypto'
 import {
   cpSync,
   existsSync,
@@ -136,7 +135,12 @@ async function writeFeeds(dataPath: string, store: string): Promise<void> {
   }
   if (hasPartitions) {
     const [activity] = await readFeed(feeds, 'user/ann/')
-    const comment = { id: randomUUID(), kind: 'comment', user_id: 'bob', data: { text: 'nice' } }
+    const comment = {
+      id: '00000000-0000-4000-8000-000000000001',
+      kind: 'comment',
+      user_id: 'bob',
+      data: { text: 'nice' },
+    }
     await send('user/', { id: 'ann', data: { name: 'Ann' } })
     await send('collections/photos/', { id: '1', data: { title: 'Sea' } })
     await send('reaction/', { ...comment, activity_id: activity!['id'] })
