@@ -1,10 +1,10 @@
 /**
- * The names of the functions on the call stack, and of the async functions that are awaiting them.
+ * The frames of the call stack above the caller, then those of the async functions that are awaiting them.
  *
  * AsyncLocalStorage would work too, but before Node 24 it slows down every promise in the process. V8's async stack
  * trace costs nothing until it is captured. It ends at a timer, an event, or a promise with two reactions.
  */
-export function awaitingFunctions(): ReadonlySet<string | null> {
+export function asyncStack(): NodeJS.CallSite[] {
   // oxlint-disable-next-line typescript/unbound-method -- it is only put back
   const { prepareStackTrace, stackTraceLimit } = Error
   // Reflect.set does not throw under --frozen-intrinsics.
@@ -13,6 +13,12 @@ export function awaitingFunctions(): ReadonlySet<string | null> {
   const frames: unknown = new Error().stack
   Reflect.set(Error, 'prepareStackTrace', prepareStackTrace)
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-  if (!Array.isArray(frames)) return new Set()
-  return new Set(frames.map((frame: NodeJS.CallSite) => frame.getFunctionName()))
+  return Array.isArray(frames) ? (frames as NodeJS.CallSite[]).slice(2) : []
+}
+
+/** Identifies a frame's function by where it is defined. Undefined on engines that do not say. */
+export function definitionOf(frame: NodeJS.CallSite | undefined): string | undefined {
+  const line = frame?.getEnclosingLineNumber?.()
+  if (frame === undefined || typeof line !== 'number') return undefined
+  return `${frame.getFileName()}:${line}:${frame.getEnclosingColumnNumber()}:${frame.getFunctionName()}`
 }

@@ -13,6 +13,7 @@ import { addressOf, parseAddress } from '../connection/address.ts'
 import { ArgumentError, ClosedError, OptionError } from '../errors.ts'
 import { parseLookupdAddress } from '../lookup/lookup.ts'
 import { Reporter } from '../reporter.ts'
+import { asyncStack } from './async-stack.ts'
 import type { ConsumerEvents, ConsumerStats } from './consumer-events.ts'
 import {
   resolveConsumerOptions,
@@ -165,13 +166,16 @@ export class Consumer
    * at once. Leaving the loop closes the consumer, and requeues the current message unless it is finished or requeued.
    */
   [Symbol.asyncIterator](): MessageStream {
-    const stream = new MessageStream({
-      onRead: () => {
-        this.#handlers?.dispatch()
-        this.#shutdown?.onProgress()
+    const stream = new MessageStream(
+      {
+        onRead: () => {
+          this.#handlers?.dispatch()
+          this.#shutdown?.onProgress()
+        },
+        onLeave: (current, isConcurrent) => this.#shutDown().leaveLoop(current, isConcurrent),
       },
-      onLeave: (current, isConcurrent) => this.#shutDown().leaveLoop(current, isConcurrent),
-    })
+      asyncStack()[0],
+    )
     this.#start(
       (message) => stream.push(message),
       () => stream.hasReader,
@@ -256,11 +260,11 @@ export class Consumer
    * to `closeTimeoutMs` for running handlers and messages in flight, then closes the connections. Idempotent, and never
    * rejects.
    *
-   * Called from a handler, it resolves when the other handlers have ended. That handler's message is finished or
+   * Called from a handler or a loop's body, it resolves when the other handlers have ended. That handler's message is finished or
    * requeued as usual, and its connection closes afterwards.
    */
   close(): Promise<void> {
-    const caller = this.#handlers?.findCaller()
+    const caller = this.#handlers?.findCaller() ?? this.#stream?.findCaller()
     const shutdown = this.#shutDown()
     return caller === undefined ? shutdown.done : shutdown.doneExcept(caller)
   }

@@ -22,6 +22,10 @@ export class Deliveries {
   readonly #autoTouch: boolean
   #shortestTimeoutMs = Infinity
   #timer: NodeJS.Timeout | undefined
+  #checkedAtMs = 0
+  /** Until then, redeliveries that piled up during a pause of this process may still arrive. */
+  #recoveringUntilMs = 0
+  #hasNewRedelivery = false
   #isClosing = false
 
   /** @param autoTouch whether to keep started messages alive too. */
@@ -40,12 +44,14 @@ export class Deliveries {
   }
 
   add(message: Message): void {
+    this.#hasNewRedelivery ||= message.attempts > 1
     if (this.#isClosing) message.returnUnread()
     else this.#waiting.push(message)
   }
 
   /** Starts the next message that can still be handled. */
   take(nowMs: number): Message | undefined {
+    if (this.#hasNewRedelivery) this.#dropSuperseded(nowMs)
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       if (!keepWaiting(next, nowMs, TOUCH_AT_START_AFTER)) continue
       next.state = 'started'
@@ -71,6 +77,7 @@ export class Deliveries {
   watch(msgTimeoutMs: number): void {
     if (msgTimeoutMs >= this.#shortestTimeoutMs) return
     this.#shortestTimeoutMs = msgTimeoutMs
+    this.#checkedAtMs = performance.now()
     clearInterval(this.#timer)
     this.#timer = setInterval(() => this.check(), msgTimeoutMs * CHECK_INTERVAL).unref()
   }
@@ -78,6 +85,8 @@ export class Deliveries {
   /** Touches the messages that are due, and releases those that can no longer be finished or requeued. */
   check(): void {
     const nowMs = performance.now()
+    this.#detectPause(nowMs)
+    this.#checkedAtMs = nowMs
     for (let left = this.#waiting.length; left > 0; left--) {
       const message = this.#waiting.shift()!
       if (keepWaiting(message, nowMs, TOUCH_WAITING_AFTER)) this.#waiting.push(message)
@@ -102,6 +111,26 @@ export class Deliveries {
 
   stop(): void {
     clearInterval(this.#timer)
+  }
+
+  #detectPause(nowMs: number): void {
+    const timeoutMs = this.#shortestTimeoutMs
+    if (nowMs - this.#checkedAtMs > timeoutMs / 2) this.#recoveringUntilMs = nowMs + timeoutMs
+  }
+
+  /** During a pause nsqd delivers a message again at every timeout. Only the last delivery can still be answered. */
+  #dropSuperseded(nowMs: number): void {
+    this.#hasNewRedelivery = false
+    this.#detectPause(nowMs)
+    if (nowMs > this.#recoveringUntilMs) return
+    const latest = new Map<string, Message>()
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      const key = `${next.address} ${next.id}`
+      latest.get(key)?.drop()
+      latest.delete(key)
+      latest.set(key, next)
+    }
+    for (const message of latest.values()) this.#waiting.push(message)
   }
 }
 

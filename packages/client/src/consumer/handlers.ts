@@ -3,7 +3,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { messageEndChannel, messageStartChannel } from '../diagnostics.ts'
 import { asError } from '../errors.ts'
-import { awaitingFunctions } from './async-stack.ts'
+import { asyncStack } from './async-stack.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { Message } from './message.ts'
 
@@ -60,7 +60,7 @@ export class Handlers {
   /** The message of the handler that is calling this, directly or through functions that it awaits. */
   findCaller(): Message | undefined {
     if (this.#current !== undefined || this.running === 0) return this.#current?.message
-    const names = awaitingFunctions()
+    const names = new Set(asyncStack().map((frame) => frame.getFunctionName()))
     return this.#slots.find(({ follow }) => names.has(follow.name))?.message
   }
 

@@ -1,4 +1,5 @@
 import { Fifo } from '../fifo.ts'
+import { asyncStack, definitionOf } from './async-stack.ts'
 import type { Message } from './message.ts'
 
 export interface StreamOwner {
@@ -21,12 +22,15 @@ export interface StreamOwner {
 export class MessageStream implements AsyncIterableIterator<Message> {
   readonly #readers = new Fifo<(result: IteratorResult<Message, undefined>) => void>()
   readonly #owner: StreamOwner
+  /** The function that contains the loop. */
+  readonly #loop: string | undefined
   #current: Message | undefined
   #isConcurrent = false
   #isEnded = false
 
   /** @internal */
-  constructor(owner: StreamOwner) {
+  constructor(owner: StreamOwner, loop: NodeJS.CallSite | undefined) {
+    this.#loop = definitionOf(loop)
     this.#owner = owner
   }
 
@@ -37,6 +41,18 @@ export class MessageStream implements AsyncIterableIterator<Message> {
    */
   get isHandling(): boolean {
     return this.#current?.hasResponded === false
+  }
+
+  /**
+   * The current message, if the loop's body is calling this, directly or through functions that it awaits.
+   *
+   * @internal
+   */
+  findCaller(): Message | undefined {
+    if (!this.isHandling || this.#isConcurrent || this.#loop === undefined) return undefined
+    return asyncStack().some((frame) => definitionOf(frame) === this.#loop)
+      ? this.#current
+      : undefined
   }
 
   /** @internal */

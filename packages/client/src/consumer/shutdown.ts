@@ -74,16 +74,16 @@ export class Shutdown {
    * their messages are left.
    */
   async doneExcept(caller: Message): Promise<void> {
-    const { subscriptions, deliveries, handlers } = this.#parts
+    const { subscriptions, deliveries, handlers, stream } = this.#parts
     this.#callers.add(caller)
     this.onProgress()
     await this.#until(() => {
       if (this.#isClosed) return true
-      const callers = [...this.#callers].filter((message) => handlers!.isRunning(message))
+      const running = [...this.#callers].filter((message) => handlers!.isRunning(message)).length
       return (
-        callers.length > 0 &&
-        callers.length === handlers!.running &&
-        deliveries.started.every((message) => callers.includes(message)) &&
+        (running > 0 || stream?.isHandling === true) &&
+        running === handlers!.running &&
+        deliveries.started.every((message) => this.#callers.has(message)) &&
         subscriptions.isDrained
       )
     })

@@ -34,7 +34,11 @@ function setUp(t: TestContext, { autoTouch = false, maxWaitMs = Infinity } = {})
     deliveries,
     source,
     sent,
-    receive: () => deliveries.add(new Message(source, Buffer.alloc(26), 0, 26, nowMs)),
+    receive: (id = 'a', attempts = 1) => {
+      const frame = Buffer.alloc(26, id)
+      frame.writeUInt16BE(attempts, 8)
+      deliveries.add(new Message(source, frame, 0, 26, nowMs))
+    },
     take: () => deliveries.take(nowMs),
     freeze: (ms: number) => (nowMs += ms),
     advance: (ms: number) => {
@@ -88,6 +92,15 @@ void test('a message that timed out while the process was frozen is not started'
   receive()
   assert.equal(take()?.receivedAtMs, 900)
   assert.deepEqual(sent, ['drop 900'])
+})
+
+void test('of the deliveries that piled up during a pause, only the last of each message starts', (t) => {
+  const { deliveries, receive, take, freeze } = setUp(t)
+  freeze(5_000)
+  deliveries.check()
+  for (const attempts of [1, 2, 3]) for (const id of ['a', 'b']) receive(id, attempts)
+  const started = [take(), take(), take()].map((one) => one && `${one.id[0]}${one.attempts}`)
+  assert.deepEqual(started, ['a3', 'b3', undefined])
 })
 
 void test('the messages of a lost connection are released', (t) => {

@@ -164,6 +164,32 @@ void test('a loop gets no message after close', async () => {
   assert.deepEqual(await finalCommands(fake), ['CLS', unread(1), `FIN ${id(0)}`])
 })
 
+void test("a loop's body can await close, and answer its message afterwards", async () => {
+  await using fake = await FakeNsqd.start()
+  const consumer = consumerOf(fake, NEVER)
+  void deliver(fake, 1)
+  for await (const message of consumer) {
+    await consumer.close()
+    message.finish()
+  }
+  assert.deepEqual(await finalCommands(fake), ['CLS', `FIN ${id(0)}`])
+})
+
+void test("close from elsewhere waits for a loop's body", async () => {
+  await using fake = await FakeNsqd.start()
+  const consumer = consumerOf(fake, NEVER)
+  let inFlightAtClose: Promise<number> | undefined
+  void deliver(fake, 1)
+  for await (const message of consumer) {
+    setTimeout(() => {
+      inFlightAtClose = consumer.close().then(() => consumer.stats.messagesInFlight)
+    })
+    await sleep(100)
+    message.finish()
+  }
+  assert.equal(await inFlightAtClose, 0)
+})
+
 void test('an error in a loop does not wait for closeTimeoutMs, and its message is requeued', async () => {
   await using fake = await FakeNsqd.start()
   const consumer = consumerOf(fake, NEVER)

@@ -107,6 +107,10 @@ class Worker {
       for await (const message of this.#consumer) {
         const trace = await this.#work(message)
         const exit = this.#context.phase === 'busy' ? random.below(12) : Infinity
+        if (exit === 2) {
+          trace.wasLate = true
+          await this.#close()
+        }
         if (exit > 0) this.#finish(message, trace)
         if (exit > 1) continue
         leftAtMs = this.#lastEndMs = loop.runningMs
