@@ -9,9 +9,14 @@ import { runNsqd } from '../support/nsqd.ts'
 const MIB = 1024 * 1024
 const MAGIC_TIMEOUT_MS = 10_000
 
-async function subscriber(address: string, topic: string, ready: number): Promise<Client> {
+async function subscriber(
+  address: string,
+  topic: string,
+  ready: number,
+  heartbeatMs = 1_000,
+): Promise<Client> {
   const client = await Client.open(address)
-  client.command('IDENTIFY', '{"heartbeat_interval":1000}')
+  client.command('IDENTIFY', `{"heartbeat_interval":${heartbeatMs}}`)
   client.command(`SUB ${topic} c`)
   for (let i = 0; i < 2; i++) assert.equal((await client.next()).text, 'OK')
   client.command(`RDY ${ready}`)
@@ -216,9 +221,9 @@ void test('an overlong line closes the connection, however much more is sent', a
 
 void test('a consumer that does not read delays no consumer on its own or another channel', async (t) => {
   const { tcpAddress } = await runNsqd(t)
-  const stuck = await subscriber(tcpAddress, 'busy', 50)
+  const stuck = await subscriber(tcpAddress, 'busy', 50, 60_000)
   stuck.socket.pause()
-  const good = await subscriber(tcpAddress, 'busy', 2_500)
+  const good = await subscriber(tcpAddress, 'busy', 2_500, 60_000)
   const body = 'x'.repeat(100_000)
   const count = 200
   await publish(tcpAddress, 'busy', ...Array.from({ length: count }, () => body))
