@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { seizeHome } from '@tsq/nsqd/testing'
+import { seizeStream } from '@tsq/nsqd/testing'
 
 import { timeUntil } from '../../cluster/time-until.ts'
 import type { Result, Row, RowOptions } from '../row.ts'
@@ -34,7 +34,7 @@ async function takeHome(
       const view = (await cluster.replicaStreams.list()).find((one) => one.streamName === home)
       if (view?.hasLeader !== true) return false
       happening ??= meanwhile?.()
-      const seized = seizeHome(cluster.replicaStreams, view.streamName, view.last)
+      const seized = seizeStream(cluster.replicaStreams, view.streamName, view.last)
       await Promise.race([seized, sleep(STILL_MS)])
       node.resume()
       return await seized

@@ -8,12 +8,12 @@ import { type Clock, GuardedClock } from './clock.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { DiskPressure } from './compaction/disk-pressure.ts'
 import { ClosedTopic } from './joined/closed-topic.ts'
-import type { Copies } from './replicator.ts'
+import type { Replicator } from './replicator.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
 import { MAX_HELD } from './channel/order/key-order.ts'
 import { recoverDeadLetters } from './dead/recovery.ts'
-import { hasLetters } from './dead/format.ts'
+import { isDeadLetterTopic } from './dead/format.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
 import type { TopicPart } from './topic/part.ts'
 import { ChunkPool } from './log/memory/chunk-pool.ts'
@@ -77,7 +77,7 @@ export class Broker implements TopicHost {
   readonly topicRules: TopicRules
   readonly nodeId: number
   readonly note: Note
-  readonly copies: Copies | undefined
+  readonly copies: Replicator | undefined
   /** The logs served in addition to the node's own topics: one entry per adopted node and per shard. */
   readonly adopted = new Set<Adoption>()
   watcher: TopicWatcher | undefined
@@ -101,7 +101,7 @@ export class Broker implements TopicHost {
    * Opens the data at `options.dataPath`, which the caller has locked.
    *
    * @param context the injected dependencies. `random` returns numbers in [0, 1). With `copies`, replicated topics stay
-   * closed until {@link openCopied}. Brokers in one process can share a `pool`.
+   * closed until {@link openReplicated}. Brokers in one process can share a `pool`.
    * @throws file system errors.
    * @throws {SettingsError} if `options.topics` is invalid.
    * @throws {NewerFormat} if the data was written in a format that this version would misread.
@@ -113,7 +113,7 @@ export class Broker implements TopicHost {
       clock: Clock
       random: () => number
       note: Note
-      copies?: Copies | undefined
+      copies?: Replicator | undefined
       pool?: ChunkPool | undefined
     },
   ) {
@@ -137,7 +137,7 @@ export class Broker implements TopicHost {
       maxMsgTimeoutMs: options.maxMsgTimeoutMs,
       maxChannelConsumers: options.maxChannelConsumers,
       memQueueSize: options.memQueueSize,
-      mostHeld: MAX_HELD,
+      maxHeld: MAX_HELD,
       prefersNear: options.prefersNear,
       latencyWindowMs:
         options.e2eLatencyPercentiles.length > 0 ? options.e2eLatencyWindowMs : undefined,
@@ -154,7 +154,7 @@ export class Broker implements TopicHost {
         probeWith(files, path.join(options.dataPath, PROBE_FILE)),
         onDefect,
       ),
-      leftovers: new DiskRetryQueue(clock),
+      retryQueue: new DiskRetryQueue(clock),
       options: {
         ackAfter: options.ackAfter,
         maxBytesPerFile: options.maxBytesPerFile,
@@ -168,14 +168,14 @@ export class Broker implements TopicHost {
       options.dataPath,
       // Otherwise, after a power cut, the replica could have newer topic and channel metadata than this disk.
       options.ackAfter === 'fsync' || copies !== undefined,
-      (name, last) => (copies?.isCopied(name) === true ? copies.nextEpoch(last) : last + 1),
+      (name, last) => (copies?.isReplicated(name) === true ? copies.nextEpoch(last) : last + 1),
     )
     this.#uncleanStops = this.#folders.begin((label) => copies?.keepsRunLabel?.(label) === true)
     if (this.#uncleanStops > 0) this.note('warn', 'unclean shutdown detected on this data path')
     this.#watchDisk(options.dataPath)
     const damaged = (text: string): void => this.note('error', text)
     for (const folder of this.#folders.open(damaged)) {
-      if (copies?.isCopied(folder.name) === true) this.#closed.set(folder.name, folder)
+      if (copies?.isReplicated(folder.name) === true) this.#closed.set(folder.name, folder)
       else this.#open(folder, this.#uncleanStops)
     }
     if (this.#uncleanStops > 0) this.#recoverDeadLetters()
@@ -253,11 +253,11 @@ export class Broker implements TopicHost {
   }
 
   #whyClosed(name: TopicName): string | undefined {
-    return this.copies?.isCopied(name) === true ? this.copies.closedBecause : undefined
+    return this.copies?.isReplicated(name) === true ? this.copies.closedBecause : undefined
   }
 
   #makeFolder(name: TopicName): TopicFolder {
-    this.logContext.leftovers.finish(removalOf(name))
+    this.logContext.retryQueue.finish(removalOf(name))
     try {
       return this.#folders.create(name)
     } catch (error) {
@@ -287,7 +287,7 @@ export class Broker implements TopicHost {
     topic.own.exit()
     const error =
       folder &&
-      this.logContext.leftovers.attempt(removalOf(name), () => this.#folders.remove(folder))
+      this.logContext.retryQueue.attempt(removalOf(name), () => this.#folders.remove(folder))
     if (error !== undefined) {
       this.note(
         'error',
@@ -337,14 +337,14 @@ export class Broker implements TopicHost {
    * @param renews whether they get new epochs, because another log may use their message ids.
    * @throws file system errors. Topics that have not been opened by then stay closed.
    */
-  openCopied(renews = false): void {
+  openReplicated(renews = false): void {
     for (const closed of this.#closed.values()) {
       const topic = this.#open(renews ? this.#folders.renew(closed) : closed, this.#uncleanStops)
       this.#closed.delete(closed.name)
       this.watcher?.topicCreated(topic)
     }
     if (this.#uncleanStops > 0) this.#recoverDeadLetters()
-    for (const topic of this.list()) if (topic.isCopied) this.catalog?.topicOpened(topic)
+    for (const topic of this.list()) if (topic.isReplicated) this.catalog?.topicOpened(topic)
   }
 
   #recoverDeadLetters(): void {
@@ -353,8 +353,8 @@ export class Broker implements TopicHost {
   }
 
   /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
-  async closeCopied(): Promise<void> {
-    const copied = [...this.#byTopic].filter(([topic]) => topic.isCopied)
+  async closeReplicated(): Promise<void> {
+    const copied = [...this.#byTopic].filter(([topic]) => topic.isReplicated)
     for (const [topic, folder] of copied) {
       this.#closed.set(topic.name, folder)
       this.#forget(topic)
@@ -437,7 +437,7 @@ export class Broker implements TopicHost {
     this.checkpointer.close()
     this.alarms.close()
     this.logContext.disk.close()
-    this.logContext.leftovers.close()
+    this.logContext.retryQueue.close()
     this.turn.run()
     for (const adopted of this.adopted) await adopted.close()
     // Dead-letter topics first: a failed message is settled only once its dead letter is stored.
@@ -480,5 +480,5 @@ function removalOf(topic: string): string {
 }
 
 function isDeadLetter({ name }: Topic): boolean {
-  return hasLetters(name)
+  return isDeadLetterTopic(name)
 }

@@ -5,20 +5,25 @@ export { BROKER_DEFAULTS } from './options.ts'
 export type { BrokerOptions } from './options.ts'
 export type { Channel } from './channel/channel.ts'
 export { ChannelFull } from './channel/window/outcomes.ts'
-export type { AnswerOutcome, RequeueKind } from './channel/window/outcomes.ts'
-export type { Copies, CopyEvents, TopicCopy } from './replicator.ts'
+export type { ResponseOutcome, RequeueKind } from './channel/window/outcomes.ts'
+export type { Replicator, ReplicaEvents, TopicReplica } from './replicator.ts'
 export type { ChannelStats } from './channel/stats/stats.ts'
 export { ANYWHERE } from './channel/delivery/locality.ts'
 export type { Locality } from './channel/delivery/locality.ts'
-export { findStart, parsePlace, PLACES, viewStart } from './history/positions.ts'
+export {
+  resolvePosition,
+  parsePosition,
+  POSITION_SYNTAX,
+  previewSeek,
+} from './history/positions.ts'
 export { exceptIds, ID_RANGES, replayedIds } from './history/replayed-ids.ts'
-export type { Place, Start, StartView } from './history/positions.ts'
+export type { Position, ResolvedPosition, SeekPreview } from './history/positions.ts'
 export { cancelMessage } from './channel/cancelling.ts'
 export type { Cancelled } from './channel/cancelling.ts'
-export { deadTopicName, hasLetters, KEPT } from './dead/format.ts'
+export { deadTopicName, isDeadLetterTopic, KEPT } from './dead/format.ts'
 export { expectedWhere, parseFailure, parseWhere, WHERE } from './dead/filter.ts'
-export type { LetterChoice } from './dead/filter.ts'
-export { Pile } from './dead/dead-letter-queue.ts'
+export type { DeadLetterSelector } from './dead/filter.ts'
+export { DeadLetterQueue } from './dead/dead-letter-queue.ts'
 export type { Taken } from './dead/dead-letter-queue.ts'
 export { AdoptedTopics } from './joined/adopted-topics.ts'
 export { ShardTopics } from './joined/shard-topics.ts'
@@ -32,7 +37,7 @@ export type { TopicPart } from './topic/part.ts'
 export type { Topic } from './topic/topic.ts'
 
 // Topic and channel settings.
-export type { Setting, SettingLimits, Written } from './settings/kinds.ts'
+export type { Setting, SettingLimits, RawValue } from './settings/kinds.ts'
 export { MAX_PARTITIONS } from './settings/table.ts'
 export { checkRule, TopicRules } from './settings/rules.ts'
 export type { TopicRule } from './settings/rules.ts'
@@ -44,7 +49,7 @@ export {
   SettingsError,
   warningsOf,
 } from './settings/overrides.ts'
-export { areSettings, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
+export { isValidSettingsFile, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
 export type { SettingsView } from './settings/topic-settings.ts'
 
 // The broker's injected dependencies.
@@ -56,7 +61,7 @@ export type { Lender } from './log/memory/chunk.ts'
 export type { Run } from './log/memory/tail.ts'
 export type { Subscriber } from './subscriber.ts'
 export { READ_SHARE_MS, Turn } from './turn.ts'
-export type { Flusher, Pumper, Reader } from './turn.ts'
+export type { Flusher, Dispatchable, Reader } from './turn.ts'
 export { ManualClock } from './in-memory/manual-clock.ts'
 export { MemoryFiles } from './in-memory/memory-files.ts'
 
@@ -77,7 +82,7 @@ export { UnsettledMessages } from './checkpoint/unsettled.ts'
 export {
   BATCH_HEADER_BYTES,
   emptyBatchHeader,
-  isBatchSound,
+  isBatchValid,
   readBatchHeader,
   writeBatchHeader,
 } from './log/batch.ts'
@@ -97,8 +102,8 @@ export {
   decodeState,
   encodeName,
   FRESH_STATE,
-  HALF_DELETED,
-  HALF_MADE,
+  DELETING_PREFIX,
+  CREATING_PREFIX,
   STATE_FILE,
   TopicFolder,
   TopicFolders,

@@ -6,10 +6,10 @@ import type { Run } from './log/memory/tail.ts'
 import type { PublishFailure } from './publishing/outcomes.ts'
 
 /** Maintains replicas of topics outside the data path. */
-export interface Copies {
+export interface Replicator {
   /** Why replicated topics are closed; undefined while they are open. */
   readonly closedBecause: string | undefined
-  isCopied(name: TopicName): boolean
+  isReplicated(name: TopicName): boolean
   /** Whether the label of a crashed run (`Broker.labelRun`) also describes this run. If not, it is removed. */
   keepsRunLabel?(label: string): boolean
   /**
@@ -23,10 +23,10 @@ export interface Copies {
    *
    * @param epoch distinguishes it from every other topic of this data path, including deleted ones of the same name.
    */
-  copyOf(name: TopicName, epoch: number, events: CopyEvents): TopicCopy
+  copyOf(name: TopicName, epoch: number, events: ReplicaEvents): TopicReplica
 }
 
-export interface CopyEvents {
+export interface ReplicaEvents {
   /** More publishes have been replicated, or have failed. */
   onAcked(): void
   /** The publishes of the messages `from`…`to` (exclusive) have failed. */
@@ -34,7 +34,7 @@ export interface CopyEvents {
 }
 
 /** The replica of one topic. It stores updates in call order. Buffers are borrowed for the call. */
-export interface TopicCopy {
+export interface TopicReplica {
   /** Of the batches submitted so far, messages below are replicated or have failed. Infinity if none is pending. */
   readonly ackedSequence: number
   /** The end of the replica when the topic was opened. Later messages in the local log were never acknowledged. */

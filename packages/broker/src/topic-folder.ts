@@ -14,7 +14,7 @@ import path from 'node:path'
 import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
-import type { TopicCopy } from './replicator.ts'
+import type { TopicReplica } from './replicator.ts'
 import type { LastRetention } from './history/last-retention.ts'
 import type { LogFiles } from './log/files.ts'
 import { refuseNewer } from './newer-format.ts'
@@ -23,8 +23,8 @@ import type { Steps } from './steps.ts'
 
 const CHANNEL_SUFFIX = '.channel'
 export const STATE_FILE = 'topic.json'
-export const HALF_MADE = '+new-'
-export const HALF_DELETED = '+deleted-'
+export const CREATING_PREFIX = '+new-'
+export const DELETING_PREFIX = '+deleted-'
 
 /** How many epochs to skip if `.epoch` is damaged, to cover topics that were created and deleted after the remaining ones. */
 const LOST_EPOCHS = 256
@@ -74,7 +74,7 @@ export class TopicFolder {
   /** The topic's state could not be read. */
   isStateLost = false
   /** The replica. It receives each file after the file is written. */
-  copy: TopicCopy | undefined
+  copy: TopicReplica | undefined
   /**
    * Whether to skip writes that would not change a file. Comparing takes a tenth of the time of writing, which matters
    * when nsqd shuts down with thousands of idle topics. At run time most saves do change the file.
@@ -295,7 +295,7 @@ export class TopicFolders {
     for (const entry of this.#files.list(this.root)) {
       if (entry.startsWith('.')) continue
       const folder = path.join(this.root, entry)
-      if (entry.startsWith(HALF_MADE) || entry.startsWith(HALF_DELETED)) {
+      if (entry.startsWith(CREATING_PREFIX) || entry.startsWith(DELETING_PREFIX)) {
         this.#removeAbandoned(folder)
         continue
       }
@@ -339,7 +339,7 @@ export class TopicFolders {
 
   /** A folder that is not a topic yet. The next start removes it unless it is adopted. */
   draft(name: TopicName): TopicFolder {
-    const half = path.join(this.root, HALF_MADE + encodeName(name))
+    const half = path.join(this.root, CREATING_PREFIX + encodeName(name))
     this.#files.removeFolder(half)
     this.#files.makeFolder(half)
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
@@ -355,7 +355,10 @@ export class TopicFolders {
   }
 
   remove(folder: TopicFolder): void {
-    const doomed = path.join(this.root, `${HALF_DELETED}${folder.epoch}-${encodeName(folder.name)}`)
+    const doomed = path.join(
+      this.root,
+      `${DELETING_PREFIX}${folder.epoch}-${encodeName(folder.name)}`,
+    )
     this.#files.rename(folder.path, doomed)
     if (this.#sync) this.#files.syncFolder(this.root)
     folder.copy?.topicDeleted()

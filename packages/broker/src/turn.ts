@@ -9,7 +9,7 @@ export interface Committer {
 }
 
 /** Something with messages to dispatch. */
-export interface Pumper {
+export interface Dispatchable {
   isDirty: boolean
   pump(): void
 }
@@ -27,7 +27,7 @@ export interface Reader {
 }
 
 const commit = (topic: Committer): void => topic.commit()
-const pump = (channel: Pumper): void => {
+const pump = (channel: Dispatchable): void => {
   channel.isDirty = false
   channel.pump()
 }
@@ -65,7 +65,7 @@ const QUIET_READS = 16
  */
 export class Turn {
   #topics: Committer[] = []
-  #channels: Pumper[] = []
+  #channels: Dispatchable[] = []
   #sessions: Flusher[] = []
   readonly #readers: Reader[] = []
   #isReading = false
@@ -90,7 +90,7 @@ export class Turn {
     this.#wake()
   }
 
-  addChannel(channel: Pumper): void {
+  addChannel(channel: Dispatchable): void {
     channel.isDirty = true
     this.#channels.push(channel)
     this.#wake()

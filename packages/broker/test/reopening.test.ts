@@ -221,10 +221,10 @@ test('a shutdown does not rewrite the files of idle topics', async () => {
 
 test('a reopened replicated topic writes its files without reading them first', async (t) => {
   const broker = new MemoryBroker({}, undefined, undefined, copies)
-  broker.openCopied()
+  broker.openReplicated()
   broker.channel('t', 'c')
-  await broker.closeCopied()
-  broker.openCopied()
+  await broker.closeReplicated()
+  broker.openReplicated()
   const { mock } = t.mock.method(broker.files, 'readWhole')
   broker.t.own.saver.saveChannel(broker.channel('t', 'c'))
   assert.equal(mock.callCount(), 0)

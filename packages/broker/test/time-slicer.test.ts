@@ -13,7 +13,7 @@ function setUp(signal?: AbortSignal) {
   function* work(name: string, steps: number): Steps<string> {
     try {
       for (let i = 0; i < steps; i++) {
-        clock.standStill(1)
+        clock.stall(1)
         done.push(name)
         yield
       }
@@ -66,7 +66,7 @@ test('a loop pauses only after a full slice, and fails with the reason of its si
   const controller = new AbortController()
   const { slicer, clock } = setUp(controller.signal)
   await slicer.pauseIfDue()
-  clock.standStill(2)
+  clock.stall(2)
   const paused = slicer.pauseIfDue()
   controller.abort(new Error('shutdown'))
   assert.ok(clock.step())

@@ -26,11 +26,11 @@ export interface ApiOptions {
   readonly requestTimeoutMs?: number
   /** For servers that require TLS. */
   readonly tls?: ConnectionOptions
-  readonly maxAnswerBytes?: number
+  readonly maxResponseBytes?: number
   /** Sent to nsqds that ask for a secret; empty for none. */
   readonly nsqdSecret?: string
   /** Whether errors quote the server's full error text. For users who could query that server themselves. */
-  readonly repeatsReasons?: boolean
+  readonly quotesErrors?: boolean
 }
 
 /**
@@ -39,18 +39,18 @@ export interface ApiOptions {
  */
 export class Api {
   readonly #requestTimeoutMs: number
-  readonly #repeatsReasons: boolean
+  readonly #quotesErrors: boolean
   readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
   readonly #reads: HttpClient
   readonly #writes: HttpClient
 
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
-    this.#repeatsReasons = options.repeatsReasons ?? false
+    this.#quotesErrors = options.quotesErrors ?? false
     const client = {
       connectTimeoutMs: options.connectTimeoutMs ?? 2_000,
       requestTimeoutMs: this.#requestTimeoutMs,
-      maxAnswerBytes: options.maxAnswerBytes ?? MAX_RESPONSE_BYTES,
+      maxResponseBytes: options.maxResponseBytes ?? MAX_RESPONSE_BYTES,
       ...(options.tls === undefined ? {} : { tls: options.tls }),
       nsqdSecret: options.nsqdSecret || undefined,
     }
@@ -180,7 +180,7 @@ export class Api {
       })
       .catch((error: unknown) => fail(`${verb} "${url}": ${this.#reason(error)}`, 0, error))
     if (answer.status === 200) return answer.text
-    const reason = this.#repeatsReasons ? reasonIn(answer.text) : undefined
+    const reason = this.#quotesErrors ? reasonIn(answer.text) : undefined
     const status = `${answer.status} ${STATUS_CODES[answer.status] ?? ''}`.trimEnd()
     const code = codeIn(answer.text)
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`

@@ -28,7 +28,7 @@ export async function localCluster(api: Api, addresses = DEFAULTS): Promise<Serv
 }
 
 /** The local server that lists all nodes, if there is one. @throws {AdminError} `NO_CLUSTER` if one listens but fails. */
-export async function nearestDirectory(): Promise<string | undefined> {
+export async function findLocalLookupd(): Promise<string | undefined> {
   const api = new Api()
   try {
     return await findLookupd(api, DEFAULTS)

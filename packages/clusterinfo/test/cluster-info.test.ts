@@ -62,7 +62,7 @@ void suite('queries to several nsqlookupds', () => {
     for (const [starting, expected] of bad) {
       const { address } = await starting
       const lookupds = [address, good.address]
-      const { value, warnings } = await clusterOf(t, { lookupds, maxAnswerBytes: 4_096 }).topics()
+      const { value, warnings } = await clusterOf(t, { lookupds, maxResponseBytes: 4_096 }).topics()
       assert.deepEqual(value, ['a'])
       assert.equal(warnings.length, 1)
       assert.match(warnings[0] ?? '', expected)

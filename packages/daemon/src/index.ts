@@ -39,7 +39,7 @@ export { HttpServer } from './http/server.ts'
 export { assetReply, StaticFiles } from './http/static-files.ts'
 export type { HttpServerOptions } from './http/server.ts'
 export { HttpClient, NSQD_CHALLENGE } from './http/client.ts'
-export type { HttpAnswer } from './http/client.ts'
+export type { HttpResponse } from './http/client.ts'
 export {
   addressesIn,
   configValueReply,
@@ -76,17 +76,17 @@ export type { DataPathLock } from './data-path-lock.ts'
 
 export { openFilesLimit } from './open-files-limit.ts'
 
-export { processFigures } from './process-stats.ts'
+export { processStats } from './process-stats.ts'
 export { exitProcess } from './exit.ts'
-export { exitWithoutStart, runForLife } from './run-process.ts'
-export type { LastWords, Running, SignalHandlers } from './run-process.ts'
+export { exitWithoutStart, runProcess } from './run-process.ts'
+export type { ExitReporter, Running, SignalHandlers } from './run-process.ts'
 export { runDaemon } from './run-daemon.ts'
 export { Pattern, PatternBudget, PatternError } from './pattern.ts'
 export { strftime, unknownTimeCode } from './strftime.ts'
 
 export { ConnectionMemory, connectionBytesOption } from './connection-memory.ts'
 export type { MemoryHolder } from './connection-memory.ts'
-export { HeldBytes } from './read-buffer.ts'
+export { ReadBuffer } from './read-buffer.ts'
 export { StatusLine } from './status-line.ts'
 export { MAX_TIMER_MS } from './timers.ts'
 export { readSecretFile, readTextFile } from './text-file.ts'

@@ -2,7 +2,7 @@
 
 import { HttpReply } from './http/reply.ts'
 import type { Route } from './http/routes.ts'
-import { processFigures } from './process-stats.ts'
+import { processStats } from './process-stats.ts'
 
 /** One sample: a value for each label, and the measurement. */
 export type MetricSample<T = number> = readonly [labels: readonly string[], value: T]
@@ -57,17 +57,17 @@ export class Metrics {
     this.counter({
       name: 'process_cpu_seconds_total',
       help: 'user and system CPU time',
-      read: () => processFigures().cpuSeconds,
+      read: () => processStats().cpuSeconds,
     })
     this.gauge({
       name: 'process_resident_memory_bytes',
       help: 'resident memory',
-      read: () => processFigures().residentBytes,
+      read: () => processStats().residentBytes,
     })
     this.gauge({
       name: 'nodejs_heap_size_used_bytes',
       help: 'JavaScript heap in use',
-      read: () => processFigures().heapBytes,
+      read: () => processStats().heapBytes,
     })
   }
 

@@ -11,7 +11,7 @@ let cached: ProcessStats | undefined
 let readAtMs = 0
 
 /** CPU and memory use of this process. Cached briefly, because reading it can take milliseconds on a busy machine. */
-export function processFigures(): ProcessStats {
+export function processStats(): ProcessStats {
   const nowMs = performance.now()
   if (cached === undefined || nowMs - readAtMs >= CACHE_MS) {
     const { rss, heapUsed } = process.memoryUsage()

@@ -20,7 +20,7 @@ const spareLarge = new Map<number, Buffer>()
  * Buffers the received part of an incomplete command, body or response. It grows with the bytes that arrive, not with
  * the announced length.
  */
-export class HeldBytes {
+export class ReadBuffer {
   bytes: Buffer = NO_BYTES
   /** The bytes held are those from `start` to `end`. */
   start = 0

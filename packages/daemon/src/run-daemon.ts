@@ -5,8 +5,8 @@ import { loggerOf } from './log/options.ts'
 import type { LogOptionTable } from './log/options.ts'
 import { resolveOptions } from './options/resolve.ts'
 import type { OptionRules, OptionsOf, OptionTable } from './options/table.ts'
-import { exitWithoutStart, runForLife } from './run-process.ts'
-import type { LastWords, Running } from './run-process.ts'
+import { exitWithoutStart, runProcess } from './run-process.ts'
+import type { ExitReporter, Running } from './run-process.ts'
 import { StartupError } from './startup-error.ts'
 
 /** Passed to a daemon's `start`. */
@@ -50,14 +50,14 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
   const { values, warnings } = resolution
   const logger = loggerOf(values)
   for (const warning of warnings) logger.warn(warning)
-  const lastWords = exitReporterFor(logger, program)
+  const exitReporter = exitReporterFor(logger, program)
   // nsqd dies of SIGHUP without writing anything.
-  await runForLife<D>({ ...spec, lastWords, onHangup: 'stop' }, (stop, stopping) =>
+  await runProcess<D>({ ...spec, exitReporter, onHangup: 'stop' }, (stop, stopping) =>
     spec.start(values, logger, { stop, stopping }),
   )
 }
 
-function exitReporterFor(logger: Logger, program: string): LastWords {
+function exitReporterFor(logger: Logger, program: string): ExitReporter {
   return {
     notStarted: (error) => {
       if (error instanceof StartupError)

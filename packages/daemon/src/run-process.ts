@@ -13,7 +13,7 @@ export interface Running {
 }
 
 /** Reports an abnormal exit: to the log in a daemon, to standard error in a tool. */
-export interface LastWords {
+export interface ExitReporter {
   notStarted(error: unknown): void
   notClosed(error: unknown): void
   crashed(error: unknown): void
@@ -31,7 +31,7 @@ export interface SignalHandlers<R extends Running> {
 
 interface ProcessOptions<R extends Running> extends SignalHandlers<R> {
   readonly program: string
-  readonly lastWords: LastWords
+  readonly exitReporter: ExitReporter
   /** How long closing may take before the process ends anyway. */
   readonly closeTimeoutMs?: number
 }
@@ -62,7 +62,7 @@ export function exitWithoutStart(
  *
  * @param start receives a function that stops the program as a signal would, and a signal that is aborted on shutdown.
  */
-export async function runForLife<R extends Running>(
+export async function runProcess<R extends Running>(
   options: ProcessOptions<R>,
   start: (stop: () => void, stopping: AbortSignal) => Promise<R>,
 ): Promise<void> {
@@ -74,7 +74,7 @@ export async function runForLife<R extends Running>(
   try {
     lifecycle.started(await start(() => lifecycle.stop(), lifecycle.stopping.signal))
   } catch (error) {
-    options.lastWords.notStarted(error)
+    options.exitReporter.notStarted(error)
     lifecycle.exit(1)
   }
 }
@@ -82,14 +82,14 @@ export async function runForLife<R extends Running>(
 class Lifecycle<R extends Running> {
   readonly stopping = new AbortController()
   readonly #program: string
-  readonly #reporter: LastWords
+  readonly #reporter: ExitReporter
   readonly #closeTimeoutMs: number
   #running: R | undefined
   #stopMs: number | undefined
 
-  constructor({ program, lastWords, closeTimeoutMs }: ProcessOptions<R>) {
+  constructor({ program, exitReporter, closeTimeoutMs }: ProcessOptions<R>) {
     this.#program = program
-    this.#reporter = lastWords
+    this.#reporter = exitReporter
     this.#closeTimeoutMs = closeTimeoutMs ?? DEFAULT_CLOSE_TIMEOUT_MS
   }
 

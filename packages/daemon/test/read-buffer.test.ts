@@ -1,28 +1,28 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { HeldBytes } from '../src/read-buffer.ts'
+import { ReadBuffer } from '../src/read-buffer.ts'
 
 const MEGABYTE = Buffer.alloc(1024 * 1024, 'x')
 
 void test('a large buffer is reused, but never shared', () => {
-  const first = new HeldBytes()
+  const first = new ReadBuffer()
   first.append(MEGABYTE)
   const { bytes } = first
-  const meanwhile = new HeldBytes()
+  const meanwhile = new ReadBuffer()
   meanwhile.append(MEGABYTE)
   assert.notEqual(meanwhile.bytes, bytes)
   first.clear()
-  const second = new HeldBytes()
+  const second = new ReadBuffer()
   second.append(MEGABYTE)
   assert.equal(second.bytes, bytes)
-  const third = new HeldBytes()
+  const third = new ReadBuffer()
   third.append(MEGABYTE)
   assert.notEqual(third.bytes, bytes)
 })
 
 void test('bytes are preserved when the buffer grows', () => {
-  const held = new HeldBytes()
+  const held = new ReadBuffer()
   const rounds = 12
   for (let i = 0; i < rounds; i++) held.append(Buffer.alloc(MEGABYTE.length, i))
   assert.equal(held.length, rounds * MEGABYTE.length)

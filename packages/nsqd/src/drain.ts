@@ -1,4 +1,4 @@
-import { type Broker, hasLetters, type Topic } from '@tsq/broker'
+import { type Broker, isDeadLetterTopic, type Topic } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
 const POLL_INTERVAL_MS = 100
@@ -40,7 +40,7 @@ export class Drain {
 
   /** The part of `left` that is dead letters, which only an operator can clear. */
   get deadLeft(): number {
-    return sum(this.#broker.list().filter(({ name }) => hasLetters(name)))
+    return sum(this.#broker.list().filter(({ name }) => isDeadLetterTopic(name)))
   }
 
   #describeBacklog(): string {

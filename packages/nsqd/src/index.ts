@@ -9,9 +9,9 @@ export {
   CHANNEL_SETTINGS,
   expectedWhere,
   parseFailure,
-  parsePlace,
+  parsePosition,
   parseWhere,
-  PLACES,
+  POSITION_SYNTAX,
   SETTINGS,
   WHERE,
 } from '@tsq/broker'

@@ -27,7 +27,7 @@ async function channel(
 }
 
 function depthOf(nsqd: Nsqd, name: string): number | undefined {
-  return nsqd.broker.find('orders')?.channels.get(name as never)?.owedCount
+  return nsqd.broker.find('orders')?.channels.get(name as never)?.pendingCount
 }
 
 test('tsq channel create starts in the past, but does not move an existing channel', async (t) => {

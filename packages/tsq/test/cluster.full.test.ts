@@ -17,7 +17,7 @@ async function start(t: TestContext) {
     await fetch(`http://${httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb' })
   }
   const backlog = () =>
-    nodes.map(({ broker }) => broker.find('orders')?.channels.get('billing' as never)?.owedCount)
+    nodes.map(({ broker }) => broker.find('orders')?.channels.get('billing' as never)?.pendingCount)
   return {
     nodes,
     flag,

@@ -3,7 +3,7 @@
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import type { Alarms } from '../alarms.ts'
-import { type AnswerOutcome, ChannelFull, type RequeueKind } from './window/outcomes.ts'
+import { type ResponseOutcome, ChannelFull, type RequeueKind } from './window/outcomes.ts'
 import { Backlog } from './backlog.ts'
 import { KeyOrder } from './order/key-order.ts'
 import { ChannelTimes, type TimeEvents } from './channel-times.ts'
@@ -38,7 +38,7 @@ import { doAll, type Steps } from '../steps.ts'
 import { type Subscriber, totalInFlight } from '../subscriber.ts'
 import type { ChannelParts } from './parts.ts'
 import { ChannelCounts, type ChannelStats } from './stats/stats.ts'
-import type { Pumper } from '../turn.ts'
+import type { Dispatchable } from '../turn.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import { Window } from './window/window.ts'
 
@@ -72,7 +72,7 @@ export class Channel implements TimeEvents {
   /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
   joined: Counterparts<Channel> | undefined
   /** What the turn runs to dispatch its messages: the channel itself, or its `JoinedChannel`. */
-  dispatchTarget: Pumper = this
+  dispatchTarget: Dispatchable = this
   /** Time from publish to FIN; undefined if disabled. Joined channels share that of the node's own channel. */
   latency: LatencyWindow | undefined
   /** The effective settings. */
@@ -269,7 +269,7 @@ export class Channel implements TimeEvents {
   // ---- Responses ------------------------------------------------------------------------------------------------
 
   /** Like `requeue` and `touch`, reads the 16-byte id at `offset` of `source`, which is borrowed for the call. */
-  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
     const other = this.joined?.finish(subscriber, source, offset)
     if (other === 'done') return other
     const outcome = this.#responses.finish(subscriber, source, offset)
@@ -283,14 +283,14 @@ export class Channel implements TimeEvents {
     offset: number,
     delayMs: number,
     kind: RequeueKind = 'failed',
-  ): AnswerOutcome {
+  ): ResponseOutcome {
     const other = this.joined?.requeue(subscriber, source, offset, delayMs, kind)
     if (other === 'done') return other
     const outcome = this.#responses.requeue(subscriber, source, offset, delayMs, kind)
     return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
-  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
     const other = this.joined?.touch(subscriber, source, offset)
     if (other === 'done') return other
     const outcome = this.#responses.touch(subscriber, source, offset)
@@ -379,7 +379,7 @@ export class Channel implements TimeEvents {
   /** Drops all messages: waiting, in flight and deferred. */
   empty(): void {
     const released = this.#host.releasedSequence
-    this.#counts.dropped += this.owedCount
+    this.#counts.dropped += this.pendingCount
     this.#window.reset(Math.max(released, this.#window.cursor))
     this.#redelivery.clear()
     this.#retries.clear()
@@ -424,7 +424,7 @@ export class Channel implements TimeEvents {
     this.#deferral.clear(0)
     this.restore({ ...position, isPaused: this.isPaused, epoch: this.epoch })
     this.absorbFromLog()
-    this.#counts.received += this.owedCount
+    this.#counts.received += this.pendingCount
     this.#host.channelChanged(this)
   }
 
@@ -590,7 +590,7 @@ export class Channel implements TimeEvents {
   }
 
   /** How many messages are unsettled or were never delivered. */
-  get owedCount(): number {
+  get pendingCount(): number {
     return this.#depth.pending
   }
 

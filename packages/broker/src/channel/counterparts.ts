@@ -1,6 +1,6 @@
 import type { Subscriber } from '../subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
-import type { AnswerOutcome, RequeueKind } from './window/outcomes.ts'
+import type { ResponseOutcome, RequeueKind } from './window/outcomes.ts'
 
 /** The channels of the same name in a topic's other logs, which serve the same subscribers. `JoinedChannel` implements it. */
 export interface Counterparts<C> {
@@ -12,13 +12,13 @@ export interface Counterparts<C> {
   unsubscribe(subscriber: Subscriber, inFlight: number): void
   addStatsTo(own: ChannelStats): ChannelStats
   /** Like the other responses, returns undefined if none of them has the message in flight. */
-  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined
+  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined
   requeue(
     subscriber: Subscriber,
     source: Buffer,
     offset: number,
     delayMs: number,
     kind: RequeueKind,
-  ): AnswerOutcome | undefined
-  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined
+  ): ResponseOutcome | undefined
+  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined
 }

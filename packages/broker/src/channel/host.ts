@@ -38,7 +38,7 @@ export interface ChannelLimits {
   /** How many messages an ephemeral channel keeps waiting before it drops the oldest. */
   readonly memQueueSize: number
   /** The maximum number of messages that an ordered channel holds for their keys. */
-  readonly mostHeld: number
+  readonly maxHeld: number
   /** The window of the end-to-end latency statistics; absent if they are disabled. */
   readonly latencyWindowMs?: number | undefined
   /** Whether nearby consumers go first while no messages are waiting. */

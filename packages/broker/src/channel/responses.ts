@@ -10,7 +10,7 @@ import type { ChannelLimits } from './host.ts'
 import type { ChannelParts } from './parts.ts'
 import type { LatencyWindow } from './stats/latency-window.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import type { AnswerOutcome, RequeueKind } from './window/outcomes.ts'
+import type { ResponseOutcome, RequeueKind } from './window/outcomes.ts'
 import { IN_FLIGHT } from './window/cells.ts'
 import type { Window } from './window/window.ts'
 
@@ -59,7 +59,7 @@ export class Responses {
     this.#retries = retries
   }
 
-  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
     const { latency } = this.#channel
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
@@ -77,7 +77,7 @@ export class Responses {
     offset: number,
     delayMs: number,
     kind: RequeueKind,
-  ): AnswerOutcome {
+  ): ResponseOutcome {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
@@ -93,7 +93,7 @@ export class Responses {
     return 'done'
   }
 
-  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome {
+  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
@@ -128,7 +128,7 @@ export class Responses {
     return readSequence(source, offset, this.#host.idPrefixes, this.#window.cursor)
   }
 
-  #checkOwner(subscriber: Subscriber, sequence: number): AnswerOutcome {
+  #checkOwner(subscriber: Subscriber, sequence: number): ResponseOutcome {
     if (this.#window.stateOf(sequence) !== IN_FLIGHT) return 'not in flight'
     return this.#window.ownerOf(sequence) === subscriber.id ? 'done' : 'not owned'
   }

@@ -10,7 +10,7 @@ import type { PartState } from '../topic/part-state.ts'
 import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder.ts'
 
 interface SavedPart extends PartState {
-  readonly isCopied: boolean
+  readonly isReplicated: boolean
   readonly lastRetention: LastRetention | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: Channel): void
@@ -29,7 +29,7 @@ export class TopicSaver {
   isPersisted = true
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
-  readonly #context: Pick<LogContext, 'disk' | 'leftovers'>
+  readonly #context: Pick<LogContext, 'disk' | 'retryQueue'>
   /** Whether channels were created that `topic.json` does not list yet. */
   #hasUnlistedChannel = false
   /** Channels with a large checkpoint that a caller is waiting for. */
@@ -42,7 +42,7 @@ export class TopicSaver {
   constructor(
     topic: SavedPart,
     folder: TopicFolder | undefined,
-    context: Pick<LogContext, 'disk' | 'leftovers'>,
+    context: Pick<LogContext, 'disk' | 'retryQueue'>,
   ) {
     this.#topic = topic
     this.#folder = folder
@@ -153,7 +153,7 @@ export class TopicSaver {
       channel.listedEnd = listedEnd
       channel.isSavedPaused = isPaused
       channel.saveWaiters.saved()
-      this.#context.leftovers.drop(this.#removalOf(channel.name))
+      this.#context.retryQueue.drop(this.#removalOf(channel.name))
       this.#removed(channel.name)
     } catch (error) {
       this.#failed(`checkpoint of channel(${channel.name})`, error as Error)
@@ -174,7 +174,7 @@ export class TopicSaver {
       this.#folder?.removeChannel(name)
       this.#removed(name)
     }
-    const error = this.#context.leftovers.attempt(this.#removalOf(name), remove)
+    const error = this.#context.retryQueue.attempt(this.#removalOf(name), remove)
     if (error === undefined) return
     const text = `failed to remove the checkpoint of channel(${name}), will retry - ${error.message}`
     this.#topic.note('error', text)
@@ -199,7 +199,7 @@ export class TopicSaver {
    */
   saveState(saved?: () => void): void {
     if (saved !== undefined) this.#stateWaiters.add(saved)
-    const error = this.#context.leftovers.attempt(this.#savingOfState, () => this.#writeState())
+    const error = this.#context.retryQueue.attempt(this.#savingOfState, () => this.#writeState())
     if (error !== undefined) this.#failed('writing topic.json', error)
   }
 
@@ -223,17 +223,17 @@ export class TopicSaver {
   saveSettings(): void {
     if (this.#topic.settings.preservesFile) return
     const write = (): void => this.#folder?.writeSettings(this.#topic.settings.encode())
-    const error = this.#context.leftovers.attempt(this.#savingOfSettings, write)
+    const error = this.#context.retryQueue.attempt(this.#savingOfSettings, write)
     if (error !== undefined) this.#failed('writing settings.json', error)
   }
 
   /** The topic is deleted. Its folder may soon belong to another of the same name. */
   stop(): void {
-    this.#context.leftovers.drop(this.#savingOfState)
-    this.#context.leftovers.drop(this.#savingOfSettings)
+    this.#context.retryQueue.drop(this.#savingOfState)
+    this.#context.retryQueue.drop(this.#savingOfSettings)
     this.#stateWaiters.end()
     for (const name of this.#removals.keys()) {
-      this.#context.leftovers.drop(this.#removalOf(name))
+      this.#context.retryQueue.drop(this.#removalOf(name))
       this.#removed(name)
     }
   }
@@ -261,7 +261,7 @@ export class TopicSaver {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const holes = log.holes.recorded.ranges()
     // The log has dropped these holes, but the replica may still have messages in that range.
-    if (this.#topic.isCopied) holes.unshift([1, log.firstSequence])
+    if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {
       version: this.#folder?.state.version ?? PLAIN_FORMAT,
       isPaused,

@@ -66,8 +66,8 @@ export class Rewrite {
    * @throws file system errors.
    */
   *run(): Task<void> {
-    const { leftovers, openFiles } = this.#context
-    leftovers.drop(this.#draft)
+    const { retryQueue, openFiles } = this.#context
+    retryQueue.drop(this.#draft)
     this.#files.remove(this.#draft)
     try {
       yield* this.#writeDraft()
@@ -77,7 +77,7 @@ export class Rewrite {
       else if (this.#awaitsCheckpoints()) return
     } finally {
       openFiles.forget(this.#draft)
-      leftovers.attempt(this.#draft, () => this.#files.remove(this.#draft))
+      retryQueue.attempt(this.#draft, () => this.#files.remove(this.#draft))
     }
     this.#switchOver()
     if (this.#result.bytes > 0) yield* this.#cleanUp()
@@ -216,7 +216,7 @@ export class Rewrite {
 
   #removeSuperseded(isSynced: boolean): void {
     const result = this.#result
-    this.#context.leftovers.attempt(
+    this.#context.retryQueue.attempt(
       `finish compaction of ${result.file} up to ${this.#end}`,
       () => {
         // The folder may belong to another topic by now. Otherwise the next start cleans up.

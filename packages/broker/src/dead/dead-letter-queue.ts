@@ -13,7 +13,7 @@ import type { Steps } from '../steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { KEPT, readMessage } from './format.ts'
-import { deadIdOf, type LetterChoice, DeadLetterFilter } from './filter.ts'
+import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from './filter.ts'
 
 /** How many dead letters are processed per step. */
 const STEP = 512
@@ -46,7 +46,7 @@ interface Returned {
 type Take = (letter: Claimed, frame: FoundFrame) => boolean
 
 /** Lists, drops and returns the waiting dead letters of a channel. Dead letters in flight to a consumer are skipped. */
-export class Pile {
+export class DeadLetterQueue {
   /** Adopted parts first, since their dead letters are older. */
   readonly #parts: readonly TopicPart[]
   readonly #run: RunSteps
@@ -59,7 +59,7 @@ export class Pile {
 
   /** Lists the oldest matching dead letters. */
   async list(
-    choice: LetterChoice,
+    choice: DeadLetterSelector,
     { limit, maxBytes }: PeekLimits,
   ): Promise<{ readonly messages: readonly PeekedMessage[]; readonly left: number }> {
     const messages: PeekedMessage[] = []
@@ -79,7 +79,7 @@ export class Pile {
   }
 
   /** Drops the oldest matching dead letters. Resolves once the removal would survive a crash. */
-  async drop(choice: LetterChoice, limit: number): Promise<Taken> {
+  async drop(choice: DeadLetterSelector, limit: number): Promise<Taken> {
     const letters: Claimed[] = []
     try {
       const claim: Take = (letter) => {
@@ -106,7 +106,7 @@ export class Pile {
   async return(
     topic: Topic,
     channel: ChannelName,
-    choice: LetterChoice,
+    choice: DeadLetterSelector,
     limit: number,
   ): Promise<Taken> {
     const letters: Claimed[] = []
@@ -149,7 +149,7 @@ export class Pile {
   }
 
   /** Visits the matching dead letters, oldest first. Returns how many were not claimed. */
-  *#visit(choice: LetterChoice, take: Take): Steps<number> {
+  *#visit(choice: DeadLetterSelector, take: Take): Steps<number> {
     const filter = new DeadLetterFilter(choice)
     let matching = 0
     let taken = 0
@@ -158,7 +158,8 @@ export class Pile {
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
       // Without a filter they can be counted without being read.
-      if (filter.matchesAll) matching += kept.owedCount - kept.inFlightCount - dead.returning.size
+      if (filter.matchesAll)
+        matching += kept.pendingCount - kept.inFlightCount - dead.returning.size
       yield* eachWaiting(dead, kept, (sequence, frame) => {
         if (!filter.matches(frame)) return true
         if (!filter.matchesAll) matching += 1

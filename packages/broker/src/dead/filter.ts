@@ -47,7 +47,7 @@ export function parseFailure(text: string): Failure | undefined {
 }
 
 /** Undefined criteria match everything. */
-export interface LetterChoice {
+export interface DeadLetterSelector {
   /** Ids of dead letters or of their original messages. */
   readonly ids?: ReadonlySet<string> | undefined
   readonly where?: Where | undefined
@@ -55,12 +55,12 @@ export interface LetterChoice {
 }
 
 export class DeadLetterFilter {
-  readonly #choice: LetterChoice
+  readonly #choice: DeadLetterSelector
   readonly #pointer: JsonPointer | undefined
   readonly #values: ReadonlySet<string>
   readonly #why = new HeaderFinder('##dead_why')
 
-  constructor(choice: LetterChoice) {
+  constructor(choice: DeadLetterSelector) {
     this.#choice = choice
     const { where } = choice
     if (where !== undefined) this.#pointer = new JsonPointer(where.pointer)

@@ -38,7 +38,7 @@ export function deadTopicName(topic: string, channel: string): TopicName | undef
   return parseTopicName(`${from.slice(0, KEPT_NAME_BYTES)}-${sum}${DEAD}`)
 }
 
-export function hasLetters(topic: string): boolean {
+export function isDeadLetterTopic(topic: string): boolean {
   return topic.endsWith(DEAD)
 }
 

@@ -6,7 +6,7 @@ import type { AckAfter } from '../log/context.ts'
 import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { hasLetters } from './format.ts'
+import { isDeadLetterTopic } from './format.ts'
 
 /** How many of a topic's newest dead letters are scanned. */
 const MAX_LETTERS = 100_000
@@ -23,7 +23,7 @@ const ID = new HeaderFinder('##dead_id')
 export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
   for (const dead of topics) {
-    if (!hasLetters(dead.name)) continue
+    if (!isDeadLetterTopic(dead.name)) continue
     try {
       forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id) => {
         const ids = byFrom.get(from)

@@ -27,7 +27,7 @@ export function keepLostRetention(
   last: LastRetention | undefined,
 ): string | undefined {
   if (last === undefined || settings.isDamaged || settings.mentions('retain_for')) return undefined
-  if (last.isOverride && settings.isSaid) return undefined
+  if (last.isOverride && settings.hasOverrides) return undefined
   settings.change({ retain_for: last.retainFor })
   const source = last.isOverride ? 'settings.json is gone' : 'the configuration no longer sets it'
   return `keeping retain_for=${last.retainFor} and the history, although ${source}. To delete the history, run "tsq topic unset ${topic} retain_for"`

@@ -21,10 +21,10 @@ const NS_PER_MS = 1_000_000n
 const CHANNEL = 'channel:'
 
 /** The syntax of `from=` and `to=`, for error messages. */
-export const PLACES =
+export const POSITION_SYNTAX =
   'beginning, end, a duration ago such as 2h, a time such as 2026-01-31T07:00, a message id or channel:name'
 
-export type Place =
+export type Position =
   | { readonly kind: 'beginning' }
   | { readonly kind: 'end' }
   /** Unix ms. */
@@ -33,7 +33,7 @@ export type Place =
   | { readonly kind: 'channel'; readonly name: ChannelName }
 
 /** Returns undefined for an invalid position. Times without a zone are local. */
-export function parsePlace(text: string, nowMs: number): Place | undefined {
+export function parsePosition(text: string, nowMs: number): Position | undefined {
   if (text === 'beginning' || text === 'end') return { kind: text }
   if (text.startsWith(CHANNEL)) {
     const name = parseChannelName(text.slice(CHANNEL.length))
@@ -45,7 +45,7 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
 }
 
 /** A position, resolved in each part of a topic. */
-export class Start {
+export class ResolvedPosition {
   /** The channel whose position is copied. */
   readonly sourceChannel: ChannelName | undefined
   /** The channel that keeps its unfinished messages from before this position. */
@@ -66,13 +66,13 @@ export class Start {
   }
 
   /** The same position for a replay that skips nothing. Not for a copy of another channel. */
-  keepingUnread(channel: ChannelName): Start {
-    return new Start(this.#sequences, undefined, channel, this.#resumed)
+  keepingUnread(channel: ChannelName): ResolvedPosition {
+    return new ResolvedPosition(this.#sequences, undefined, channel, this.#resumed)
   }
 
   /** The same position, but these parts begin later because another log replays the messages in between. */
-  resumingAt(resumed: ReadonlyMap<PartState, number>): Start {
-    return new Start(this.#sequences, this.sourceChannel, this.keepsUnreadOf, resumed)
+  resumingAt(resumed: ReadonlyMap<PartState, number>): ResolvedPosition {
+    return new ResolvedPosition(this.#sequences, this.sourceChannel, this.keepsUnreadOf, resumed)
   }
 
   /** Undefined if the part begins at the position itself, as it must while it keeps older unfinished messages. */
@@ -90,14 +90,19 @@ export class Start {
 }
 
 /** Resolves a position. Undefined if there is no such message or channel. */
-export function* findStart({ own, parts }: PartSet, position: Place): Steps<Start | undefined> {
+export function* resolvePosition(
+  { own, parts }: PartSet,
+  position: Position,
+): Steps<ResolvedPosition | undefined> {
   if (position.kind === 'channel') {
-    return own.channels.has(position.name) ? new Start(new Map(), position.name) : undefined
+    return own.channels.has(position.name)
+      ? new ResolvedPosition(new Map(), position.name)
+      : undefined
   }
   if (position.kind !== 'message') {
     const found = new Map<PartState, number>()
     for (const one of parts) found.set(one, yield* sequenceAt(one, position))
-    return new Start(found)
+    return new ResolvedPosition(found)
   }
   const owner = parts.find((one) => sequenceOf(one, position.id) !== undefined)
   if (owner === undefined) return undefined
@@ -107,12 +112,12 @@ export function* findStart({ own, parts }: PartSet, position: Place): Steps<Star
   for (const one of parts) {
     if (one !== owner) found.set(one, yield* sequenceAt(one, { kind: 'time', ms }))
   }
-  return new Start(found)
+  return new ResolvedPosition(found)
 }
 
 function* sequenceAt(
   topic: PartState,
-  position: Exclude<Place, { kind: 'message' | 'channel' }>,
+  position: Exclude<Position, { kind: 'message' | 'channel' }>,
 ): Steps<number> {
   if (position.kind === 'beginning') return 0
   if (position.kind === 'end') return Infinity
@@ -128,7 +133,7 @@ export function sequenceOf({ log, idPrefixes }: PartState, id: string): number |
 }
 
 /** Moves a channel to a position. The caller must save its checkpoint. */
-export function moveTo(start: Start, topic: PartState, channel: Channel): void {
+export function moveTo(start: ResolvedPosition, topic: PartState, channel: Channel): void {
   const { channels, log, releasedSequence } = topic
   const source = start.sourceChannel && channels.get(start.sourceChannel)
   if (source === undefined) {
@@ -145,7 +150,7 @@ export function moveTo(start: Start, topic: PartState, channel: Channel): void {
 }
 
 /** The effect of a seek, as reported to users. */
-export interface StartView {
+export interface SeekPreview {
   /** The id of the first message; `null` if there is none yet. */
   readonly from: string | null
   /** When that was published. */
@@ -157,7 +162,11 @@ export interface StartView {
 }
 
 /** Describes a move without making it. @param name the channel to move, if it exists. */
-export function viewStart({ parts }: PartSet, start: Start, name = start.keepsUnreadOf): StartView {
+export function previewSeek(
+  { parts }: PartSet,
+  start: ResolvedPosition,
+  name = start.keepsUnreadOf,
+): SeekPreview {
   let messages = 0
   let unread = 0
   let first: First | undefined
@@ -167,7 +176,7 @@ export function viewStart({ parts }: PartSet, start: Start, name = start.keepsUn
     const source = start.sourceChannel && one.channels.get(start.sourceChannel)
     const from = Math.max(source?.floor ?? start.sequenceIn(one), log.firstSequence)
     messages +=
-      source?.owedCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)
+      source?.pendingCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)
     const channel = name && one.channels.get(name)
     if (one.channels.size === 0) {
       // A topic without channels keeps its messages for the first one.

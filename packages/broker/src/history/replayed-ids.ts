@@ -4,14 +4,14 @@
 import { readIdPrefix, readSequence, writeMessageId, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
 import type { PartSet, PartState } from '../topic/part-state.ts'
-import { firstFrom, type Start } from './positions.ts'
+import { firstFrom, type ResolvedPosition } from './positions.ts'
 
 const MAX_RANGES = 64
 /** `first-last`, comma-separated. */
 export const ID_RANGES = /^[0-9a-f]{16}-[0-9a-f]{16}(?:,[0-9a-f]{16}-[0-9a-f]{16})*$/
 
 /** The ids that a node replays from its own log and that an adopter may have: those with a former prefix. */
-export function replayedIds({ own }: PartSet, start: Start): string[] {
+export function replayedIds({ own }: PartSet, start: ResolvedPosition): string[] {
   const { log, idPrefixes } = own
   if (idPrefixes.length === 1 || start.sourceChannel !== undefined) return []
   log.addGapsToHoles()
@@ -32,7 +32,11 @@ export function replayedIds({ own }: PartSet, start: Start): string[] {
 }
 
 /** The same position, except that adopted logs begin after the messages that are replayed elsewhere. */
-export function exceptIds({ own, parts }: PartSet, start: Start, ranges: readonly string[]): Start {
+export function exceptIds(
+  { own, parts }: PartSet,
+  start: ResolvedPosition,
+  ranges: readonly string[],
+): ResolvedPosition {
   if (start.sourceChannel !== undefined) return start
   const resumed = new Map<PartState, number>()
   for (const part of parts) {

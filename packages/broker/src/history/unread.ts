@@ -21,7 +21,7 @@ export function seekKeepingUnread(channel: Channel, sequence: number): void {
     dropped: before.dropped.filter((one) => one < sequence),
   })
   channel.absorbFromLog()
-  channel.received(channel.owedCount)
+  channel.received(channel.pendingCount)
 }
 
 /** How many messages below `end` are waiting, in flight or deferred. */

@@ -81,7 +81,7 @@ export class ManualClock implements Clock {
   }
 
   /** Simulates a process stall of `ms`. Timers that come due meanwhile fire late. */
-  standStill(ms: number): void {
+  stall(ms: number): void {
     this.#now += ms
   }
 

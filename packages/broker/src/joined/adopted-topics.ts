@@ -1,7 +1,7 @@
 import type { TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
-import type { Copies } from '../replicator.ts'
+import type { Replicator } from '../replicator.ts'
 import { TopicPart } from '../topic/part.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
@@ -20,13 +20,13 @@ export interface AdoptedTopicsOptions {
   /** The id of the node that wrote them. */
   readonly nodeId: number
   /** Undefined if they are not replicated. */
-  readonly copies?: Copies | undefined
+  readonly copies?: Replicator | undefined
 }
 
 /** The topics of a failed node, served alongside the broker's own until all their messages are settled. They accept no publishes. */
 export class AdoptedTopics extends MountedDataPath implements PartHost {
   readonly nodeId: number
-  readonly copies: Copies | undefined
+  readonly copies: Replicator | undefined
   readonly refusal = 'adopted topics take no publishes'
   readonly ownRefusal = this.refusal
   readonly isAdopting = true
@@ -89,7 +89,7 @@ export class AdoptedTopics extends MountedDataPath implements PartHost {
       }
       const { name } = next.value
       const serve = (): void => this.#serve(next.value)
-      const error = this.logContext.leftovers.attempt(`serve topic ${name}`, serve)
+      const error = this.logContext.retryQueue.attempt(`serve topic ${name}`, serve)
       if (error === undefined) continue
       this.note('error', `TOPIC(${name}): not served yet, will retry - ${error.message}`)
     }
@@ -159,7 +159,7 @@ export class AdoptedTopics extends MountedDataPath implements PartHost {
     this.#resolveIfOpen()
     if (topic !== undefined) this.discard(topic)
     const remove = (): void => this.#store.remove(folder)
-    const error = this.logContext.leftovers.attempt(`remove topic ${name}`, remove)
+    const error = this.logContext.retryQueue.attempt(`remove topic ${name}`, remove)
     if (error === undefined) return
     this.note('error', `TOPIC(${name}): failed to remove its files, will retry - ${error.message}`)
   }
@@ -183,7 +183,7 @@ export class AdoptedTopics extends MountedDataPath implements PartHost {
     this.#cancelTimer?.()
     this.#resolveOpened()
     this.checkpointer.close()
-    this.logContext.leftovers.close()
+    this.logContext.retryQueue.close()
     this.own.adopted.delete(this)
     for (const topic of this.#topics.values()) this.separate(topic)
     for (const topic of this.#topics.values()) {

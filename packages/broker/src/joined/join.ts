@@ -1,7 +1,7 @@
 // Connects a channel of the node's own part to its counterparts in the other parts.
 
 import type { Channel } from '../channel/channel.ts'
-import type { Start } from '../history/positions.ts'
+import type { ResolvedPosition } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { JoinedChannel } from './joined-channel.ts'
 
@@ -14,7 +14,7 @@ export function joinChannel(
   own: TopicPart,
   channel: Channel,
   adopted: TopicPart,
-  start?: Start,
+  start?: ResolvedPosition,
 ): void {
   const other = adopted.channel(channel.name, start)
   if (other.isPaused !== channel.isPaused) adopted.setChannelPaused(other, channel.isPaused)

@@ -1,10 +1,10 @@
-import type { AnswerOutcome, RequeueKind } from '../channel/window/outcomes.ts'
+import type { ResponseOutcome, RequeueKind } from '../channel/window/outcomes.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
 import { CHANNEL_DEFAULTS } from '../settings/overrides.ts'
 import type { Subscriber } from '../subscriber.ts'
-import type { Pumper } from '../turn.ts'
+import type { Dispatchable } from '../turn.ts'
 import { AdoptedFirst } from './adopted-first.ts'
 import { SubscriberProxy } from './subscriber-proxy.ts'
 
@@ -12,7 +12,7 @@ import { SubscriberProxy } from './subscriber-proxy.ts'
  * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
  * subscribers. Each keeps its own log, window and deadlines. Only dispatch is coordinated.
  */
-export class JoinedChannel implements Pumper, Counterparts<Channel> {
+export class JoinedChannel implements Dispatchable, Counterparts<Channel> {
   isDirty = false
   readonly #own: Channel
   /** For each joined channel, the proxy of each subscriber. */
@@ -114,7 +114,7 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
   // The adopted channels are tried first. If the node's own log was restored from a backup of an adopted log, it still
   // accepts that log's id prefix, but has different messages under the same sequence numbers.
 
-  finish(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
+  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
     return this.#respond(subscriber, (channel, proxy) => channel.finish(proxy, source, offset))
   }
 
@@ -124,21 +124,21 @@ export class JoinedChannel implements Pumper, Counterparts<Channel> {
     offset: number,
     delayMs: number,
     kind: RequeueKind,
-  ): AnswerOutcome | undefined {
+  ): ResponseOutcome | undefined {
     return this.#respond(subscriber, (channel, proxy) =>
       channel.requeue(proxy, source, offset, delayMs, kind),
     )
   }
 
-  touch(subscriber: Subscriber, source: Buffer, offset: number): AnswerOutcome | undefined {
+  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
     return this.#respond(subscriber, (channel, proxy) => channel.touch(proxy, source, offset))
   }
 
   #respond(
     subscriber: Subscriber,
-    respond: (channel: Channel, proxy: SubscriberProxy) => AnswerOutcome,
-  ): AnswerOutcome | undefined {
-    let outcome: AnswerOutcome | undefined
+    respond: (channel: Channel, proxy: SubscriberProxy) => ResponseOutcome,
+  ): ResponseOutcome | undefined {
+    let outcome: ResponseOutcome | undefined
     for (const [channel, proxies] of this.#adopted) {
       const proxy = proxies.get(subscriber)
       const found = proxy === undefined ? 'not in flight' : respond(channel, proxy)

@@ -41,7 +41,7 @@ export class MountedDataPath {
       openFiles,
       options: { ...own.logContext.options, ...logOptions },
       // The broker's retry queue is keyed by topic name, and the same names may occur here.
-      leftovers: new DiskRetryQueue(own.clock),
+      retryQueue: new DiskRetryQueue(own.clock),
     }
     this.checkpointer = new Checkpointer(own.clock, (error) => own.onDefect(error))
   }

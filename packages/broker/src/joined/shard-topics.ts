@@ -1,9 +1,9 @@
 import { EPOCH_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
-import type { Copies } from '../replicator.ts'
+import type { Replicator } from '../replicator.ts'
 import { recoverDeadLetters } from '../dead/recovery.ts'
-import { hasLetters, KEPT } from '../dead/format.ts'
+import { isDeadLetterTopic, KEPT } from '../dead/format.ts'
 import type { LogFiles } from '../log/files.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
@@ -29,7 +29,7 @@ export interface ShardTopicsOptions {
   /** Contains the `topics` folder. */
   readonly dataPath: string
   readonly files: LogFiles
-  readonly copies: Copies
+  readonly copies: Replicator
   readonly leadership: Leadership
 }
 
@@ -38,7 +38,7 @@ export class ShardTopics extends MountedDataPath implements PartHost {
   /** Unused: a partition's id prefix never changes. */
   readonly nodeId = 0
   readonly isAdopting = false
-  readonly copies: Copies
+  readonly copies: Replicator
   readonly leadership: Leadership
   readonly #label: string
   readonly #store: TopicFolders
@@ -91,7 +91,7 @@ export class ShardTopics extends MountedDataPath implements PartHost {
   /** Serves a log to the subscribers of the broker's topic, unless that topic cannot be opened now. */
   join(part: TopicPart): void {
     if (this.isJoined(part)) return
-    const isNew = this.own.find(part.name) === undefined && hasLetters(part.name)
+    const isNew = this.own.find(part.name) === undefined && isDeadLetterTopic(part.name)
     try {
       const topic = this.own.internalTopic(part.name)
       // Creating the topic may have joined it.
@@ -113,7 +113,7 @@ export class ShardTopics extends MountedDataPath implements PartHost {
 
   /** The broker's topic is deleted. Partitions are removed only by the catalog, since they may be of a later generation. */
   delete(name: string): void {
-    if (!hasLetters(name)) return
+    if (!isDeadLetterTopic(name)) return
     try {
       this.remove(name)
     } catch (error) {
@@ -171,6 +171,6 @@ export class ShardTopics extends MountedDataPath implements PartHost {
       this.discard(part)
     }
     this.checkpointer.close()
-    this.logContext.leftovers.close()
+    this.logContext.retryQueue.close()
   }
 }

@@ -118,7 +118,7 @@ function writeFields(
 
 /**
  * Reads the header at `offset`, of which all 40 bytes must be there. Returns false if it is not a header: its magic
- * is wrong, or its numbers are impossible. Does not check the frames, as {@link isBatchSound} does.
+ * is wrong, or its numbers are impossible. Does not check the frames, as {@link isBatchValid} does.
  */
 export function readBatchHeader(source: Buffer, offset: number, header: BatchHeader): boolean {
   if (readUint32(source, offset) !== BATCH_MAGIC) return false
@@ -141,7 +141,7 @@ export function readBatchHeader(source: Buffer, offset: number, header: BatchHea
 }
 
 /** Whether the batch at `offset`, all of which must be in `source`, is undamaged: its CRC is right and its frames add up. */
-export function isBatchSound(source: Buffer, offset: number, header: BatchHeader): boolean {
+export function isBatchValid(source: Buffer, offset: number, header: BatchHeader): boolean {
   const framesStart = offset + BATCH_HEADER_BYTES
   const framesEnd = framesStart + header.framesBytes
   if (crc32c(source.subarray(offset + CHECKED_OFFSET, framesEnd)) !== header.crc) return false

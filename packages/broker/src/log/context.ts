@@ -25,7 +25,7 @@ export interface LogContext {
   readonly clock: Clock
   readonly figures: LogMetrics
   readonly disk: DiskHealth
-  readonly leftovers: DiskRetryQueue
+  readonly retryQueue: DiskRetryQueue
   readonly options: LogOptions
 }
 

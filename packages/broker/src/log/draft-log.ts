@@ -43,7 +43,7 @@ export function draftContext(shared: {
     figures: new LogMetrics(),
     // The caller stops at the first failure, so the disk is never probed.
     disk: new DiskHealth(clock, () => undefined),
-    leftovers: new DiskRetryQueue(clock),
+    retryQueue: new DiskRetryQueue(clock),
     options: {
       ackAfter: 'write',
       maxBytesPerFile,

@@ -19,7 +19,7 @@
 import type { TimestampNs } from '@tsq/protocol'
 
 import { assert } from '../assert.ts'
-import type { TopicCopy } from '../replicator.ts'
+import type { TopicReplica } from '../replicator.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { Blocks } from './reading/blocks.ts'
 import type { Chunk } from './memory/chunk.ts'
@@ -64,7 +64,7 @@ export class TopicLog {
   readonly #blocks: Blocks | undefined
   readonly #reader: SegmentReader | undefined
   readonly #times: LogTimes | undefined
-  readonly #copy: TopicCopy | undefined
+  readonly #copy: TopicReplica | undefined
   readonly #context: LogContext
   readonly #events: LogEvents
   /** Whether recovery could not read the end of the log. */
@@ -79,7 +79,7 @@ export class TopicLog {
     folder: string | undefined,
     context: LogContext,
     events: LogEvents,
-    copy?: TopicCopy,
+    copy?: TopicReplica,
   ) {
     this.#copy = copy
     this.#context = context

@@ -16,7 +16,7 @@ import type { TopicValues } from '../settings/table.ts'
 import type { Steps } from '../steps.ts'
 import { HEADERS_FORMAT } from '../topic-folder.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { TopicCopy } from '../replicator.ts'
+import type { TopicReplica } from '../replicator.ts'
 import type { PartState } from '../topic/part-state.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { refuseWhenFull } from './max-depth.ts'
@@ -24,7 +24,7 @@ import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.
 
 interface IntakePart extends PartState {
   readonly saver: TopicSaver
-  readonly copy: TopicCopy | undefined
+  readonly copy: TopicReplica | undefined
   readonly isExiting: boolean
   readonly hasMaxDepth: boolean
   ensureChannel(name: ChannelName): void
@@ -60,7 +60,7 @@ export class Intake {
   }
 
   /** Whether `dedupe_by` is on. */
-  get knowsDuplicates(): boolean {
+  get deduplicates(): boolean {
     return this.#duplicates !== undefined
   }
 

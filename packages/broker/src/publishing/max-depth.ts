@@ -1,7 +1,7 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import { type Start, viewStart } from '../history/positions.ts'
+import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
@@ -15,12 +15,12 @@ export class TopicFull extends PublishFailure {}
  *
  * @throws {TopicFull}
  */
-export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Start): void {
+export function checkRoomFrom(all: PartSet, channel: ChannelName, start: ResolvedPosition): void {
   const topic = all.own
   const { maxDepth } = topic.settings.forChannel(channel)
   if (isEphemeralName(channel) || topic.isEphemeral) return
   if (maxDepth.messages < Infinity) {
-    const { messages } = viewStart(all, start)
+    const { messages } = previewSeek(all, start)
     if (messages >= maxDepth.messages) throw full(messages, 'messages')
   } else if (maxDepth.bytes < Infinity) {
     const like = start.sourceChannel && topic.channels.get(start.sourceChannel)

@@ -1,6 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { Place } from '../history/positions.ts'
+import type { Position } from '../history/positions.ts'
 import type { Intake } from './intake.ts'
 
 /** Where a connection's publishes go: a topic's own log, or the leaders of its partitions. */
@@ -34,5 +34,5 @@ export interface TopicRouter {
    * @param from where it begins if it is new.
    * @returns undefined if they all have it already, or it is ephemeral. Otherwise a promise, which may reject with a `PublishFailure`.
    */
-  ensureChannel(name: ChannelName, from: Place | undefined): Promise<void> | undefined
+  ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined
 }

@@ -5,7 +5,7 @@ import { parseBoolean, parseCount, parseDuration, parseSize } from '@tsq/protoco
 import { formatSize, formatSpan } from './units.ts'
 
 /** A value in its JSON form. `null` means unset. */
-export type Written = string | number | null
+export type RawValue = string | number | null
 
 /** What a setting's limits depend on. */
 export interface SettingLimits {
@@ -27,7 +27,7 @@ export interface Setting<T> {
   /** Parses a value from JSON, TOML or a command line. Undefined if it is invalid. */
   read(raw: unknown, limits: SettingLimits): T | undefined
   /** Formats a value in canonical form. */
-  write(value: T): Written
+  write(value: T): RawValue
 }
 
 interface Description<T> {

@@ -8,11 +8,11 @@ import {
   pointerHint,
   type Setting,
   type SettingLimits,
-  type Written,
+  type RawValue,
 } from './kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
 
-export type SettingOverrides = Readonly<Record<string, Written>>
+export type SettingOverrides = Readonly<Record<string, RawValue>>
 
 const topicRows = byName(topicTable)
 const channelRows = byName(channelTable)
@@ -55,7 +55,7 @@ export function checkSettings(
 ): SettingOverrides {
   const problems: string[] = []
   const unknown: string[] = []
-  const overrides: Record<string, Written> = {}
+  const overrides: Record<string, RawValue> = {}
   for (const [spelling, raw] of Object.entries(given)) {
     const name = spelling.replaceAll('-', '_')
     const row = allRows.get(name)

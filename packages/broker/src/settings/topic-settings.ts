@@ -4,7 +4,7 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { encodeChecked } from '../checked-json.ts'
 import { DEAD } from '../dead/format.ts'
 import { refuseNewer } from '../newer-format.ts'
-import type { Written } from './kinds.ts'
+import type { RawValue } from './kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
   mergeOverrides,
@@ -56,7 +56,7 @@ const FORMAT = 1
 /** The settings of a topic and its channels, in increasing precedence: the configuration file, topic overrides, channel overrides. */
 export class TopicSettings {
   /** Whether `settings.json` exists or must be written. */
-  isSaid: boolean
+  hasOverrides: boolean
   /** Set while the file on disk is damaged. It must not be overwritten, since the operator may want to fix it. */
   preservesFile = false
   /** Why the settings are unknown; undefined if they are known. */
@@ -83,7 +83,7 @@ export class TopicSettings {
       .of(topic)
       .map((rule) => ({ from: rule.match, overrides: rule.overrides }))
     this.#layers = topic.endsWith(DEAD) ? [DEAD_LETTER_DEFAULTS, ...overrides] : overrides
-    this.isSaid = content !== undefined
+    this.hasOverrides = content !== undefined
     if (content !== undefined) this.#read(topic, content)
   }
 
@@ -156,7 +156,7 @@ export class TopicSettings {
   view(channel?: ChannelName): SettingsView {
     const rows = channel === undefined ? SETTINGS : CHANNEL_SETTINGS
     const own = this.#ownOf(channel)
-    const settings: Record<string, Written> = {}
+    const settings: Record<string, RawValue> = {}
     const from: Record<string, string> = {}
     const layers = this.#layersOf(channel).toReversed()
     for (const row of rows) {
@@ -188,7 +188,7 @@ export class TopicSettings {
     if (channel === undefined) this.#topic = overrides
     else if (Object.keys(overrides).length > 0) this.#channels.set(channel, overrides)
     else this.#channels.delete(channel)
-    this.isSaid = true
+    this.hasOverrides = true
     this.#damage = undefined
     this.preservesFile = false
   }
@@ -238,7 +238,7 @@ export class TopicSettings {
       if (unrecognized !== undefined) this.#unrecognized.channels.set(name, unrecognized)
     }
     const isNew = !this.encode().equals(before)
-    this.isSaid ||= isNew
+    this.hasOverrides ||= isNew
     return isNew
   }
 
@@ -325,7 +325,7 @@ export class TopicSettings {
 }
 
 /** Whether the bytes are an intact `settings.json`. */
-export function areSettings(content: Buffer): boolean {
+export function isValidSettingsFile(content: Buffer): boolean {
   const file = decodeSettings(content)
   return file !== undefined && file.checksum !== 'invalid'
 }

@@ -5,7 +5,7 @@ import type { ChannelLimits } from '../channel/host.ts'
 import type { Checkpointer } from '../checkpoint/checkpointer.ts'
 import type { Clock } from '../clock.ts'
 import type { Compactor } from '../compaction/compactor.ts'
-import type { Copies } from '../replicator.ts'
+import type { Replicator } from '../replicator.ts'
 import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { LogContext } from '../log/context.ts'
 import type { TopicRules } from '../settings/rules.ts'
@@ -27,7 +27,7 @@ export interface PartHost {
   readonly topicRules: TopicRules
   readonly nodeId: number
   /** Undefined if no topic is replicated. */
-  readonly copies: Copies | undefined
+  readonly copies: Replicator | undefined
   /** Only the host of a shard has it. */
   readonly leadership?: Leadership
   /** Why all publishes are refused; undefined while they are not. */

@@ -9,14 +9,14 @@ import {
 } from '@tsq/protocol'
 
 import { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { TopicCopy } from '../replicator.ts'
+import type { TopicReplica } from '../replicator.ts'
 import { Channel } from '../channel/channel.ts'
 import type { ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import type { DeadLetterTopic, Hold } from '../dead/dead-letters.ts'
 import { deadTopicName } from '../dead/format.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../history/last-retention.ts'
-import { moveTo, type Start } from '../history/positions.ts'
+import { moveTo, type ResolvedPosition } from '../history/positions.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
 import { TopicLog } from '../log/topic-log.ts'
@@ -67,7 +67,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Whether HTTP publishes keep the trace context of their request. */
   keepsTraces = false
   /** Undefined if the topic is not replicated. */
-  readonly copy: TopicCopy | undefined
+  readonly copy: TopicReplica | undefined
   /** Undefined unless it is in a shard. */
   readonly leadership: Leadership | undefined
   catalogVersion: number | undefined
@@ -107,7 +107,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
       onAcked: (): void => this.#acked(),
       onFailed: (from: number, to: number): void => this.#failed(from, to),
     }
-    if (folder !== undefined && host.copies?.isCopied(name) === true) {
+    if (folder !== undefined && host.copies?.isReplicated(name) === true) {
       this.copy = host.copies.copyOf(name, epoch, outcomes)
       folder.copy = this.copy
     }
@@ -155,7 +155,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   /** Whether it is replicated. */
-  get isCopied(): boolean {
+  get isReplicated(): boolean {
     return this.copy !== undefined
   }
 
@@ -196,7 +196,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   // ---- Channels -------------------------------------------------------------------------------------------------
 
-  channel(name: ChannelName, start?: Start): Channel {
+  channel(name: ChannelName, start?: ResolvedPosition): Channel {
     const known = this.channels.get(name)
     if (known !== undefined) return known
     if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
@@ -307,7 +307,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Nothing ephemeral is redelivered, and a plain channel stops at once, as in NSQ. */
   #isAwaited(channel: Channel): boolean {
     if (this.isEphemeral || channel.isEphemeral) return false
-    return this.isCopied || channel.order !== undefined
+    return this.isReplicated || channel.order !== undefined
   }
 
   // ---- Operating ------------------------------------------------------------------------------------------------
@@ -397,7 +397,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.deleteUnneeded()
   }
 
-  seekChannel(channel: Channel, start: Start): void {
+  seekChannel(channel: Channel, start: ResolvedPosition): void {
     moveTo(start, this, channel)
     this.saver.saveChannel(channel, true)
     this.deleteUnneeded()

@@ -1,7 +1,7 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import type { Start } from '../history/positions.ts'
+import type { ResolvedPosition } from '../history/positions.ts'
 import { joinChannel, separateChannel } from '../joined/join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
@@ -71,8 +71,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   /** Whether it is replicated. */
-  get isCopied(): boolean {
-    return this.own.isCopied
+  get isReplicated(): boolean {
+    return this.own.isReplicated
   }
 
   /** The next message's sequence number. Its values before and after a publish delimit the messages published. */
@@ -219,11 +219,11 @@ export class Topic implements PartSet, PartOwner, Publisher {
    *
    * @param start where a new channel starts. By default it gets new messages, and the first channel also the topic's backlog.
    */
-  channel(name: ChannelName, start?: Start): Channel {
+  channel(name: ChannelName, start?: ResolvedPosition): Channel {
     return this.channels.get(name) ?? this.#createChannel(name, start)
   }
 
-  #createChannel(name: ChannelName, start: Start | undefined): Channel {
+  #createChannel(name: ChannelName, start: ResolvedPosition | undefined): Channel {
     const channel = this.own.channel(name, start)
     this.#forEachPart((part) => {
       if (part !== this.own) joinChannel(this.own, channel, part, start)
@@ -256,7 +256,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
    * Restarts a channel at a position, as if it had been created there. Responses to messages in flight are refused.
    * A checkpoint is written before the next delivery.
    */
-  seekChannel(channel: Channel, start: Start): void {
+  seekChannel(channel: Channel, start: ResolvedPosition): void {
     this.#forEachPartOf(channel, (part, one) => part.seekChannel(one, start))
   }
 

@@ -54,7 +54,7 @@ function finish(consumer: Consumer, ...names: string[]): void {
 /** Simulates a crash. The new process sees the files as they are now. */
 function kill(broker: MemoryBroker): MemoryBroker {
   const next = broker.afterKill()
-  next.clock.standStill(1)
+  next.clock.stall(1)
   return next
 }
 
@@ -189,7 +189,7 @@ test("cancelling a held message leaves its key's queue intact", async () => {
   finish(consumer, 'x1')
   assert.equal(got(broker, consumer), 'x3')
   finish(consumer, 'x3')
-  assert.equal(broker.c.owedCount, 0)
+  assert.equal(broker.c.pendingCount, 0)
 })
 
 test("a delayed publish joins the end of its key's queue when it is due", () => {
@@ -447,7 +447,7 @@ test('order holds after a seek', () => {
 
 test('the cursor stops at the limit of held messages and resumes below it', () => {
   const broker = ordered()
-  Object.assign(broker.channelLimits, { mostHeld: 3 })
+  Object.assign(broker.channelLimits, { maxHeld: 3 })
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3', 'x4', 'x5', 'x6', 'y1')
   assert.equal(got(broker, consumer), 'x1')

@@ -3,8 +3,8 @@ import { describe, test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { Pile } from '../../src/dead/dead-letter-queue.ts'
-import { findStart } from '../../src/history/positions.ts'
+import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
+import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import { AdoptedTopics } from '../../src/joined/adopted-topics.ts'
@@ -59,7 +59,7 @@ function drain(broker: MemoryBroker, channel = 'c'): string[] {
       broker.run()
     }
   }
-  assert.equal(consumer.channel.owedCount, 0)
+  assert.equal(consumer.channel.pendingCount, 0)
   return all
 }
 
@@ -73,7 +73,7 @@ function assertCompact(broker: MemoryBroker): void {
 }
 
 function seekToBeginning(broker: MemoryBroker): void {
-  broker.t.seekChannel(broker.c, doAll(findStart(broker.t, { kind: 'beginning' }))!)
+  broker.t.seekChannel(broker.c, doAll(resolvePosition(broker.t, { kind: 'beginning' }))!)
 }
 
 /** Stops when a draft is written and waits for its sync. */
@@ -130,10 +130,9 @@ describe('a few messages do not keep their segments', () => {
     assertCompact(broker)
     for (const one of [broker.afterKill(), broker]) {
       assert.equal(one.channel('t', 'kept').stats().depth, 30)
-      const { messages, left } = await new Pile(one.t, async (steps) => doAll(steps)).list(
-        {},
-        LIMITS,
-      )
+      const { messages, left } = await new DeadLetterQueue(one.t, async (steps) =>
+        doAll(steps),
+      ).list({}, LIMITS)
       assert.deepEqual([messages.length, left], [30, 0])
       assert.deepEqual(drain(one, 'kept'), PINS)
     }

@@ -3,8 +3,8 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { LetterChoice } from '../../src/dead/filter.ts'
-import { Pile, type RunSteps, type Taken } from '../../src/dead/dead-letter-queue.ts'
+import type { DeadLetterSelector } from '../../src/dead/filter.ts'
+import { DeadLetterQueue, type RunSteps, type Taken } from '../../src/dead/dead-letter-queue.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'
 import { doAll } from '../../src/steps.ts'
@@ -13,7 +13,7 @@ import { bodies, Consumer } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
 const DEAD = 't.c.dead'
-const ALL: LetterChoice = {}
+const ALL: DeadLetterSelector = {}
 
 /** A broker in which channel `c` has dead-lettered these messages. Channel `other` has them too. */
 function withLetters(
@@ -34,8 +34,8 @@ function withLetters(
   return broker
 }
 
-function queueOf(broker: MemoryBroker): Pile {
-  return new Pile(broker.topic(DEAD), (steps) => Promise.resolve(doAll(steps)))
+function queueOf(broker: MemoryBroker): DeadLetterQueue {
+  return new DeadLetterQueue(broker.topic(DEAD), (steps) => Promise.resolve(doAll(steps)))
 }
 
 /** Lets time pass, so that checkpoints are written. */
@@ -48,7 +48,7 @@ async function finished<T>(broker: MemoryBroker, work: Promise<T>): Promise<T> {
   }
 }
 
-function where(value: string): LetterChoice {
+function where(value: string): DeadLetterSelector {
   return { where: { pointer: '/customer/id', value } }
 }
 
@@ -100,7 +100,7 @@ test('damage before the dead letters is skipped quickly, however many messages i
       assert.ok(pauses < 10)
     }
   }
-  const queue = new Pile(damaged.topic(DEAD), run)
+  const queue = new DeadLetterQueue(damaged.topic(DEAD), run)
   const { count } = await finished(damaged, queue.return(damaged.t, 'c' as ChannelName, ALL, 10))
   assert.equal(count, 1)
   assert.deepEqual(bodiesOf(drain(damaged, 't', 'c')), ['m2'])

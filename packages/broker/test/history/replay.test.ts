@@ -5,7 +5,7 @@ import { Random, SEED } from '@tsq/testing'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { findStart, parsePlace } from '../../src/history/positions.ts'
+import { resolvePosition, parsePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { doAll } from '../../src/steps.ts'
 import { ManualBroker } from '../support/broker.ts'
@@ -69,7 +69,7 @@ test("a new channel's start position is durable from its creation, whenever nsqd
   const topic = broker.topic('t')
   for (const body of bodies(1, 3)) broker.publish('t', body)
   broker.run()
-  const start = doAll(findStart(topic, { kind: 'beginning' }))!
+  const start = doAll(resolvePosition(topic, { kind: 'beginning' }))!
   // This does not drop the backlog kept for the first channel.
   const { messageCount, droppedCount } = topic.channel('c' as ChannelName, start).stats()
   assert.deepEqual([messageCount, droppedCount], [3, 0])
@@ -186,11 +186,11 @@ test('a deferred message still waits after a seek, even if the clock was set bac
 
 test('parses each kind of position', () => {
   const now = Date.parse('2026-02-01T00:00:00Z')
-  assert.deepEqual(parsePlace('1h30m', now), { kind: 'time', ms: now - 5_400_000 })
-  assert.deepEqual(parsePlace('2026-01-31T07:00Z', now), { kind: 'time', ms: now - 61_200_000 })
-  assert.deepEqual(parsePlace('2026-01-31', now), parsePlace('2026-01-31T00:00', now))
-  assert.deepEqual(parsePlace('channel:a b', now), undefined)
+  assert.deepEqual(parsePosition('1h30m', now), { kind: 'time', ms: now - 5_400_000 })
+  assert.deepEqual(parsePosition('2026-01-31T07:00Z', now), { kind: 'time', ms: now - 61_200_000 })
+  assert.deepEqual(parsePosition('2026-01-31', now), parsePosition('2026-01-31T00:00', now))
+  assert.deepEqual(parsePosition('channel:a b', now), undefined)
   for (const text of ['', 'start', '7', '2026', '2026-13-01', 'channel:']) {
-    assert.equal(parsePlace(text, now), undefined, text)
+    assert.equal(parsePosition(text, now), undefined, text)
   }
 })

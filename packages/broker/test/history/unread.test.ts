@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
-import { findStart, parsePlace, viewStart } from '../../src/history/positions.ts'
+import { resolvePosition, parsePosition, previewSeek } from '../../src/history/positions.ts'
 import { doAll } from '../../src/steps.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
@@ -13,7 +13,7 @@ const SOURCE = 'source' as ChannelName
 const HOUR_MS = 3_600_000
 
 function find(broker: MemoryBroker, position: string) {
-  return doAll(findStart(broker.t, parsePlace(position, broker.clock.wallMs())!))!
+  return doAll(resolvePosition(broker.t, parsePosition(position, broker.clock.wallMs())!))!
 }
 
 /** Two channels in a random state, each with the numbers of the messages that it has not finished. */
@@ -62,11 +62,11 @@ function scenario(seed: number) {
 function drain(broker: MemoryBroker): number[] {
   const consumer = broker.consume('c', { msgTimeoutMs: HOUR_MS })
   const got: number[] = []
-  for (let i = 0; i < 100 && broker.c.owedCount > 0; i++) {
+  for (let i = 0; i < 100 && broker.c.pendingCount > 0; i++) {
     broker.advance(2_000)
     got.push(...consumer.finishAll().map((body) => JSON.parse(body).n as number))
   }
-  assert.equal(broker.c.owedCount, 0)
+  assert.equal(broker.c.pendingCount, 0)
   return got.toSorted((a, b) => a - b)
 }
 
@@ -81,7 +81,7 @@ test('a seek and a copy report exactly the unread messages that they skip', () =
       find(broker, 'channel:source'),
     ]
     assert.deepEqual(
-      starts.map((one) => viewStart(broker.t, one, C).skipped),
+      starts.map((one) => previewSeek(broker.t, one, C).skipped),
       [older.length, own!.size, 0, [...own!].filter((n) => !source!.has(n)).length],
       `seed ${seed}`,
     )
@@ -92,10 +92,10 @@ test('a seek that keeps unread messages delivers them and the replay once each, 
   for (let seed = SEED; seed < SEED + 60; seed++) {
     const { broker, channels, older, replayed, start } = scenario(seed)
     const expected = [...older, ...replayed]
-    const { messages, skipped } = viewStart(broker.t, start.keepingUnread(C))
+    const { messages, skipped } = previewSeek(broker.t, start.keepingUnread(C))
     broker.t.seekChannel(broker.c, start.keepingUnread(C))
     assert.deepEqual(
-      [messages, skipped, broker.c.owedCount],
+      [messages, skipped, broker.c.pendingCount],
       [expected.length, 0, expected.length],
       `seed ${seed}`,
     )
@@ -107,10 +107,10 @@ test('a seek that keeps unread messages delivers them and the replay once each, 
 test('a first channel that starts at the end reports the messages that the topic kept for it', () => {
   const broker = new MemoryBroker()
   broker.pub('a', 'b', 'c')
-  assert.equal(viewStart(broker.t, find(broker, 'end'), C).skipped, 3)
-  assert.equal(viewStart(broker.t, find(broker, 'beginning'), C).skipped, 0)
+  assert.equal(previewSeek(broker.t, find(broker, 'end'), C).skipped, 3)
+  assert.equal(previewSeek(broker.t, find(broker, 'beginning'), C).skipped, 0)
 })
 
 test('30 February is not a position', () => {
-  assert.equal(parsePlace('2026-02-30', 0), undefined)
+  assert.equal(parsePosition('2026-02-30', 0), undefined)
 })

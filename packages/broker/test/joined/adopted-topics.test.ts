@@ -383,21 +383,21 @@ void suite('what was adopted', () => {
   void test('survives the loss of the local topics, and is served alongside their replacements', async () => {
     const { dead } = twoNodes(0, 2)
     const own = new MemoryBroker({}, undefined, undefined, copies)
-    own.openCopied()
+    own.openReplicated()
     const adopted = adopt(own, dead)
     own.pub('lost')
     const consumer = own.consume()
     own.run()
     assert.equal(consumer.take().length, 3)
     const working = setInterval(() => own.run(), 1)
-    const closing = own.closeCopied()
+    const closing = own.closeReplicated()
     consumer.leave()
     await closing
     clearInterval(working)
     for (const topic of own.closedTopics()) {
       for (const name of topic.checkpoints.keys()) topic.settleChannel(name, topic.end())
     }
-    own.openCopied(true)
+    own.openReplicated(true)
     own.advance(1_000)
     assert.equal(adopted.unsettled, 2)
     const next = own.consume()

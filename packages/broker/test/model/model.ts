@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import type { AnswerOutcome } from '../../src/channel/window/outcomes.ts'
+import type { ResponseOutcome } from '../../src/channel/window/outcomes.ts'
 import type { ChannelStats } from '../../src/channel/stats/stats.ts'
 
 export interface ModelMessage {
@@ -73,7 +73,7 @@ export class ModelChannel {
   }
 
   /** The expected outcome of a response from `owner`. */
-  outcomeFor(number: number, owner: number): AnswerOutcome {
+  outcomeFor(number: number, owner: number): ResponseOutcome {
     const message = this.messages.get(number)
     if (message?.state !== 'in flight') return 'not in flight'
     return message.owner === owner ? 'done' : 'not owned'

@@ -81,7 +81,7 @@ class ModelConsumer extends Consumer {
 
 export class Scenario {
   readonly #random: Random
-  readonly #mostHeld: number
+  readonly #maxHeld: number
   #broker: MemoryBroker
   readonly #models = new Map(CHANNELS.map((name) => [name, new ChannelModel(name)]))
   #consumers: ModelConsumer[] = []
@@ -102,7 +102,7 @@ export class Scenario {
       maxReqTimeoutMs: 20_000,
     })
     for (const name of CHANNELS) this.#channel(name)
-    this.#mostHeld = this.#random.pick([2, 5, 100_000])
+    this.#maxHeld = this.#random.pick([2, 5, 100_000])
     this.#opened(this.#broker)
     this.#broker.advance(1)
   }
@@ -403,7 +403,7 @@ export class Scenario {
     this.#readAnswers()
     const next = this.#broker.afterKill()
     // Advances the clock, because time 0 means "never".
-    next.clock.standStill(1)
+    next.clock.stall(1)
     this.#forgetConsumers(true)
     this.#unanswered = []
     this.#opened(next)
@@ -416,12 +416,12 @@ export class Scenario {
 
   #opened(broker: MemoryBroker): void {
     this.#broker = broker
-    Object.assign(broker.channelLimits, { mostHeld: this.#mostHeld })
+    Object.assign(broker.channelLimits, { maxHeld: this.#maxHeld })
     for (const [name, model] of this.#models) {
       const channel = this.#channel(name)
       model.forgetPlacesFrom(channel.cursor)
       model.lostCount = 0
-      this.#pendingBefore.set(name, channel.owedCount)
+      this.#pendingBefore.set(name, channel.pendingCount)
     }
   }
 

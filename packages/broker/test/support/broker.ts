@@ -14,7 +14,7 @@ import {
 import { seededRandom } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Copies } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from '../../src/options.ts'
@@ -90,7 +90,7 @@ export class ManualBroker extends Broker {
     files: LogFiles & Pick<MemoryFiles, 'clock'>,
     options: Partial<BrokerOptions> = {},
     clock = new ManualClock(),
-    copies?: Copies,
+    copies?: Replicator,
     pool?: ChunkPool,
   ) {
     const notes: string[] = []

@@ -10,7 +10,7 @@ import {
   readUint32,
 } from '@tsq/protocol'
 
-import type { AnswerOutcome } from '../../src/channel/window/outcomes.ts'
+import type { ResponseOutcome } from '../../src/channel/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Subscriber } from '../../src/subscriber.ts'
@@ -125,15 +125,15 @@ export class Consumer implements Subscriber {
     return last
   }
 
-  finish({ id }: { id: string }): AnswerOutcome {
+  finish({ id }: { id: string }): ResponseOutcome {
     return this.channel.finish(this, Buffer.from(id), 0)
   }
 
-  requeue({ id }: { id: string }, delayMs: number, counts = true): AnswerOutcome {
+  requeue({ id }: { id: string }, delayMs: number, counts = true): ResponseOutcome {
     return this.channel.requeue(this, Buffer.from(id), 0, delayMs, counts ? 'failed' : 'postponed')
   }
 
-  touch({ id }: { id: string }): AnswerOutcome {
+  touch({ id }: { id: string }): ResponseOutcome {
     return this.channel.touch(this, Buffer.from(id), 0)
   }
 

@@ -1,5 +1,5 @@
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Copies } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { ManualBroker } from './broker.ts'
@@ -16,7 +16,7 @@ export class MemoryBroker extends ManualBroker {
     options: Partial<BrokerOptions> = {},
     files = new MemoryFiles(new ManualClock()),
     clock = new ManualClock(),
-    copies?: Copies,
+    copies?: Replicator,
   ) {
     super(files, options, clock, copies)
     this.files = files

@@ -1,9 +1,9 @@
-import type { Copies } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/replicator.ts'
 
 /** A replicator that discards everything. */
-export const copies: Copies = {
+export const copies: Replicator = {
   closedBecause: undefined,
-  isCopied: () => true,
+  isReplicated: () => true,
   nextEpoch: (last) => last + 1,
   copyOf: () => ({
     ackedSequence: Infinity,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import { findStart, parsePlace, viewStart } from '../../src/history/positions.ts'
+import { resolvePosition, parsePosition, previewSeek } from '../../src/history/positions.ts'
 import { checkRoomFrom } from '../../src/publishing/max-depth.ts'
 import { doAll } from '../../src/steps.ts'
 import type { MemoryBroker } from './memory-broker.ts'
@@ -12,12 +12,12 @@ import type { MemoryBroker } from './memory-broker.ts'
  * @throws {TopicFull}
  */
 export function seek(broker: MemoryBroker, place: string, channel: Channel = broker.c): number {
-  const parsed = parsePlace(place, broker.clock.wallMs())
+  const parsed = parsePosition(place, broker.clock.wallMs())
   assert.ok(parsed !== undefined, place)
-  const start = doAll(findStart(broker.t, parsed))
+  const start = doAll(resolvePosition(broker.t, parsed))
   assert.ok(start !== undefined, place)
   checkRoomFrom(broker.t, channel.name, start)
-  const { messages } = viewStart(broker.t, start)
+  const { messages } = previewSeek(broker.t, start)
   broker.t.seekChannel(channel, start)
   broker.run()
   return messages

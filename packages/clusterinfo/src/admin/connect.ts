@@ -35,7 +35,7 @@ export async function connect(
   const api = new Api({
     nsqdSecret: authSecret,
     requestTimeoutMs,
-    repeatsReasons: true,
+    quotesErrors: true,
     ...(tls === undefined ? {} : { tls }),
   })
   try {

@@ -2,7 +2,7 @@ import { hostPort } from '@tsq/daemon'
 import type { Member } from '@tsq/memberlist'
 
 import type { AbsentNode } from '../gossip-in.ts'
-import { decodeMeta, type NodeAbout } from './node-meta.ts'
+import { decodeMeta, type NodeMeta } from './node-meta.ts'
 import type { KnownNode } from './directory.ts'
 
 /** The suspected or dead members, except those that have restarted under a new name. */
@@ -23,6 +23,6 @@ export function absentNodes(
   })
 }
 
-function addressKey({ broadcastAddress, tcpPort, httpPort }: NodeAbout): string {
+function addressKey({ broadcastAddress, tcpPort, httpPort }: NodeMeta): string {
   return `${broadcastAddress} ${tcpPort} ${httpPort}`
 }

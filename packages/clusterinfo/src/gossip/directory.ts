@@ -1,7 +1,7 @@
 import { goJson, hostPort } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
 
-import type { NodeAbout } from './node-meta.ts'
+import type { NodeMeta } from './node-meta.ts'
 import { Names } from './names.ts'
 
 /** The topics of a node, each with its channels. */
@@ -19,7 +19,7 @@ export interface Change {
 /** A node with its list of topics and channels. */
 export class KnownNode {
   readonly name: string
-  readonly about: NodeAbout
+  readonly about: NodeMeta
   /** Its fields as `/lookup` and `/nodes` show them, without the braces. */
   readonly jsonFields: string
   /** `host:port` of its TCP listener. */
@@ -37,7 +37,7 @@ export class KnownNode {
   #size = 0
 
   /** @param remoteAddress `ip:port` of its member */
-  constructor(name: string, about: NodeAbout, remoteAddress: string) {
+  constructor(name: string, about: NodeMeta, remoteAddress: string) {
     this.name = name
     this.about = about
     this.address = hostPort(about.broadcastAddress, about.tcpPort)
@@ -129,7 +129,7 @@ export class Directory {
   }
 
   /** The durable channels to create with a new topic, so that they miss none of its messages. */
-  lastingChannels(topic: string): string[] {
+  durableChannels(topic: string): string[] {
     return this.channels(topic).filter((name) => !isEphemeralName(name))
   }
 }

@@ -1,4 +1,4 @@
-import type { NodeAbout } from './node-meta.ts'
+import type { NodeMeta } from './node-meta.ts'
 import { type Change, Directory, KnownNode, sizeOf, type Topics } from './directory.ts'
 import {
   decodeMessage,
@@ -58,7 +58,7 @@ export class Gossip {
   }
 
   /** @param topics those of this node */
-  start(name: string, about: NodeAbout, remoteAddress: string, topics: Topics): void {
+  start(name: string, about: NodeMeta, remoteAddress: string, topics: Topics): void {
     const self = new KnownNode(name, about, remoteAddress)
     self.version = 1
     self.topics = new Map([...topics].map(([topic, channels]) => [topic, new Set(channels)]))
@@ -114,7 +114,7 @@ export class Gossip {
   // ---- Membership ----
 
   /** A node joined, returned or updated its metadata. */
-  nodeJoined(name: string, about: NodeAbout, remoteAddress: string): void {
+  nodeJoined(name: string, about: NodeMeta, remoteAddress: string): void {
     const node = new KnownNode(name, about, remoteAddress)
     const before = this.directory.nodes.get(name)
     if (before !== undefined) {

@@ -5,7 +5,7 @@ import type { Logger } from '@tsq/daemon'
 import type { GossipMember } from './member.ts'
 import type { GossipOptions } from './options.ts'
 
-export type { NodeAbout } from './node-meta.ts'
+export type { NodeMeta } from './node-meta.ts'
 export type { Change, Directory, KnownNode, Topics } from './directory.ts'
 export type { GossipMember } from './member.ts'
 export type { AbsentNode, GossipView } from '../gossip-in.ts'

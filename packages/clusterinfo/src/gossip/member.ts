@@ -5,7 +5,7 @@ import { hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import type { GossipView } from '../gossip-in.ts'
-import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeAbout } from './node-meta.ts'
+import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeMeta } from './node-meta.ts'
 import { absentNodes } from './absent.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
@@ -95,7 +95,7 @@ export class GossipMember {
    * @param topics returns this node's topics. Called after binding, because clients may create some in the meantime.
    * @throws {StartupError}
    */
-  async start(about: NodeAbout, topics: () => Topics): Promise<void> {
+  async start(about: NodeMeta, topics: () => Topics): Promise<void> {
     const { gossipAddress, gossipLabel, gossipJoin, gossipKeyFile } = this.#options
     const bind = bindOf(gossipAddress)!
     const seeds = targetsIn(gossipJoin)

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from './bytes.ts'
 
 /** The metadata that a gossiping node advertises. */
-export interface NodeAbout {
+export interface NodeMeta {
   /** Unix milliseconds. */
   readonly startedAt: number
   readonly broadcastAddress: string
@@ -27,7 +27,7 @@ const MAX_BYTES = 512
 //          broadcast address, hostname, version, zone, region(length(uint8) utf8 each)
 //          identity(length(uint8) utf8)?  whatever later versions add
 /** @throws {RangeError} when it needs more than 512 bytes */
-export function encodeMeta(about: NodeAbout): Uint8Array {
+export function encodeMeta(about: NodeMeta): Uint8Array {
   const writer = new ByteWriter()
     .number(LAYOUT, 1)
     .number(about.startedAt, 6)
@@ -47,7 +47,7 @@ export function encodeMeta(about: NodeAbout): Uint8Array {
 }
 
 /** Undefined for a member that is not a tsq node. */
-export function decodeMeta(bytes: Uint8Array): NodeAbout | undefined {
+export function decodeMeta(bytes: Uint8Array): NodeMeta | undefined {
   try {
     const reader = new ByteReader(bytes)
     if (reader.number(1) !== LAYOUT) return undefined

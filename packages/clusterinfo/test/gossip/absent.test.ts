@@ -3,11 +3,11 @@ import { test } from 'node:test'
 
 import type { MemberState } from '@tsq/memberlist'
 
-import { encodeMeta, type NodeAbout } from '../../src/gossip/node-meta.ts'
+import { encodeMeta, type NodeMeta } from '../../src/gossip/node-meta.ts'
 import { absentNodes } from '../../src/gossip/absent.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
 
-function member(state: MemberState, about: NodeAbout): Parameters<typeof absentNodes>[0][number] {
+function member(state: MemberState, about: NodeMeta): Parameters<typeof absentNodes>[0][number] {
   return { state, incarnation: 3, meta: Buffer.from(encodeMeta(about)) }
 }
 

@@ -37,7 +37,7 @@ void suite('nodes that gossip', () => {
     const cluster = new GossipingCluster()
     cluster.start('a', { orders: ['billing', 'tail#ephemeral'] })
     cluster.start('b')
-    assert.deepEqual(cluster.directory('b').lastingChannels('orders'), ['billing'])
+    assert.deepEqual(cluster.directory('b').durableChannels('orders'), ['billing'])
   })
 
   void test('learn of a new channel from one message', () => {
@@ -48,7 +48,7 @@ void suite('nodes that gossip', () => {
     a.change('had', 'orders')
     a.change('had', 'orders', 'billing')
     cluster.settle()
-    assert.deepEqual(cluster.directory('b').lastingChannels('orders'), ['billing'])
+    assert.deepEqual(cluster.directory('b').durableChannels('orders'), ['billing'])
   })
 
   void test('recover a list at once when its changes are repeatedly lost', () => {

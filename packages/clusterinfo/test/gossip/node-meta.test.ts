@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { decodeMeta, encodeMeta, isSameNode, type NodeAbout } from '../../src/gossip/node-meta.ts'
+import { decodeMeta, encodeMeta, isSameNode, type NodeMeta } from '../../src/gossip/node-meta.ts'
 import { aboutNode } from '../support/gossiping-cluster.ts'
 
 void test('metadata round-trips', () => {
@@ -27,7 +27,7 @@ void test('names that are too long for a member are refused with their size', ()
   assert.throws(() => encodeMeta(aboutNode(long)), /too long in total: 529 bytes > 512/)
 })
 
-function isSame(one: Partial<NodeAbout>, other: Partial<NodeAbout>): boolean {
+function isSame(one: Partial<NodeMeta>, other: Partial<NodeMeta>): boolean {
   return isSameNode(encodeMeta(aboutNode(one)), encodeMeta(aboutNode(other)))
 }
 

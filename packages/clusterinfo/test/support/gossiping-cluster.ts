@@ -1,9 +1,9 @@
-import type { NodeAbout } from '../../src/gossip/node-meta.ts'
+import type { NodeMeta } from '../../src/gossip/node-meta.ts'
 import type { Directory } from '../../src/gossip/directory.ts'
 import { Gossip, type GossipContext } from '../../src/gossip/gossip.ts'
 import { Random } from '@tsq/testing'
 
-export function aboutNode(more: Partial<NodeAbout> = {}): NodeAbout {
+export function aboutNode(more: Partial<NodeMeta> = {}): NodeMeta {
   return {
     startedAt: 1_000,
     broadcastAddress: '10.0.0.1',
@@ -19,7 +19,7 @@ export function aboutNode(more: Partial<NodeAbout> = {}): NodeAbout {
 
 interface Node {
   readonly name: string
-  readonly about: NodeAbout
+  readonly about: NodeMeta
   readonly gossip: Gossip
   /** Its clock skew. */
   readonly aheadMs: number
@@ -59,7 +59,7 @@ export class GossipingCluster {
   }
 
   /** Starts a node that joins the first one. */
-  start(name: string, topics: Topics = {}, more: Partial<NodeAbout> = {}, aheadMs = 0): Gossip {
+  start(name: string, topics: Topics = {}, more: Partial<NodeMeta> = {}, aheadMs = 0): Gossip {
     const world: GossipContext = {
       now: () => this.nowMs + aheadMs,
       soon: (run) => this.#inFlight.push(run),

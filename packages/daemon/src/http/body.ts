@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 
-import { HeldBytes } from '../read-buffer.ts'
+import { ReadBuffer } from '../read-buffer.ts'
 import type { RequestMemory } from './request-memory.ts'
 
 /** How much of a rejected body is drained, so that a client that writes before it reads still gets the response. */
@@ -27,7 +27,7 @@ export function readBody(
 ): void {
   // Most bodies arrive in one chunk, which is used without copying. A peer may also send one chunk per byte.
   let first: Buffer = NO_BYTES
-  const held = new HeldBytes()
+  const held = new ReadBuffer()
   const length = Number(request.headers['content-length'] ?? 0)
   let bytes = 0
   let isDone = false

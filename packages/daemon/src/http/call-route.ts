@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 
-import type { HttpAnswer } from './client.ts'
+import type { HttpResponse } from './client.ts'
 import { HttpError } from './http-error.ts'
 import { errorReply, HttpReply, replyOf } from './reply.ts'
 import { HttpRequest } from './request.ts'
@@ -12,7 +12,7 @@ export async function callRoute(
   method: string,
   url: string,
   body = '',
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   try {
     const found = new RouteTable(routes).find(method, url)
     if (found === undefined) throw new HttpError(404, 'NOT_FOUND')
@@ -28,6 +28,6 @@ export async function callRoute(
   }
 }
 
-function answerOf({ status, body }: HttpReply): HttpAnswer {
+function answerOf({ status, body }: HttpReply): HttpResponse {
   return { status, text: Buffer.from(body).toString() }
 }

@@ -24,7 +24,7 @@ interface HttpClientOptions {
   /** Verifies HTTPS servers; the system trust store by default. */
   readonly tls?: ConnectionOptions | undefined
   /** Maximum response size; 1 MiB by default. */
-  readonly maxAnswerBytes?: number
+  readonly maxResponseBytes?: number
   /** How long an idle connection is kept for the next request; by default each request has a new one. */
   readonly keepAliveMs?: number
   /** Sent only to an nsqd that asks for it. */
@@ -41,7 +41,7 @@ interface HttpQuery {
 
 type SignalledQuery = HttpQuery & { readonly signal: AbortSignal }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number
   readonly text: string
 }
@@ -78,13 +78,13 @@ export class HttpClient {
   }
 
   /** Sends a request. If the server requires HTTPS on another port (403 with `https_port`), repeats it there. */
-  async ask(url: URL, query: HttpQuery): Promise<HttpAnswer> {
-    const { status, bytes } = await this.askForBytes(url, query)
+  async ask(url: URL, query: HttpQuery): Promise<HttpResponse> {
+    const { status, bytes } = await this.requestBytes(url, query)
     return { status, text: bytes.toString() }
   }
 
   /** Sends a request and returns the response body as bytes. */
-  async askForBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
+  async requestBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
     const late = AbortSignal.timeout(
       Math.min(Math.ceil(this.#options.requestTimeoutMs), MAX_TIMER_MS),
     )
@@ -112,7 +112,7 @@ export class HttpClient {
 
   #send(url: URL, query: SignalledQuery, secret?: string): Promise<HttpBytes> {
     const { method, body, signal } = query
-    const { tls, connectTimeoutMs, maxAnswerBytes = MAX_RESPONSE_BYTES } = this.#options
+    const { tls, connectTimeoutMs, maxResponseBytes = MAX_RESPONSE_BYTES } = this.#options
     const headers: Record<string, string | number> = { Accept: ACCEPT, ...query.headers }
     if (body !== undefined) {
       headers['Content-Type'] ??= 'application/json'
@@ -126,7 +126,7 @@ export class HttpClient {
     const options = { method, headers, body, signal, agents, tls, connectTimeoutMs, isRepeatable }
     return exchange(url, options, async (answer) => {
       const { statusCode: status = 0, headers: answered } = answer
-      const bytes = await readAll(answer, maxAnswerBytes)
+      const bytes = await readAll(answer, maxResponseBytes)
       const contentType = answered['content-type'] ?? ''
       return { status, contentType, challenge: answered['www-authenticate'] ?? '', bytes }
     })

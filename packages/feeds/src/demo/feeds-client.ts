@@ -12,7 +12,7 @@ export class FeedsClient {
     connectTimeoutMs: 2_000,
     requestTimeoutMs: 10_000,
     keepAliveMs: 5_000,
-    maxAnswerBytes: MAX_ANSWER_BYTES,
+    maxResponseBytes: MAX_ANSWER_BYTES,
   })
 
   constructor(address: string) {

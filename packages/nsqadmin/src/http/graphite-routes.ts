@@ -21,7 +21,7 @@ export class Graphite {
   readonly #client = new HttpClient({
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     requestTimeoutMs: REQUEST_TIMEOUT_MS,
-    maxAnswerBytes: MAX_IMAGE_BYTES,
+    maxResponseBytes: MAX_IMAGE_BYTES,
   })
 
   constructor(context: GraphiteContext) {
@@ -98,7 +98,7 @@ export class Graphite {
       headers['Authorization'] = `Basic ${Buffer.from(pair).toString('base64')}`
     }
     try {
-      return await this.#client.askForBytes(url, { method: 'GET', headers })
+      return await this.#client.requestBytes(url, { method: 'GET', headers })
     } catch {
       throw new HttpError(502, 'Graphite is unreachable')
     }

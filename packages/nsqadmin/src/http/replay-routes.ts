@@ -1,6 +1,6 @@
 // Seeks channels, and creates channels at a position.
 
-import { parsePlace } from '@tsq/broker'
+import { parsePosition } from '@tsq/broker'
 import type { NodeResult } from '@tsq/clusterinfo'
 import type { Admin, ChannelStart } from '@tsq/clusterinfo/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -94,7 +94,7 @@ function countsOf({ messages, skipped }: ChannelStart): Pick<NodeResult, 'count'
 
 /** Converts times to UTC, so that all nodes get the same instant. @throws {HttpError} 400 `INVALID_PLACE` */
 function positionIn(text: unknown): string {
-  const position = typeof text === 'string' ? parsePlace(text, Date.now()) : undefined
+  const position = typeof text === 'string' ? parsePosition(text, Date.now()) : undefined
   if (typeof text !== 'string' || position === undefined) throw new HttpError(400, 'INVALID_PLACE')
   return position.kind === 'time' ? new Date(position.ms).toISOString() : text
 }

@@ -1,6 +1,6 @@
 // Warnings for operators, derived from the last samples.
 
-import { deadTopicName, hasLetters, KEPT } from '@tsq/broker'
+import { deadTopicName, isDeadLetterTopic, KEPT } from '@tsq/broker'
 
 import type { Warning } from '../api.ts'
 import { gossipWarnings, type GossipingNode } from './gossip-views.ts'
@@ -122,7 +122,7 @@ interface Owner {
 /** Maps each dead-letter topic to the channel that it belongs to. */
 function deadLetterOwners({ topics }: Sampler['state']): ReadonlyMap<string, Owner> {
   const owners = new Map<string, Owner>()
-  if (![...topics.keys()].some(hasLetters)) return owners
+  if (![...topics.keys()].some(isDeadLetterTopic)) return owners
   for (const { name: topic, channels } of topics.values()) {
     for (const channel of channels.keys()) {
       const deadTopic = deadTopicName(topic, channel)

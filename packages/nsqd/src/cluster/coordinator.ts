@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { type Broker, type Place, PublishFailure } from '@tsq/broker'
+import { type Broker, type Position, PublishFailure } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { StreamContext } from '../replication/stream/owned-stream.ts'
@@ -290,7 +290,11 @@ export class Coordinator implements RouterHost {
     return this.shards.led.get(shard)?.takesPublishes === true
   }
 
-  ensureChannel(topic: TopicName, channel: ChannelName, place?: Place): Promise<void> | undefined {
+  ensureChannel(
+    topic: TopicName,
+    channel: ChannelName,
+    place?: Position,
+  ): Promise<void> | undefined {
     const entry = this.catalog.get(topic)!
     if ((channelIn(entry, channel)?.created ?? Infinity) <= entry.confirmed) return undefined
     const key = `${topic}/${channel}`

@@ -1,4 +1,4 @@
-import { hasLetters } from '@tsq/broker'
+import { isDeadLetterTopic } from '@tsq/broker'
 import { type TopicName } from '@tsq/protocol'
 
 import * as json from '../replication/json-codec.ts'
@@ -78,7 +78,7 @@ export class Operations {
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    if (hasLetters(name)) {
+    if (isDeadLetterTopic(name)) {
       throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
     }
     const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)

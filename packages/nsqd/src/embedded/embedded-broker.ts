@@ -7,7 +7,7 @@ import {
   ConnectionMemory,
   createLogger,
   type DataPathLock,
-  type HttpAnswer,
+  type HttpResponse,
   lockDataPath,
   type Logger,
   makeFolder,
@@ -82,7 +82,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   }
 
   /** Runs a request of nsqd's HTTP API for Admin. */
-  request(method: string, target: string, body?: string): Promise<HttpAnswer> {
+  request(method: string, target: string, body?: string): Promise<HttpResponse> {
     if (this.#closing !== undefined) {
       const text = JSON.stringify({ message: 'EXITING', detail: `the ${this.address} is closed` })
       return Promise.resolve({ status: 503, text })
@@ -92,7 +92,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     return response.finally(() => this.#requests.delete(response))
   }
 
-  async #respond(method: string, target: string, body: string | undefined): Promise<HttpAnswer> {
+  async #respond(method: string, target: string, body: string | undefined): Promise<HttpResponse> {
     const { embeddedRoutes } = await import('./admin-api.ts')
     // As over a network, the event loop runs first. A program that polls would otherwise starve its consumers.
     await setImmediate()

@@ -1,11 +1,11 @@
 import {
   cancelMessage,
   deadTopicName,
-  type LetterChoice,
+  type DeadLetterSelector,
   expectedWhere,
   parseFailure,
   parseWhere,
-  Pile,
+  DeadLetterQueue,
   PublishFailure,
   type Taken,
   type Topic,
@@ -86,7 +86,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
 
   async function settle(
     request: HttpRequest,
-    take: (queue: Pile, selector: LetterChoice, limit: number) => Promise<Taken>,
+    take: (queue: DeadLetterQueue, selector: DeadLetterSelector, limit: number) => Promise<Taken>,
   ): Promise<Taken> {
     const { queue } = queueOf(request)
     const selector = selectorIn(request)
@@ -100,13 +100,13 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
   }
 
   /** `queue` is undefined until the channel has had a dead letter. */
-  function queueOf(request: HttpRequest): { topic: Topic; queue: Pile | undefined } {
+  function queueOf(request: HttpRequest): { topic: Topic; queue: DeadLetterQueue | undefined } {
     const { topicName, channelName } = topicChannelParams(request)
     const topic = topicOf(nsqd, topicName)
     const dead = nsqd.broker.find(deadTopicName(topicName, channelName) ?? '')
     // Dead letters can outlive their channel, so respond with 404 only if both are missing.
     if (dead === undefined) channelOf(topic, channelName)
-    return { topic, queue: dead && new Pile(dead, (steps) => nsqd.slicer.run(steps)) }
+    return { topic, queue: dead && new DeadLetterQueue(dead, (steps) => nsqd.slicer.run(steps)) }
   }
 
   /** Responds with 503 after MAX_WAIT_MS. The change still takes effect, and becomes durable once the disk accepts writes. */
@@ -124,7 +124,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
   }
 }
 
-function selectorIn({ query }: HttpRequest): LetterChoice {
+function selectorIn({ query }: HttpRequest): DeadLetterSelector {
   const id = query.get('id')
   const where = query.get('where')
   const why = query.get('why')

@@ -1,17 +1,17 @@
 import {
   checkRoomFrom,
   exceptIds,
-  findStart,
+  resolvePosition,
   ID_RANGES,
-  parsePlace,
-  PLACES,
-  type Place,
+  parsePosition,
+  POSITION_SYNTAX,
+  type Position,
   replayedIds,
-  type Start,
-  type StartView,
+  type ResolvedPosition,
+  type SeekPreview,
   type Topic,
   TopicFull,
-  viewStart,
+  previewSeek,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
@@ -63,7 +63,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     topic: Topic,
     name: ChannelName,
     param: 'from' | 'to',
-  ): Promise<(StartView & { replayed?: string[] }) | undefined> {
+  ): Promise<(SeekPreview & { replayed?: string[] }) | undefined> {
     const isDryRun = flagParam(request, 'dry_run')
     const keepsUnread = flagParam(request, 'keep_unread')
     const position = positionParam(request, param)
@@ -72,7 +72,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
       throw invalidArg('except', 'ranges of message ids')
     if (keepsUnread && position.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
-    const found = await nsqd.slicer.run(findStart(topic, position))
+    const found = await nsqd.slicer.run(resolvePosition(topic, position))
     if (found === undefined)
       throw new HttpError(
         404,
@@ -86,7 +86,10 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const once = exceptIds(topic, found, [...replayed, ...(except?.split(',') ?? [])])
     const start = keepsUnread ? once.keepingUnread(name) : once
     checkRoom(topic, name, start)
-    const view = { ...viewStart(topic, start, name), ...(replayed.length > 0 ? { replayed } : {}) }
+    const view = {
+      ...previewSeek(topic, start, name),
+      ...(replayed.length > 0 ? { replayed } : {}),
+    }
     if (isDryRun) return view
     const seek = topic.router && seekOf(topic, name, position, keepsUnread)
     if (topic.router !== undefined && seek === undefined)
@@ -101,15 +104,15 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     return view
   }
 
-  function positionParam({ query }: HttpRequest, name: string): Place {
-    const position = parsePlace(query.get(name) ?? '', nsqd.broker.clock.wallMs())
-    if (position === undefined) throw invalidArg(name, PLACES)
+  function positionParam({ query }: HttpRequest, name: string): Position {
+    const position = parsePosition(query.get(name) ?? '', nsqd.broker.clock.wallMs())
+    if (position === undefined) throw invalidArg(name, POSITION_SYNTAX)
     return position
   }
 }
 
 /** @throws {HttpError} */
-function checkRoom(topic: Topic, name: ChannelName, start: Start): void {
+function checkRoom(topic: Topic, name: ChannelName, start: ResolvedPosition): void {
   try {
     checkRoomFrom(topic, name, start)
   } catch (error) {

@@ -5,7 +5,7 @@ import {
   SettingsError,
   type Topic,
   warningsOf,
-  type Written,
+  type RawValue,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
@@ -21,7 +21,7 @@ const MAX_BODY_BYTES = 64 * 1024
 const NOT_IN_CATALOG =
   'the change is not in the catalog, so other and future nodes lack it (tsq: --whole-cluster)'
 
-type Values = Readonly<Record<string, Written>>
+type Values = Readonly<Record<string, RawValue>>
 
 /** `/topic/settings`: reads and changes the settings of a topic or channel. */
 export function settingsRoutes(nsqd: AdminHost): Route[] {
@@ -59,7 +59,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (values['partitions'])
           warnings.push(...backlogWarning(topic, nsqd.replication!.coordinator!.peers.self.address))
         const isLocal = request.query.has('cluster') && !flagParam(request, 'cluster')
-        if (isLocal && topic.isCopied && topic.router === undefined) warnings.push(NOT_IN_CATALOG)
+        if (isLocal && topic.isReplicated && topic.router === undefined)
+          warnings.push(NOT_IN_CATALOG)
         return { ...settingsView(topic, channel), warnings }
       },
     },
@@ -109,7 +110,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
 function backlogWarning({ parts }: Topic, address: string): string[] {
   let count = 0
   for (const part of parts.filter(({ leadership }) => leadership === undefined)) {
-    const pending = Array.from(part.channels.values(), ({ owedCount }) => owedCount)
+    const pending = Array.from(part.channels.values(), ({ pendingCount }) => pendingCount)
     count += part.stats().depth + Math.max(0, ...pending)
   }
   const text = `${count} earlier messages remain on ${address}; they are delivered, but not in order with new ones`

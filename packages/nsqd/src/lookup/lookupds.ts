@@ -187,7 +187,7 @@ export class Lookupds implements TopicWatcher {
     await Promise.race([gossip.joined, aborted(signal)])
     const gossipDelay = new Promise<void>((resolve) => void clock.after(GOSSIP_DELAY_MS, resolve))
     await Promise.race([gossipDelay, aborted(signal)])
-    const names = gossip.directory.lastingChannels(topic.name)
+    const names = gossip.directory.durableChannels(topic.name)
     this.#createEach(topic, names.map(parseChannelName))
   }
 

@@ -1,4 +1,4 @@
-import { HeldBytes } from '@tsq/daemon'
+import { ReadBuffer } from '@tsq/daemon'
 
 /** A larger response cannot come from an nsqlookupd. */
 const MAX_RESPONSE_BYTES = 64 * 1024
@@ -6,7 +6,7 @@ const SIZE_BYTES = 4
 
 /** Splits the bytes from an nsqlookupd into responses. response => size(int32) text */
 export class ResponseReader {
-  readonly #held = new HeldBytes()
+  readonly #held = new ReadBuffer()
 
   /**
    * Returns the responses that are now complete.

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { Broker, Clock, Copies, LogFiles } from '@tsq/broker'
+import type { Broker, Clock, Replicator, LogFiles } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
 
 import { Coordinator } from '../cluster/coordinator.ts'
@@ -65,7 +65,7 @@ export class Replication implements ReplicationView {
   }
 
   /** For the broker. */
-  get copies(): Copies {
+  get copies(): Replicator {
     return this.#own
   }
 
@@ -264,6 +264,6 @@ export class Replication implements ReplicationView {
   }
 
   isReplicated(topic: string): boolean {
-    return this.#own.isCopied(topic)
+    return this.#own.isReplicated(topic)
   }
 }

@@ -1,4 +1,4 @@
-import type { Place } from '@tsq/broker'
+import type { Position } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { SessionAuth } from '../auth/session-auth.ts'
@@ -27,7 +27,7 @@ export interface CommandContext {
   readonly wallMs: number
   identify(identity: Identity, bytes: number): void
   upgrade(response: Buffer, upgrades: Upgrades): void
-  subscribe(topicName: TopicName, channelName: ChannelName, from?: Place): boolean
+  subscribe(topicName: TopicName, channelName: ChannelName, from?: Position): boolean
   beginClosing(): void
   reply(frame: Buffer): void
   replyError(text: Buffer): void

@@ -1,7 +1,7 @@
 // Hot: splits everything that a connection sends into commands.
 
 import { type Clock, READ_SHARE_MS, type Reader, type Turn } from '@tsq/broker'
-import { HeldBytes } from '@tsq/daemon'
+import { ReadBuffer } from '@tsq/daemon'
 import { MAGIC_V2 } from '@tsq/protocol'
 
 import { CLOSE, Input, NEED_MORE, PART, UPGRADE, WAIT } from './input.ts'
@@ -52,7 +52,7 @@ export class CommandReader implements Reader {
   readonly #turn: Turn
   readonly #clock: Clock
   readonly #input = new Input()
-  readonly #held = new HeldBytes()
+  readonly #held = new ReadBuffer()
   #hasMagic = false
   /** A bit set of the reasons above; 0 while reading. */
   #pauseReasons = 0

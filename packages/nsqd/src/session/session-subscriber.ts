@@ -2,7 +2,7 @@
 
 import {
   ANYWHERE,
-  type AnswerOutcome,
+  type ResponseOutcome,
   type Channel,
   type Lender,
   type Locality,
@@ -100,19 +100,19 @@ export class SessionSubscriber implements Subscriber {
     this.#connection.send(frames, lender)
   }
 
-  finish(source: Buffer, offset: number): AnswerOutcome {
+  finish(source: Buffer, offset: number): ResponseOutcome {
     const outcome = this.#channel!.finish(this, source, offset)
     if (outcome === 'done') this.finishCount += 1
     return outcome
   }
 
-  requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): AnswerOutcome {
+  requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): ResponseOutcome {
     const outcome = this.#channel!.requeue(this, source, offset, delayMs, kind)
     if (outcome === 'done') this.requeueCount += 1
     return outcome
   }
 
-  touch(source: Buffer, offset: number): AnswerOutcome {
+  touch(source: Buffer, offset: number): ResponseOutcome {
     return this.#channel!.touch(this, source, offset)
   }
 

@@ -5,11 +5,11 @@ import {
   checkRoomFrom,
   type Clock,
   doAll,
-  findStart,
+  resolvePosition,
   type Flusher,
   type Lender,
-  type Place,
-  type Start,
+  type Position,
+  type ResolvedPosition,
   type Topic,
   type Turn,
 } from '@tsq/broker'
@@ -271,7 +271,7 @@ export class Session
    * @returns false if the cluster must create the channel first. The command then runs again.
    * @throws {ChannelFull | TopicFull}
    */
-  subscribe(topicName: TopicName, channelName: ChannelName, from?: Place): boolean {
+  subscribe(topicName: TopicName, channelName: ChannelName, from?: Position): boolean {
     const topic = this.#openTopic(topicName)
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
@@ -291,10 +291,10 @@ export class Session
     return true
   }
 
-  #find(topic: Topic, position: Place): Start {
+  #find(topic: Topic, position: Position): ResolvedPosition {
     // Synchronous, since responses must stay in order. This typically takes a few small reads.
     this.#reader.checkClockSoon()
-    const start = doAll(findStart(topic, position))
+    const start = doAll(resolvePosition(topic, position))
     if (start !== undefined) return start
     throw new ProtocolError('E_INVALID', `SUB from: ${position.kind} not found`)
   }

@@ -1,6 +1,6 @@
 import type { Channel, Topic } from '@tsq/broker'
 import type { GossipView } from '@tsq/clusterinfo/gossip'
-import { processFigures } from '@tsq/daemon'
+import { processStats } from '@tsq/daemon'
 
 import { type PartitionSnapshot, partitionSnapshots, staleDepths } from '../cluster/view.ts'
 import type { Lag, Lags } from './lag.ts'
@@ -163,7 +163,7 @@ function lagSnapshot({ oldestMs, perSecond, drainMs }: Lag): LagSnapshot {
 
 function nodeSnapshot({ topics, disk }: StatsSource): NodeSnapshot {
   return {
-    memory_bytes: processFigures().residentBytes,
+    memory_bytes: processStats().residentBytes,
     disk_bytes: topics
       .flatMap((topic) => topic.parts)
       .reduce((sum, { log }) => sum + log.diskBytes, 0),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
 import { ManualClock } from '@tsq/broker'
-import { type HttpAnswer, type HttpClient, silentLogger } from '@tsq/daemon'
+import { type HttpResponse, type HttpClient, silentLogger } from '@tsq/daemon'
 
 import { AuthServers } from '../../src/auth/auth-servers.ts'
 import { SessionAuth } from '../../src/auth/session-auth.ts'
@@ -11,9 +11,9 @@ import { allowAll } from '../support/fake-auth-server.ts'
 /** Responds immediately, and records the requests. */
 class FakeHttpClient implements Pick<HttpClient, 'ask' | 'close'> {
   readonly asked: URL[] = []
-  answer: HttpAnswer | undefined = { status: 200, text: allowAll({ ttl: 10 }) }
+  answer: HttpResponse | undefined = { status: 200, text: allowAll({ ttl: 10 }) }
 
-  ask(url: URL): Promise<HttpAnswer> {
+  ask(url: URL): Promise<HttpResponse> {
     this.asked.push(url)
     if (this.answer === undefined) return Promise.reject(new Error('it is away'))
     return Promise.resolve(this.answer)

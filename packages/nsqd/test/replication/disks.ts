@@ -21,7 +21,7 @@ export function importTopic(files: MemoryFiles, nodeId: number, topic: string, b
   const running = files.readWhole('/data/topics/.running')
   const broker = new MemoryBroker({ nodeId, ackAfter: 'fsync' }, files, undefined, {
     closedBecause: 'importing',
-    isCopied: (name) => name !== topic,
+    isReplicated: (name) => name !== topic,
     nextEpoch: (last) => last + 1,
     copyOf: () => {
       throw new Error('an import opens no other topic')

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { doAll, findStart, type MemoryFiles } from '@tsq/broker'
+import { doAll, resolvePosition, type MemoryFiles } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
 
 import { HARSHEST_CUT, importTopic } from './disks.ts'
@@ -44,7 +44,7 @@ async function runUnreplicated(
 
 function replay(broker: MemoryBroker) {
   const topic = broker.topic('t')
-  topic.seekChannel(broker.channel('t', 'c'), doAll(findStart(topic, { kind: 'beginning' }))!)
+  topic.seekChannel(broker.channel('t', 'c'), doAll(resolvePosition(topic, { kind: 'beginning' }))!)
 }
 
 for (const before of ['crash', 'shutdown']) {

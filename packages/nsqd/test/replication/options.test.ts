@@ -7,9 +7,9 @@ import { nsqdOptions } from '../../src/index.ts'
 import { topicFilter } from '../../src/replication/options.ts'
 
 test('--replicated-topics matches whole names, and dead letters are always replicated', () => {
-  const isCopied = topicFilter('orders, billing-*')
+  const isReplicated = topicFilter('orders, billing-*')
   const names = ['orders', 'orders2', 'my.orders', 'billing-eu', 'mails', 'mails.c.dead', 'deadly']
-  assert.deepEqual(names.filter(isCopied), ['orders', 'billing-eu', 'mails.c.dead'])
+  assert.deepEqual(names.filter(isReplicated), ['orders', 'billing-eu', 'mails.c.dead'])
   assert.ok(!topicFilter('*')('mails#ephemeral'))
 })
 

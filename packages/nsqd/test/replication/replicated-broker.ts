@@ -3,11 +3,11 @@
 import {
   BATCH_HEADER_BYTES,
   batchesBetween,
-  type Copies,
+  type Replicator,
   ManualClock,
   MemoryFiles,
   type Run,
-  type TopicCopy,
+  type TopicReplica,
   writeBatchHeader,
 } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
@@ -20,7 +20,7 @@ import type { MemoryStreams } from './stream/memory-streams.ts'
 
 const SYNC_TIMEOUT_MS = 500
 
-export class ReplicatedBroker implements Copies {
+export class ReplicatedBroker implements Replicator {
   readonly closedBecause = undefined
   readonly broker: MemoryBroker
   readonly #replicaStreams: MemoryStreams
@@ -43,10 +43,10 @@ export class ReplicatedBroker implements Copies {
     files.makeFolder('/data')
     files.syncFolder('/')
     this.broker = new MemoryBroker(options, files, undefined, this)
-    this.broker.openCopied()
+    this.broker.openReplicated()
   }
 
-  isCopied(): boolean {
+  isReplicated(): boolean {
     return true
   }
 
@@ -54,7 +54,7 @@ export class ReplicatedBroker implements Copies {
     return last + this.#random.between(1, 3)
   }
 
-  copyOf(_: string, epoch: number): TopicCopy {
+  copyOf(_: string, epoch: number): TopicReplica {
     const add = (kind: EntryKind, parts: readonly Uint8Array[]): void => {
       this.#add(kind, epoch, parts)
     }
@@ -152,7 +152,7 @@ export class ReplicatedBroker implements Copies {
     const needed = this.write() + 1
     for (const topic of this.broker.list()) {
       topic.own.saver.saveState()
-      if (topic.settings.isSaid) topic.own.saver.saveSettings()
+      if (topic.settings.hasOverrides) topic.own.saver.saveSettings()
       for (const channel of topic.channels.values()) topic.own.saver.saveChannel(channel)
     }
     this.copyForward(1)

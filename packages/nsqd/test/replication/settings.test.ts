@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { cancelMessage, doAll, findStart, parsePlace } from '@tsq/broker'
+import { cancelMessage, doAll, resolvePosition, parsePosition } from '@tsq/broker'
 import { Consumer } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 
@@ -42,8 +42,8 @@ function consume({ broker }: TestNode, topic = 't', channel = 'c'): Consumer {
 
 function seek({ broker }: TestNode, to: string, channel = C): void {
   const topic = broker.topic('t')
-  const place = parsePlace(to, broker.clock.wallMs())!
-  topic.seekChannel(topic.channel(channel), doAll(findStart(topic, place))!)
+  const place = parsePosition(to, broker.clock.wallMs())!
+  topic.seekChannel(topic.channel(channel), doAll(resolvePosition(topic, place))!)
   broker.run()
 }
 

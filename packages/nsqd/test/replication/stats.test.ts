@@ -7,7 +7,7 @@ import { messagesLeft } from '../../src/replication/stats.ts'
 import type { StatsSnapshot } from '../../src/stats/snapshot.ts'
 import { get, post } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
-import { adoptedHome, fakeReplication, replicationMetricsText } from '../support/replication.ts'
+import { adoptedStream, fakeReplication, replicationMetricsText } from '../support/replication.ts'
 
 async function replicating(t: TestContext, view = fakeReplication()): Promise<Nsqd> {
   const nsqd = await runNsqd(t)
@@ -65,7 +65,7 @@ describe('/stats of replicated topics', () => {
       state: 'connecting',
       isSynced: undefined,
       sinceOkMs: undefined,
-      adopted: [adoptedHome({ state: 'reading', messageCount: undefined, depth: undefined })],
+      adopted: [adoptedStream({ state: 'reading', messageCount: undefined, depth: undefined })],
     })
     const { replication } = await stats(await replicating(t, view))
     assert.ok(replication !== undefined)
@@ -124,8 +124,8 @@ describe('/metrics of replicated topics', () => {
   })
 
   it('sums the backlog of all dead nodes', () => {
-    const reading = adoptedHome({ state: 'reading', depth: undefined })
-    const adopted = [adoptedHome(), reading, adoptedHome({ depth: 5 })]
+    const reading = adoptedStream({ state: 'reading', depth: undefined })
+    const adopted = [adoptedStream(), reading, adoptedStream({ depth: 5 })]
     const text = replicationMetricsText(fakeReplication({ adopted }))
     assert.match(text, /^nsqd_replication_adopted_depth 405$/m)
   })
@@ -147,11 +147,11 @@ describe('an adopted stream', () => {
 
   it('is listed for an hour after it is settled, up to a limit', () => {
     const settled = new SettledStreams()
-    settled.add(adoptedHome({ depth: 3 }), 0)
+    settled.add(adoptedStream({ depth: 3 }), 0)
     const [logged] = settled.list(3_599_999)
     assert.deepEqual([logged?.state, logged?.depth, logged?.messageCount], ['settled', 0, 120_431])
     assert.deepEqual(settled.list(3_600_000), [])
-    for (let i = 0; i < 50; i++) settled.add(adoptedHome({ streamName: `${i}_x` }), i)
+    for (let i = 0; i < 50; i++) settled.add(adoptedStream({ streamName: `${i}_x` }), i)
     const replicaStreams = settled.list(100).map(({ streamName }) => streamName)
     assert.deepEqual([replicaStreams.length, replicaStreams[0]], [20, '49_x'])
   })

@@ -1,4 +1,4 @@
-import { hasLetters } from '@tsq/broker'
+import { isDeadLetterTopic } from '@tsq/broker'
 
 import { mayHaveExpired } from './model/limits.ts'
 import type { ChannelModel } from './model/topics.ts'
@@ -74,7 +74,7 @@ async function consumeAll(sim: Simulation, served: Set<string>): Promise<Client[
           readyCount: READY_COUNT,
           msgTimeoutMs: 20_000,
           // A dead letter's headers identify the original message.
-          takesHeaders: hasLetters(topic.name),
+          takesHeaders: isDeadLetterTopic(topic.name),
         })
         consumers.push(consumer)
         sim.connect(consumer, nodeId)

@@ -2,7 +2,7 @@
 
 export { batchesIn } from './batches-in.ts'
 export type { RecordBatch } from './batches-in.ts'
-export { seizeHome } from './seize-home.ts'
+export { seizeStream } from './seize-stream.ts'
 export { checkStreamContract } from './stream-contract.ts'
 export type { StreamDamage } from './stream-contract.ts'
 export type { Transport, TransportEvents } from '../../src/session/transport.ts'

@@ -18,7 +18,7 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
     waitingBytes: 300,
     withoutCopyBytes: 0,
     sinceOkMs: 12,
-    adopted: [adoptedHome()],
+    adopted: [adoptedStream()],
     silent: [],
     totals: {
       records: 70,
@@ -34,7 +34,7 @@ export function fakeReplication(given: Partial<ReplicationView> = {}): Replicati
   }
 }
 
-export function adoptedHome(given: Partial<AdoptedStream> = {}): AdoptedStream {
+export function adoptedStream(given: Partial<AdoptedStream> = {}): AdoptedStream {
   return {
     streamName: '18_abcdefgh',
     from: 'b1:4151',

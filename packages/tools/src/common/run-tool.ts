@@ -2,11 +2,11 @@ import { NsqError } from '@tsq/client'
 import {
   exitProcess,
   exitWithoutStart,
-  type LastWords,
+  type ExitReporter,
   type OptionsOf,
   type OptionTable,
   resolveOptions,
-  runForLife,
+  runProcess,
   type Running,
   type SignalHandlers,
 } from '@tsq/daemon'
@@ -65,7 +65,7 @@ export async function runTool<T extends OptionTable, R extends Running>(
   for (const warning of warnings) logLine(warning)
   refuse(spec.check(values, positional))
   const prepared = (await spec.prepare?.(values, positional).catch(fail)) ?? values
-  await runForLife({ ...spec, lastWords: lastWordsOf(program) }, (end) =>
+  await runProcess({ ...spec, exitReporter: lastWordsOf(program) }, (end) =>
     spec.start(prepared, { positional, end, fail, exit }),
   )
 }
@@ -74,7 +74,7 @@ function refuse(problem: string | undefined): void {
   if (problem !== undefined) fail(new FatalError(problem))
 }
 
-function lastWordsOf(program: string): LastWords {
+function lastWordsOf(program: string): ExitReporter {
   return {
     notStarted: explain,
     notClosed: explain,

@@ -1,4 +1,4 @@
-import { nearestDirectory } from '@tsq/clusterinfo'
+import { findLocalLookupd } from '@tsq/clusterinfo'
 
 import { FatalError } from '../common/fatal-error.ts'
 import { logLine } from '../common/go-log.ts'
@@ -84,7 +84,7 @@ async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<
   if (values.nsqdTcpAddresses.length > 0) return values
   let lookupds = values.lookupdHttpAddresses
   if (lookupds.length === 0) {
-    const near = await nearestDirectory()
+    const near = await findLocalLookupd()
     if (near === undefined) {
       logLine(`no nsqlookupd on this machine: reading only from the nsqd at ${LOCAL_NSQD}`)
       await guardBacklog(values, { nsqd: LOCAL_NSQD_HTTP }, confirm)

@@ -3,7 +3,7 @@
 import type { ChannelStart, Position } from '@tsq/clusterinfo/admin'
 import { boolean } from '@tsq/daemon'
 import { argument, defineVerb, optional } from '@tsq/daemon/command'
-import { parsePlace, PLACES } from '@tsq/nsqd'
+import { parsePosition, POSITION_SYNTAX } from '@tsq/nsqd'
 import { formatTime } from '@tsq/protocol'
 
 import { counted } from '../output.ts'
@@ -16,8 +16,8 @@ import {
 } from './nodes.ts'
 
 /** A time is resolved once, here, so that all nodes and the dry run agree on it. */
-const positionArgument = argument<Position>(PLACES, (word) => {
-  const place = parsePlace(word, Date.now())
+const positionArgument = argument<Position>(POSITION_SYNTAX, (word) => {
+  const place = parsePosition(word, Date.now())
   return place?.kind === 'time' ? new Date(place.ms) : place && word
 })
 

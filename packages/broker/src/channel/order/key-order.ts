@@ -48,7 +48,7 @@ export class KeyOrder implements Order {
   onKeyDone: ((key: number) => void) | undefined
   /** The first message of each blocked key. It is held like those after it. */
   readonly #blocked = new KeyTable()
-  readonly #limits: { readonly mostHeld: number }
+  readonly #limits: { readonly maxHeld: number }
   readonly #channel: ChannelParts
   readonly #window: Window
   readonly #redeliverer: Redeliverer
@@ -79,7 +79,7 @@ export class KeyOrder implements Order {
    */
   constructor(
     orderBy: string,
-    limits: { readonly mostHeld: number },
+    limits: { readonly maxHeld: number },
     channel: ChannelParts,
     redeliverer: Redeliverer,
     seed: number,
@@ -235,7 +235,7 @@ export class KeyOrder implements Order {
   // ---- New messages ---------------------------------------------------------------------------------------------
 
   get isFull(): boolean {
-    return this.heldCount >= this.#limits.mostHeld
+    return this.heldCount >= this.#limits.maxHeld
   }
 
   /** Whether a message at or after the cursor, whose frame is at `offset`, may be delivered now. */

@@ -1,5 +1,5 @@
 /** The result of a FIN, REQ or TOUCH. */
-export type AnswerOutcome = 'done' | 'not in flight' | 'not owned'
+export type ResponseOutcome = 'done' | 'not in flight' | 'not owned'
 
 /** Why a consumer requeues a message. Only `failed` counts as an attempt; an `unread` message never reached a handler. */
 export type RequeueKind = 'failed' | 'postponed' | 'unread'

@@ -3,7 +3,7 @@
 import { MAX_ATTEMPTS } from '@tsq/protocol'
 
 import { assert } from '../../assert.ts'
-import type { AnswerOutcome } from './outcomes.ts'
+import type { ResponseOutcome } from './outcomes.ts'
 import { Holes } from '../../log/holes.ts'
 import {
   type Cells,
@@ -235,7 +235,7 @@ export class Window {
   }
 
   /** Settles a message if it is in flight with `owner`. The hottest path, so it avoids the generic accessors. */
-  finish(sequence: number, owner: number): AnswerOutcome {
+  finish(sequence: number, owner: number): ResponseOutcome {
     if (this.#isKeptInRing(sequence)) {
       const slot = sequence & this.#mask
       if (this.#ring.state[slot] !== IN_FLIGHT) return 'not in flight'

@@ -1,7 +1,7 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
 import { isDefect } from '../../assert.ts'
-import type { TopicCopy } from '../../replicator.ts'
+import type { TopicReplica } from '../../replicator.ts'
 import { PublishFailure } from '../../publishing/outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
@@ -32,7 +32,7 @@ export class LogWriter {
   readonly #holes: Holes
   readonly #context: LogContext
   readonly #events: LogEvents
-  readonly #copy: TopicCopy | undefined
+  readonly #copy: TopicReplica | undefined
   readonly #ackAfter: AckAfter
   readonly #failed = new Holes()
   /** Why the last write or sync failed. */
@@ -49,7 +49,7 @@ export class LogWriter {
     holes: Holes,
     context: LogContext,
     events: LogEvents,
-    copy: TopicCopy | undefined,
+    copy: TopicReplica | undefined,
   ) {
     this.#copy = copy
     const { ackAfter } = context.options

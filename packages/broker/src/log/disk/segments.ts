@@ -27,7 +27,7 @@ export class Segments {
   readonly #maxBytesPerFile: number
   /** Whether the name of a new file must be durable before its content counts as synced. */
   readonly #syncNames: boolean
-  readonly #leftovers: DiskRetryQueue
+  readonly #retryQueue: DiskRetryQueue
   #active: Segment | undefined
   #activeFile: OpenFile | undefined
   /** Segments that were sealed since the last sync. */
@@ -39,17 +39,17 @@ export class Segments {
 
   /**
    * @param list what recovery found. The last segment is continued.
-   * @param isCopied whether the topic is replicated, in which case file names are synced too.
+   * @param isReplicated whether the topic is replicated, in which case file names are synced too.
    */
-  constructor(folder: string, list: Segment[], context: LogContext, isCopied = false) {
+  constructor(folder: string, list: Segment[], context: LogContext, isReplicated = false) {
     this.#folder = folder
     this.list = list
     this.#open = context.openFiles
-    this.#leftovers = context.leftovers
+    this.#retryQueue = context.retryQueue
     this.#clock = context.clock
     this.#maxBytesPerFile = context.options.maxBytesPerFile
     this.#maxBytes = this.#maxBytesPerFile
-    this.#syncNames = isCopied || context.options.ackAfter === 'fsync'
+    this.#syncNames = isReplicated || context.options.ackAfter === 'fsync'
     this.#active = list.at(-1)
   }
 
@@ -234,8 +234,8 @@ export class Segments {
     this.#open.files.makeFolder(this.#folder)
     this.#recordDoubtful()
     // A deleted topic of the same name may still have to remove files with these names.
-    this.#leftovers.drop(segment.file)
-    this.#leftovers.drop(segment.indexFile)
+    this.#retryQueue.drop(segment.file)
+    this.#retryQueue.drop(segment.indexFile)
     this.list.push(segment)
     this.#active = segment
     return segment
@@ -312,8 +312,8 @@ export class Segments {
   removeFiles(segment: Segment, isAtOnce: boolean): void {
     const { files } = this.#open
     // The index first, since an index without its segment would never be removed.
-    this.#leftovers.attempt(segment.indexFile, () => files.remove(segment.indexFile))
-    this.#leftovers.attempt(segment.file, () => {
+    this.#retryQueue.attempt(segment.indexFile, () => files.remove(segment.indexFile))
+    this.#retryQueue.attempt(segment.file, () => {
       if (isAtOnce) files.remove(segment.file)
       else this.#removeLater(segment.file)
     })
@@ -330,7 +330,7 @@ export class Segments {
       throw error
     }
     files.removeLater(gone, (error) => {
-      if (error !== null) this.#leftovers.add(gone, () => files.remove(gone))
+      if (error !== null) this.#retryQueue.add(gone, () => files.remove(gone))
     })
   }
 

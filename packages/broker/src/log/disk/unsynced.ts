@@ -1,9 +1,9 @@
-interface Start {
+interface ResolvedPosition {
   readonly sequence: number
   readonly ms: number
 }
 
-const NONE: Start = { sequence: Infinity, ms: Infinity }
+const NONE: ResolvedPosition = { sequence: Infinity, ms: Infinity }
 
 /** Tracks the messages that a power cut could lose: written, but not yet synced. */
 export class Unsynced {

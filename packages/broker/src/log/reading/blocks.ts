@@ -4,7 +4,7 @@ import {
   BATCH_HEADER_BYTES,
   type BatchHeader,
   emptyBatchHeader,
-  isBatchSound,
+  isBatchValid,
   readBatchHeader,
 } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from '../memory/chunk.ts'
@@ -221,7 +221,7 @@ export class Blocks implements ChunkOwner {
           chunk.count === 0
             ? header.firstSequence <= sequence
             : header.firstSequence - header.skipped === chunk.endSequence
-        if (!isNeighbour || !isBatchSound(bytes, at, header)) {
+        if (!isNeighbour || !isBatchValid(bytes, at, header)) {
           isDamaged = true
           break
         }

@@ -5,7 +5,7 @@ import {
   BATCH_MAGIC,
   type BatchHeader,
   emptyBatchHeader,
-  isBatchSound,
+  isBatchValid,
   readBatchHeader,
 } from '../batch.ts'
 import type { LogFiles } from '../files.ts'
@@ -135,7 +135,7 @@ export class BatchScanner {
     // Sequence numbers only increase. A lower one means that this is a copy of a log inside a message body.
     if (this.#checkFrames && this.header.firstSequence < this.#lowest) return false
     const whole = this.#load(offset, bytes)
-    return whole !== -1 && isBatchSound(this.#window, whole, this.header)
+    return whole !== -1 && isBatchValid(this.#window, whole, this.header)
   }
 
   /** The offset of the next valid batch from `from` on, or -1. */

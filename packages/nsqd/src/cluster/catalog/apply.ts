@@ -2,12 +2,12 @@
 
 import {
   doAll,
-  findStart,
-  type Place,
+  resolvePosition,
+  type Position,
   SettingsError,
   type Topic,
   type TopicPart,
-  viewStart,
+  previewSeek,
 } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
@@ -128,7 +128,8 @@ function applyOperation(target: Target, operation: Operation): void {
     return
   }
   const parts = 'own' in target ? target : { own: target, parts: [target] }
-  const find = (place: Place): ReturnType<typeof findStart> => findStart(parts, place)
+  const find = (place: Position): ReturnType<typeof resolvePosition> =>
+    resolvePosition(parts, place)
   const { place, publishedMs, keepsUnread } = operation
   let start = doAll(find(place))
   if (publishedMs !== undefined) start ??= doAll(find({ kind: 'time', ms: publishedMs }))
@@ -140,13 +141,13 @@ function applyOperation(target: Target, operation: Operation): void {
 export function seekOf(
   topic: Topic,
   channel: ChannelName,
-  place: Place,
+  place: Position,
   keepsUnread: boolean,
 ): Operation | undefined {
   const seek = { kind: 'seek', channel, place, keepsUnread } as const
   if (place.kind === 'channel') return topic.channels.has(place.name) ? seek : undefined
   if (place.kind !== 'message') return seek
-  const start = doAll(findStart(topic, place))
-  const time = start && viewStart(topic, start).time
+  const start = doAll(resolvePosition(topic, place))
+  const time = start && previewSeek(topic, start).time
   return time ? { ...seek, publishedMs: Date.parse(time) } : undefined
 }

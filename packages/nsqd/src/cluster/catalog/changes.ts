@@ -1,6 +1,6 @@
 // The changes that can be made to a catalog entry. They only edit the entry.
 
-import { MAX_PARTITIONS, SETTINGS, type Written } from '@tsq/broker'
+import { MAX_PARTITIONS, SETTINGS, type RawValue } from '@tsq/broker'
 import { type ChannelName, EPOCH_LIMIT, idPrefix } from '@tsq/protocol'
 
 import {
@@ -22,7 +22,7 @@ const MAX_TOMBSTONES = 256
 /** These decide where a message goes and whether it is a duplicate. */
 export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
 
-export type Settings = Readonly<Record<string, Written>>
+export type Settings = Readonly<Record<string, RawValue>>
 
 /** Without `channel`, the change is to the topic. */
 export type Change =
@@ -119,7 +119,7 @@ function deleteChannel(entry: TopicEntry, name: ChannelName): void {
   entry.operations = entry.operations.filter(({ value }) => value.channel !== name)
 }
 
-function effective(settings: Settings, name: string): Written {
+function effective(settings: Settings, name: string): RawValue {
   const row = SETTINGS.find((one) => one.name === name)!
   return settings[name] ?? row.write(row.default)
 }
@@ -143,7 +143,7 @@ export function checkFixed(entry: TopicEntry, values: Settings, channel?: string
   }
 }
 
-function channelOrderRule(topicOrder: Written): string {
+function channelOrderRule(topicOrder: RawValue): string {
   const choice = topicOrder === 'off' ? '' : ', or off'
   return `a channel of a partitioned topic must use the topic's order_by=${topicOrder}${choice}`
 }

@@ -3,7 +3,7 @@
 // Every change raises the entry's version and marks what it changed with it. A log records the version that it has applied, so it
 // applies each change once. Versions are Unix milliseconds unless that would not raise them.
 
-import type { Place, Written } from '@tsq/broker'
+import type { Position, RawValue } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 export const CATALOG_FORMAT = 1
@@ -21,7 +21,7 @@ export interface Scope {
   deleted?: number | undefined
   paused?: Versioned<boolean> | undefined
   /** By name. `null` removes a node's override. */
-  settings: Record<string, Versioned<Written>>
+  settings: Record<string, Versioned<RawValue>>
 }
 
 export interface ChannelEntry extends Scope {
@@ -65,7 +65,7 @@ export type Operation =
   | {
       readonly kind: 'seek'
       readonly channel: ChannelName
-      readonly place: Place
+      readonly place: Position
       /** For a message id: when it was published, which is the position in the other partitions. */
       readonly publishedMs?: number | undefined
       readonly keepsUnread: boolean
@@ -113,13 +113,13 @@ export function channelIn(entry: TopicEntry | undefined, name: string): ChannelE
 }
 
 /** The settings that changed after a version, `null` for those removed. */
-export function settingsSince({ settings }: Scope, since: number): Record<string, Written> {
+export function settingsSince({ settings }: Scope, since: number): Record<string, RawValue> {
   const changed = Object.entries(settings).filter(([, { version }]) => version > since)
   return Object.fromEntries(changed.map(([name, { value }]) => [name, value]))
 }
 
 /** The settings that have a value. */
-export function settingsOf(scope: Scope): Record<string, Written> {
+export function settingsOf(scope: Scope): Record<string, RawValue> {
   return Object.fromEntries(
     Object.entries(settingsSince(scope, 0)).filter(([, value]) => value !== null),
   )

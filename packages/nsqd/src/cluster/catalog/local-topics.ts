@@ -68,7 +68,7 @@ export class LocalTopics implements CatalogHooks {
   /** Applies an entry that has just been read. */
   entryChanged({ name }: TopicEntry): void {
     // A topic that is not replicated takes publishes while this node is cut off from the catalog.
-    const isCurrent = this.#broker.find(name)?.isCopied === true || this.isFollowing
+    const isCurrent = this.#broker.find(name)?.isReplicated === true || this.isFollowing
     this.#update(name, isCurrent ? ALWAYS : UNLESS_USED_SINCE)
   }
 

@@ -1,6 +1,6 @@
 // Hot: chooses the partition of every message.
 
-import { Partitioner, type Place, type Publisher, type TopicRouter } from '@tsq/broker'
+import { Partitioner, type Position, type Publisher, type TopicRouter } from '@tsq/broker'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { allPartitions, type Layout, settingsOf, type TopicEntry } from '../catalog/entry.ts'
@@ -23,7 +23,7 @@ export interface RouterHost {
   forwarderOf(shard: number): Forwarder
   proberOf(shard: number): Forwarder
   leads(shard: number): boolean
-  ensureChannel(topic: TopicName, channel: ChannelName, from?: Place): Promise<void> | undefined
+  ensureChannel(topic: TopicName, channel: ChannelName, from?: Position): Promise<void> | undefined
   onDefect(error: unknown): void
 }
 
@@ -108,7 +108,7 @@ export class Router implements TopicRouter, Routes {
     return new RoutedPublisher(this)
   }
 
-  ensureChannel(name: ChannelName, from: Place | undefined): Promise<void> | undefined {
+  ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined {
     if (isEphemeralName(name)) return undefined
     return this.#host.ensureChannel(this.name, name, from)
   }

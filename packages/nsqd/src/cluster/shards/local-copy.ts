@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { HALF_MADE } from '@tsq/broker'
+import { CREATING_PREFIX } from '@tsq/broker'
 
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { StreamIndex } from '../../replication/compaction/stream-index.ts'
@@ -73,7 +73,7 @@ export class FormerCopies {
   constructor(context: ShardContext) {
     this.#context = context
     for (const name of context.files.list(context.folder)) {
-      if (name.startsWith(HALF_MADE)) this.#remove(name)
+      if (name.startsWith(CREATING_PREFIX)) this.#remove(name)
       else this.#folders.set(name, 0)
     }
   }

@@ -1,4 +1,10 @@
-import { hasLetters, type Leadership, ShardTopics, TimeSlicer, type TopicPart } from '@tsq/broker'
+import {
+  isDeadLetterTopic,
+  type Leadership,
+  ShardTopics,
+  TimeSlicer,
+  type TopicPart,
+} from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { OwnedStream } from '../../replication/stream/owned-stream.ts'
@@ -119,7 +125,7 @@ export class ShardLeader implements Leadership {
         leadership: this,
         copies: {
           closedBecause: undefined,
-          isCopied: () => true,
+          isReplicated: () => true,
           nextEpoch: (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
           copyOf: (_, epoch, events) => this.#stream.copyOf(epoch, events),
         },
@@ -167,7 +173,7 @@ export class ShardLeader implements Leadership {
 
   #update(topics: ShardTopics, name: TopicName): void {
     const entry = this.#context.catalog.get(name)
-    const may = hasLetters(name) ? UNLESS_USED_SINCE : ALWAYS
+    const may = isDeadLetterTopic(name) ? UNLESS_USED_SINCE : ALWAYS
     let part = topics.find(name)
     if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
       topics.remove(name)

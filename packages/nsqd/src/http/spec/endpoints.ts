@@ -1,7 +1,7 @@
 // The table of nsqd's HTTP routes. Permissions, the check for unsupported parameters, the OpenAPI document and the
 // reference page all come from it.
 
-import { ID_RANGES, PEEK_STATES, PLACES, WHERE } from '@tsq/broker'
+import { ID_RANGES, PEEK_STATES, POSITION_SYNTAX, WHERE } from '@tsq/broker'
 
 import type { Permission } from '../../auth/grant.ts'
 import { CONFIG_KEYS } from '../config-routes.ts'
@@ -53,7 +53,11 @@ const count = (description: string, range: Range): Schema => ({
 })
 const topic = { ...text('Topic name.'), ...NAME, examples: ['orders'] }
 const channel = { ...text('Channel name.'), ...NAME, examples: ['billing'] }
-const position = { ...text(`Position: ${PLACES}.`), minLength: 1, examples: ['beginning', '2h'] }
+const position = {
+  ...text(`Position: ${POSITION_SYNTAX}.`),
+  minLength: 1,
+  examples: ['beginning', '2h'],
+}
 const ttl = text('Time to live, as a duration (`1d`) or in milliseconds.')
 const dryRun = { dry_run: boolean('Report the effect and change nothing.') }
 const inCluster = {

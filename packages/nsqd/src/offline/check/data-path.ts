@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { decodeName, HALF_DELETED, HALF_MADE, parseSegmentName } from '@tsq/broker'
+import { decodeName, DELETING_PREFIX, CREATING_PREFIX, parseSegmentName } from '@tsq/broker'
 import { lockDataPath, StartupError } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
@@ -63,7 +63,7 @@ async function inspect(
   for (const entry of folders) {
     if (entry.startsWith('.')) continue
     const where = `topics/${entry}`
-    if (entry.startsWith(HALF_MADE) || entry.startsWith(HALF_DELETED)) {
+    if (entry.startsWith(CREATING_PREFIX) || entry.startsWith(DELETING_PREFIX)) {
       findings.push({
         severity: 'note',
         where,

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { HALF_MADE, type LogFiles, TopicFolders } from '@tsq/broker'
+import { CREATING_PREFIX, type LogFiles, TopicFolders } from '@tsq/broker'
 import { DataPathError, type DataPathLock, lockDataPath } from '@tsq/daemon'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
@@ -89,7 +89,7 @@ export async function importLocked(
     for (const entry of files.list(root)) {
       if (before.has(entry) || entry.startsWith('.')) continue
       // A kill during the removal must not leave part of a topic under its name.
-      files.rename(path.join(root, entry), path.join(root, HALF_MADE + entry))
+      files.rename(path.join(root, entry), path.join(root, CREATING_PREFIX + entry))
     }
     removeDrafts(files, root)
     const { code, message } = error as NodeJS.ErrnoException
@@ -100,7 +100,7 @@ export async function importLocked(
 
 function removeDrafts(files: LogFiles, root: string): void {
   for (const entry of files.list(root)) {
-    if (entry.startsWith(HALF_MADE)) files.removeFolder(path.join(root, entry))
+    if (entry.startsWith(CREATING_PREFIX)) files.removeFolder(path.join(root, entry))
   }
 }
 

@@ -14,13 +14,13 @@ export class BrokerSource implements ReplicationSource {
   }
 
   *topics(): Iterable<SourceTopic> {
-    for (const topic of this.#list()) if (topic.isCopied) yield sourceTopic(topic)
+    for (const topic of this.#list()) if (topic.isReplicated) yield sourceTopic(topic)
   }
 
   find(epoch: number): SourceTopic | undefined {
     let topic = this.#byEpoch.get(epoch)
     if (topic === undefined || topic.isExiting) {
-      const copied = this.#list().filter(({ isCopied }) => isCopied)
+      const copied = this.#list().filter(({ isReplicated }) => isReplicated)
       this.#byEpoch = new Map(copied.map((each) => [each.epoch, each]))
       topic = this.#byEpoch.get(epoch)
     }
@@ -44,7 +44,7 @@ function sourceTopic(topic: TopicPart): SourceTopic {
     },
     hasPending: (from, to) => topic.hasPending(from, to),
     state: () => topic.saver.encodedState(),
-    settings: () => (topic.settings.isSaid ? topic.settings.encode() : undefined),
+    settings: () => (topic.settings.hasOverrides ? topic.settings.encode() : undefined),
     checkpoint: (name) => checkpointOf(topic, name as ChannelName),
     bytes: (from, to) => topic.log.diskBytesBetween(from, to),
     batches: (from, to) => batchesBetween(topic.log, from, to),

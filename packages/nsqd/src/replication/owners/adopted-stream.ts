@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { AdoptedTopics, type Broker, type Copies, type LogFiles } from '@tsq/broker'
+import { AdoptedTopics, type Broker, type Replicator, type LogFiles } from '@tsq/broker'
 
 import type { Claim } from './claim.ts'
 import { BrokerSource } from '../compaction/broker-source.ts'
@@ -183,10 +183,10 @@ export class AdoptedStream implements AdoptedView {
   }
 
   /** Replicates the adopted topics' checkpoints to their original stream. */
-  #copiesTo(owned: OwnedStream): Copies {
+  #copiesTo(owned: OwnedStream): Replicator {
     return {
       closedBecause: undefined,
-      isCopied: () => true,
+      isReplicated: () => true,
       nextEpoch: (last) => last + 1,
       copyOf: (_, epoch, events) => owned.copyOf(epoch, events),
     }

@@ -55,7 +55,7 @@ export class Adoptions {
   /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
   #unasked: Set<string> | undefined
   /** The folders of streams that an earlier process adopted, by ascending term. */
-  readonly #leftovers: {
+  readonly #retryQueue: {
     readonly name: string
     readonly streamName: string
     readonly term: number
@@ -75,11 +75,11 @@ export class Adoptions {
     this.#options = options
     this.#signal = signal
     this.#detector = new FailureDetector(options.adoptAfterMs)
-    this.#leftovers = context.files.list(options.folder).map((name) => {
+    this.#retryQueue = context.files.list(options.folder).map((name) => {
       const [streamName = '', term] = name.split('-')
       return { name, streamName, term: Number(term) }
     })
-    this.#leftovers.sort((a, b) => a.term - b.term)
+    this.#retryQueue.sort((a, b) => a.term - b.term)
   }
 
   get silent(): readonly SilentStream[] {
@@ -149,8 +149,8 @@ export class Adoptions {
     // Any stream's owner record may list a folder's stream as settled.
     if (!views.every(({ hasLeader }) => hasLeader)) return
     const { files, note } = this.#context
-    for (; this.#leftovers.length > 0; this.#leftovers.pop()) {
-      const { name, streamName } = this.#leftovers.at(-1)!
+    for (; this.#retryQueue.length > 0; this.#retryQueue.pop()) {
+      const { name, streamName } = this.#retryQueue.at(-1)!
       const folder = path.join(this.#options.folder, name)
       const isElsewhere =
         this.#isOurs(streamName) || views.some((view) => view.streamName === streamName)

@@ -3,11 +3,11 @@ import path from 'node:path'
 
 import {
   type Broker,
-  type Copies,
-  type CopyEvents,
-  HALF_MADE,
+  type Replicator,
+  type ReplicaEvents,
+  CREATING_PREFIX,
   isFull,
-  type TopicCopy,
+  type TopicReplica,
 } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
@@ -51,11 +51,11 @@ export interface Node {
 }
 
 /** This node's own replica stream: resumes or creates it at startup, and replaces it when it is lost or damaged. */
-export class PrimaryStream implements Copies {
+export class PrimaryStream implements Replicator {
   closedBecause: string | undefined = NEVER_OPENED
   /** For `OwnerRecord.catalog`. */
   catalogRevision: number | undefined
-  readonly isCopied: (name: string) => boolean
+  readonly isReplicated: (name: string) => boolean
   readonly #node: Node
   readonly #patterns: string
   readonly #signal: AbortSignal
@@ -81,13 +81,13 @@ export class PrimaryStream implements Copies {
   constructor(node: Node, patterns: string, signal: AbortSignal) {
     this.#node = node
     this.#patterns = patterns
-    this.isCopied = topicFilter(patterns)
+    this.isReplicated = topicFilter(patterns)
     this.#signal = signal
   }
 
   // ---- Called by the broker -------------------------------------------------------------------------------------
 
-  copyOf(_: TopicName, epoch: number, events: CopyEvents): TopicCopy {
+  copyOf(_: TopicName, epoch: number, events: ReplicaEvents): TopicReplica {
     const end = this.#resumed === undefined ? Infinity : this.#resumed.topics.get(epoch)?.end
     return this.#owned!.copyOf(epoch, events, end ?? 0)
   }
@@ -348,7 +348,7 @@ export class PrimaryStream implements Copies {
         end: (tail) => check.checkTopics(tail, this.#broker.closedTopics()),
       }
       // On a full disk the records are compared in memory. Usually the logs have all of them.
-      const prefix = path.join(this.#node.dataPath, 'topics', HALF_MADE)
+      const prefix = path.join(this.#node.dataPath, 'topics', CREATING_PREFIX)
       const files = new SpillFiles(this.#context.files, { clock, limitBytes: SPILL_BYTES, prefix })
       const reader = new StreamReader(
         known.streamName,
@@ -429,7 +429,7 @@ export class PrimaryStream implements Copies {
     try {
       this.closedBecause = undefined
       if (isOpen && before !== undefined) owned.inherit(before)
-      else this.#broker.openCopied(renews)
+      else this.#broker.openReplicated(renews)
       const source = new BrokerSource(() => this.#broker.list().map(({ own }) => own))
       owned.begin(streamIndex, source, {
         key: this.#key,
@@ -440,7 +440,7 @@ export class PrimaryStream implements Copies {
       this.#labelRun(owned)
     } catch (error) {
       this.closedBecause = (error as Error).message
-      await this.#broker.closeCopied()
+      await this.#broker.closeReplicated()
       owned.close()
       throw error
     }
@@ -478,7 +478,7 @@ export class PrimaryStream implements Copies {
     this.closedBecause = 'this node is starting a new replica stream'
     const lost = { streamName: this.#owned!.name, coverage: this.#owned!.coverage() }
     await this.#retryLogged(async () => {
-      await this.#broker.closeCopied()
+      await this.#broker.closeReplicated()
       await this.#leave(lost)
     })
   }

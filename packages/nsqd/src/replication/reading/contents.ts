@@ -1,10 +1,10 @@
 import {
-  areSettings,
+  isValidSettingsFile,
   BATCH_HEADER_BYTES,
   type BatchHeader,
   decodeState,
   emptyBatchHeader,
-  isBatchSound,
+  isBatchValid,
   isCheckpoint,
   type NamedState,
   readBatchHeader,
@@ -90,7 +90,7 @@ export class Contents {
         break
       case ENTRY.settings:
         // Copied, because the record's buffer is reused.
-        if (areSettings(body)) this.#topic(topic).settings = Buffer.from(body)
+        if (isValidSettingsFile(body)) this.#topic(topic).settings = Buffer.from(body)
         break
       case ENTRY.channel:
         this.#takeChannel(topic, body)
@@ -111,7 +111,7 @@ export class Contents {
     const header = this.#header
     if (batch.length < BATCH_HEADER_BYTES || !readBatchHeader(batch, 0, header)) return
     if (batch.length !== BATCH_HEADER_BYTES + header.framesBytes) return
-    if (!isBatchSound(batch, 0, header)) return
+    if (!isBatchValid(batch, 0, header)) return
     this.withMessages.add(topic)
     this.#sink.take(topic, batch, header)
   }

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { HALF_MADE, type LogFiles, TimeSlicer } from '@tsq/broker'
+import { CREATING_PREFIX, type LogFiles, TimeSlicer } from '@tsq/broker'
 
 import { Contents } from './contents.ts'
 import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
@@ -177,7 +177,7 @@ export class StreamReader {
   #unusedFolder(parent: string): string {
     const used = this.#context.files.list(parent)
     let number = 0
-    while (used.includes(`${HALF_MADE}${this.#streamName}-${number}`)) number += 1
-    return path.join(parent, `${HALF_MADE}${this.#streamName}-${number}`)
+    while (used.includes(`${CREATING_PREFIX}${this.#streamName}-${number}`)) number += 1
+    return path.join(parent, `${CREATING_PREFIX}${this.#streamName}-${number}`)
   }
 }

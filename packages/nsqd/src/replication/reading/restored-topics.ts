@@ -83,6 +83,6 @@ export class RestoredTopics implements BatchSink {
   /** Closes all files. */
   close(): void {
     for (const log of this.#logs.values()) log.discard()
-    this.#context.leftovers.close()
+    this.#context.retryQueue.close()
   }
 }

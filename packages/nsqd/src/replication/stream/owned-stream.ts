@@ -1,6 +1,6 @@
 import {
   type Clock,
-  type CopyEvents,
+  type ReplicaEvents,
   type LogFiles,
   type Note,
   type Turn,
@@ -189,7 +189,7 @@ export class OwnedStream {
   }
 
   /** @param endAtStart the sequence number after the topic's last message in the stream. */
-  copyOf(epoch: number, events: CopyEvents, endAtStart = Infinity): ReplicatedTopic {
+  copyOf(epoch: number, events: ReplicaEvents, endAtStart = Infinity): ReplicatedTopic {
     return new ReplicatedTopic(this.writer, epoch, events, endAtStart)
   }
 

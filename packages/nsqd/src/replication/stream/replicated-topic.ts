@@ -2,11 +2,11 @@
 
 import {
   BATCH_HEADER_BYTES,
-  type CopyEvents,
+  type ReplicaEvents,
   Holes,
   PublishFailure,
   type Run,
-  type TopicCopy,
+  type TopicReplica,
   writeBatchHeader,
 } from '@tsq/broker'
 
@@ -21,18 +21,18 @@ const MAX_FAILED_RANGES = 1_024
 const header = Buffer.allocUnsafeSlow(BATCH_HEADER_BYTES)
 
 /** Replicates one topic to a stream. */
-export class ReplicatedTopic implements TopicCopy, Acknowledged {
+export class ReplicatedTopic implements TopicReplica, Acknowledged {
   ackedSequence = Infinity
   readonly endAtStart: number
   #writer: StreamWriter
   readonly #epoch: number
-  readonly #events: CopyEvents
+  readonly #events: ReplicaEvents
   /** The sequence number after the last message passed to the writer. */
   #takenSequence = 0
   readonly #failed = new Holes()
   #failure: PublishFailure | undefined
 
-  constructor(writer: StreamWriter, epoch: number, events: CopyEvents, endAtStart: number) {
+  constructor(writer: StreamWriter, epoch: number, events: ReplicaEvents, endAtStart: number) {
     this.endAtStart = endAtStart
     this.#writer = writer
     this.#epoch = epoch

@@ -1,6 +1,6 @@
 // Hot: every batch that is published to a replicated topic passes through here.
 
-import type { Clock, Pumper, Turn } from '@tsq/broker'
+import type { Clock, Dispatchable, Turn } from '@tsq/broker'
 
 import { type FencedAppender, StreamLost } from './fenced-appender.ts'
 import { Changes } from './changes.ts'
@@ -59,7 +59,7 @@ export interface WriterEvents {
  *         └───► fragment queue (large entries) ──┘
  * ```
  */
-export class StreamWriter implements EntrySink, Pumper {
+export class StreamWriter implements EntrySink, Dispatchable {
   isDirty = false
   /** The topics and channels to rewrite later: those that changed without a quorum, and those with a delayed checkpoint. */
   readonly changes = new Changes()

@@ -1,10 +1,10 @@
-import type { AnswerOutcome } from '@tsq/broker'
+import type { ResponseOutcome } from '@tsq/broker'
 import { type ErrorCode, MESSAGE_ID_BYTES, ProtocolError } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
 import type { Input } from '../input.ts'
 
-const REASONS: Readonly<Record<Exclude<AnswerOutcome, 'done'>, string>> = {
+const REASONS: Readonly<Record<Exclude<ResponseOutcome, 'done'>, string>> = {
   'not in flight': 'ID not in flight',
   'not owned': 'client does not own message',
 }
@@ -32,7 +32,7 @@ export function reportOutcome(
   session: CommandContext,
   input: Input,
   command: 'FIN' | 'REQ' | 'TOUCH',
-  outcome: AnswerOutcome,
+  outcome: ResponseOutcome,
 ): number {
   if (outcome !== 'done') {
     const code: ErrorCode = `E_${command}_FAILED`

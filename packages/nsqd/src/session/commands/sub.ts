@@ -1,4 +1,10 @@
-import { ChannelFull, parsePlace, type Place, PLACES, PublishFailure } from '@tsq/broker'
+import {
+  ChannelFull,
+  parsePosition,
+  type Position,
+  POSITION_SYNTAX,
+  PublishFailure,
+} from '@tsq/broker'
 import { parseChannelName, parseTopicName, ProtocolError, quoteBytes } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
@@ -45,11 +51,14 @@ export function sub(session: CommandContext, input: Input): number {
 const FROM = 'from='
 
 /** nsqd 1.3.0 ignores whatever follows the channel. */
-function positionIn(session: CommandContext, input: Input): Place | undefined {
+function positionIn(session: CommandContext, input: Input): Position | undefined {
   const text = input.params > 2 ? input.text(3) : ''
   if (!text.startsWith(FROM)) return undefined
-  const position = parsePlace(text.slice(FROM.length), session.wallMs)
+  const position = parsePosition(text.slice(FROM.length), session.wallMs)
   if (position !== undefined) return position
   const quoted = quoteBytes(input.token(3))
-  throw new ProtocolError('E_INVALID', `SUB ${quoted} is not valid, from must be ${PLACES}`)
+  throw new ProtocolError(
+    'E_INVALID',
+    `SUB ${quoted} is not valid, from must be ${POSITION_SYNTAX}`,
+  )
 }

@@ -82,13 +82,13 @@ const topicCounters: readonly MetricDefinition<Topic, TopicStats>[] = [
     'nsqd_topic_duplicates_total',
     'duplicate messages acknowledged but not stored',
     (stats) => stats.duplicateCount,
-    (topic) => topic.intake.knowsDuplicates,
+    (topic) => topic.intake.deduplicates,
   ],
   [
     'nsqd_topic_missing_id_total',
     'messages not deduplicated because they have no value for dedupe_by',
     (_, topic) => sumOf(topic, ({ intake }) => intake.missingIdCount),
-    (topic) => topic.intake.knowsDuplicates,
+    (topic) => topic.intake.deduplicates,
   ],
 ]
 

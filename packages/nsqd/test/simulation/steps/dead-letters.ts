@@ -2,10 +2,10 @@ import {
   type Channel,
   deadTopicName,
   doAll,
-  type LetterChoice,
+  type DeadLetterSelector,
   parseFailure,
   parseWhere,
-  Pile,
+  DeadLetterQueue,
   type Topic,
 } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
@@ -31,7 +31,7 @@ interface DeadLetter extends DeadLetterOrigin {
 
 /** A selection of dead letters, and the filter that requests it from nsqd. */
 interface Chosen {
-  readonly choice: LetterChoice
+  readonly choice: DeadLetterSelector
   readonly deadLetters: readonly DeadLetter[]
   readonly how: string
 }
@@ -81,7 +81,7 @@ export const DEAD_LETTER_OPERATIONS: Operations = {
       if (topic === undefined || channel === undefined) return refused
       const dead = broker!.find(deadTopicName(topic.name, channel.name)!)
       if (dead === undefined) return refused
-      const queue = new Pile(dead, async (steps) => doAll(steps))
+      const queue = new DeadLetterQueue(dead, async (steps) => doAll(steps))
       const chosen = choose(await deadLettersOf(queue), random)
       if (chosen === undefined) return refused
       const limit = random.pick([1, 1_000])
@@ -97,7 +97,7 @@ export const DEAD_LETTER_OPERATIONS: Operations = {
   },
 }
 
-async function deadLettersOf(queue: Pile): Promise<DeadLetter[]> {
+async function deadLettersOf(queue: DeadLetterQueue): Promise<DeadLetter[]> {
   const { messages, left } = await queue.list({}, ALL)
   // Too many to be listed.
   if (left > 0) return []
@@ -139,7 +139,7 @@ function choose(all: readonly DeadLetter[], random: Random): Chosen | undefined 
 
 function returnDeadLetters(
   sim: Simulation,
-  asked: { topic: Topic; channel: Channel; queue: Pile; limit: number },
+  asked: { topic: Topic; channel: Channel; queue: DeadLetterQueue; limit: number },
   { choice, deadLetters }: Chosen,
 ): void {
   const { model } = sim

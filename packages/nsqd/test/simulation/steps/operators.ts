@@ -2,7 +2,7 @@ import {
   cancelMessage,
   type Channel,
   doAll,
-  findStart,
+  resolvePosition,
   PEEK_STATES,
   peekChannel,
   peekTopic,
@@ -83,7 +83,7 @@ export const OPERATOR_OPERATIONS: Operations = {
       const channel = topic.channels.get(random.pick(NAMES) as ChannelName)
       if (channel === undefined) return undefined
       const kind = random.pick(['beginning', 'end'] as const)
-      const start = doAll(findStart(topic, { kind }))!
+      const start = doAll(resolvePosition(topic, { kind }))!
       sim.model.sought(nodeId, topic.name, channel.name, kind === 'beginning')
       topic.seekChannel(channel, start)
       return `sends channel ${topic.name}/${channel.name} to the ${kind}`
@@ -99,7 +99,7 @@ export const OPERATOR_OPERATIONS: Operations = {
       const channel = topic?.channels.get(random.pick(NAMES) as ChannelName)
       if (topic === undefined || channel === undefined) return undefined
       sim.model.sought(machine.nodeId, topic.name, channel.name, false)
-      topic.seekChannel(channel, doAll(findStart(topic, { kind: 'end' }))!)
+      topic.seekChannel(channel, doAll(resolvePosition(topic, { kind: 'end' }))!)
       await sim.pass(2)
       sim.kill(machine, KILLED)
       await sim.pass(0)

@@ -23,7 +23,7 @@ export interface ProcessOptions {
   readonly wallMs: number
   readonly seed: number
   readonly options: Partial<NsqdOptions>
-  readonly mostHeld: number
+  readonly maxHeld: number
   /** Undefined if topics are not replicated. */
   readonly way: StreamLink | undefined
   /** The process dies after this many disk changes. */
@@ -53,7 +53,7 @@ export class Process {
     this.#way = way
     // Time 0 means "never", so no process may run at it.
     this.clock = new ManualClock(start.wallMs - 1)
-    this.clock.standStill(1)
+    this.clock.stall(1)
     this.disk = new Disk(files)
     this.disk.clock = this.clock
     this.disk.onDeath = () => this.die()
@@ -84,7 +84,7 @@ export class Process {
         copies: this.replication?.copies,
       },
     )
-    Object.assign(this.broker.channelLimits, { mostHeld: start.mostHeld })
+    Object.assign(this.broker.channelLimits, { maxHeld: start.maxHeld })
     this.memory = new ConnectionMemory(options.connectionBytes)
     this.#sessions = new Sessions({
       options,
@@ -111,7 +111,7 @@ export class Process {
 
   /** Lets time pass. */
   advance(ms: number): void {
-    if (this.isStalled) this.clock.standStill(ms)
+    if (this.isStalled) this.clock.stall(ms)
     else this.clock.advance(ms)
   }
 

@@ -47,7 +47,7 @@ export interface Settings {
   readonly rules: Readonly<Record<string, Rules>>
   readonly options: Partial<NsqdOptions> & Pick<NsqdOptions, 'ackAfter'>
   /** How many messages a channel holds back at most because of their keys. */
-  readonly mostHeld: number
+  readonly maxHeld: number
   /** The durability that the model expects. It equals `--ack-after`, unless a test checks that a violation is detected. */
   readonly promised: NsqdOptions['ackAfter']
 }
@@ -88,7 +88,7 @@ export function settingsOf(random: Random): Settings {
       tailBytes: 2 * 1024 * 1024,
       maxOpenFiles: 64,
     },
-    mostHeld: random.pick([2, 5, 100_000]),
+    maxHeld: random.pick([2, 5, 100_000]),
     promised: ackAfter,
   }
 }

@@ -267,7 +267,7 @@ export class Simulation {
         wallMs: START_MS + this.nowMs + this.wallOffsetMs,
         seed: this.random.below(2 ** 32),
         options: { ...this.settings.options, ...flags, topics: this.#patterns },
-        mostHeld: this.settings.mostHeld,
+        maxHeld: this.settings.maxHeld,
         way: machine.way,
         ...(crash.dieAfter === undefined ? {} : { dieAfter: crash.dieAfter }),
         onDefect: (text) => this.model.break('nothing in nsqd is broken', text),

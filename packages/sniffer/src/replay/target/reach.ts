@@ -16,7 +16,7 @@ const AUTH_ADVICE = 'give a valid secret with --producer-opt=auth_secret,SECRET'
  * @throws {Error} when there are none
  */
 export async function nsqdsOf(lookupds: readonly string[]): Promise<string[]> {
-  const cluster = new ClusterInfo({ lookupds, repeatsReasons: true })
+  const cluster = new ClusterInfo({ lookupds, quotesErrors: true })
   try {
     const { value: nodes } = await cluster.nodes()
     if (nodes.length === 0) throw new Error(`no nsqd is registered at ${lookupds.join(', ')}`)

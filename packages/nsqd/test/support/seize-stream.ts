@@ -10,7 +10,7 @@ import { SystemClock } from '../../src/system/system-clock.ts'
  *
  * @param last the number of its last record. Returns false if another record has been appended since.
  */
-export async function seizeHome(
+export async function seizeStream(
   replicaStreams: ReplicaStreams,
   streamName: string,
   last: number,
