@@ -6,6 +6,7 @@
 // Waiting must not use up a message's timeout. It is touched while it waits and again when it starts, so its handler
 // gets the full timeout. TOUCH cannot extend nsqd's --max-msg-timeout, so it is returned unread well before that limit.
 
+import { performance } from 'node:perf_hooks'
 import { Fifo } from '../fifo.ts'
 import type { Message } from './message.ts'
 

@@ -1,6 +1,8 @@
 // Hot: passes waiting messages to the user's handler, a limited number at a time.
 
 import { AsyncResource } from 'node:async_hooks'
+// The global `performance` is a getter, which costs as much as reading the clock.
+import { performance } from 'node:perf_hooks'
 import { messageEndChannel, messageStartChannel } from '../diagnostics.ts'
 import { asError } from '../errors.ts'
 import { asyncStack } from './async-stack.ts'
@@ -31,6 +33,9 @@ interface Slot {
 
 /** Handlers that never wait for I/O yield this often, so that FIN, TOUCH and heartbeats are still sent. */
 const TIME_SLICE_MS = 10
+/** While handlers take less than `QUICK_MS`, reading the clock is a large part of their cost, so it is read less often. */
+const QUICK_MS = 0.05
+const QUICK_STARTS = 8
 const RESOURCE_TYPE = 'TsqHandler'
 
 let slotCount = 0
@@ -95,8 +100,14 @@ export class Handlers {
 
   readonly #startWaiting = (): void => {
     const deliveries = this.#deliveries
+    let nowMs = -Infinity
+    let startsLeft = 0
     while (deliveries.next !== undefined && this.#settings.hasRoom(this.running)) {
-      const nowMs = performance.now()
+      if (--startsLeft <= 0) {
+        const previousMs = nowMs
+        nowMs = performance.now()
+        if (nowMs - previousMs < QUICK_MS) startsLeft = QUICK_STARTS
+      }
       if (nowMs - Math.max(this.#yieldedAtMs, deliveries.next.receivedAtMs) > TIME_SLICE_MS) {
         this.#isScheduled = true
         setImmediate(this.#onYielded)

@@ -1,5 +1,6 @@
 // Hot: one object per received message. It has plain fields and decodes lazily.
 
+import { performance } from 'node:perf_hooks'
 import {
   extensionBytesAt,
   HEADERS_AT,

@@ -1,5 +1,6 @@
 // Hot: a consumer's connection to one nsqd, from SUB to the last FIN or REQ after CLS.
 
+import { performance } from 'node:perf_hooks'
 import {
   encodeCls,
   encodeReq,
@@ -70,6 +71,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   readonly #events: SubscriptionEvents
   readonly #hasRequeueFlags: boolean
   #highestReady = 0
+  /** The messages of one read share their buffer and their time of arrival. */
+  #lastRead: Buffer | undefined
+  #lastReadAtMs = 0
   #onSubscribed: ((error?: Error) => void) | undefined
   /** Before {@link activate}, a lost connection is thrown instead of reported. */
   #isActive = false
@@ -242,7 +246,11 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
       return
     }
     this.inFlight++
-    this.#events.onMessage(new Message(this, buffer, start, end, performance.now()), this)
+    if (buffer !== this.#lastRead) {
+      this.#lastRead = buffer
+      this.#lastReadAtMs = performance.now()
+    }
+    this.#events.onMessage(new Message(this, buffer, start, end, this.#lastReadAtMs), this)
   }
 
   onOk(): void {

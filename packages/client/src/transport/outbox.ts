@@ -17,6 +17,10 @@ export class Outbox {
   mayFlush: (() => boolean) | undefined
   #transport: Transport
   #chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+  #view = viewOf(this.#chunk)
+  /** The buffer of the last message id. Consecutive answers usually share it. */
+  #idSource: Buffer | undefined
+  #idView = this.#view
   /** Where the unsent bytes of the current chunk begin. */
   #start = 0
   #end = 0
@@ -87,16 +91,23 @@ export class Outbox {
   /**
    * Writes a FIN or TOUCH. `verb` is the command name and a space.
    *
-   * @param source holds the id's 16 bytes at `idStart`; borrowed for the call.
+   * @param source holds the id's 16 bytes at `idStart`.
    */
   withMessageId(verb: Uint8Array, source: Buffer, idStart: number): void {
     this.#reserve(verb.length + MESSAGE_ID_BYTES + 1)
     const chunk = this.#chunk
     let at = this.#end
     for (let i = 0; i < verb.length; i++) chunk[at++] = verb[i]!
-    for (let i = 0; i < MESSAGE_ID_BYTES; i++) chunk[at++] = source[idStart + i]!
-    chunk[at] = LF
-    this.#end = at + 1
+    if (source !== this.#idSource) {
+      this.#idSource = source
+      this.#idView = viewOf(source)
+    }
+    // Four bytes at a time; a loop over bytes costs as much as the rest of a FIN (bench/client).
+    for (let i = 0; i < MESSAGE_ID_BYTES; i += 4) {
+      this.#view.setInt32(at + i, this.#idView.getInt32(idStart + i, true), true)
+    }
+    chunk[at + MESSAGE_ID_BYTES] = LF
+    this.#end = at + MESSAGE_ID_BYTES + 1
   }
 
   flush(): void {
@@ -133,6 +144,7 @@ export class Outbox {
       if (this.#partBytes > EARLY_FLUSH_BYTES) this.flush()
       if (this.#end + bytes > CHUNK_BYTES) {
         this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+        this.#view = viewOf(this.#chunk)
         this.#start = this.#end = 0
       }
     }
@@ -161,6 +173,10 @@ export class Outbox {
     chunk[at + 3] = value
     this.#end = at + 4
   }
+}
+
+function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 function asBuffer(bytes: Uint8Array): Buffer {
