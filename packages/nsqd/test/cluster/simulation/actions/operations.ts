@@ -14,8 +14,9 @@ const NAME = TOPIC as TopicName
 export const resize: Action = ({ history, listening, random }, node, ms) => {
   const values = { partitions: random.between(1, 5) }
   const options = { requestId: String(random.below(2 ** 30)), maxPauseMs: ms }
-  for (const { coordinator } of listening.filter((one) => one === node || random.chance(0.5))) {
-    coordinator.operations
+  for (const { replication } of listening.filter((one) => one === node || random.chance(0.5))) {
+    // A node that has not reached NATS yet has no coordinator.
+    replication.coordinator?.operations
       .change(NAME, { kind: 'set', values }, options)
       .catch((error: unknown) => {
         if (error instanceof ChangeRefused || error instanceof TypeError)
@@ -24,7 +25,8 @@ export const resize: Action = ({ history, listening, random }, node, ms) => {
   }
 }
 
-export const tombstone: Action = (_, node) => node.coordinator.departure.standDown(NAME)
+export const tombstone: Action = (_, node) =>
+  node.replication.coordinator?.departure.standDown(NAME)
 
 /** Runs the data path without `--replicate-to`, where a client publishes and turns the guarantees off. */
 export const restartUnreplicated: Action = (cluster, node, ms) => {
