@@ -28,7 +28,7 @@ export const drain: Action = (cluster, node, ms) =>
     const endMs = cluster.timeline.now + DRAIN_LIMIT_MS
     node.broker.isDraining = true
     const check = (): void => {
-      if (node.coordinator.shards.led.size > 0 && node.clock.now() < endMs)
+      if (node.replication.coordinator?.shards.led.size && node.clock.now() < endMs)
         node.clock.after(100, check)
       else stopAndRestart(cluster, node, ms)
     }
