@@ -20,6 +20,7 @@ const TOPOLOGY_KEYS = ['topology_region', 'topology_zone', 'global_msg_count']
 const LAG_KEYS = ['lag', 'node']
 
 const SELECTOR_REFUSALS = [
+  'parameter "channel" is not supported here; this route takes topic, dry_run, cluster, request_id',
   'parameter "channel" is not supported here; this route takes topic, dry_run, cluster, request_id, tombstone',
   'parameter "topic" is given more than once',
 ].map((detail) => JSON.stringify({ message: 'UNSUPPORTED_ARG', detail }))
