@@ -7,17 +7,22 @@ import { parseArgs } from 'node:util'
 
 import { formatFile, formatSummary, hasFailed } from './test-runner/format.ts'
 import { forwardSignals } from './test-runner/process-groups.ts'
+import { Progress } from './test-runner/progress.ts'
 import { type FileResult, runFile } from './test-runner/run-file.ts'
 import { schedule } from './test-runner/schedule.ts'
 import { findTests, isSuite, type TestFile } from './test-runner/suites.ts'
+import { recordTimes, type Time } from './test-runner/times.ts'
 
-const USAGE = `Usage: node scripts/dist/test.js [options] [quick | full | interop | <folder> | <file>]...
+const USAGE = `Usage: node scripts/dist/test.js [options] [quick | full | interop | release | <folder> | <file>]...
 
-Runs the quick suite unless something else is named.
+Runs the quick suite unless something else is named. A folder stands for its files of every suite
+but "release".
 
-  --explore    use a new random seed instead of TSQ_SEED (default 1)
-  --jobs=<n>   number of CPU-bound files to run at once (default: 1.5 per core)
-  --list       print the selected files without running them
+  --explore        use a new random seed instead of TSQ_SEED (default 1)
+  --jobs=<n>       number of cores to keep busy (default: 1.25 times those of this machine)
+  --list           print the selected files without running them
+  --record         store the time of each passing file in scripts/test-runner/times.tsv
+  --resume=<file>  skip the files that are listed there, and add each one that passes
 `
 const FILE_TIMEOUT_MS = 900_000
 const ROOT = path.resolve(import.meta.dirname, '../..')
@@ -29,11 +34,18 @@ function exitWithUsage(message: string): never {
 
 function parseCommandLine() {
   const flag = { type: 'boolean', default: false } as const
-  const jobs = { type: 'string', default: String(availableParallelism() * 1.5) } as const
+  const jobs = { type: 'string', default: String(availableParallelism() * 1.25) } as const
   try {
     return parseArgs({
       allowPositionals: true,
-      options: { explore: flag, help: flag, jobs, list: flag },
+      options: {
+        explore: flag,
+        help: flag,
+        jobs,
+        list: flag,
+        record: flag,
+        resume: { type: 'string' },
+      },
     })
   } catch (error) {
     return exitWithUsage((error as Error).message)
@@ -41,22 +53,58 @@ function parseCommandLine() {
 }
 
 function select(all: readonly TestFile[], name: string): TestFile[] {
-  const prefix = path.resolve(name) + path.sep
-  const found = all.filter(({ suite, source }) =>
-    isSuite(name) ? suite === name : path.join(ROOT, source, path.sep).startsWith(prefix),
-  )
+  const target = path.resolve(name)
+  const found = all.filter(({ suite, source }) => {
+    if (isSuite(name)) return suite === name
+    const file = path.join(ROOT, source)
+    return file === target || (suite !== 'release' && file.startsWith(target + path.sep))
+  })
   return found.length > 0 ? found : exitWithUsage(`no *.test.ts file matches "${name}"`)
 }
 
 const { values, positionals } = parseCommandLine()
 const names = positionals.length > 0 ? positionals : ['quick']
 const all = findTests(ROOT)
-const files = [...new Set(names.flatMap((name) => select(all, name)))]
+const selected = [...new Set(names.flatMap((name) => select(all, name)))]
+const progress = new Progress(values.resume)
+const files = selected.filter(({ source }) => !progress.hasPassed(source))
 const jobs = Number(values.jobs)
 if (!(jobs > 0)) exitWithUsage(`invalid --jobs "${values.jobs}": expected a positive number`)
 const seed = values.explore ? String(randomInt(2, 2 ** 30)) : process.env['TSQ_SEED'] || '1'
 if (!/^\d+$/.test(seed))
   exitWithUsage(`invalid TSQ_SEED "${seed}": expected a non-negative integer`)
+
+/** A file that failed or skipped a test did not take its usual time. */
+function record(results: readonly FileResult[]): void {
+  const measured = results
+    .filter((result) => !hasFailed(result) && result.skips.length === 0)
+    .map(({ source, seconds, starvedSeconds, cpuSeconds }): [string, Time] => [
+      source,
+      { seconds: seconds - starvedSeconds, cpuSeconds },
+    ])
+  recordTimes(
+    ROOT,
+    all.map(({ source }) => source),
+    new Map(measured),
+  )
+}
+
+function note(text: string): void {
+  process.stdout.write(`#\n# ${text}\n`)
+}
+
+function printNotes(): void {
+  const resumed = selected.length - files.length
+  if (resumed > 0) note(`${resumed} more files passed earlier, according to ${values.resume}.`)
+  const unrecorded = files.filter(({ isRecorded }) => !isRecorded).length
+  if (unrecorded > 0 && !values.record) {
+    note(`${unrecorded} files have no recorded time. Run them with --record.`)
+  }
+  if (positionals.length === 0) {
+    const count = all.filter(({ suite }) => suite === 'full').length
+    note(`"npm run test:full" runs ${count} more files.`)
+  }
+}
 
 async function runAll(): Promise<void> {
   // Long runs select their files by path and may take hours.
@@ -68,11 +116,10 @@ async function runAll(): Promise<void> {
   await schedule(files, jobs, async (file) => {
     const result = await runFile(file, { cwd: ROOT, seed, timeoutMs })
     process.stdout.write(formatFile(result, results.push(result)))
+    if (!hasFailed(result) && result.skips.length === 0) progress.pass(file.source)
   })
-  if (positionals.length === 0) {
-    const count = all.filter(({ suite }) => suite === 'full').length
-    process.stdout.write(`#\n# "npm run test:full" runs ${count} more files.\n`)
-  }
+  if (values.record) record(results)
+  printNotes()
   process.stdout.write(formatSummary(results, seed, performance.now() - startMs))
   if (results.some(hasFailed)) process.exitCode = 1
 }

@@ -1,147 +1,18 @@
 import type { Cost } from './schedule.ts'
+import type { Time } from './times.ts'
 
-/** Approximate seconds of the slow files, without `.test.ts`. They start first, and are not in the quick suite. */
-export const SLOW: Readonly<Record<string, number>> = {
-  'e2e/abuse/random': 35,
-  'e2e/client/conformance': 20,
-  'e2e/client/faults': 35,
-  'e2e/cluster/up': 25,
-  'e2e/compatibility/stored-data': 50,
-  'e2e/crash/sigkill': 35,
-  'e2e/dead/sigkill': 35,
-  'e2e/feeds/failover/failover': 17,
-  'e2e/nsqadmin/dead-letters': 30,
-  'e2e/nsqadmin/operator': 45,
-  'e2e/nsqadmin/page': 55,
-  'e2e/nsqadmin/replication': 30,
-  'e2e/nsqadmin/settings': 15,
-  'e2e/tools/archive': 10,
-  'e2e/tools/nsq-to-file': 20,
-  'e2e/tools/nsq-to-http': 20,
-  'interop/clients/ansq-suite': 65,
-  'interop/clients/crash-loop': 70,
-  'interop/clients/dead-letters': 20,
-  'interop/clients/gnsq-suite': 65,
-  'interop/clients/order': 25,
-  'interop/clients/upgrades': 80,
-  'interop/deploy/running': 55,
-  'interop/differential/differential': 110,
-  'interop/install/installed': 35,
-  'interop/install/node-versions': 10,
-  'interop/memberlist/memberlist': 60,
-  'interop/migration/move-from-nsq': 35,
-  'interop/nsqd/lookup': 40,
-  'interop/nsqlookupd/differential': 45,
-  'interop/partitions/faults': 90,
-  'interop/replication/clients': 30,
-  'interop/replication/drill': 45,
-  'interop/replication/storage-full': 40,
-  'interop/replication/nats': 35,
-  'interop/replication/page': 30,
-  'interop/replication/partition-admin': 60,
-  'interop/replication/partitions': 20,
-  'interop/replication/partitions-guide': 25,
-  'interop/replication/released-partitions': 45,
-  'interop/replication/resize': 30,
-  'interop/replication/fault-scenarios': 75,
-  'interop/replication/secrets': 20,
-  'interop/replication/secured': 20,
-  'interop/sniffer/http/replay': 15,
-  'interop/sniffer/namespaces': 15,
-  'interop/sniffer/recording': 30,
-  'interop/tools/our-tools': 60,
-  'interop/tools/differential': 35,
-  'packages/broker/test/channel/order/many-keys.full': 25,
-  'packages/broker/test/checkpoint/checkpointer': 10,
-  'packages/broker/test/crash-states/crash-states': 30,
-  'packages/broker/test/damaged-files/damaged-files': 10,
-  'packages/broker/test/dead/loss-and-duplicates': 10,
-  'packages/broker/test/history/replay.model': 15,
-  'packages/broker/test/joined/joined.model': 4,
-  'packages/broker/test/json-pointer': 4,
-  'packages/broker/test/recovery/damaged-segments': 10,
-  'packages/broker/test/recovery/power-cut': 10,
-  'packages/broker/test/recovery/torn-tail': 4,
-  'packages/broker/test/restored/restored-log': 4,
-  'packages/daemon/test/process/run-daemon': 10,
-  'packages/expression/test/generated': 10,
-  'packages/feeds/test/api/notifications': 4,
-  'packages/feeds/test/api/official-client': 6,
-  'packages/feeds/test/api/ranked': 4,
-  'packages/feeds/test/api/realtime': 4,
-  'packages/feeds/test/api/records': 4,
-  'packages/feeds/test/model/model': 20,
-  'packages/feeds/test/outage': 10,
-  'packages/feeds/test/rebuild': 4,
-  'packages/memberlist/test/misbehaving-peers': 4,
-  'packages/memberlist/test/simulation/swim-guarantees': 10,
-  'packages/nsqadmin/test/failing-nodes': 10,
-  'packages/nsqadmin/test/main': 5,
-  'packages/nsqadmin/test/permissions': 10,
-  'packages/nsqd/test/session/commands/auth': 10,
-  'packages/nsqd/test/cluster/full-disk': 4,
-  'packages/nsqd/test/cluster/shards/handover': 7,
-  'packages/nsqd/test/gossip/gossip': 10,
-  'packages/nsqd/test/http/admin/dead-routes': 5,
-  'packages/nsqd/test/http/debug/debug-routes': 6,
-  'packages/nsqd/test/lookup/lookupds': 4,
-  'packages/nsqd/test/replication/compaction/scenarios': 5,
-  'packages/nsqd/test/replication/compaction/schedules': 4,
-  'packages/nsqd/test/replication/reading/reader': 15,
-  'packages/nsqd/test/replication/stream/fenced-appender': 20,
-  'packages/nsqd/test/session/session': 5,
-  'packages/nsqd/test/simulation/simulation': 20,
-  'packages/nsqd/test/simulation/simulation.full': 20,
-  'packages/nsqd/test/stats/metrics': 6,
-  'packages/nsqd/test/tcp/transcripts': 5,
-  'packages/nsqd/test/tcp/upgrades': 30,
-  'packages/nsqd/test/tcp/upgrades-tls': 15,
-  'packages/nsqlookupd/test/tcp/limits': 10,
-  'packages/sniffer/test/accuracy/accuracy': 10,
-  'packages/sniffer/test/command/masking': 10,
-  'packages/sniffer/test/command/sniff': 35,
-  'packages/sniffer/test/every-split': 15,
-  'packages/sniffer/test/fuzz/captures': 4,
-  'packages/sniffer/test/nsq/decoder': 10,
-  'packages/sniffer/test/nsq/layers': 4,
-  'packages/sniffer/test/nsq/resync': 10,
-  'packages/sniffer/test/nsq/tls': 20,
-  'packages/sniffer/test/packet-loss': 15,
-  'packages/sniffer/test/pipeline/commands.full': 8,
-  'packages/sniffer/test/record/commands': 20,
-  'packages/sniffer/test/record/proxy': 5,
-  'packages/sniffer/test/record/recording': 10,
-  'packages/sniffer/test/replay/command': 30,
-  'packages/sniffer/test/replay/http/command.full': 15,
-  'packages/sniffer/test/replay/replayer': 10,
-  'packages/sniffer/test/tcp/reassembly': 5,
-  'packages/sniffer/test/tcp/reassembly-tshark': 10,
-  'packages/tsq/test/admin': 7,
-  'packages/tsq/test/cluster/position': 15,
-  'packages/tsq/test/cluster/topic-and-channel.full': 30,
-  'packages/tsq/test/commands.full': 50,
-  'packages/tsq/test/cluster/dead': 40,
-  'packages/tsq/test/mistyped-options': 4,
-  'packages/tsq/test/pub': 6,
-  'packages/tsq/test/cluster/settings': 25,
-  'scripts/client-package': 5,
-  'scripts/examples': 20,
-}
+/**
+ * The tests in these folders start real clusters, whose elections and leases run on real time. Nothing runs beside
+ * them.
+ */
+const CLUSTER_FOLDERS = /^(e2e|interop)\/(deploy|partitions|replication|schedules)\//
+/** A file that mostly waits still needs a core at once when its timers fire. */
+const LEAST_CORES = 0.5
+const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
+/** Times are recorded to this precision. */
+const LEAST_SECONDS = 0.1
 
-/** These run several clusters at once while real timeouts run, so nothing runs beside them. */
-const ALONE = /^interop\/(deploy\/running|partitions\/faults|replication\/(drill|fault-scenarios))/
-/** These mostly wait for timeouts. */
-const WAITING = /^interop\/(clients\/(crash-loop|our-client)|memberlist|nsqd\/lookup)/
-/** These keep several processes busy. With half a core, each of those can run ten times slower and miss its timeouts. */
-const MANY_PROCESSES =
-  /^(interop\/|e2e\/(cluster|feeds|guides|nsqadmin|outbox|replication|schedules|upgrade)\/|packages\/tsq\/test\/cluster\/)/
-
-export function costOf(name: string): Cost {
-  return { seconds: SLOW[name] ?? 1, cores: coresOf(name) }
-}
-
-function coresOf(name: string): number {
-  if (ALONE.test(name)) return Infinity
-  if (WAITING.test(name)) return 0.5
-  return MANY_PROCESSES.test(name) ? 1.5 : 1
+export function costOf(source: string, { seconds, cpuSeconds }: Time = UNRECORDED): Cost {
+  if (CLUSTER_FOLDERS.test(source)) return { seconds, cores: Infinity }
+  return { seconds, cores: Math.max(LEAST_CORES, cpuSeconds / Math.max(seconds, LEAST_SECONDS)) }
 }

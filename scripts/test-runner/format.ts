@@ -17,9 +17,10 @@ function indented(text: string): string[] {
 
 /** One TAP line for a file, followed by its whole output if it failed. */
 export function formatFile(result: FileResult, number: number): string {
-  const { source, passed, skips, seconds, output } = result
+  const { source, passed, skips, seconds, cpuSeconds, output } = result
   const skipped = skips.length > 0 ? `, ${skips.length} skipped` : ''
-  const line = `ok ${number} - ${source} (${passed} passed${skipped}, ${seconds.toFixed(1)} s)\n`
+  const times = `${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} s of CPU`
+  const line = `ok ${number} - ${source} (${passed} passed${skipped}, ${times})\n`
   return hasFailed(result) ? `not ${line}${comments(indented(output))}` : line
 }
 

@@ -3,12 +3,14 @@
 import type { TestEvent } from 'node:test/reporters'
 import { inspect } from 'node:util'
 
+import { readUsage, type Usage } from './usage.ts'
+
 export interface Failure {
   readonly name: string
   readonly error: string
 }
 
-export interface Report {
+export interface Report extends Usage {
   passed: number
   todo: number
   /** The reason of each skipped test. */
@@ -17,7 +19,7 @@ export interface Report {
 }
 
 export function emptyReport(): Report {
-  return { passed: 0, todo: 0, skips: [], failures: [] }
+  return { passed: 0, todo: 0, skips: [], failures: [], cpuSeconds: 0, starvedSeconds: 0 }
 }
 
 function record(report: Report, event: TestEvent): void {
@@ -40,5 +42,5 @@ function record(report: Report, event: TestEvent): void {
 export default async function* reporter(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   const report = emptyReport()
   for await (const event of events) record(report, event)
-  yield JSON.stringify(report)
+  yield JSON.stringify({ ...report, ...readUsage() })
 }

@@ -3,10 +3,11 @@
 import { readdirSync } from 'node:fs'
 import path from 'node:path'
 
-import { costOf, SLOW } from './costs.ts'
+import { costOf } from './costs.ts'
 import type { Cost } from './schedule.ts'
+import { readTimes } from './times.ts'
 
-const SUITES = ['quick', 'full', 'interop'] as const
+const SUITES = ['quick', 'full', 'interop', 'release'] as const
 export type Suite = (typeof SUITES)[number]
 
 /** Paths are relative to the repository root. */
@@ -14,23 +15,30 @@ export interface TestFile extends Cost {
   readonly source: string
   readonly compiled: string
   readonly suite: Suite
+  /** Whether its cost was measured. */
+  readonly isRecorded: boolean
 }
+
+/** A file that takes longer than this is in the full suite, also without `.full` in its name. */
+const QUICK_SECONDS = 2.5
 
 /** In the quick suite although they are slow or end-to-end: the simulator, a killed process and the released API. */
 const ALWAYS_QUICK = [
-  'packages/nsqd/test/simulation/simulation',
-  'e2e/order/sigkill',
-  'e2e/compatibility/surface',
+  'packages/nsqd/test/simulation/simulation.test.ts',
+  'e2e/order/sigkill.test.ts',
+  'e2e/compatibility/surface.test.ts',
 ]
 
-function suiteOf(name: string): Suite {
-  if (name.startsWith('interop/')) return 'interop'
-  if (ALWAYS_QUICK.includes(name)) return 'quick'
-  return name.startsWith('e2e/') || name.endsWith('.full') || name in SLOW ? 'full' : 'quick'
+function suiteOf(source: string, { seconds }: Cost): Suite {
+  if (source.endsWith('.release.test.ts')) return 'release'
+  if (source.startsWith('interop/')) return 'interop'
+  if (ALWAYS_QUICK.includes(source)) return 'quick'
+  const isSlow = seconds > QUICK_SECONDS || source.endsWith('.full.test.ts')
+  return isSlow || source.startsWith('e2e/') ? 'full' : 'quick'
 }
 
-function nameOf(source: string): string {
-  return source.slice(0, -'.test.ts'.length)
+export function compiledPathOf(source: string): string {
+  return source.replace(/^(packages\/[^/]+|[^/]+)\/(.*)\.ts$/, '$1/dist/$2.js')
 }
 
 export function isSuite(name: string): name is Suite {
@@ -48,12 +56,18 @@ function sourcesIn(root: string, folder: string): string[] {
 
 /** Lists sources instead of `dist/`, where the output of a renamed or deleted test stays behind. */
 export function findTests(root: string): TestFile[] {
+  const times = readTimes(root)
   return ['packages', 'scripts', 'bench', 'e2e', 'interop']
     .flatMap((folder) => sourcesIn(root, folder))
-    .map((source) => ({
-      source,
-      compiled: source.replace(/^(packages\/[^/]+|[^/]+)\/(.*)\.ts$/, '$1/dist/$2.js'),
-      suite: suiteOf(nameOf(source)),
-      ...costOf(nameOf(source)),
-    }))
+    .map((source) => {
+      const cost = costOf(source, times.get(source))
+      const compiled = compiledPathOf(source)
+      return {
+        source,
+        compiled,
+        suite: suiteOf(source, cost),
+        isRecorded: times.has(source),
+        ...cost,
+      }
+    })
 }

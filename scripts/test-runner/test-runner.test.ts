@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import path from 'node:path'
 import { test } from 'node:test'
@@ -8,11 +8,13 @@ import { setImmediate } from 'node:timers/promises'
 
 import { TempFolder } from '@tsq/testing'
 
-import { SLOW } from './costs.ts'
+import { costOf } from './costs.ts'
 import { formatSummary } from './format.ts'
+import { Progress } from './progress.ts'
 import { runFile } from './run-file.ts'
 import { schedule } from './schedule.ts'
 import { findTests } from './suites.ts'
+import { readTimes, recordTimes } from './times.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 const files = findTests(ROOT)
@@ -131,9 +133,43 @@ test('no quick test needs an installed tool', () => {
   assert.deepEqual(found, [], `rename to *.full.test.ts: ${found.join(', ')}`)
 })
 
-test('the table of costs names only files that exist', () => {
+test('a file reserves the share of a core that it was measured to use', () => {
+  const costs = [1, 8, 15].map((cpuSeconds) => costOf('e2e/a.test.ts', { seconds: 10, cpuSeconds }))
   assert.deepEqual(
-    Object.keys(SLOW).filter((name) => !existsSync(path.join(ROOT, `${name}.test.ts`))),
+    costs.map(({ cores }) => cores),
+    [0.5, 0.8, 1.5],
+  )
+  assert.equal(costOf('e2e/a.test.ts', undefined).cores, 1)
+})
+
+test('a file that starts a NATS cluster runs alone', () => {
+  const clustered = files.filter(({ source }) =>
+    /\b(Nats|Real)Cluster\.start\(/.test(readFileSync(path.join(ROOT, source), 'utf8')),
+  )
+  assert.ok(clustered.length > 0)
+  assert.deepEqual(
+    clustered.filter(({ cores }) => cores !== Infinity),
     [],
+  )
+})
+
+test('recording replaces the measured times, keeps the others and drops files that are gone', () => {
+  using root = new TempFolder('runner')
+  mkdirSync(root.at('scripts/test-runner'), { recursive: true })
+  writeFileSync(root.at('scripts/test-runner/times.tsv'), '1\t1\ta\r\n2\t1\tb\r\n3\t1\tgone\r\n')
+  recordTimes(root.path, ['b', 'a', 'new'], new Map([['a', { seconds: 7.04, cpuSeconds: 0.5 }]]))
+  assert.deepEqual(Object.fromEntries(readTimes(root.path)), {
+    a: { seconds: 7, cpuSeconds: 0.5 },
+    b: { seconds: 2, cpuSeconds: 1 },
+  })
+})
+
+test('a resumed run remembers only what passed', () => {
+  using folder = new TempFolder('runner')
+  new Progress(folder.at('progress')).pass('a')
+  const resumed = new Progress(folder.at('progress'))
+  assert.deepEqual(
+    ['a', 'b'].map((name) => resumed.hasPassed(name)),
+    [true, false],
   )
 })
