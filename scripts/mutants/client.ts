@@ -2,7 +2,13 @@ import type { Mutant } from './mutant.ts'
 
 function simulated(name: string, module: string, text: string, replacement: string): Mutant {
   const file = `client/dist/src/${module}.js`
-  return { name: `client: ${name}`, file, text, replacement, caughtBy: 'client simulation' }
+  return {
+    name: `client: ${name}`,
+    file,
+    text,
+    replacement,
+    caughtBy: 'packages/tsq/test/simulation/simulation.test.ts',
+  }
 }
 
 /** At least one for each invariant of the client simulation. */

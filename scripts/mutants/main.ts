@@ -1,155 +1,113 @@
-// Applies one mutant at a time to a copy of the build, and reports which tests catch it: npm run test:mutants
+// Applies one mutant at a time to a copy of the build, and checks that its test fails: npm run test:mutants
 // To run only those whose names contain one of some words: npm run test:mutants -- <word>...
 //
-// The copy has packages of its own, and shares all other modules.
+// Each test runs as it does in `.ci/run`, with the default seed and number of scenarios.
 
-import { spawn } from 'node:child_process'
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { once } from 'node:events'
+import { copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
+import { parseArgs } from 'node:util'
 
+import { TempFolder } from '@tsq/testing'
+
+import { forwardSignals, spawnGroup } from '../test-runner/process-groups.ts'
+import { Progress } from '../test-runner/progress.ts'
+import { compiledPathOf } from '../test-runner/suites.ts'
 import type { Mutant } from './mutant.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
-const root = path.resolve(import.meta.dirname, '../../..')
-const PACKAGES = [
-  'protocol',
-  'daemon',
-  'memberlist',
-  'clusterinfo',
-  'broker',
-  'nsqd',
-  'client',
-  'expression',
-  'feeds',
-  'testing',
-  'tsq',
-] as const
+const ROOT = path.resolve(import.meta.dirname, '../../..')
+const PACKAGES = path.join(ROOT, 'packages')
+/** A mutant may hang, which the test runner would report as a failure too. */
+const TEST_TIMEOUT_MS = 300_000
 
-/** The tests are tried in this order until one fails. */
-const TESTS = {
-  simulation: 'nsqd/dist/test/simulation/simulation.test.js',
-  'operator actions': 'nsqd/dist/test/replication/operator-actions.test.js',
-  'damaged files': 'broker/dist/test/damaged-files/damaged-files.test.js',
-  'two writers of a stream': 'nsqd/dist/test/replication/stream/fenced-appender.test.js',
-  'crash states': 'broker/dist/test/crash-states/crash-states.test.js',
-  'scores over two days': 'feeds/dist/test/rank/time.test.js',
-  'pages of a ranked feed': 'feeds/dist/test/rank/pages.test.js',
-  'partition simulation': 'nsqd/dist/test/cluster/simulation/simulation.test.js',
-  'partition scenarios': 'nsqd/dist/test/cluster/partitions.test.js',
-  'partition count': 'nsqd/dist/test/cluster/resizer.test.js',
-  'missing partitions': 'nsqd/dist/test/cluster/missing-partitions.test.js',
-  tombstones: 'nsqd/dist/test/cluster/departure.test.js',
-  'full disks': 'nsqd/dist/test/cluster/full-disk.test.js',
-  'direct forwarding': 'nsqd/dist/test/cluster/direct/fallback.full.test.js',
-  'node authentication': 'nsqd/dist/test/cluster/direct/tls-network.test.js',
-  retransmission: 'nsqd/dist/test/cluster/peers/retransmission.test.js',
-  'ordered checkpoints': 'broker/dist/test/checkpoint/ordered.test.js',
-  'checkpoint changes': 'broker/dist/test/checkpoint/changes.full.test.js',
-  'replica checkpoints': 'broker/dist/test/checkpoint/replica.full.test.js',
-  'settings model': 'broker/dist/test/settings-model/settings-model.test.js',
-  'schedule simulation': 'nsqd/dist/test/schedules/simulation/simulation.full.test.js',
-  'local schedules': 'nsqd/dist/test/schedules/local.test.js',
-  'HTTP differential': 'nsqd/dist/test/http/publish/differential/differential.test.js',
-  'client simulation': 'tsq/dist/test/simulation/simulation.test.js',
-} as const
-type TestName = keyof typeof TESTS
-const NAMES = Object.keys(TESTS) as TestName[]
-/** A mutant may hang. A timeout counts as caught. */
-const TEST_TIMEOUT_MS = 600_000
-const NAME_WIDTH = Math.max(...MUTANTS.map(({ name }) => name.length)) + 2
+type Outcome = 'passed' | 'failed' | 'timed out'
 
+/** The copy has packages of its own, and shares all other modules. */
 function copyTo(folder: string): void {
-  for (const name of PACKAGES) {
-    for (const part of ['package.json', 'dist']) {
-      cpSync(path.join(root, 'packages', name, part), path.join(folder, 'packages', name, part), {
-        recursive: true,
-      })
-    }
+  for (const name of ['package.json', 'packages', 'docs']) {
+    cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true })
   }
   const modules = path.join(folder, 'node_modules')
   mkdirSync(path.join(modules, '@tsq'), { recursive: true })
-  for (const name of readdirSync(path.join(root, 'node_modules'))) {
+  for (const name of readdirSync(path.join(ROOT, 'node_modules'))) {
     if (name === '@tsq' || name.startsWith('.')) continue
-    symlinkSync(path.join(root, 'node_modules', name), path.join(modules, name))
+    const isOurs = name === 'tsq'
+    const target = isOurs ? path.join(folder, 'packages') : path.join(ROOT, 'node_modules')
+    symlinkSync(path.join(target, name), path.join(modules, name))
   }
-  for (const name of PACKAGES) {
+  for (const name of readdirSync(PACKAGES)) {
     symlinkSync(path.join(folder, 'packages', name), path.join(modules, '@tsq', name))
   }
 }
 
 /** Stops at the first failure in the file. */
-function passes(folder: string, test: TestName): Promise<boolean> {
-  const file = path.join(folder, 'packages', TESTS[test])
-  const child = spawn(process.execPath, ['--test-reporter=tap', file], {
+async function runTest(folder: string, source: string): Promise<Outcome> {
+  const child = spawnGroup(process.execPath, ['--test-reporter=tap', compiledPathOf(source)], {
+    cwd: folder,
     stdio: ['ignore', 'pipe', 'ignore'],
     timeout: TEST_TIMEOUT_MS,
-    env: { TSQ_SCENARIOS: '400', ...process.env },
+    killSignal: 'SIGKILL',
   })
-  createInterface({ input: child.stdout }).on('line', (line) => {
-    if (/^\s*not ok /.test(line)) child.kill('SIGKILL')
+  let hasFailure = false
+  createInterface({ input: child.stdout! }).on('line', (line) => {
+    if (!/^\s*not ok /.test(line)) return
+    hasFailure = true
+    child.kill('SIGKILL')
   })
-  return new Promise((resolve) => child.on('exit', (code) => resolve(code === 0)))
+  await once(child, 'exit')
+  if (child.killed && !hasFailure) return 'timed out'
+  return child.exitCode === 0 ? 'passed' : 'failed'
 }
 
-function isSelected({ name }: Mutant): boolean {
-  const words = process.argv.slice(2)
-  return words.length === 0 || words.some((word) => name.includes(word))
+async function runMutant(folder: string, mutant: Mutant): Promise<Outcome> {
+  const file = path.join(folder, 'packages', mutant.file)
+  writeFileSync(file, mutate(PACKAGES, mutant))
+  const outcome = await runTest(folder, mutant.caughtBy)
+  copyFileSync(path.join(PACKAGES, mutant.file), file)
+  return outcome
 }
 
-function isInFeeds(file: string): boolean {
-  return file.startsWith('feeds/')
+/** Prints one line, and sets the exit code unless the outcome is the expected one. */
+async function check(
+  progress: Progress,
+  name: string,
+  run: () => Promise<Outcome>,
+  isExpected: (outcome: Outcome) => boolean,
+): Promise<void> {
+  if (progress.hasPassed(name)) return
+  const startMs = performance.now()
+  const outcome = await run()
+  const seconds = ((performance.now() - startMs) / 1_000).toFixed(1)
+  if (isExpected(outcome)) progress.pass(name)
+  else process.exitCode = 1
+  const verdict = isExpected(outcome) ? 'ok' : 'not ok'
+  process.stdout.write(`${verdict} - ${name}: the test ${outcome} (${seconds} s)\n`)
 }
 
-/** Returns the first test that fails. The feeds tests do not cover nsqd, and vice versa. */
-async function findFailing(
-  folder: string,
-  { file, caughtBy }: Mutant,
-): Promise<TestName | undefined> {
-  const names = caughtBy
-    ? [caughtBy]
-    : NAMES.filter((name) => isInFeeds(TESTS[name]) === isInFeeds(file))
-  for (const test of names) if (!(await passes(folder, test))) return test
-  return undefined
+const { values, positionals: words } = parseArgs({
+  allowPositionals: true,
+  options: { resume: { type: 'string' } },
+})
+const mutants = MUTANTS.filter(
+  ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
+)
+if (mutants.length === 0) {
+  process.stderr.write(`no mutant's name contains ${words.join(' or ')}\n`)
+  process.exit(2)
 }
 
-async function run(folder: string): Promise<void> {
-  copyTo(folder)
-  const used = new Set<TestName>()
-  process.stdout.write(rowOf('injected bug', 'caught by', 'seconds'))
-  for (const mutant of MUTANTS.filter(isSelected)) {
-    const file = path.join(folder, 'packages', mutant.file)
-    writeFileSync(file, mutate(path.join(root, 'packages'), mutant))
-    const start = performance.now()
-    const test = await findFailing(folder, mutant)
-    const seconds = Math.round((performance.now() - start) / 1_000)
-    process.stdout.write(rowOf(mutant.name, test ?? 'NOTHING', String(seconds)))
-    cpSync(path.join(root, 'packages', mutant.file), file)
-    if (test === undefined) process.exitCode = 1
-    else used.add(test)
-  }
-  // A test that also fails without a mutant proves nothing.
-  for (const test of used) {
-    if (!(await passes(folder, test))) throw new Error(`"${test}" fails without a mutant too`)
-  }
+forwardSignals()
+const progress = new Progress(values.resume)
+using folder = new TempFolder('mutants')
+copyTo(folder.path)
+for (const mutant of mutants) {
+  const run = (): Promise<Outcome> => runMutant(folder.path, mutant)
+  await check(progress, mutant.name, run, (outcome) => outcome !== 'passed')
 }
-
-function rowOf(mutant: string, test: string, seconds: string): string {
-  return `${mutant.padEnd(NAME_WIDTH)}${test.padEnd(24)}${seconds.padStart(7)}\n`
-}
-
-const folder = mkdtempSync(path.join(tmpdir(), 'tsq-mutants-'))
-try {
-  await run(folder)
-} finally {
-  rmSync(folder, { recursive: true })
+// A test that also fails without a mutant proves nothing.
+for (const test of new Set(mutants.map(({ caughtBy }) => caughtBy))) {
+  const run = (): Promise<Outcome> => runTest(folder.path, test)
+  await check(progress, `${test} without a mutant`, run, (outcome) => outcome === 'passed')
 }

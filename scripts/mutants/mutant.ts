@@ -7,24 +7,6 @@ export interface Mutant {
   /** Must occur exactly once in the file. */
   readonly text: string
   readonly replacement: string
-  /** The only test to try, by its name in `main.ts`. */
-  readonly caughtBy?:
-    | 'client simulation'
-    | 'HTTP differential'
-    | 'partition simulation'
-    | 'partition scenarios'
-    | 'full disks'
-    | 'retransmission'
-    | 'direct forwarding'
-    | 'node authentication'
-    | 'ordered checkpoints'
-    | 'checkpoint changes'
-    | 'replica checkpoints'
-    | 'crash states'
-    | 'partition count'
-    | 'missing partitions'
-    | 'schedule simulation'
-    | 'local schedules'
-    | 'settings model'
-    | 'tombstones'
+  /** The test file that must fail, relative to the repository root. `.ci/run` must run it. */
+  readonly caughtBy: string
 }

@@ -1,10 +1,24 @@
+import assert from 'node:assert/strict'
 import path from 'node:path'
 import { test } from 'node:test'
 
+import { findTests } from '../test-runner/suites.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
-const packages = path.resolve(import.meta.dirname, '../../../packages')
+const ROOT = path.resolve(import.meta.dirname, '../../..')
 
 test('every mutant still matches the compiled code', () => {
-  for (const mutant of MUTANTS) mutate(packages, mutant)
+  for (const mutant of MUTANTS) mutate(path.join(ROOT, 'packages'), mutant)
+})
+
+test("every mutant names a package's test that .ci/run runs", () => {
+  const tests = findTests(ROOT)
+    .filter(({ suite, source }) => suite !== 'release' && source.startsWith('packages/'))
+    .map(({ source }) => source)
+  const others = MUTANTS.filter(({ caughtBy }) => !tests.includes(caughtBy))
+  assert.deepEqual(others, [])
+})
+
+test('mutants have distinct names, by which a run is resumed', () => {
+  assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length)
 })

@@ -9,6 +9,11 @@ import { OPERATION_MUTANTS } from './operations.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 
+const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
+const OPERATOR_ACTIONS = 'packages/nsqd/test/replication/operator-actions.test.ts'
+const SCORES_OVER_TIME = 'packages/feeds/test/rank/time.test.ts'
+const RANKED_PAGES = 'packages/feeds/test/rank/pages.test.ts'
+
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...HTTP_MUTANTS,
@@ -21,54 +26,63 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/log/batch.js',
     text: 'if (crc32c(source.subarray(offset + CHECKED_OFFSET, framesEnd)) !== header.crc)',
     replacement: 'if (false)',
+    caughtBy: 'packages/broker/test/damaged-files/damaged-files.test.ts',
   },
   {
     name: 'sends OK before the write',
     file: 'broker/dist/src/publishing/intake.js',
     text: 'if (to <= this.#topic.log.ackedSequence)',
     replacement: 'if (true)',
+    caughtBy: SIMULATION,
   },
   {
     name: 'omits due times from checkpoints',
     file: 'broker/dist/src/checkpoint/format/plain.js',
     text: 'this.#specials.uint64(dueMs);',
     replacement: 'this.#specials.uint64(0);',
+    caughtBy: SIMULATION,
   },
   {
     name: 'does not requeue in-flight messages on disconnect',
     file: 'broker/dist/src/channel/channel.js',
     text: 'this.#requeueFrom(subscriber, inFlight === 1);',
     replacement: '',
+    caughtBy: SIMULATION,
   },
   {
     name: 'delivers deferred messages early',
     file: 'broker/dist/src/channel/due-times.js',
     text: 'Math.max(dueMs - offsetMs,',
     replacement: 'Math.max(dueMs - offsetMs - 100,',
+    caughtBy: SIMULATION,
   },
   {
     name: 'delivers headers as part of the body',
     file: 'broker/dist/src/log/batch.js',
     text: '(hasHeaders ? BATCH_HEADERS : 0)',
     replacement: '0',
+    caughtBy: SIMULATION,
   },
   {
     name: 'accepts publishes while a channel is full',
     file: 'broker/dist/src/publishing/intake.js',
     text: 'refuseWhenFull(this.#topic);',
     replacement: '',
+    caughtBy: SIMULATION,
   },
   {
     name: 'delivers expired messages',
     file: 'broker/dist/src/channel/delivery/expiry.js',
     text: '> ttlMs',
     replacement: '> ttlMs + 5_000',
+    caughtBy: SIMULATION,
   },
   {
     name: 'does not restore the dedupe window on restart',
     file: 'broker/dist/src/publishing/intake.js',
     text: 'restoreIds(this.#duplicates,',
     replacement: 'void (this.#duplicates,',
+    caughtBy: SIMULATION,
   },
   {
     name: 'does not persist a seek',
@@ -76,116 +90,133 @@ export const MUTANTS: readonly Mutant[] = [
     text: `this.saver.saveMoved(channel);
         this.deleteUnneeded();`,
     replacement: 'this.deleteUnneeded();',
+    caughtBy: SIMULATION,
   },
   {
     name: 'stores a dead letter twice',
     file: 'broker/dist/src/dead/dead-letters.js',
     text: "if (outcome === 'pending')",
     replacement: 'if (false)',
+    caughtBy: SIMULATION,
   },
   {
     name: 'redelivers dead-lettered messages after a crash',
     file: 'broker/dist/src/dead/recovery.js',
     text: 'channel.settleDeadLettered(deadLettered.filter((one) => topic.log.isThere(one)))',
     replacement: 'false',
+    caughtBy: SIMULATION,
   },
   {
     name: "delivers a key's messages concurrently despite order_by",
     file: 'broker/dist/src/channel/order/index/ordered-keys.js',
     text: 'this.firstOf(id) === 0',
     replacement: 'true',
+    caughtBy: SIMULATION,
   },
   {
     name: 'exceeds max_per_key',
     file: 'broker/dist/src/channel/order/index/lanes.js',
     text: 'inFlight >= this.#policy.maxInFlight',
     replacement: 'inFlight > this.#policy.maxInFlight',
-    caughtBy: 'settings model',
+    caughtBy: 'packages/broker/test/settings-model/settings-model.test.ts',
   },
   {
     name: 'ignores in-flight counts when it schedules keys',
     file: 'broker/dist/src/channel/order/index/lanes.js',
     text: 'this.#ready.list(id, inFlight)',
     replacement: 'this.#ready.list(id, 0)',
-    caughtBy: 'settings model',
+    caughtBy: 'packages/broker/test/settings-model/settings-model.test.ts',
   },
   {
     name: 'enables ordering while messages are in flight',
     file: 'broker/dist/src/channel/order/indexer.js',
     text: 'counts.inFlight > 0 ||',
     replacement: '',
+    caughtBy: SIMULATION,
   },
   {
     name: 'acknowledges a cancellation before it is persisted',
     file: 'broker/dist/src/channel/cancelling.js',
     text: 'channel.onceSaved(resolve)',
     replacement: 'resolve()',
+    caughtBy: SIMULATION,
   },
   {
     name: 'does not remove dead letters after returning them',
     file: 'broker/dist/src/dead/dead-letter-queue.js',
     text: 'await this.#run(takeInSteps(stored, true));',
     replacement: '',
+    caughtBy: SIMULATION,
   },
   {
     name: 'lets two nodes own one stream',
     file: 'nsqd/dist/src/replication/stream/fenced-appender.js',
     text: 'if (found.number !== expected || !isSameRecord(found.record, record))',
     replacement: 'if (false)',
+    caughtBy: 'packages/nsqd/test/replication/stream/fenced-appender.test.ts',
   },
   {
     name: 'drops unreplicated messages on takeover',
     file: 'nsqd/dist/src/replication/primary/coverage.js',
     text: 'isContinuous ? topic.end() : covered.end',
     replacement: 'topic.end()',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'drops imported topics on takeover',
     file: 'nsqd/dist/src/replication/primary/coverage.js',
     text: 'coverage.topics.get(epoch);',
     replacement: 'coverage.topics.get(epoch) ?? { end: topic.end(), channels: new Map() };',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'drops a local replay on takeover',
     file: 'nsqd/dist/src/replication/primary/coverage.js',
     text: 'streamIndex.missing(topic, topicIndex.end).length === 0',
     replacement: 'true',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'resumes its stream although its data is an old backup',
     file: 'nsqd/dist/src/replication/primary/divergence.js',
     text: 'hasData && term > this.#term',
     replacement: 'false',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: "lets a copied data path take over a live node's stream",
     file: 'nsqd/dist/src/replication/primary/liveness.js',
     text: 'now?.key === owner.key',
     replacement: 'false',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'resumes a stream that has lost records',
     file: 'nsqd/dist/src/replication/primary/primary-stream.js',
     text: 'hasLostSince(ownerRecord, streamName, coverage.lastRecord)',
     replacement: 'false',
+    caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'feeds: ranks by stale field values',
     file: 'feeds/dist/src/rank/timelines.js',
     text: 'this.columns.update(id, JSON.parse(text));',
     replacement: '',
+    caughtBy: SCORES_OVER_TIME,
   },
   {
     name: 'feeds: reuses cached scores after a field changed',
     file: 'feeds/dist/src/rank/window.js',
     text: '!this.#cache.isChanged(this.#columns, slots, known.changes)',
     replacement: 'true',
+    caughtBy: SCORES_OVER_TIME,
   },
   {
     name: "feeds: ranks at the current time instead of the first page's",
     file: 'feeds/dist/src/rank/ranked-feeds.js',
     text: 'now: rankedAt / 1_000, external: variables',
     replacement: 'now: this.#options.nowMs() / 1_000, external: variables',
+    caughtBy: RANKED_PAGES,
   },
   {
     name: 'feeds: computes a decay term from the wall clock',
@@ -193,18 +224,21 @@ export const MUTANTS: readonly Mutant[] = [
     text: 'exponential(out[i], factor)',
     replacement:
       'exponential(beyondOffset(x[i & xMask], Date.now() / 1_000, side, offset), factor)',
+    caughtBy: SCORES_OVER_TIME,
   },
   {
     name: 'feeds: breaks score ties oldest first',
     file: 'feeds/dist/src/rank/order.js',
     text: '|| left - right',
     replacement: '|| right - left',
+    caughtBy: RANKED_PAGES,
   },
   {
     name: 'feeds: skips tied scores at a page boundary',
     file: 'feeds/dist/src/rank/ranked-feeds.js',
     text: '(difference === 0 && entries[row].id < last.id)',
     replacement: 'false',
+    caughtBy: RANKED_PAGES,
   },
 ]
 

@@ -2,16 +2,16 @@ import type { Mutant } from './mutant.ts'
 
 const CLUSTER = 'nsqd/dist/src/cluster'
 
-function mutantsCaughtBy(caughtBy: NonNullable<Mutant['caughtBy']>) {
+function mutantsCaughtBy(caughtBy: string) {
   return (name: string, file: string, text: string, replacement: string): Mutant => {
     return { name: `operations: ${name}`, file, text, replacement, caughtBy }
   }
 }
 
-const simulated = mutantsCaughtBy('partition simulation')
-const resized = mutantsCaughtBy('partition count')
-const missing = mutantsCaughtBy('missing partitions')
-const tombstoned = mutantsCaughtBy('tombstones')
+const simulated = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/simulation.test.ts')
+const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.test.ts')
+const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.test.ts')
+const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
 export const OPERATION_MUTANTS: readonly Mutant[] = [

@@ -4,7 +4,13 @@ const CLUSTER = 'nsqd/dist/src/cluster'
 const STREAM = 'nsqd/dist/src/replication/stream'
 
 function simulated(name: string, file: string, text: string, replacement: string): Mutant {
-  return { name: `partitions: ${name}`, file, text, replacement, caughtBy: 'partition simulation' }
+  return {
+    name: `partitions: ${name}`,
+    file,
+    text,
+    replacement,
+    caughtBy: 'packages/nsqd/test/cluster/simulation/simulation.test.ts',
+  }
 }
 
 /** One for each safety rule of partitioned topics. */
@@ -26,7 +32,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/forwarding/append.js`,
     text: 'if (from < (awaited.get(part) ?? Infinity))',
     replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
-    caughtBy: 'partition scenarios',
+    caughtBy: 'packages/nsqd/test/cluster/partitions.test.ts',
   },
   simulated(
     'treats a record as lost when one replica lacks it',
@@ -93,14 +99,14 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/shards/shards.js`,
     text: 'if (this.#mayClaim)',
     replacement: 'if (this.isAvailable)',
-    caughtBy: 'full disks',
+    caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
   },
   {
     name: 'partitions: drops the dedupe window on a full disk',
     file: 'broker/dist/src/compaction/disk-pressure.js',
     text: 'topic.cleaner.isNeededForDedupe',
     replacement: 'false',
-    caughtBy: 'full disks',
+    caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
   },
   simulated(
     'times the lease from the response instead of the request',
@@ -137,7 +143,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/peers/retransmission.js`,
     text: 'number <= last.number',
     replacement: 'number === last.number',
-    caughtBy: 'retransmission',
+    caughtBy: 'packages/nsqd/test/cluster/peers/retransmission.test.ts',
   },
   simulated(
     'resends a batch whose direct connection broke',
@@ -151,21 +157,21 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     text: 'serve((request) => this.#respond(request))',
     replacement:
       "serve((request) => responseOf(() => this.#receive('', request, this.#handlers.get(1))))",
-    caughtBy: 'direct forwarding',
+    caughtBy: 'packages/nsqd/test/cluster/direct/fallback.full.test.ts',
   },
   {
     name: 'partitions: keeps the direct connection of a silent node',
     file: `${CLUSTER}/direct/direct-links.js`,
     text: 'if (!this.#isKnown(key))',
     replacement: 'if (false)',
-    caughtBy: 'direct forwarding',
+    caughtBy: 'packages/nsqd/test/cluster/direct/fallback.full.test.ts',
   },
   {
     name: 'partitions: accepts a certificate instead of the announced key',
     file: `${CLUSTER}/direct/tls-network.js`,
     text: 'rejectUnauthorized: true',
     replacement: 'rejectUnauthorized: false',
-    caughtBy: 'node authentication',
+    caughtBy: 'packages/nsqd/test/cluster/direct/tls-network.test.ts',
   },
   simulated(
     'redelivers dead-lettered messages after a failover',
@@ -178,13 +184,13 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/history/log-cleaner.js',
     text: 'return retention.isOn &&',
     replacement: 'return false &&',
-    caughtBy: 'partition scenarios',
+    caughtBy: 'packages/nsqd/test/cluster/partitions.test.ts',
   },
   {
     name: 'partitions: leaves a gap in a checkpoint',
     file: 'broker/dist/src/checkpoint/snapshot.js',
     text: 'before.copySequences(all, current.length, from, to);',
     replacement: '',
-    caughtBy: 'ordered checkpoints',
+    caughtBy: 'packages/broker/test/checkpoint/ordered.test.ts',
   },
 ]

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 const SCHEDULES = 'nsqd/dist/src/schedules'
 
 const caughtBy =
-  (test: Mutant['caughtBy'] & string) =>
+  (test: string) =>
   (name: string, file: string, text: string, replacement: string): Mutant => ({
     name: `schedules: ${name}`,
     file,
@@ -11,8 +11,8 @@ const caughtBy =
     replacement,
     caughtBy: test,
   })
-const simulated = caughtBy('schedule simulation')
-const local = caughtBy('local schedules')
+const simulated = caughtBy('packages/nsqd/test/schedules/simulation/simulation.full.test.ts')
+const local = caughtBy('packages/nsqd/test/schedules/local.test.ts')
 
 /** One for each safety rule of schedules. */
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [
