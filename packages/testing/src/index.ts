@@ -1,5 +1,6 @@
 // Test helpers shared by the packages. Never published.
 
+export { CapturedIo, type IoOptions, type Outcome } from './captured-io.ts'
 export { brokenCommands, damage, oddCommands, SMALL_LIMITS } from './protocol/broken-commands.ts'
 export { batch, int32, sized } from './protocol/bytes.ts'
 export { whyNoCapture } from './captures.ts'

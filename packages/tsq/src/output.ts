@@ -1,4 +1,5 @@
 import { boolean, StatusLine } from '@tsq/daemon'
+import { currentIo } from '@tsq/daemon/command'
 import { formatSize } from '@tsq/protocol'
 
 export const json = boolean({ flag: 'json', default: false, doc: 'print JSON' })
@@ -7,7 +8,7 @@ type OnProgress = (progress: { topic: string; doneBytes: number; totalBytes: num
 
 /** Shows the progress of `work` on the terminal, if there is one. */
 export function withProgress<T>(work: (onProgress: OnProgress) => Promise<T>): Promise<T> {
-  const line = new StatusLine(process.stderr)
+  const line = new StatusLine(currentIo().stderr)
   return work(({ topic, doneBytes, totalBytes }) => {
     const percent = totalBytes === 0 ? 100 : Math.floor((doneBytes / totalBytes) * 100)
     line.show(`${percent} %  ${formatSize(doneBytes)} of ${formatSize(totalBytes)}  ${topic}`)

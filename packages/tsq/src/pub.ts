@@ -18,7 +18,14 @@ import {
   text,
   textList,
 } from '@tsq/daemon'
-import { argument, CONNECTION, defineVerb, repeated, UsageError } from '@tsq/daemon/command'
+import {
+  argument,
+  CONNECTION,
+  currentIo,
+  defineVerb,
+  repeated,
+  UsageError,
+} from '@tsq/daemon/command'
 import { withLimitHint } from '@tsq/protocol'
 
 const LIMIT_MS = 3_000
@@ -115,7 +122,7 @@ function problemOf({ files, id }: PubOptions, words: readonly string[]): string 
 }
 
 async function readBody(file: string): Promise<Buffer> {
-  const input: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file)
+  const input: AsyncIterable<Buffer> = file === '-' ? currentIo().stdin : createReadStream(file)
   const pieces: Buffer[] = []
   let bytes = 0
   try {

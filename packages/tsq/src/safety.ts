@@ -3,6 +3,7 @@
 import { createInterface } from 'node:readline'
 
 import { boolean, defineOptions } from '@tsq/daemon'
+import { currentIo } from '@tsq/daemon/command'
 
 export const safetyOptions = defineOptions({
   dryRun: boolean({ flag: 'dry-run', default: false, doc: 'report the effect and change nothing' }),
@@ -11,14 +12,16 @@ export const safetyOptions = defineOptions({
 
 /** Whether a user can both see a prompt and answer it. */
 export function isInteractive(): boolean {
-  return process.stdin.isTTY && (process.stderr.isTTY || process.stdout.isTTY)
+  const { stdin, stdout, stderr } = currentIo()
+  return stdin.isTTY && (stderr.isTTY || stdout.isTTY)
 }
 
 /** @throws unless the answer is yes. */
 export async function confirm(question: string): Promise<undefined> {
-  const output = process.stderr.isTTY ? process.stderr : process.stdout
+  const { stdin, stdout, stderr } = currentIo()
+  const output = stderr.isTTY ? stderr : stdout
   output.write(`${question} [y/N] `)
-  const lines = createInterface({ input: process.stdin })
+  const lines = createInterface({ input: stdin })
   const answer = await new Promise<string>((resolve) => {
     lines.once('line', resolve).once('close', () => resolve(''))
   })

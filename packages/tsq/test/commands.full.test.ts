@@ -1,16 +1,16 @@
-// Every command as a real process.
+// Every command once as a real process. Daemons and tools parse their own flags, so they start twice.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { commands, loadCommands } from '../src/manual/pages.ts'
-import { startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
+import { spawnTsq, startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
 
 for (const { name, command } of await loadCommands(commands)) {
   if (!name.startsWith('tsq')) continue
   const path = name.split(' ').slice(1)
   test(`${name}: an unknown flag and a closed pipe`, async (t) => {
-    const unknown = await tsq(...path, '--no-such-flag')
+    const unknown = await (command && 'main' in command ? spawnTsq : tsq)(...path, '--no-such-flag')
     assert.equal(unknown.code, 2)
     const words = ['--help']
     if (command && 'nsqds' in command.options) {

@@ -1,32 +1,26 @@
 import assert from 'node:assert/strict'
-import { execFile, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
-import { promisify } from 'node:util'
 
 import { Nsqd } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-import { startNsqd, tsq } from './support/tsq.ts'
+import { startNsqd, tsq, tsqWith } from './support/tsq.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../bin/tsq.js')
-
-test('tsq pub reports an invalid name without a hint about nsqd', () => {
-  const args = [TSQ, 'pub', '--nsqd-tcp-address=127.0.0.1:1', 'bad topic', 'x']
-  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
-  assert.equal(status, 1)
-  assert.match(stderr, /^tsq pub: topic name "bad topic" is not valid: 1 to 64 letters, [^\n]+\n$/)
-  assert.doesNotMatch(stderr, /running/)
+test('tsq pub reports an invalid name without a hint about nsqd', async () => {
+  const { code, err } = await tsq('pub', '--nsqd-tcp-address=127.0.0.1:1', 'bad topic', 'x')
+  assert.equal(code, 1)
+  assert.match(err, /^tsq pub: topic name "bad topic" is not valid: 1 to 64 letters, [^\n]+\n$/)
+  assert.doesNotMatch(err, /running/)
 })
 
 test('tsq pub gives a message its key, id, time to live and headers', async () => {
   using folder = new TempFolder('pub')
   const ports = { tcpAddress: '127.0.0.1:0', httpAddress: '127.0.0.1:0' }
   await using nsqd = await Nsqd.start({ dataPath: folder.path, ...ports })
-  const pub = (...words: string[]): Promise<unknown> => {
-    const args = [TSQ, 'pub', `--nsqd-tcp-address=${nsqd.tcpAddress}`, ...words]
-    return promisify(execFile)(process.execPath, args)
+  const pub = async (...words: string[]): Promise<void> => {
+    const { code, err } = await tsq('pub', `--nsqd-tcp-address=${nsqd.tcpAddress}`, ...words)
+    if (code !== 0) throw new Error(err)
   }
   await pub('--key=c7', '--id=i', '--ttl=1m', '--header=source: web', '--header=a:', 't', 'x')
   const response = await fetch(`http://${nsqd.httpAddress}/peek?topic=t`)
@@ -66,9 +60,9 @@ test('tsq pub reads files and standard input with --file, and warns about a body
   const nsqd = await startNsqd(t)
   const address = `--nsqd-tcp-address=${nsqd.tcpAddress}`
   const piped = async (...words: string[]): Promise<string> => {
-    const running = promisify(execFile)(process.execPath, [TSQ, 'pub', address, 't', ...words])
-    running.child.stdin!.end('a\nb\n')
-    return (await running).stderr
+    const { code, err } = await tsqWith({ input: 'a\nb\n' }, 'pub', address, 't', ...words)
+    assert.equal(code, 0, err)
+    return err
   }
   const file = folder.at('body')
   writeFileSync(file, '\0\xff', 'latin1')

@@ -9,7 +9,7 @@ import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { RawJson } from '@tsq/protocol'
 import { commandMissing, LINUX_ONLY, TempFolder, until } from '@tsq/testing'
 
-import { startNsqd, TSQ, tsq, tsqIntoClosedPipe } from './support/tsq.ts'
+import { spawnTsq, startNsqd, TSQ, tsqIntoClosedPipe } from './support/tsq.ts'
 
 /** A cluster in which the topic `orders` has three messages and no channel. */
 async function startWithBacklog(t: TestContext): Promise<{ flag: string; nsqd: Nsqd }> {
@@ -41,7 +41,7 @@ test('--json prints each message on one line, with exact headers and binary bodi
     headers: { n: new RawJson('9007199254740993') },
   })
   const flag = `--nsqd-tcp-address=${nsqd.tcpAddress}`
-  const { code, out } = await tsq('tail', 'orders', '--json', '-n=2', flag)
+  const { code, out } = await spawnTsq('tail', 'orders', '--json', '-n=2', flag)
   const [first = '', second = '', ...rest] = out.split('\n')
   assert.deepEqual([code, rest], [0, ['']])
   const { timestampNs, headers: _, ...fields } = JSON.parse(first) as Record<string, unknown>
@@ -61,7 +61,7 @@ test('a closed pipe is a success, and finishes no message', async (t) => {
 
 test('without a terminal it reports the backlog that its ephemeral channel takes', async (t) => {
   const { flag } = await startWithBacklog(t)
-  const { code, out, err } = await tsq('tail', 'orders', '-n=1', flag)
+  const { code, out, err } = await spawnTsq('tail', 'orders', '-n=1', flag)
   assert.deepEqual([code, out], [0, 'a\n'])
   assert.match(err, /topic orders has no channel, so this consumes its backlog of 3;/)
 })
@@ -78,7 +78,7 @@ test('on a terminal it asks before it discards messages unprinted', { skip }, as
   child.stdin.write('\n')
   assert.equal((await once(child, 'exit'))[0], 1)
   assert.equal(nsqd.broker.find('orders')?.channels.size, 0)
-  assert.equal((await tsq('tail', 'orders', '-n=3', flag)).out, 'a\nb\nc\n')
+  assert.equal((await spawnTsq('tail', 'orders', '-n=3', flag)).out, 'a\nb\nc\n')
 })
 
 test('it finds the cluster through the variable that the other commands share', async (t) => {

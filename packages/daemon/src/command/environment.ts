@@ -2,6 +2,7 @@ import { maskSecretsIn } from '../log/mask-secrets.ts'
 import { type Environment, environmentName } from '../options/environment.ts'
 import { UsageError } from './arguments.ts'
 import type { Verb } from './command.ts'
+import { currentIo } from './io.ts'
 
 /** Options in this group can be set for all commands at once, as `TSQ_CLI_<FLAG>`. */
 export const CONNECTION = 'Connection'
@@ -20,7 +21,7 @@ export function environmentOf(
   given: readonly string[],
   warn: (text: string) => void,
 ): Environment {
-  const env = { ...process.env }
+  const env = { ...currentIo().env }
   const options = Object.values(verb.options)
   // The address options are alternatives: a more specific one overrides all the others.
   const addresses = options
@@ -30,7 +31,7 @@ export function environmentOf(
     const rivals = addresses.includes(flag) ? addresses : [flag]
     const own = environmentName(name, flag)
     const isShared =
-      group === CONNECTION && !rivals.some((one) => process.env[environmentName(name, one)])
+      group === CONNECTION && !rivals.some((one) => currentIo().env[environmentName(name, one)])
     const source = isShared ? environmentName('cli', flag) : own
     env[own] = rivals.some((one) => given.includes(one)) ? undefined : env[source]
     if (!env[own] || !verb.isDestructive) continue
@@ -63,9 +64,9 @@ function refuseIgnoredVariables(
     if (!matters || (isAddress ? addresses : [flag]).some(isSet)) continue
     const own = environmentName(name, flag)
     const shared = environmentName('cli', flag)
-    const empty = [own, shared].find((variable) => process.env[variable] === '')
+    const empty = [own, shared].find((variable) => currentIo().env[variable] === '')
     if (empty !== undefined) throw new UsageError(`${empty} is empty; give it a value or unset it`)
-    if (process.env[shared])
+    if (currentIo().env[shared])
       throw new UsageError(`${shared} is not supported; use --${flag} or ${own}`)
   }
 }

@@ -4,6 +4,7 @@ export { childrenOf, defineVerb } from './command.ts'
 export type { Command, CommandEntry, Invocation, Service, Verb } from './command.ts'
 export { CONNECTION } from './environment.ts'
 export { synopsis, visibleOptions } from './help.ts'
+export { currentIo, type Io } from './io.ts'
 export { runCommand } from './run.ts'
 export {
   alignColumns,

@@ -4,42 +4,59 @@ import { nearest } from '../options/nearest.ts'
 import { resolveOptions } from '../options/resolve.ts'
 import { nameProcess } from '../process/process-name.ts'
 import { parseArguments, UsageError } from './arguments.ts'
-import { childrenOf, type Command, type CommandEntry, type Verb } from './command.ts'
+import { childrenOf, type Command, type CommandEntry, type Service, type Verb } from './command.ts'
 import { environmentOf } from './environment.ts'
 import { commandHelp, synopsis, visibleOptions } from './help.ts'
+import { type Io, withIo } from './io.ts'
 import { flagName, isHelpFlag, splitLine, type SplitLine } from './split.ts'
 import { print } from './terminal.ts'
 
-/** @param table its first row is the program itself. */
-export async function runCommand(
+/**
+ * @param table its first row is the program itself.
+ * @param io where a verb reads, writes and leaves its exit code. A daemon or tool runs only with the process itself.
+ */
+export function runCommand(
   table: readonly CommandEntry[],
   given: readonly string[],
+  io: Io = process,
 ): Promise<void> {
-  nameProcess(table[0]!.name)
+  if (io === process) nameProcess(table[0]!.name)
+  return withIo(io, () => dispatch(table, given, io))
+}
+
+async function dispatch(
+  table: readonly CommandEntry[],
+  given: readonly string[],
+  io: Io,
+): Promise<void> {
   const { entry, argv } = await findCommand(table, table[0]!, given)
   const command = await entry.load?.()
-  if (command !== undefined && 'dropIn' in command) return command.main(argv)
-  const warn = (text: string): void => void process.stderr.write(`${entry.name}: ${text}\n`)
+  const start = (service: Service, words: readonly string[]): Promise<void> => {
+    if (io !== process) throw new Error(`${entry.name} needs a process of its own`)
+    return service.main(words)
+  }
+  if (command !== undefined && 'dropIn' in command) return start(command, argv)
+  const warn = (text: string): void => void io.stderr.write(`${entry.name}: ${text}\n`)
   const line = split(command, argv)
   // `tsq chanel --help` is a mistyped command, not a request for the help of `tsq`.
   const isHelp = line.flags.some(isHelpFlag) && (command !== undefined || line.words.length === 0)
   if (command !== undefined && 'main' in command && !isHelp) {
     const words = command.args === undefined ? [] : line.words
     if (words.length < line.words.length) warn(`ignoring arguments: ${line.words.join(' ')}`)
-    return command.main(words.length === 0 ? line.flags : [...line.flags, '--', ...words])
+    return start(command, words.length === 0 ? line.flags : [...line.flags, '--', ...words])
   }
   const verb = command !== undefined && 'run' in command ? command : undefined
-  handleOutputErrors(verb, warn)
+  handleOutputErrors(io, verb, warn)
   try {
     if (isHelp) print(commandHelp(table, entry, command))
     else if (verb === undefined) throw unknownCommand(table, entry.name, line.words[0])
-    else if ((await runVerb(entry.name, verb, line, warn)) === false) process.exitCode = 1
+    else if ((await runVerb(entry.name, verb, line, warn)) === false) io.exitCode = 1
   } catch (error) {
     warn(error instanceof Error ? error.message : String(error))
-    process.exitCode = error instanceof UsageError ? 2 : 1
+    io.exitCode = error instanceof UsageError ? 2 : 1
     if (!(error instanceof UsageError)) return
     const usage = verb ? `Usage: ${synopsis(entry.name, verb)}` : `\n${commandHelp(table, entry)}`
-    process.stderr.write(`${usage}\n`)
+    io.stderr.write(`${usage}\n`)
   }
 }
 
@@ -122,13 +139,13 @@ function runVerb(
 }
 
 /** A reader that leaves early, like `head`, is not an error. A full disk is. */
-function handleOutputErrors(verb: Verb | undefined, warn: (text: string) => void): void {
-  process.stderr.on('error', () => {})
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+function handleOutputErrors(io: Io, verb: Verb | undefined, warn: (text: string) => void): void {
+  io.stderr.on('error', () => {})
+  io.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') {
       warn(`cannot write the output: ${error.message}`)
-      process.exitCode = 1
+      io.exitCode = 1
     }
-    if (verb?.isStreaming) process.exit()
+    if (verb?.isStreaming && io === process) process.exit()
   })
 }

@@ -2,6 +2,8 @@
 
 import { styleText } from 'node:util'
 
+import { currentIo } from './io.ts'
+
 const TEXT_WIDTH = 80
 
 export type Colour = Extract<Parameters<typeof styleText>[0], string>
@@ -12,12 +14,12 @@ export const coloured: Painter = (text, colour) =>
   colour === undefined ? text : styleText(colour, text, { validateStream: false })
 
 /** Colours on a terminal, unless `NO_COLOR` or `TERM` rule them out. */
-export function painterFor(stream: NodeJS.WriteStream = process.stdout): Painter {
+export function painterFor(stream: NodeJS.WriteStream = currentIo().stdout): Painter {
   return stream.isTTY && stream.hasColors() ? coloured : plain
 }
 
 export function print(...lines: readonly string[]): void {
-  process.stdout.write(lines.map((line) => `${line}\n`).join(''))
+  currentIo().stdout.write(lines.map((line) => `${line}\n`).join(''))
 }
 
 export function printJson(value: unknown): void {

@@ -1,4 +1,4 @@
-import { argument, type CommandEntry, defineVerb, type Verb } from '@tsq/daemon/command'
+import { argument, type CommandEntry, currentIo, defineVerb, type Verb } from '@tsq/daemon/command'
 
 import { bashScript } from './bash.ts'
 import { fishScript } from './fish.ts'
@@ -16,6 +16,6 @@ export function completion(table: readonly CommandEntry[]): Verb {
     notes: [
       "For bash, add `source <(tsq completion bash)` to `~/.bashrc`. fish loads completions by command name, so also `source` the file from `config.fish` to complete NSQ's program names.",
     ],
-    run: async ({ args }) => void process.stdout.write(args.shell(await commandWords(table))),
+    run: async ({ args }) => void currentIo().stdout.write(args.shell(await commandWords(table))),
   })
 }

@@ -2,19 +2,28 @@ import { execFile } from 'node:child_process'
 import path from 'node:path'
 import type { TestContext } from 'node:test'
 
+import { runCommand } from '@tsq/daemon/command'
 import { Nsqd } from '@tsq/nsqd'
-import { TempFolder } from '@tsq/testing'
+import { CapturedIo, type IoOptions, type Outcome, TempFolder } from '@tsq/testing'
+
+import { commands } from '../../src/commands.ts'
 
 export const TSQ = path.resolve(import.meta.dirname, '../../../bin/tsq.js')
 
-interface Outcome {
-  readonly code: number
-  readonly out: string
-  readonly err: string
+/** Runs a verb of `tsq` to its end, inside this process. */
+export function tsq(...args: readonly string[]): Promise<Outcome> {
+  return tsqWith({}, ...args)
 }
 
-/** Runs the `tsq` command to its end. */
-export function tsq(...args: readonly string[]): Promise<Outcome> {
+/** The same, with the given standard input or environment. */
+export async function tsqWith(given: IoOptions, ...args: readonly string[]): Promise<Outcome> {
+  const io = new CapturedIo(given)
+  await runCommand(commands, args, io)
+  return io.outcome
+}
+
+/** Runs `tsq` as a process, as its daemons and tools need. */
+export function spawnTsq(...args: readonly string[]): Promise<Outcome> {
   return new Promise((resolve) => {
     execFile(process.execPath, [TSQ, ...args], (error, out, err) => {
       resolve({ code: Number(error?.code ?? 0), out, err })
