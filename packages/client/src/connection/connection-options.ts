@@ -118,6 +118,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     topology_zone: options.topologyZone,
     ...(options.headers ? { extend_support: true } : {}),
     ...(options.requeueFlags ? { requeue_flags: true, dead_letters: true } : {}),
+    ...(options.limits ? { limits: true } : {}),
   }
 }
 
@@ -126,4 +127,5 @@ export interface Extensions {
   readonly headers?: boolean
   /** All additions to REQ. */
   readonly requeueFlags?: boolean
+  readonly limits?: boolean
 }

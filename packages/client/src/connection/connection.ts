@@ -267,6 +267,7 @@ export class Connection implements TransportSink {
     if (server === undefined) throw this.#unexpected('IDENTIFY', reply)
     this.server = server
     this.outbox.supportsHeaders = server.headers
+    this.outbox.limits = server.limits
     this.#checkGranted(server)
     if (server.tls && options.tls !== false) await this.#startTls()
     if (server.snappy && options.snappy) await this.#startSnappy()

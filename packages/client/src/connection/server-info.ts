@@ -1,4 +1,4 @@
-import { parseObject } from '../json.ts'
+import { isObject, parseObject } from '../json.ts'
 
 /**
  * What nsqd reported about itself in its IDENTIFY response.
@@ -33,6 +33,19 @@ export interface ServerInfo {
    * @internal
    */
   readonly deadLetters?: true
+  /**
+   * Absent unless they were requested and nsqd reports them.
+   *
+   * @internal
+   */
+  readonly limits?: ServerLimits
+}
+
+/** @internal */
+export interface ServerLimits {
+  readonly maxReqTimeoutMs: number
+  readonly maxMessageBytes: number
+  readonly maxBodyBytes: number
 }
 
 /** Defaults for an old server without feature negotiation. */
@@ -69,6 +82,17 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     headers: reply['extend_support'] === true,
     ...(reply['requeue_flags'] === true ? { requeueFlags: true } : {}),
     ...(reply['dead_letters'] === true ? { deadLetters: true } : {}),
+    ...(isObject(reply['limits']) ? { limits: readLimits(reply['limits']) } : {}),
+  }
+}
+
+function readLimits(limits: Readonly<Record<string, unknown>>): ServerLimits {
+  const limit = (name: string): number =>
+    typeof limits[name] === 'number' ? limits[name] : Infinity
+  return {
+    maxReqTimeoutMs: limit('max_req_timeout'),
+    maxMessageBytes: limit('max_msg_size'),
+    maxBodyBytes: limit('max_body_size'),
   }
 }
 

@@ -4,12 +4,15 @@ import {
   type Attributes,
   context,
   type Context,
+  diag,
+  INVALID_SPAN_CONTEXT,
   isSpanContextValid,
   type Link,
   propagation,
   ROOT_CONTEXT,
   type Span,
   SpanKind,
+  type SpanOptions,
   SpanStatusCode,
   type TextMapGetter,
   trace,
@@ -60,18 +63,36 @@ export function tracing(options: TracingOptions = {}): Tracing {
   }
 }
 
+/** Runs code of the application's propagator, sampler or span processor. Its failure must not fail a publish or a handler. */
+function safely<R>(call: () => R): R | undefined {
+  try {
+    return call()
+  } catch (error) {
+    diag.error('@tsq/client: tracing failed', error)
+    return undefined
+  }
+}
+
+function startSpan(tracer: Tracer, name: string, options: SpanOptions, parent: Context): Span {
+  return (
+    safely(() => tracer.startSpan(name, options, parent)) ??
+    trace.wrapSpanContext(INVALID_SPAN_CONTEXT)
+  )
+}
+
 function traceSend<R>(
   tracer: Tracer,
   { topic, address, batchSize }: TracedPublish,
   send: (headers: Record<string, string>) => Promise<R>,
 ): Promise<R> {
   const attributes = attributesOf('send', topic, address, batchSize)
-  const span = tracer.startSpan(`send ${topic}`, { kind: SpanKind.PRODUCER, attributes })
+  const options = { kind: SpanKind.PRODUCER, attributes }
+  const span = startSpan(tracer, `send ${topic}`, options, context.active())
   const headers: Record<string, string> = {}
-  propagation.inject(trace.setSpan(context.active(), span), headers)
+  safely(() => propagation.inject(trace.setSpan(context.active(), span), headers))
   const onStored = (id: R): R => {
     if (typeof id === 'string') span.setAttribute('messaging.message.id', id)
-    span.end()
+    safely(() => span.end())
     return id
   }
   return send(headers).then(onStored, (error: unknown) => endFailed(span, error))
@@ -95,7 +116,7 @@ function traceProcess(
   let parent = isBatch ? ambient : sent[0]!
   if (!isChild) parent = trace.deleteSpan(parent)
   const options = { kind: SpanKind.CONSUMER, attributes, links }
-  const span = tracer.startSpan(`process ${topic}`, options, parent)
+  const span = startSpan(tracer, `process ${topic}`, options, parent)
   const onHandled = (): void => endHandled(span, messages)
   const onFailed = (error: unknown): never => endFailed(span, error)
   let result: unknown
@@ -114,7 +135,7 @@ const STRINGS: TextMapGetter<TracedMessage['headers']> = {
 }
 
 function extract(base: Context, message: TracedMessage): Context {
-  return propagation.extract(base, message.headers, STRINGS)
+  return safely(() => propagation.extract(base, message.headers, STRINGS)) ?? base
 }
 
 function linksTo(sent: Context, { id }: TracedMessage): Link[] {
@@ -149,15 +170,15 @@ function endHandled(span: Span, messages: readonly TracedMessage[]): void {
     span.setAttribute('error.type', 'dead_letter')
     span.setStatus({ code: SpanStatusCode.ERROR, message })
   }
-  span.end()
+  safely(() => span.end())
 }
 
 /** Throws the error again. */
 function endFailed(span: Span, thrown: unknown): never {
   const error = asError(thrown)
   span.setAttribute('error.type', error instanceof NsqError ? error.code : error.name)
-  span.recordException(error)
+  safely(() => span.recordException(error))
   span.setStatus({ code: SpanStatusCode.ERROR, message: error.message })
-  span.end()
+  safely(() => span.end())
   throw thrown
 }

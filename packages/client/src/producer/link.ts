@@ -110,7 +110,8 @@ export class Link {
     clearTimeout(this.#retryTimer)
     this.state = 'connecting'
     const { signal } = this.#aborter
-    const options = { ...this.#host.options, headers: true }
+    const limits = this.#host.options.tracing !== undefined
+    const options = { ...this.#host.options, headers: true, limits }
     let connection: Connection
     try {
       connection = await Connection.open(this.#target, options, signal)

@@ -3,7 +3,7 @@
 import { withHeaders } from '@tsq/protocol'
 import { bodyBytes, checkedTopic, type Body } from '../body.ts'
 import { ArgumentError } from '../errors.ts'
-import { headersOf } from './publish-headers.ts'
+import { headerBytes, headersOf, type PublishHeaders, traceContexts } from './publish-headers.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import { warnOfUnknownOptions, type PublishOptions } from './publish-options.ts'
 import { Publish } from './publish.ts'
@@ -11,7 +11,8 @@ import { Publish } from './publish.ts'
 const MAX_CACHED_HEADS = 1_000
 
 /** The commands whose only parameter is the topic. */
-type Verb = 'PUB' | 'MPUB' | 'PUB_EXT' | 'MPUB_EXT'
+type Verb = 'PUB' | 'MPUB' | ExtendedVerb
+type ExtendedVerb = 'PUB_EXT' | 'MPUB_EXT'
 
 export class PublishFactory {
   readonly #options: ProducerSettings
@@ -42,7 +43,7 @@ export class PublishFactory {
 
   /** @throws {ArgumentError} */
   many(topic: string, bodies: readonly Body[], options: PublishOptions | undefined): Publish {
-    const { maxMessageBytes, maxBodyBytes } = this.#options
+    const { maxMessageBytes } = this.#options
     const head = this.#head('MPUB', topic)
     if (!Array.isArray(bodies)) {
       throw new ArgumentError('ERR_BODY_TYPE', 'a batch must be an array of bodies')
@@ -51,42 +52,68 @@ export class PublishFactory {
     // Not `map`, which would skip the holes of a sparse array.
     const all: Uint8Array[] = []
     for (const body of bodies as readonly Body[]) all.push(bodyBytes(body, maxMessageBytes))
-    const publish = this.#addHeaders('MPUB_EXT', new Publish(topic, head, all), options, false)
-    const framedBytes = 4 + 4 * all.length + publish.bodyBytes
-    if (framedBytes > maxBodyBytes) {
-      throw new ArgumentError(
-        'ERR_BATCH_TOO_BIG',
-        `batch too big ${framedBytes} > ${maxBodyBytes} (see the option maxBodyBytes)`,
-      )
-    }
-    return publish
+    const plain = this.#checkedBatch(new Publish(topic, head, all))
+    return this.#addHeaders('MPUB_EXT', plain, options, false)
+  }
+
+  #checkedBatch(publish: Publish): Publish {
+    const { maxBodyBytes } = this.#options
+    if (publish.batchBytes <= maxBodyBytes) return publish
+    const text = `batch too big ${publish.batchBytes} > ${maxBodyBytes} (see the option maxBodyBytes)`
+    throw new ArgumentError('ERR_BATCH_TOO_BIG', text)
   }
 
   /** Returns `plain` itself if its messages have no headers. */
   #addHeaders(
-    verb: 'PUB_EXT' | 'MPUB_EXT',
+    verb: ExtendedVerb,
     plain: Publish,
     options: PublishOptions | undefined,
     wantsReceipt: boolean,
   ): Publish {
-    const { inject, optionalHeaders, maxMessageBytes } = this.#options
+    const { inject, optionalHeaders, tracing } = this.#options
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
     if (options !== undefined) warnOfUnknownOptions(options)
-    const encoded = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
-    if (encoded === undefined) return plain
+    const own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
+    let untraced = plain
+    if (own !== undefined) {
+      untraced = this.#extend(verb, plain, own.values, options)
+      if (optionalHeaders && !own.isNeeded) untraced.fallback = plain
+    }
+    if (tracing === undefined) return untraced
+    // Whether a publish is valid was decided above. A trace context that does not fit is left out.
+    for (const trace of traceContexts(options)) {
+      try {
+        const traced = this.#extend(verb, plain, { ...own?.values, ...trace }, options)
+        traced.untraced = untraced
+        traced.fallback = own === undefined ? plain : untraced.fallback
+        return traced
+      } catch (error) {
+        if (!(error instanceof ArgumentError)) throw error
+      }
+    }
+    return untraced
+  }
+
+  /** @throws {ArgumentError} */
+  #extend(
+    verb: ExtendedVerb,
+    { topic, bodies }: Publish,
+    headers: PublishHeaders['values'],
+    options: PublishOptions | undefined,
+  ): Publish {
+    const { maxMessageBytes } = this.#options
+    const json = headerBytes(headers, options?.delayMs)
     const extend = (body: Uint8Array): Uint8Array => {
-      const bytes = withHeaders(encoded.json, body)
+      const bytes = withHeaders(json, body)
       if (bytes.length <= maxMessageBytes) return bytes
       const text = `body too big with its headers ${bytes.length} > ${maxMessageBytes} (see the option maxMessageBytes)`
       throw new ArgumentError('ERR_BODY_TOO_BIG', text)
     }
-    const { topic, bodies } = plain
     const extended = bodies instanceof Uint8Array ? extend(bodies) : bodies.map((b) => extend(b))
     const publish = new Publish(topic, this.#head(verb, topic), extended)
     publish.hasHeaders = true
     publish.key = options?.key ?? options?.id
-    if ((optionalHeaders || !encoded.hasOwn) && !encoded.isNeeded) publish.fallback = plain
-    return publish
+    return verb === 'MPUB_EXT' ? this.#checkedBatch(publish) : publish
   }
 
   /** @throws {ArgumentError} `ERR_TOPIC_NAME`. */

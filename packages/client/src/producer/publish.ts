@@ -23,6 +23,8 @@ export class Publish {
   hasHeaders = false
   /** The same publish without headers, if it may be sent to an nsqd that does not support them. */
   fallback: Publish | undefined = undefined
+  /** The same publish without its trace context, for an nsqd whose size limits leave no room for that. */
+  declare untraced?: Publish
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
 
@@ -57,6 +59,11 @@ export class Publish {
     return this.hasHeaders && this.fallback === undefined
   }
 
+  /** The size of its MPUB, as nsqd's --max-body-size counts it. */
+  get batchBytes(): number {
+    return 4 + 4 * this.messages + this.bodyBytes
+  }
+
   /** Returns an error if it cannot be written to this connection. */
   problemAt(outbox: Outbox, address: string): Error | undefined {
     if (this.needsHeaders && !outbox.supportsHeaders) return new NotSupportedError(address)
@@ -73,7 +80,16 @@ export class Publish {
   }
 
   #formFor(outbox: Outbox): Publish {
-    return outbox.supportsHeaders ? this : (this.fallback ?? this)
+    if (!outbox.supportsHeaders) return this.fallback ?? this
+    return this.untraced === undefined || this.#fits(outbox) ? this : this.untraced
+  }
+
+  #fits({ limits }: Outbox): boolean {
+    if (limits === undefined) return true
+    const { bodies } = this
+    const fits = (body: Uint8Array): boolean => body.length <= limits.maxMessageBytes
+    if (bodies instanceof Uint8Array) return fits(bodies)
+    return this.batchBytes <= limits.maxBodyBytes && bodies.every(fits)
   }
 }
 

@@ -13,6 +13,8 @@ const LF = 0x0a
 export class Outbox {
   /** Whether the peer supports message headers. */
   supportsHeaders = false
+  /** The largest message and batch that the peer accepts, if it has said so. */
+  limits: { readonly maxMessageBytes: number; readonly maxBodyBytes: number } | undefined
   /** Called before each write. If it returns false, the bytes stay buffered until the next {@link flush}. */
   mayFlush: (() => boolean) | undefined
   #transport: Transport

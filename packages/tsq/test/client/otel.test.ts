@@ -128,3 +128,52 @@ test('a failed publish has its error code and its server', async (t) => {
   assert.equal(attributes['error.type'], 'ERR_BODY_EMPTY')
   assert.equal([attributes['server.address'], attributes['server.port']].join(':'), nsqd.tcpAddress)
 })
+
+test('a trace context that does not fit is left out, baggage first', async () => {
+  await using fixture = await openFixture({ maxMsgSize: 1_000 })
+  const baggage = propagation.createBaggage({ note: { value: 'n'.repeat(500) } })
+  const withBaggage = propagation.setBaggage(context.active(), baggage)
+  const traced = { nsqd: fixture.broker, tracing: tracing() }
+  await using knowing = new Producer({
+    ...traced,
+    maxMessageBytes: 1_000,
+    maxBodyBytes: 1_000,
+    batchMaxBytes: 1_000,
+  })
+  await using unaware = new Producer(traced)
+  await context.with(withBaggage, async () => {
+    for (const bytes of [10, 600, 1_000]) await knowing.publish('orders', 'x'.repeat(bytes))
+    await knowing.publishMany('orders', ['x'.repeat(490), 'x'.repeat(490)])
+    await unaware.publish('orders', 'x'.repeat(1_000))
+    await unaware.publishMany('orders', ['x'.repeat(950)], { key: 'k' })
+  })
+  const names: string[] = []
+  fixture.consumer({ headers: true }).run(({ headers }) => names.push(Object.keys(headers).join()))
+  await until('all messages', () => names.length === 7)
+  assert.deepEqual(names, ['traceparent,baggage', 'traceparent', '', '', '', '', '##key'])
+})
+
+function broken(): never {
+  throw new Error('broken')
+}
+
+test('no propagator or span processor can fail a publish or a handler', async (t) => {
+  t.mock.method(propagation, 'inject', (_: unknown, headers: Record<string, unknown>) => {
+    Object.assign(headers, { 'uberctx-user.id': '7', '##ttl': 'x', count: 1n, kept: 'yes' })
+    broken()
+  })
+  t.mock.method(propagation, 'extract', broken)
+  await using fixture = await openFixture()
+  for (const hook of ['onStart', 'onEnd']) {
+    const processor = Object.assign(new SimpleSpanProcessor(exporter), { [hook]: broken })
+    const tracerProvider = new BasicTracerProvider({ spanProcessors: [processor] })
+    const options = { tracing: tracing({ tracerProvider }) }
+    await using producer = new Producer({ nsqd: fixture.broker, ...options })
+    await producer.publish('orders', 'x')
+    await using consumer = fixture.consumer(options)
+    let headers: unknown
+    consumer.run((message) => (headers = message.headers))
+    await until('it is finished', () => consumer.stats.messagesFinished === 1)
+    assert.deepEqual(headers, { kept: 'yes' })
+  }
+})

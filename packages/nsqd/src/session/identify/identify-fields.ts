@@ -27,6 +27,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['extend_support', () => true],
   ['requeue_flags', () => true],
   ['dead_letters', () => true],
+  ['limits', () => true],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

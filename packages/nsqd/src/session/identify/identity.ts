@@ -126,8 +126,18 @@ export function negotiate(
     ...responseOf(identity, upgrades, options),
     ...(fields.boolean('requeue_flags') ? { requeue_flags: true } : {}),
     ...(fields.boolean('dead_letters') ? { dead_letters: true } : {}),
+    ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
   }
   return { identity, response, upgrades }
+}
+
+/** What a client cannot learn otherwise: a longer REQ delay is shortened silently, and a larger publish ends the connection. */
+function limitsOf(options: NsqdOptions): object {
+  return {
+    max_req_timeout: Math.floor(options.maxReqTimeoutMs),
+    max_msg_size: options.maxMsgSize,
+    max_body_size: options.maxBodySize,
+  }
 }
 
 /** Keys in NSQ's order. `extend_support` comes from Youzan's fork, and is sent only to clients that requested it. */
