@@ -127,7 +127,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   simulated(
     'finishes a rejected message instead of dead-lettering it',
     'consumer/message',
-    'this.source.deadLetter(this, this.deadLetterReason)',
+    'this.source.deadLetter(this, reason)',
     'this.source.finish(this, this.buffer, this.start + ID_AT)',
   ),
   simulated(

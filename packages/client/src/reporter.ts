@@ -54,6 +54,14 @@ export class Reporter<Events extends Record<keyof Events, unknown[]>> {
     this.printFirst(event, text)
   }
 
+  /** For something that may be harmless, and is therefore no `error` event. The same text is reported only once. */
+  warnOnce(text: string): void {
+    if (this.#printed.has(text)) return
+    this.logger.warn(text)
+    if (this.logger === silentLogger) this.#printOnce(text, text, undefined)
+    this.#printed.add(text)
+  }
+
   /** Like `warn`, for a failure that is already logged. Prints the stack trace of `cause` too. */
   printFirst(event: string, text: string, cause?: Error): void {
     if (this.logger !== silentLogger) return

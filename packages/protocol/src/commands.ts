@@ -100,12 +100,15 @@ export const UNCOUNTED = 'uncounted'
 export const REQ_ERROR_PREFIX = 'error='
 /** The longest such text, before it is encoded. */
 const MAX_REQ_ERROR_BYTES = 1_024
+/** Begins the parameter before that one, which has the error's stack trace in the same encoding. */
+export const REQ_STACK_PREFIX = 'stack='
+export const MAX_REQ_STACK_BYTES = 4_096
 const ELLIPSIS = '…'
 
-/** Shortens text to {@link MAX_REQ_ERROR_BYTES}, between two characters. */
-export function truncateReqError(text: string): string {
-  if (Buffer.byteLength(text) <= MAX_REQ_ERROR_BYTES) return text
-  const kept = Buffer.allocUnsafe(MAX_REQ_ERROR_BYTES - Buffer.byteLength(ELLIPSIS))
+/** Shortens text to `maxBytes`, between two characters. */
+export function truncateReqError(text: string, maxBytes = MAX_REQ_ERROR_BYTES): string {
+  if (Buffer.byteLength(text) <= maxBytes) return text
+  const kept = Buffer.allocUnsafe(maxBytes - Buffer.byteLength(ELLIPSIS))
   return kept.toString('utf8', 0, kept.write(text)) + ELLIPSIS
 }
 
@@ -115,11 +118,12 @@ export function encodeFin(id: string): Buffer {
 }
 
 /**
- * REQ id delay(ms) [uncounted] [unread | default | dead] [error=text] LF
+ * REQ id delay(ms) [uncounted] [unread | default | dead] [[stack=text] error=text] LF
  *
  * @param counts whether this delivery is one of the message's attempts. NSQ's nsqd always counts it.
  * @param flag only for an nsqd that granted `requeue_flags` in IDENTIFY; `dead` needs `dead_letters`.
  * @param error only for an nsqd that granted `dead_letters`. Long text is truncated.
+ * @param stack sent only with an `error`.
  */
 export function encodeReq(
   id: string,
@@ -127,10 +131,15 @@ export function encodeReq(
   counts = true,
   flag?: 'unread' | 'default' | 'dead',
   error = '',
+  stack = '',
 ): Buffer {
   let command = counts ? `REQ ${id} ${delayMs}` : `REQ ${id} ${delayMs} ${UNCOUNTED}`
   if (flag !== undefined) command += ` ${flag}`
   if (error === '') return line(command)
+  if (stack !== '') {
+    const kept = Buffer.from(truncateReqError(stack, MAX_REQ_STACK_BYTES))
+    command += ` ${REQ_STACK_PREFIX}${kept.toString('base64url')}`
+  }
   const encoded = Buffer.from(truncateReqError(error)).toString('base64url')
   return line(`${command} ${REQ_ERROR_PREFIX}${encoded}`)
 }

@@ -76,7 +76,7 @@ export class Retries<C extends RetryingChannel> {
     const { maxAttempts } = settings
     const isRejected = report?.isRejected === true
     if (isRejected || (counts && maxAttempts > 0 && attempts >= maxAttempts)) {
-      this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report?.error)
+      this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report)
       return
     }
     if (!counts) this.#window.uncount(sequence)
@@ -149,7 +149,7 @@ export class Retries<C extends RetryingChannel> {
     sequence: number,
     why: Failure,
     consumer: Subscriber | undefined,
-    error?: string,
+    report?: ReportedFailure,
   ): void {
     if (this.#channel.isEphemeral || this.#host.log.isEphemeral) {
       this.#channel.settler.settleDead(sequence, false)
@@ -157,7 +157,7 @@ export class Retries<C extends RetryingChannel> {
     }
     const parts = { window: this.#window, clock: this.#clock, alarms: this.#alarms }
     this.#dead ??= new DeadLetters(this.#channel, this.#host, parts)
-    this.#dead.add(sequence, why, consumer, error)
+    this.#dead.add(sequence, why, consumer, report)
     this.#window.setState(sequence, DEAD_LETTERING)
   }
 

@@ -8,7 +8,7 @@ import type { Clock } from '../clock.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
 import type { Subscriber } from '../subscriber.ts'
-import { ErrorTexts } from './error-texts.ts'
+import { type ErrorText, ErrorTexts } from './error-texts.ts'
 import { encodeDeadLetter } from './format.ts'
 import type { Settler } from '../channel/settler.ts'
 
@@ -104,9 +104,9 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   }
 
   /** Adds a message, whose state must be `DEAD_LETTERING`. @param consumer the subscriber of its last delivery. */
-  add(sequence: number, why: Failure, consumer: Subscriber | undefined, error?: string): void {
+  add(sequence: number, why: Failure, consumer: Subscriber | undefined, report?: ErrorText): void {
     if (this.count === 0) this.#consumers.clear()
-    this.#errors.set(sequence, error)
+    this.#errors.set(sequence, report)
     if (consumer?.name !== undefined && !this.#consumers.has(consumer.id)) {
       this.#consumers.set(consumer.id, consumer.name)
     }
@@ -163,7 +163,8 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
         atMs: waiting.at(2),
         why: FAILURES[waiting.at(1)]!,
         by: this.#consumers.get(waiting.at(3)),
-        error: this.#errors.get(sequence),
+        error: this.#errors.get(sequence)?.error,
+        stack: this.#errors.get(sequence)?.stack,
       })
       const number = topic.endSequence
       topic.intake.publishDeadLetter(letter)

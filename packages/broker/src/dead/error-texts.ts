@@ -2,18 +2,23 @@
 const MAX_BYTES = 32 * 1024 * 1024
 const ENTRY_BYTES = 64
 
+export interface ErrorText {
+  readonly error: string | undefined
+  readonly stack?: string
+}
+
 /** What consumers said about the messages whose dead letters are not stored yet. Texts beyond the limit are omitted. */
 export class ErrorTexts {
-  readonly #texts = new Map<number, string>()
+  readonly #texts = new Map<number, ErrorText>()
   #bytes = 0
 
-  get(sequence: number): string | undefined {
+  get(sequence: number): ErrorText | undefined {
     return this.#texts.get(sequence)
   }
 
-  set(sequence: number, text: string | undefined): void {
+  set(sequence: number, text: ErrorText | undefined): void {
     this.delete(sequence)
-    if (text === undefined || this.#bytes + bytesOf(text) > MAX_BYTES) return
+    if (text?.error === undefined || this.#bytes + bytesOf(text) > MAX_BYTES) return
     this.#texts.set(sequence, text)
     this.#bytes += bytesOf(text)
   }
@@ -31,6 +36,6 @@ export class ErrorTexts {
   }
 }
 
-function bytesOf(text: string): number {
-  return ENTRY_BYTES + 2 * text.length
+function bytesOf({ error = '', stack = '' }: ErrorText): number {
+  return ENTRY_BYTES + 2 * (error.length + stack.length)
 }

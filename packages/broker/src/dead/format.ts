@@ -55,6 +55,7 @@ export interface FailureDetails {
   readonly by: string | undefined
   /** What that consumer said about the failure. */
   readonly error?: string | undefined
+  readonly stack?: string | undefined
 }
 
 /** The prefix of the headers that only dead letters have. */
@@ -65,7 +66,7 @@ export function encodeDeadLetter(
   frames: Buffer,
   start: number,
   hasHeaders: boolean,
-  { from, epoch, attempts, atMs, why, by, error }: FailureDetails,
+  { from, epoch, attempts, atMs, why, by, error, stack }: FailureDetails,
 ): Buffer {
   const body = start + MESSAGE_BODY_OFFSET
   const id = frames.toString('latin1', body - MESSAGE_ID_BYTES, body)
@@ -77,6 +78,7 @@ export function encodeDeadLetter(
     [`${DEAD_HEADER_PREFIX}why`]: why,
     ...(by === undefined ? {} : { [`${DEAD_HEADER_PREFIX}by`]: by }),
     ...(error === undefined ? {} : { [`${DEAD_HEADER_PREFIX}error`]: error }),
+    ...(stack === undefined ? {} : { [`${DEAD_HEADER_PREFIX}stack`]: stack }),
   })
 }
 

@@ -99,6 +99,8 @@ export const consumerOptions = {
   autoTouch: flag({ default: false }),
   /** Send the error of a failed handler to nsqd, which stores it if the message becomes a dead letter. */
   sendHandlerErrors: flag({ default: true }),
+  /** Also send the stack trace of that error, or of an error that is passed to `deadLetter()`. */
+  sendStacks: flag({ default: false }),
   /** Creates an OpenTelemetry span for every handler call. Implies `headers`. */
   tracing: tracingOption,
   /** How long close() waits for running handlers and messages in flight. */

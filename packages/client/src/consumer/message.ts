@@ -9,8 +9,8 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
-import { asError } from '../errors.ts'
 import type { MessageHeaders } from '../producer/publish-options.ts'
+import { describeFailure } from './failure-text.ts'
 import { MessageSignal, type WatchedSource } from './handling/message-signal.ts'
 
 const ATTEMPTS_AT = 8
@@ -24,14 +24,8 @@ export interface MessageSource extends WatchedSource {
   readonly hasHeaders: boolean
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
   finish(message: Message, buffer: Buffer, idStart: number): void
-  requeue(
-    message: Message,
-    delayMs: number,
-    counts: boolean,
-    backoff: boolean,
-    error?: string,
-  ): void
-  deadLetter(message: Message, reason: string): void
+  requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean, error?: Error): void
+  deadLetter(message: Message, reason: unknown): void
   returnUnread(message: Message): void
   touch(buffer: Buffer, idStart: number): void
   drop(message: Message): void
@@ -89,7 +83,7 @@ export class Message<Data = unknown> {
   declare isUnparsable?: true
   /** @internal */
   declare watcher?: MessageSignal
-  declare private handlerErrorText?: string
+  declare private handlerError?: Error
   private readonly source: MessageSource
   private readonly buffer: Buffer
   private readonly start: number
@@ -240,8 +234,9 @@ export class Message<Data = unknown> {
   /**
    * Puts the message back on its channel: REQ.
    *
-   * @param delayMs wait before it is delivered again, clamped by nsqd to its `--max-req-timeout`; without it, or with
-   *   less than 0, the default delay (see the consumer's `requeueDelayMs`). NaN gets the default too, and is reported as an `error`.
+   * @param delayMs wait before it is delivered again; without it, or with less than 0, the default delay (see the
+   *   consumer's `requeueDelayMs`). NaN gets the default too, and nsqd shortens a delay to its `--max-req-timeout`. Both
+   *   are reported as an `error`.
    *
    * Source: NSQ TCP protocol V2, REQ.
    */
@@ -252,7 +247,7 @@ export class Message<Data = unknown> {
     const given: unknown = delayMs
     const numericMs = Number(given)
     this.state = 'settled'
-    this.source.requeue(this, numericMs, counts, backoff, this.handlerErrorText)
+    this.source.requeue(this, numericMs, counts, backoff, this.handlerError)
   }
 
   /**
@@ -263,9 +258,9 @@ export class Message<Data = unknown> {
    */
   deadLetter(reason: unknown = ''): void {
     if (this.hasResponded) return
-    this.deadLetterReason = describe(reason)
+    this.deadLetterReason = describeFailure(reason)
     this.state = 'settled'
-    this.source.deadLetter(this, this.deadLetterReason)
+    this.source.deadLetter(this, reason)
   }
 
   /**
@@ -282,7 +277,7 @@ export class Message<Data = unknown> {
       this.finish()
     } else {
       // Through the public method, which a program may have wrapped.
-      this.handlerErrorText = describe(error)
+      this.handlerError = error
       this.requeue()
     }
   }
@@ -360,21 +355,5 @@ export class Message<Data = unknown> {
   /** Whether its connection is closed. */
   get isStale(): boolean {
     return this.source.isClosed
-  }
-}
-
-const MAX_CAUSES = 3
-
-/** A reason as text: an error's name and message, then those of the causes that it does not quote. Never throws. */
-function describe(reason: unknown, causes = 0): string {
-  try {
-    if (typeof reason === 'string') return reason
-    if (!(reason instanceof Error)) return JSON.stringify(reason) ?? asError(reason).message
-    const { cause, message } = reason
-    const hasCause =
-      cause instanceof Error && causes < MAX_CAUSES && !message.includes(cause.message)
-    return `${String(reason)}${hasCause ? `\ncaused by ${describe(cause, causes + 1)}` : ''}`
-  } catch {
-    return 'a value that cannot be converted to text'
   }
 }

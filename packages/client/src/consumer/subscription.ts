@@ -21,6 +21,7 @@ import {
   type ServerError,
 } from '../errors.ts'
 import type { Clock } from './clock.ts'
+import { describeFailure, stackOf } from './failure-text.ts'
 import { Message, type MessageSource } from './message.ts'
 import type { Outcome, ReadyPeer } from './ready-control.ts'
 
@@ -34,6 +35,8 @@ const FLOOD_SLACK = 10_000
 const CLOSE_GRACE_MS = 10
 /** NSQ converts a delay to nanoseconds in 64 bits. */
 const MAX_DELAY_MS = 9e12
+/** The default of nsqd's --max-req-timeout. */
+const USUAL_MAX_DELAY_MS = 3_600_000
 /**
  * The fraction of --max-msg-timeout that a message may spend waiting for a handler. NSQ counts every return as an
  * attempt, so its messages are kept longer.
@@ -48,6 +51,7 @@ export interface SubscriptionEvents {
   /** Called afterwards, and for a message that is dropped. */
   onSettled(message: Message, from: Subscription): void
   onError(error: NsqError): void
+  onWarning(text: string): void
   /** nsqd has confirmed CLS. */
   onDrained(): void
   onClose(from: Subscription, error: NsqError | undefined): void
@@ -57,6 +61,7 @@ export interface SubscriptionEvents {
   readonly hasDefaultDelay: boolean
   /** Whether a failed handler's error is sent to nsqd. */
   readonly sendsErrors: boolean
+  readonly sendsStacks: boolean
 }
 
 export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer {
@@ -193,27 +198,44 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     delayMs: number,
     counts: boolean,
     backoff: boolean,
-    error?: string,
+    error?: Error,
   ): void {
     this.#events.onRespond(backoff ? 'failure' : 'continue')
     if (delayMs >= 0) {
       this.#sendReq(message, Math.min(delayMs, MAX_DELAY_MS), counts, undefined)
     } else {
       const flag = this.#events.hasDefaultDelay ? 'default' : undefined
-      const text = this.#events.sendsErrors ? error : undefined
-      this.#sendReq(message, this.#events.requeueDelayMs(message.attempts), counts, flag, text)
+      const reason = this.#events.sendsErrors ? error : undefined
+      this.#sendReq(message, this.#events.requeueDelayMs(message.attempts), counts, flag, reason)
     }
     this.#settle(message)
     if (Number.isNaN(delayMs)) {
       const text = `the requeue delay of message ${message.id} is not a number; the default was used`
       this.#events.onError(new ArgumentError('ERR_ARGUMENT', text))
+    } else if (delayMs > 0) {
+      this.#reportShortened(message, delayMs)
     }
   }
 
-  deadLetter(message: Message, reason: string): void {
+  /** nsqd shortens a delay to its limit, and does not respond to REQ. */
+  #reportShortened(message: Message, delayMs: number): void {
+    const limitMs = this.#connection.server?.limits?.maxReqTimeoutMs
+    if (this.isClosed || Math.round(delayMs) <= (limitMs ?? USUAL_MAX_DELAY_MS)) return
+    const { address } = this
+    if (limitMs === undefined) {
+      this.#events.onWarning(
+        `a message was requeued for more than an hour; ${address} delivers it earlier unless its --max-req-timeout is large enough`,
+      )
+      return
+    }
+    const text = `message ${message.id} was requeued for ${delayMs} ms, but is due in ${limitMs} ms; raise --max-req-timeout of ${address}`
+    this.#events.onError(new ArgumentError('ERR_DELAY', text))
+  }
+
+  deadLetter(message: Message, reason: unknown): void {
     if (!this.#hasDeadLetters) {
       this.requeue(message, -1, true, false)
-      const lack = `cannot dead-letter on request, so message ${message.id} was requeued (${reason})`
+      const lack = `cannot dead-letter on request, so message ${message.id} was requeued (${message.deadLetterReason})`
       this.#events.onError(new NotSupportedError(this.address, lack))
       return
     }
@@ -241,12 +263,14 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     delayMs: number,
     counts: boolean,
     flag: 'unread' | 'default' | 'dead' | undefined,
-    error?: string,
+    reason?: unknown,
   ): void {
     if (this.isClosed) return
     const granted = this.#hasRequeueFlags || flag === 'dead' ? flag : undefined
-    const text = this.#hasDeadLetters ? error : undefined
-    this.#connection.outbox.bytes(encodeReq(id, Math.round(delayMs), counts, granted, text))
+    const hasText = this.#hasDeadLetters && reason !== undefined
+    const text = hasText ? describeFailure(reason) : ''
+    const stack = hasText && this.#events.sendsStacks ? stackOf(reason) : ''
+    this.#connection.outbox.bytes(encodeReq(id, Math.round(delayMs), counts, granted, text, stack))
   }
 
   #settle(message: Message): void {

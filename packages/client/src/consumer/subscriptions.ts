@@ -173,11 +173,13 @@ export class Subscriptions {
         settings.onSettled(message)
       },
       onError: (error) => this.#reporter.error(error),
+      onWarning: (text) => this.#reporter.warnOnce(text),
       onDrained: () => settings.onDrained(),
       onClose: (from, error) => this.#onDisconnect(from, error),
       requeueDelayMs: (attempts) => Math.min(requeueDelayMs * attempts, maxRequeueDelayMs),
       hasDefaultDelay: settings.hasDefaultDelay,
       sendsErrors: settings.options.sendHandlerErrors,
+      sendsStacks: settings.options.sendStacks,
     }
   }
 
@@ -187,7 +189,7 @@ export class Subscriptions {
     // A reconnect recreates an ephemeral channel, which would replay the same history.
     const from = this.#positioned.has(address.key) ? undefined : options.from
     const headers = options.headers || from !== undefined || options.tracing !== undefined
-    const requested = { ...options, logger, headers, requeueFlags: true }
+    const requested = { ...options, logger, headers, requeueFlags: true, limits: true }
     const connection = await Connection.open(address, requested, signal)
     const subscription = new Subscription(connection, this.#events)
     await subscription.subscribe(topic, channel, from, signal)

@@ -147,6 +147,15 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     return this.#json.publish(topic, value, options)
   }
 
+  /** As {@link Producer.publishJsonForId}, with the pool's failover. */
+  publishJsonForId<Input = unknown>(
+    topic: string | TypedTopic<Input, unknown>,
+    value: NoInfer<Input>,
+    options?: PublishOptions,
+  ): Promise<string | undefined> {
+    return this.#json.publishForId(topic, value, options)
+  }
+
   /** As {@link Producer.publishManyJson}, with the pool's failover. */
   publishManyJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,

@@ -153,6 +153,15 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#json.publish(topic, value, options)
   }
 
+  /** As {@link publishJson}, and resolves with the id, as {@link publishForId} does. */
+  publishJsonForId<Input = unknown>(
+    topic: string | TypedTopic<Input, unknown>,
+    value: NoInfer<Input>,
+    options?: PublishOptions,
+  ): Promise<string | undefined> {
+    return this.#json.publishForId(topic, value, options)
+  }
+
   /** As {@link publishJson}, in one MPUB. If one value is invalid, none is sent. */
   publishManyJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,

@@ -10,6 +10,7 @@ export interface ReportedFailure {
   readonly isRejected: boolean
   /** The consumer's description. It is kept only if this failure makes a dead letter. */
   readonly error: string | undefined
+  readonly stack?: string
 }
 
 /** The channel has as many consumers as `--max-channel-consumers` allows. */

@@ -16,7 +16,7 @@ import type { SendQueue } from '../send-queue.ts'
 import type { PublishCalls } from './traced-calls.ts'
 
 type Target = string | TypedTopic
-type Send = (topic: string, bodies: readonly string[]) => Promise<void>
+type Send<R> = (topic: string, bodies: readonly string[]) => Promise<R>
 
 export class JsonCalls {
   readonly #queue: SendQueue
@@ -35,6 +35,16 @@ export class JsonCalls {
   publish(target: Target, value: unknown, options: PublishOptions | undefined): Promise<void> {
     return this.#publish(target, [value], (topic, [body]) =>
       this.#calls.publish(topic, body!, options),
+    )
+  }
+
+  publishForId(
+    target: Target,
+    value: unknown,
+    options: PublishOptions | undefined,
+  ): Promise<string | undefined> {
+    return this.#publish(target, [value], (topic, [body]) =>
+      this.#calls.publishForId(topic, body!, options),
     )
   }
 
@@ -68,7 +78,7 @@ export class JsonCalls {
     await this.#queue.close()
   }
 
-  #publish(target: Target, values: readonly unknown[], send: Send): Promise<void> {
+  #publish<R>(target: Target, values: readonly unknown[], send: Send<R>): Promise<R> {
     try {
       if (this.#closing !== undefined) throw this.#queue.closedError()
       const { maxPendingMessages } = this.#queue.options
@@ -86,7 +96,7 @@ export class JsonCalls {
     }
   }
 
-  #sendInTurn(validating: Promise<void> | undefined, send: () => Promise<void>): Promise<void> {
+  #sendInTurn<R>(validating: Promise<void> | undefined, send: () => Promise<R>): Promise<R> {
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject)
       this.#last = Promise.allSettled([validating, this.#last]).then(([validated]) => {

@@ -1,7 +1,9 @@
 import type { RequeueKind } from '@tsq/broker'
 import {
+  MAX_REQ_STACK_BYTES,
   ProtocolError,
   REQ_ERROR_PREFIX,
+  REQ_STACK_PREFIX,
   type RequeueFlag,
   truncateReqError,
   UNCOUNTED,
@@ -15,7 +17,7 @@ import { checkMessageCommand, reportOutcome } from './message-command.ts'
 /** The last parameter that can be a flag or the error. */
 const LAST_PARAM = 7
 
-/** REQ id delay(ms) [flag]... [error=text] LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit. */
+/** REQ id delay(ms) [flag]... [[stack=text] error=text] LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit. */
 export function req(session: CommandContext, input: Input): number {
   checkMessageCommand(session, input, 'REQ', 2)
   const delayMs = input.number(2)
@@ -33,19 +35,24 @@ function kindOf(input: Input): RequeueKind {
   if (hasFlag(input, 'unread')) return 'unread'
   const isRejected = hasFlag(input, 'dead')
   if (!isRejected && hasFlag(input, UNCOUNTED)) return 'postponed'
-  const error = errorOf(input)
-  return isRejected || error !== undefined ? { isRejected, error } : 'failed'
+  const last = Math.min(input.params, LAST_PARAM)
+  const error = truncateReqError(textOf(input, last, REQ_ERROR_PREFIX))
+  if (error === '') return isRejected ? { isRejected, error: undefined } : 'failed'
+  // In JSON a control character takes six bytes, and the headers of a dead letter are limited to 64 KiB.
+  const stack = textOf(input, last - 1, REQ_STACK_PREFIX).replaceAll(/[^\P{Cc}\n\t]/gu, '')
+  if (stack === '') return { isRejected, error }
+  return { isRejected, error, stack: truncateReqError(stack, MAX_REQ_STACK_BYTES) }
 }
 
-function errorOf(input: Input): string | undefined {
-  if (input.params < 3) return undefined
-  const last = input.text(Math.min(input.params, LAST_PARAM))
-  if (!last.startsWith(REQ_ERROR_PREFIX)) return undefined
-  const encoded = last.slice(REQ_ERROR_PREFIX.length)
+/** The decoded text of a parameter. Empty if it does not begin with `prefix`. */
+function textOf(input: Input, param: number, prefix: string): string {
+  const text = param < 3 ? '' : input.text(param)
+  if (!text.startsWith(prefix)) return ''
+  const encoded = text.slice(prefix.length)
   if (!/^[\w-]*={0,2}$/.test(encoded)) {
     throw new ProtocolError('E_INVALID', 'REQ error text is not base64url')
   }
-  return truncateReqError(Buffer.from(encoded, 'base64url').toString()) || undefined
+  return Buffer.from(encoded, 'base64url').toString()
 }
 
 function hasFlag(input: Input, flag: RequeueFlag): boolean {
