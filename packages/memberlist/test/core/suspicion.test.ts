@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { Timeline } from '@tsq/testing/simulation'
+
 import { Suspicion, suspicionTimes, timeoutMs } from '../../src/core/members/suspicion.ts'
 import { retransmitLimit } from '../../src/core/spreading/broadcast-queue.ts'
 import { lan, local, wan } from '../../src/presets.ts'
-import { VirtualTime } from '../simulation/virtual-time.ts'
 
 function times(expectedConfirmations: number): number[] {
   return Array.from({ length: expectedConfirmations + 1 }, (_, confirmations) =>
@@ -56,16 +57,19 @@ void test('a cluster too small for confirmations uses the minimum timeout', () =
   assert.equal(suspicionTimes(local(), 3).expectedConfirmations, 1)
 })
 
-function suspect(time: VirtualTime, onTimeout: () => void): Suspicion {
-  const clock = { now: () => time.nowMs, after: time.after.bind(time) }
+function suspect(time: Timeline, onTimeout: () => void): Suspicion {
+  const clock = {
+    now: () => time.now,
+    after: (ms: number, run: () => void) => ({ cancel: time.after(ms, run) }),
+  }
   const allowed = { minMs: 4_000, maxMs: 24_000, expectedConfirmations: 2 }
   return new Suspicion(clock, allowed, 'first', 1_000, onTimeout)
 }
 
 void test('confirmations exclude the first accuser and duplicates, and stop at the expected number', () => {
-  const time = new VirtualTime()
+  const time = new Timeline(0)
   let endedAtMs = 0
-  const suspicion = suspect(time, () => (endedAtMs = time.nowMs))
+  const suspicion = suspect(time, () => (endedAtMs = time.now))
   const isNew = ['first', 'a', 'a', 'b', 'c'].map((accuser) => suspicion.confirm(accuser))
   assert.deepEqual(isNew, [false, true, false, true, false])
   time.advance(24_000)

@@ -83,7 +83,7 @@ export class Cluster {
   /** Waits until every running member sees exactly the running members. */
   waitForAll(withinMs: number): void {
     const stepMs = Math.max(10, this.members.length)
-    if (this.time.advanceUntil(withinMs, () => this.isConverged(), stepMs)) return
+    if (this.time.advanceUntil(() => this.isConverged(), withinMs, stepMs)) return
     const seen = this.running.map((member) => `${member.name}: ${member.sees().join(' ')}`)
     throw new Error(`not converged after ${withinMs} ms:\n${seen.join('\n')}`)
   }

@@ -17,7 +17,7 @@ void test('every member detects a failure once, within seconds', () => {
   cluster.joinAll()
   const [victim] = cluster.members.slice(4)
   victim!.kill()
-  const killedAtMs = cluster.time.nowMs
+  const killedAtMs = cluster.time.now
   cluster.waitForAll(8_000)
   for (const member of cluster.running) {
     const leaves = member.events.filter(({ what }) => what === 'leave')

@@ -31,8 +31,8 @@ export function countFalsePositives(options: SlownessOptions): FalsePositives {
   cluster.joinAll(120_000)
   const slowOnes = cluster.members.slice(0, slow)
   const slowNames = new Set(slowOnes.map(({ name }) => name))
-  const endMs = cluster.time.nowMs + durationMs
-  while (cluster.time.nowMs < endMs) {
+  const endMs = cluster.time.now + durationMs
+  while (cluster.time.now < endMs) {
     for (const member of slowOnes) member.holdTraffic(stuckMs)
     cluster.time.advance(stuckMs + freeMs)
   }

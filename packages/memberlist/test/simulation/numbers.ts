@@ -20,17 +20,17 @@ function growAndShrink(size: number): void {
   // The seed accepts only a few hundred connections at a time. The other members retry, as in production.
   const cluster = new Cluster({ seed, size, settings: { rejoinIntervalMs: 30 * SECOND } })
   cluster.joinAll(600 * SECOND)
-  const joinedMs = cluster.time.nowMs
+  const joinedMs = cluster.time.now
   cluster.time.advance(60 * SECOND)
   const before = cluster.network.packets
   cluster.time.advance(60 * SECOND)
   const rate = (cluster.network.packets - before) / size / 60
   const found: number[] = []
   for (let i = 0; i < 5; i++) {
-    const killedAtMs = cluster.time.nowMs
+    const killedAtMs = cluster.time.now
     cluster.running.at(-1)!.kill()
     cluster.waitForAll(600 * SECOND)
-    found.push(cluster.time.nowMs - killedAtMs)
+    found.push(cluster.time.now - killedAtMs)
   }
   const deaths = found.toSorted((a, b) => a - b).map(seconds)
   print(

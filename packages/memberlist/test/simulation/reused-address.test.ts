@@ -99,7 +99,7 @@ void test('another cluster stays apart if it takes the address between the two c
   }
   const bytesBefore = member.core.counters.streamBytesIn
   const hasRead = (): boolean => member.core.counters.streamBytesIn > bytesBefore
-  assert.ok(cluster.time.advanceUntil(MINUTE, () => staging !== undefined, 10))
+  assert.ok(cluster.time.advanceUntil(() => staging !== undefined, MINUTE, 10))
   cluster.time.advance(SECOND)
   assert.ok(staging!.core.counters.streamBytesIn > 0)
   assert.deepEqual([clustersSeenBy(member), clustersSeenBy(staging!)], [['node'], ['staging']])
@@ -138,7 +138,7 @@ function clusterWithStranger(state: 'left' | 'dead'): {
   const isKnown = ({ core }: SimulatedMember): boolean =>
     core.members.get(gone.name)?.state === state
   assert.ok(
-    cluster.time.advanceUntil(MINUTE, () => gone.isDead && [member, other].every(isKnown), 10),
+    cluster.time.advanceUntil(() => gone.isDead && [member, other].every(isKnown), MINUTE, 10),
   )
   const staging = cluster.start({ name: 'staging-1', addr: gone.core.self.addr })
   return { cluster, member, other, gone, staging }

@@ -145,7 +145,7 @@ void test('a graceful leave is distinguished from a failure', () => {
   const [leaver] = cluster.members
   let isAnnounced = false
   leaver!.core.leave(() => (isAnnounced = true))
-  assert.ok(cluster.time.advanceUntil(2 * SECOND, () => isAnnounced))
+  assert.ok(cluster.time.advanceUntil(() => isAnnounced, 2 * SECOND))
   leaver!.kill()
   cluster.waitForAll(100)
   for (const { events } of cluster.running) {
@@ -163,7 +163,7 @@ void test('a full queue does not keep a member from leaving', () => {
   for (let i = 0; i < 5_000; i++) leaver!.core.broadcast(Buffer.alloc(1_000, i), '')
   let isAnnounced = false
   leaver!.core.leave(() => (isAnnounced = true))
-  assert.ok(cluster.time.advanceUntil(5 * SECOND, () => isAnnounced))
+  assert.ok(cluster.time.advanceUntil(() => isAnnounced, 5 * SECOND))
   leaver!.kill()
   cluster.waitForAll(100)
 })

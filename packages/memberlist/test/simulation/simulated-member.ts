@@ -46,7 +46,7 @@ export class SimulatedMember {
     this.core = new Core({
       settings,
       clock: {
-        now: () => network.time.nowMs,
+        now: () => network.time.now,
         after: (delayMs, run) => this.#after(delayMs, run),
       },
       random: () => network.random.next(),
@@ -68,7 +68,7 @@ export class SimulatedMember {
 
   #application(): Application {
     const see = (what: SeenEvent['what'], { name }: Member, reason?: LeaveReason): void => {
-      const event = { atMs: this.#network.time.nowMs, what, name }
+      const event = { atMs: this.#network.time.now, what, name }
       this.events.push(reason === undefined ? event : { ...event, reason })
     }
     return {
@@ -95,11 +95,11 @@ export class SimulatedMember {
       if (this.#held === undefined) run()
       else this.#held.timers.push(fire)
     }
-    const timer = this.#network.time.after(delayMs, fire)
+    const cancel = this.#network.time.after(delayMs, fire)
     return {
       cancel: () => {
         isCancelled = true
-        timer.cancel()
+        cancel()
       },
     }
   }

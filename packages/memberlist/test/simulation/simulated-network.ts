@@ -1,9 +1,9 @@
 import { Random } from '@tsq/testing'
+import { Network, type Pipe, Timeline } from '@tsq/testing/simulation'
 
 import type { Endpoint, Stream, StreamListener } from '../../src/core/environment.ts'
 import { formatEndpoint } from '../../src/core/address.ts'
 import type { SimulatedMember } from './simulated-member.ts'
-import { VirtualTime } from './virtual-time.ts'
 
 export interface NetworkConditions {
   readonly minDelayMs: number
@@ -18,7 +18,7 @@ export const HEALTHY: NetworkConditions = { minDelayMs: 0.1, maxDelayMs: 1, loss
 type Transport = 'packet' | 'stream'
 
 export class SimulatedNetwork {
-  readonly time = new VirtualTime()
+  readonly time = new Timeline(0)
   readonly random: Random
   readonly names = new Map<string, string[]>()
   conditions = HEALTHY
@@ -26,9 +26,15 @@ export class SimulatedNetwork {
   /** Whether traffic from one member reaches another. */
   isOpen: (from: SimulatedMember, to: SimulatedMember, transport: Transport) => boolean = () => true
   readonly #members = new Map<string, SimulatedMember>()
+  readonly #paths: Network
 
   constructor(seed: number) {
     this.random = new Random(seed)
+    this.#paths = new Network(this.random, {
+      loss: () => this.conditions.loss,
+      duplication: () => this.conditions.repeated,
+      delayMs: () => this.#delayMs(),
+    })
   }
 
   add(member: SimulatedMember): void {
@@ -50,15 +56,11 @@ export class SimulatedNetwork {
 
   send(from: SimulatedMember, packet: Buffer, to: Endpoint): void {
     this.packets++
-    if (this.random.chance(this.conditions.loss)) return
-    const copies = this.random.chance(this.conditions.repeated) ? 2 : 1
-    for (let i = 0; i < copies; i++) {
-      this.time.after(this.#delayMs(), () => {
-        const target = this.#at(to)
-        if (target === undefined || !this.isOpen(from, target, 'packet')) return
-        target.receive(Buffer.from(packet), from.endpoint)
-      })
-    }
+    this.#paths.send(this.time, () => {
+      const target = this.#at(to)
+      if (target === undefined || !this.isOpen(from, target, 'packet')) return
+      target.receive(Buffer.from(packet), from.endpoint)
+    })
   }
 
   /** Connects after a round trip. An unused address refuses the connection, and across a partition it hangs. */
@@ -78,6 +80,10 @@ export class SimulatedNetwork {
     return dialer
   }
 
+  pipe(): Pipe {
+    return this.#paths.pipe(this.time)
+  }
+
   later(run: () => void): void {
     this.time.after(this.#delayMs(), run)
   }
@@ -88,6 +94,7 @@ class StreamEnd implements Stream {
   listener: StreamListener | undefined
   readonly #network: SimulatedNetwork
   readonly #owner: SimulatedMember
+  readonly #outgoing: Pipe
   #peer: StreamEnd | undefined
   #written: Buffer[] = []
   #hasEnded = false
@@ -97,6 +104,7 @@ class StreamEnd implements Stream {
   constructor(network: SimulatedNetwork, owner: SimulatedMember, listener?: StreamListener) {
     this.#network = network
     this.#owner = owner
+    this.#outgoing = network.pipe()
     this.listener = listener
   }
 
@@ -127,8 +135,7 @@ class StreamEnd implements Stream {
     const bytes = Buffer.concat(this.#written)
     const hasEnded = this.#hasEnded
     this.#written = []
-    // Each side writes everything in one turn, so random delays cannot reorder it.
-    this.#network.later(() => peer.#owner.arrive(() => peer.#receive(bytes, hasEnded)))
+    this.#outgoing.send(() => peer.#owner.arrive(() => peer.#receive(bytes, hasEnded)))
   }
 
   #receive(bytes: Buffer, isLast: boolean): void {

@@ -49,12 +49,12 @@ void test('the time to first detection does not grow with the cluster', () => {
     for (let i = 0; i < deaths; i++) {
       const victim = cluster.members[i % size]!
       cluster.network.isOpen = (from, to) => from !== victim && to !== victim
-      const partitionedAtMs = cluster.time.nowMs
+      const partitionedAtMs = cluster.time.now
       const isSuspected = (): boolean =>
         cluster.members.some(({ core }) => core.members.get(victim.name)!.state === 'suspect')
-      assert.ok(cluster.time.advanceUntil(60 * SECOND, isSuspected))
+      assert.ok(cluster.time.advanceUntil(isSuspected, 60 * SECOND))
       // A probe takes a whole interval to fail.
-      sumMs += cluster.time.nowMs - partitionedAtMs - SECOND
+      sumMs += cluster.time.now - partitionedAtMs - SECOND
       cluster.network.isOpen = () => true
       cluster.waitForAll(60 * SECOND)
       cluster.time.advance(cluster.network.random.below(10 * SECOND))
@@ -68,6 +68,9 @@ void test("an idle member's packet rate does not grow with the cluster", () => {
   for (const size of [5, 60]) {
     const timing = { pushPullIntervalMs: 0 }
     const cluster = new Cluster({ seed: size, size, timing })
+    // Without push/pull nothing repairs a missed rumour, so each member joins twice: the second time it gets the full list.
+    for (const member of cluster.members.slice(1)) cluster.join(member)
+    cluster.time.advance(10 * SECOND)
     cluster.joinAll(60 * SECOND)
     cluster.time.advance(60 * SECOND)
     const before = cluster.members.map(({ core }) => core.counters.packetsOut)

@@ -1,8 +1,8 @@
-import { ManualClock, MemoryFiles } from '@tsq/broker'
+import { type Clock, ManualClock, MemoryFiles } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
 
 /** A disk in memory with an empty data path. */
-export function emptyDisk(clock = new ManualClock()): MemoryFiles {
+export function emptyDisk(clock: Pick<Clock, 'soon'> = new ManualClock()): MemoryFiles {
   const files = new MemoryFiles(clock)
   files.makeFolder('/data')
   files.syncFolder('/')

@@ -2,14 +2,10 @@
 
 import { setImmediate as drainMicrotasks } from 'node:timers/promises'
 
+import { Timeline } from '@tsq/testing/simulation'
+
 /** A paused process runs its overdue timers before it reads its sockets, as Node does. */
 type Kind = 'server' | 'timer' | 'input'
-
-interface Event {
-  atMs: number
-  readonly kind: Kind
-  run: (() => void) | undefined
-}
 
 const START_WALL_MS = 1_800_000_000_000
 
@@ -25,37 +21,46 @@ export function replace(
   cleanup.push(() => Reflect.set(target, key, original))
 }
 
+/** Node's event loop on a timeline, in a process that can be paused. */
 export class EventLoop {
   /** The timers that the client has set and not cleared. */
   readonly timers = new Set<object>()
   /** The total length of all pauses so far. */
   pausedMs = 0
-  #nowMs = 1_000
+  readonly #timeline = new Timeline(1_000)
   #pausedUntilMs = 0
-  /** Sorted, with the next event last. */
-  readonly #events: Event[] = []
+  /** Whether the last event ran code of the client, which may have left promises. */
+  #hasClientRun = false
 
   now(): number {
-    return this.#nowMs
+    return this.#timeline.now
   }
 
   wallMs(): number {
-    return START_WALL_MS + Math.floor(this.#nowMs)
+    return START_WALL_MS + Math.floor(this.now())
   }
 
   /** The time for which the client's process has run. */
   get runningMs(): number {
-    return Math.max(this.#nowMs, this.#pausedUntilMs) - this.pausedMs
+    return Math.max(this.now(), this.#pausedUntilMs) - this.pausedMs
   }
 
   get isPaused(): boolean {
-    return this.#nowMs <= this.#pausedUntilMs
+    return this.now() <= this.#pausedUntilMs
   }
 
   after(ms: number, run: () => void, kind: Kind = 'server'): () => void {
-    const event: Event = { atMs: this.#nowMs + Math.max(0, Math.ceil(ms)), kind, run }
-    this.#insert(event)
-    return () => (event.run = undefined)
+    const fire = (): void => {
+      const resumeMs = this.#pausedUntilMs + (kind === 'input' ? 1 : 0)
+      if (kind !== 'server' && this.now() < resumeMs) {
+        cancel = this.#timeline.after(resumeMs - this.now(), fire)
+        return
+      }
+      this.#hasClientRun = kind !== 'server'
+      run()
+    }
+    let cancel = this.#timeline.after(Math.ceil(ms), fire)
+    return () => cancel()
   }
 
   /** Waits in the client's process. */
@@ -64,7 +69,7 @@ export class EventLoop {
   }
 
   pause(ms: number): void {
-    this.#pausedUntilMs = this.#nowMs + ms
+    this.#pausedUntilMs = this.now() + ms
     this.pausedMs += ms
   }
 
@@ -80,22 +85,12 @@ export class EventLoop {
 
   /** Returns false if `isDone` is still false after `limitMs`. */
   async runUntil(isDone: () => boolean, limitMs: number): Promise<boolean> {
-    const endMs = this.#nowMs + limitMs
+    const endMs = this.now() + limitMs
     await drainMicrotasks()
     while (!isDone()) {
-      const event = this.#events.at(-1)
-      if (event === undefined || event.atMs > endMs) return false
-      this.#events.pop()
-      if (event.run === undefined) continue
-      const resumeMs = this.#pausedUntilMs + (event.kind === 'input' ? 1 : 0)
-      if (event.kind !== 'server' && event.atMs < resumeMs) {
-        event.atMs = resumeMs
-        this.#insert(event)
-        continue
-      }
-      this.#nowMs = event.atMs
-      event.run()
-      if (event.kind !== 'server') await drainMicrotasks()
+      this.#hasClientRun = false
+      if (!this.#timeline.step(endMs)) return false
+      if (this.#hasClientRun) await drainMicrotasks()
     }
     return true
   }
@@ -125,10 +120,5 @@ export class EventLoop {
     }
     replace(cleanup, performance, 'now', () => this.now())
     replace(cleanup, Date, 'now', () => this.wallMs())
-  }
-
-  #insert(event: Event): void {
-    const index = this.#events.findLastIndex(({ atMs }) => atMs > event.atMs)
-    this.#events.splice(index + 1, 0, event)
   }
 }

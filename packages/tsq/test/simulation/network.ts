@@ -4,6 +4,7 @@ import dns from 'node:dns'
 import { Socket } from 'node:net'
 
 import type { Transport, TransportEvents } from '@tsq/nsqd/testing'
+import { Pipe, PlainTransport } from '@tsq/testing/simulation'
 
 import { type EventLoop, replace } from './event-loop.ts'
 
@@ -20,49 +21,37 @@ export interface Tap {
 }
 
 /** One connection. The server uses it as its transport. */
-export class Connection implements Transport {
-  readonly remoteHost = '10.0.0.99'
-  readonly remotePort = 50_000
-  readonly offersTls = false
-  readonly tls = undefined
-  readonly compression = undefined
-  readonly pendingBytes = 0
-  readonly unreadBytes = 0
-  readonly heldBytes = 0
+export class Connection extends PlainTransport<TransportEvents> implements Transport {
   tap: Tap | undefined
   /** Whether the server's end is open. */
   isOpen = true
   readonly #loop: EventLoop
   readonly #socket: Socket
-  readonly #latencyMs: number
-  /** Bytes in transit to the client; null marks the end. */
-  readonly #outgoing: (Buffer | null)[] = []
-  #events: TransportEvents | undefined
+  readonly #incoming: Pipe
+  readonly #outgoing: Pipe
   #isEnded = false
   #isDiscarding = false
 
   constructor(loop: EventLoop, socket: Socket, latencyMs: number) {
+    super('10.0.0.99', 50_000)
     this.#loop = loop
     this.#socket = socket
-    this.#latencyMs = latencyMs
+    this.#incoming = new Pipe(loop, () => latencyMs)
+    this.#outgoing = new Pipe({ after: (ms, run) => loop.after(ms, run, 'input') }, () => latencyMs)
   }
 
   /** @param bytes null when the client has closed. */
   fromClient(bytes: Buffer | null): void {
-    this.#loop.after(this.#latencyMs, () => {
+    this.#incoming.send(() => {
       if (!this.isOpen) return
       if (bytes === null) {
-        this.#events?.onEnd()
+        this.events?.onEnd()
         this.#loop.after(1, () => this.destroy())
       } else if (!this.#isDiscarding) {
         this.tap?.onRead(bytes)
-        this.#events?.onBytes(bytes)
+        this.events?.onBytes(bytes)
       }
     })
-  }
-
-  start(events: TransportEvents): void {
-    this.#events = events
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
@@ -78,10 +67,6 @@ export class Connection implements Transport {
 
   resume(): void {}
 
-  upgrade(): void {
-    throw new Error('the simulation has neither TLS nor compression')
-  }
-
   discardInput(): void {
     this.#isDiscarding = true
   }
@@ -95,25 +80,21 @@ export class Connection implements Transport {
     if (!this.isOpen) return
     this.end()
     this.isOpen = false
-    this.#loop.after(0, () => this.#events?.onClosed())
+    this.#loop.after(0, () => this.events?.onClosed())
   }
 
   /** Closes it and drops the bytes in transit. */
   cut(): void {
     if (!this.isOpen) return
-    this.#outgoing.length = 0
+    this.#outgoing.clear()
     this.#isEnded = false
     this.destroy()
   }
 
+  /** @param bytes null marks the end. */
   #toClient(bytes: Buffer | null): void {
     if (this.#isEnded) return
-    this.#outgoing.push(bytes)
-    const deliver = (): void => {
-      const next = this.#outgoing.shift()
-      if (next !== undefined && !this.#socket.destroyed) this.#socket.push(next)
-    }
-    this.#loop.after(this.#latencyMs, deliver, 'input')
+    this.#outgoing.send(() => this.#socket.destroyed || this.#socket.push(bytes))
   }
 }
 

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { ProcessClock, Timeline } from '@tsq/testing/simulation'
+
 import { LastResponses, retransmit } from '../../../src/cluster/peers/retransmission.ts'
 import { NotDelivered } from '../../../src/replication/transport.ts'
-import { ProcessClock, Timeline } from '../simulation/timeline.ts'
 
 const RESPONSE = Buffer.from('done')
 const never = () => new Promise<Buffer>(() => undefined)

@@ -1,13 +1,9 @@
 import type { Random } from '@tsq/testing'
+import type { Timeline } from '@tsq/testing/simulation'
 
+import type { Connection, ConnectionEvents } from './connection.ts'
 import type { History, Message } from './history.ts'
-import {
-  type Connection,
-  type ConnectionEvents,
-  MSG_TIMEOUT_MS,
-  type SimulatedNode,
-} from './node.ts'
-import type { Timeline } from './timeline.ts'
+import { MSG_TIMEOUT_MS, type SimulatedNode } from './node.ts'
 
 export const TOPIC = 'invoices'
 /** It has `max_attempts`. */

@@ -1,6 +1,7 @@
 import type { MemoryFiles } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
+import { Timeline } from '@tsq/testing/simulation'
 
 import type { Change } from '../../../src/cluster/catalog/changes.ts'
 import { allPartitions } from '../../../src/cluster/catalog/entry.ts'
@@ -11,7 +12,6 @@ import { Volume } from './disk.ts'
 import { History } from './history.ts'
 import { SimulatedNats } from './nats.ts'
 import { type Flags, SimulatedNode } from './node.ts'
-import { Timeline } from './timeline.ts'
 
 /** Nodes, NATS and clients on one simulated clock, driven by one seed. */
 export class SimulatedCluster implements ClientContext {

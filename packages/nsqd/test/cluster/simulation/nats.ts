@@ -1,4 +1,5 @@
 import type { Random } from '@tsq/testing'
+import { Network, type ProcessClock, type Scheduler, type Timeline } from '@tsq/testing/simulation'
 
 import {
   type Bus,
@@ -11,7 +12,6 @@ import type { ReplicaStreams } from '../../../src/replication/stream/replica-str
 import type { Cluster } from '../../../src/replication/transport.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 import type { SimulatedNetwork } from './network.ts'
-import type { ProcessClock, Timeline } from './timeline.ts'
 
 /** Small, so that records and forwarded batches are split. */
 export const PAYLOAD_BYTES = 4_096
@@ -47,10 +47,17 @@ export class SimulatedNats {
   trouble = 0
   readonly timeline: Timeline
   readonly random: Random
+  /** The paths between nodes and NATS, and those between nodes. */
+  readonly clientPaths: Network
+  readonly directPaths: Network
 
   constructor(timeline: Timeline, random: Random) {
     this.timeline = timeline
     this.random = random
+    const delayUpTo = (maxMs: number) => () =>
+      random.chance(this.trouble) ? random.between(500, 7_000) : random.between(1, maxMs)
+    this.clientPaths = new Network(random, { loss: () => this.trouble, delayMs: delayUpTo(25) })
+    this.directPaths = new Network(random, { delayMs: delayUpTo(10) })
   }
 }
 
@@ -63,6 +70,9 @@ export class Link implements Bus {
   readonly #nats: SimulatedNats
   readonly #clock: ProcessClock
   readonly #handlers = new Map<string, BusHandler>()
+  readonly #input: Scheduler = {
+    after: (ms, run) => this.#clock.after(Math.max(ms, this.deafUntilMs - this.#clock.now()), run),
+  }
 
   constructor(nats: SimulatedNats, clock: ProcessClock) {
     this.#nats = nats
@@ -112,22 +122,17 @@ export class Link implements Bus {
     }
   }
 
-  /** Undefined if the transfer is lost. */
-  #delay(): number | undefined {
-    const { random, trouble, timeline } = this.#nats
-    if (timeline.now < this.cutUntilMs || random.chance(trouble)) return undefined
-    return random.chance(trouble) ? random.between(500, 7_000) : random.between(1, 25)
+  #send(receiver: Scheduler, arrive: () => void): void {
+    const { clientPaths, timeline } = this.#nats
+    if (timeline.now >= this.cutUntilMs) clientPaths.send(receiver, arrive)
   }
 
   #toServer(arrive: () => void): void {
-    const delayMs = this.#delay()
-    if (delayMs !== undefined) this.#nats.timeline.after(delayMs, arrive)
+    this.#send(this.#nats.timeline, arrive)
   }
 
   #toClient(arrive: () => void): void {
-    const delayMs = this.#delay()
-    if (delayMs === undefined) return
-    this.#clock.after(Math.max(delayMs, this.deafUntilMs - this.#clock.now()), arrive)
+    this.#send(this.#input, arrive)
   }
 
   #exchange<T>(timeoutMs: number, serve: (respond: (result: Promise<T>) => void) => void) {

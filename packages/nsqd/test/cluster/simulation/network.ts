@@ -1,3 +1,5 @@
+import type { Pipe, ProcessClock } from '@tsq/testing/simulation'
+
 import type {
   Network,
   Wire,
@@ -5,7 +7,6 @@ import type {
   WireListener,
 } from '../../../src/cluster/direct/network.ts'
 import type { SimulatedNats } from './nats.ts'
-import type { ProcessClock } from './timeline.ts'
 
 /** One process's direct connections. Like TCP they keep their order, but they stall, split writes, and break at any byte. */
 export class SimulatedNetwork implements Network {
@@ -38,8 +39,8 @@ export class SimulatedNetwork implements Network {
       return near
     }
     const far = new End(peer, { onBytes() {}, onClose() {} })
-    near.other = far
-    far.other = near
+    near.join(far)
+    far.join(near)
     near.send(() => {
       if (peer.#listener?.isKnown(this.key) !== true) return far.close()
       far.events = peer.#listener.onWire(this.key, far)
@@ -64,11 +65,10 @@ export class SimulatedNetwork implements Network {
 
 class End implements Wire {
   events: WireEvents
-  other: End | undefined
+  #other: End | undefined
   readonly #network: SimulatedNetwork
   #isClosed = false
-  /** What this end has sent and the other has not received. */
-  readonly #inTransit: (() => void)[] = []
+  #outgoing: Pipe | undefined
 
   constructor(network: SimulatedNetwork, events: WireEvents) {
     this.#network = network
@@ -76,10 +76,17 @@ class End implements Wire {
     network.ends.add(this)
   }
 
+  join(other: End): void {
+    const [near, far] = [this.#network, other.#network]
+    const cutMs = () => Math.max(near.cutUntilMs, far.cutUntilMs) - near.nats.timeline.now
+    this.#other = other
+    this.#outgoing = near.nats.directPaths.pipe(far.clock, cutMs)
+  }
+
   write(bytes: Buffer): void {
     if (this.#isClosed) return
     const { random, trouble } = this.#network.nats
-    const other = this.other!
+    const other = this.#other!
     const split = random.chance(0.2) ? random.below(bytes.length) : 0
     for (const part of split > 0 ? [bytes.subarray(0, split), bytes.subarray(split)] : [bytes]) {
       this.send(() => {
@@ -91,33 +98,20 @@ class End implements Wire {
 
   /** Runs `arrive` in the other process, after all that was sent before. */
   send(arrive: () => void): void {
-    const { random, trouble, timeline } = this.#network.nats
-    const other = this.other!
-    const deliver = () => {
-      const cutMs = Math.max(this.#network.cutUntilMs, other.#network.cutUntilMs) - timeline.now
-      if (cutMs > 1e-6) {
-        other.#network.clock.after(cutMs, deliver)
-        return
-      }
-      const next = this.#inTransit.shift()!
-      if (!other.#isClosed) next()
-    }
-    this.#inTransit.push(arrive)
-    const delayMs = random.chance(trouble) ? random.between(500, 7_000) : random.between(1, 10)
-    other.#network.clock.after(delayMs, deliver)
+    this.#outgoing!.send(() => this.#other!.#isClosed || arrive())
   }
 
   close(): void {
     if (this.#isClosed) return
     this.#end()
-    const { other } = this
+    const other = this.#other
     if (other !== undefined) this.send(() => other.#end())
   }
 
   /** Loses what is in transit. */
   reset(): void {
     this.#end()
-    if (this.other !== undefined) this.other.#end()
+    if (this.#other !== undefined) this.#other.#end()
   }
 
   #end(): void {

@@ -1,21 +1,18 @@
-import assert from 'node:assert/strict'
-
 import { Broker, type MemoryFiles, SCHEDULES_FOLDER } from '@tsq/broker'
 import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
-import { decodeMessage, FRAME_TYPE_ERROR, FRAME_TYPE_MESSAGE, readFrame } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
+import { ProcessClock } from '@tsq/testing/simulation'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { Replication } from '../../../src/cluster/replication.ts'
 import { waitOutGrace } from '../../../src/running-handlers.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
-import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
 import { emptyDisk } from '../../replication/disks.ts'
+import { Connection, type ConnectionEvents } from './connection.ts'
 import { Volume, VolumeFiles } from './disk.ts'
 import { Link, type SimulatedNats } from './nats.ts'
 import { SimulatedNetwork } from './network.ts'
-import { ProcessClock } from './timeline.ts'
 
 export const MSG_TIMEOUT_MS = 5_000
 const ADOPTION_RESERVE_BYTES = 64 * 1024
@@ -188,88 +185,5 @@ export class SimulatedNode {
     await this.broker.close()
     await this.replication.stop(false)
     this.#exit()
-  }
-}
-
-export interface ConnectionEvents {
-  onOk?(): void
-  onMessage?(id: string, body: string): void
-  /** After an error frame, or when either side has closed. */
-  onClosed(): void
-}
-
-/** The server's end of a connection, with a client's view of it. Frames reach the client at once. */
-export class Connection implements Transport {
-  readonly remoteHost = '127.0.0.1'
-  readonly remotePort = 1
-  readonly offersTls = false
-  readonly tls = undefined
-  readonly compression = undefined
-  readonly pendingBytes = 0
-  readonly unreadBytes = 0
-  readonly heldBytes = 0
-  readonly #node: SimulatedNode
-  readonly #client: ConnectionEvents
-  #server!: TransportEvents
-  #sentCount = 0
-  #arrivedCount = 0
-  isClosed = false
-
-  constructor(node: SimulatedNode, client: ConnectionEvents) {
-    this.#node = node
-    this.#client = client
-  }
-
-  send(line: string, body?: string): void {
-    const size = Buffer.alloc(body === undefined ? 0 : 4)
-    if (body !== undefined) size.writeUInt32BE(body.length)
-    const bytes = Buffer.concat([Buffer.from(line), size, Buffer.from(body ?? '')])
-    const number = this.#sentCount++
-    this.#node.clock.after(1, () => {
-      assert.equal(number, this.#arrivedCount++, 'the simulation reordered a connection')
-      if (!this.isClosed) this.#server.onBytes(bytes)
-    })
-  }
-
-  start(events: TransportEvents): void {
-    this.#server = events
-  }
-
-  write(pieces: readonly Uint8Array[], written: () => void): void {
-    const bytes = Buffer.concat(pieces)
-    for (let at = 0; at < bytes.length && !this.isClosed;) {
-      const frame = { type: 0, start: 0, end: 0 }
-      readFrame(bytes, at, bytes.length, bytes.length, frame)
-      const { type } = frame
-      const data = bytes.subarray(frame.start, (at = frame.end))
-      if (type === FRAME_TYPE_MESSAGE) {
-        const { id, body } = decodeMessage(data)
-        this.#client.onMessage?.(id, body.toString())
-      } else if (type === FRAME_TYPE_ERROR) {
-        if (!/^E_(FIN|REQ)_FAILED/.test(data.toString())) this.destroy()
-      } else if (data.toString() === 'OK') this.#client.onOk?.()
-      else this.send('NOP\n')
-    }
-    this.#node.clock.soon(written)
-  }
-
-  pause(): void {}
-  resume(): void {}
-  discardInput(): void {}
-
-  upgrade(): void {
-    throw new Error('no client asks for an upgrade')
-  }
-
-  end(): void {
-    this.destroy()
-  }
-
-  destroy(): void {
-    if (this.isClosed) return
-    this.isClosed = true
-    this.#node.connections.delete(this)
-    this.#node.clock.soon(() => this.#server.onClosed())
-    this.#client.onClosed()
   }
 }

@@ -1,5 +1,6 @@
 import { BATCH_HEADER_BYTES, type Clock, emptyBatchHeader, readBatchHeader } from '@tsq/broker'
 import type { Random } from '@tsq/testing'
+import { HeldMessages } from '@tsq/testing/simulation'
 
 import type { StoredRecord, RecordStream } from '../../../src/replication/stream/replica-streams.ts'
 import { channelNameIn } from '../../../src/replication/record/entries.ts'
@@ -30,7 +31,7 @@ export class Cluster {
   faults: Random | undefined
   /** Receives a trace of the events. */
   trace: string[] | undefined
-  readonly #inTransit: (() => void)[] = []
+  readonly #inTransit = new HeldMessages()
 
   append(record: Uint8Array, last: number): number | undefined {
     if (this.last !== last) return undefined
@@ -65,7 +66,7 @@ export class Cluster {
     return new Promise((resolve, reject) => {
       const outcome = this.faults?.weighted(OUTCOMES) ?? 'arrives'
       const response = (run: () => void): void => {
-        this.#inTransit.push(() => {
+        this.#inTransit.send(() => {
           if (!connection.isClosed) run()
         })
       }
@@ -78,19 +79,19 @@ export class Cluster {
         const served = serve()
         if (outcome !== 'is not answered') response(() => resolve(served))
       }
-      this.#inTransit.push(arrive)
-      if (outcome === 'arrives twice') this.#inTransit.push(arrive)
+      this.#inTransit.send(arrive)
+      if (outcome === 'arrives twice') this.#inTransit.send(arrive)
     })
   }
 
   get isIdle(): boolean {
-    return this.#inTransit.length === 0
+    return this.#inTransit.count === 0
   }
 
   /** Delivers one request or response. With faults enabled they may be reordered. */
   step(): void {
-    const at = this.faults?.chance(0.3) === true ? this.faults.below(this.#inTransit.length) : 0
-    this.#inTransit.splice(at, 1)[0]?.()
+    const at = this.faults?.chance(0.3) === true ? this.faults.below(this.#inTransit.count) : 0
+    this.#inTransit.deliver(at)
   }
 }
 

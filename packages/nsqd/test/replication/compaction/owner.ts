@@ -1,4 +1,5 @@
-import { ManualClock, MemoryFiles, Turn, SILENT_LOGGER } from '@tsq/broker'
+import { MemoryFiles, Turn, SILENT_LOGGER } from '@tsq/broker'
+import { SteppedClock, Timeline } from '@tsq/testing/simulation'
 
 import { FencedAppender } from '../../../src/replication/stream/fenced-appender.ts'
 import type { Limits } from '../../../src/replication/compaction/due.ts'
@@ -323,8 +324,16 @@ export const OWNER_RECORD: OwnerRecord = {
 }
 
 /** A clock that advances during work, so that long tasks yield. */
-class WorkingClock extends ManualClock {
+class WorkingClock extends SteppedClock {
   #workedMs = 0
+
+  constructor() {
+    super(new Timeline(0))
+  }
+
+  advance(ms: number): void {
+    this.timeline.advance(ms)
+  }
 
   override now(): number {
     this.#workedMs += 0.5

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 
 import { Random, SEED } from '@tsq/testing'
+import { shrink } from '@tsq/testing/simulation'
 
 import { breathe } from '../stream/fenced-appender.schedules.ts'
 import { type Owner, Setting } from './owner.ts'
@@ -209,19 +210,6 @@ async function play(seed: number, steps = ALL, trace?: string[]): Promise<unknow
   }
 }
 
-/** Removes steps for as long as the same failure occurs. */
-async function shorten(seed: number, error: unknown): Promise<readonly number[]> {
-  let steps: readonly number[] = ALL
-  for (let size = STEPS / 2; size >= 1; size = Math.floor(size / 2)) {
-    for (let at = 0; at < steps.length;) {
-      const fewer = steps.toSpliced(at, size)
-      if (kindOf(await play(seed, fewer)) === kindOf(error)) steps = fewer
-      else at += size
-    }
-  }
-  return steps
-}
-
 /** The failure message without its numbers. */
 function kindOf(error: unknown): string {
   return String(error).replaceAll(/[\d\s]+/g, ' ')
@@ -234,7 +222,9 @@ if (process.argv[1] === import.meta.filename) {
     const error = await play(first + i)
     if (error === undefined) continue
     const trace: string[] = []
-    await play(first + i, await shorten(first + i, error), trace)
+    const stillFails = async (steps: readonly number[]) =>
+      kindOf(await play(first + i, steps)) === kindOf(error)
+    await play(first + i, await shrink(ALL, stillFails), trace)
     console.error([`seed ${first + i}:`, ...trace].join('\n  '))
     throw error
   }

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 
 import { ManualClock } from '@tsq/broker'
 import { Random, SEED } from '@tsq/testing'
+import { HeldMessages } from '@tsq/testing/simulation'
 
 import { FencedAppender, StreamLost } from '../../../src/replication/stream/fenced-appender.ts'
 import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
@@ -27,7 +28,7 @@ const TAKEOVER = recordOf('adopter', 0)
 /** A stream whose requests and responses are delivered by the schedule. */
 class SimulatedStream {
   readonly records: Buffer[] = []
-  readonly #inTransit: (() => void)[] = []
+  readonly #inTransit = new HeldMessages()
   readonly #random: Random
 
   constructor(random: Random) {
@@ -55,25 +56,25 @@ class SimulatedStream {
       const roll = this.#random.next()
       if (roll < 0.1) return
       if (roll < 0.15) {
-        this.#inTransit.push(() => reject(new Error('no responders')))
+        this.#inTransit.send(() => reject(new Error('no responders')))
         return
       }
-      this.#inTransit.push(() => {
+      this.#inTransit.send(() => {
         const response = serve()
         // The response may be lost, or late.
-        if (roll < 0.8) this.#inTransit.push(() => resolve(response))
+        if (roll < 0.8) this.#inTransit.send(() => resolve(response))
       })
     })
   }
 
   get isIdle(): boolean {
-    return this.#inTransit.length === 0
+    return this.#inTransit.count === 0
   }
 
   /** Delivers one request or response, in any order. */
   step(): void {
-    const at = this.#random.between(0, this.#inTransit.length - 1)
-    this.#inTransit.splice(at, 1)[0]?.()
+    const at = this.#random.between(0, this.#inTransit.count - 1)
+    this.#inTransit.deliver(at)
   }
 }
 

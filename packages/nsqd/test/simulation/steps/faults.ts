@@ -77,9 +77,9 @@ export const FAULTS: Operations = {
     run: onNode(async (machine, sim, random) => {
       const { process } = machine
       const ms = random.pick([100, 5_000, 70_000])
-      process.isStalled = true
+      process.clock.pauseFor(Infinity)
       await sim.whilePartitioned(machine, () => sim.advance(ms))
-      process.isStalled = false
+      process.clock.resume()
       return `stalls for ${ms} ms`
     }),
   },

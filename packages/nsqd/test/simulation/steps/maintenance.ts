@@ -2,6 +2,7 @@
 
 import type { MemoryFiles } from '@tsq/broker'
 import type { Random } from '@tsq/testing'
+import { Timeline } from '@tsq/testing/simulation'
 
 import { importTopic } from '../../replication/disks.ts'
 import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
@@ -72,10 +73,12 @@ export const MAINTENANCE: Operations = {
   'a copy of a data path starts': maintenance(1, async ({ machine, sim, random, number }) => {
     const original = machine.process!
     const { streamName } = original.replication!
+    const timeline = new Timeline()
     const copy = new Process({
       ...sim.settings,
       nodeId: random.pick([machine.nodeId, 100 + number]),
       files: machine.files.afterKill(),
+      timeline,
       wallMs: original.clock.wallMs(),
       seed: number,
       link: new StreamLink(sim.replicaStreams!),
@@ -83,7 +86,7 @@ export const MAINTENANCE: Operations = {
     })
     for (let ms = 0; ms < 12_000; ms += 500) {
       await sim.advance(500)
-      copy.advance(500)
+      timeline.advance(500)
       copy.clock.run()
     }
     copy.die()

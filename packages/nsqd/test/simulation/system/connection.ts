@@ -1,4 +1,5 @@
 import { decodeMessage, FRAME_TYPE_ERROR, FRAME_TYPE_MESSAGE, readFrame } from '@tsq/protocol'
+import { PlainTransport } from '@tsq/testing/simulation'
 
 import type { Transport, TransportEvents } from '../../../src/session/transport.ts'
 import type { Command, ConnectionModel } from '../model/connection-model.ts'
@@ -28,12 +29,7 @@ type Incoming = { readonly id: string; readonly attempts: number } | 'heartbeat'
  * A simulated connection between a session and a client. Data in both directions is queued until {@link transfer}. The model
  * observes it at nsqd's end, where the order is defined.
  */
-export class Connection implements Transport {
-  readonly remoteHost = '10.0.0.1'
-  readonly remotePort: number
-  readonly offersTls = false
-  readonly tls = undefined
-  readonly compression = undefined
+export class Connection extends PlainTransport<TransportEvents> implements Transport {
   readonly connectionModel: ConnectionModel
   /** The network blocks its traffic. */
   isBlocked = false
@@ -42,7 +38,6 @@ export class Connection implements Transport {
   readonly #process: Process
   readonly #model: Model
   readonly #receiver: Receiver
-  #events!: TransportEvents
   #commands: Command[] = []
   #incoming: Incoming[] = []
   #unread: Unread[] = []
@@ -58,11 +53,11 @@ export class Connection implements Transport {
     connectionModel: ConnectionModel,
     receiver: Receiver,
   ) {
+    super('10.0.0.1', 1_024 + connectionModel.client)
     this.#process = process
     this.#model = model
     this.connectionModel = connectionModel
     this.#receiver = receiver
-    this.remotePort = 1_024 + connectionModel.client
   }
 
   // ---- The client's end -----------------------------------------------------------------------------------------
@@ -114,8 +109,8 @@ export class Connection implements Transport {
     const bytes = Buffer.concat(commands.map((command) => command.bytes))
     // Sometimes in two pieces, which may cut a command.
     const cut = commands.length % 3 === 0 ? Math.floor(bytes.length / 2) : bytes.length
-    this.#events.onBytes(bytes.subarray(0, cut))
-    if (cut < bytes.length && !this.#isClosed) this.#events.onBytes(bytes.subarray(cut))
+    this.events!.onBytes(bytes.subarray(0, cut))
+    if (cut < bytes.length && !this.#isClosed) this.events!.onBytes(bytes.subarray(cut))
     return true
   }
 
@@ -123,7 +118,7 @@ export class Connection implements Transport {
     if (this.#end !== 'in transit') return false
     this.#end = 'arrived'
     this.connectionModel.end()
-    this.#events.onEnd()
+    this.events!.onEnd()
     return true
   }
 
@@ -139,20 +134,8 @@ export class Connection implements Transport {
 
   // ---- nsqd's end -----------------------------------------------------------------------------------------------
 
-  start(events: TransportEvents): void {
-    this.#events = events
-  }
-
-  get pendingBytes(): number {
+  override get pendingBytes(): number {
     return this.#unread.reduce((sum, { copy }) => sum + copy.length, 0)
-  }
-
-  get unreadBytes(): number {
-    return this.pendingBytes
-  }
-
-  get heldBytes(): number {
-    return this.pendingBytes
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
@@ -195,10 +178,6 @@ export class Connection implements Transport {
     if (!this.#process.isDead) this.connectionModel.end(true)
   }
 
-  upgrade(): void {
-    throw new Error('no client asked for an upgrade')
-  }
-
   end(): void {
     this.#incoming.push('end')
   }
@@ -213,7 +192,7 @@ export class Connection implements Transport {
     this.connectionModel.end()
     // As a socket does, in a later turn.
     this.#process.clock.soon(() => {
-      this.#events.onClosed()
+      this.events!.onClosed()
       for (const { written } of this.#unread.splice(0)) written()
     })
     this.#receiver.onClosed()

@@ -1,6 +1,7 @@
-import { Broker, ManualClock, type MemoryFiles } from '@tsq/broker'
+import { Broker, type MemoryFiles } from '@tsq/broker'
 import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
 import { Random } from '@tsq/testing'
+import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulation'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import type { Replication } from '../../../src/cluster/replication.ts'
@@ -20,6 +21,7 @@ const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
 export interface ProcessOptions {
   readonly nodeId: number
   readonly files: MemoryFiles
+  readonly timeline: Timeline
   readonly wallMs: number
   readonly seed: number
   readonly options: Partial<NsqdOptions>
@@ -35,10 +37,8 @@ export interface ProcessOptions {
 /** An nsqd without ports, from its start to its death. */
 export class Process {
   isDead = false
-  /** The process is stalled while time passes. */
-  isStalled = false
   readonly nodeId: number
-  readonly clock: ManualClock
+  readonly clock: SteppedClock
   readonly disk: Disk
   readonly memory: ConnectionMemory
   readonly broker: Broker
@@ -48,12 +48,12 @@ export class Process {
 
   /** @throws {ProcessDied} when it dies in its start. */
   constructor(start: ProcessOptions) {
-    const { nodeId, files, link } = start
+    const { nodeId, files, link, timeline } = start
     this.nodeId = nodeId
     this.#link = link
     // Time 0 means "never", so no process may run at it.
-    this.clock = new ManualClock(start.wallMs - 1)
-    this.clock.stall(1)
+    const skewMs = start.wallMs - START_WALL_MS - timeline.now
+    this.clock = new SteppedClock(timeline, skewMs, timeline.now - 1)
     this.disk = new Disk(files)
     this.disk.clock = this.clock
     this.disk.onDeath = () => this.die()
@@ -92,18 +92,7 @@ export class Process {
 
   /** Neither dead nor stalled. */
   get isRunning(): boolean {
-    return !this.isDead && !this.isStalled
-  }
-
-  /** The time until its next timer, rounded up to whole ms, since fractions would never add up exactly. */
-  get dueInMs(): number {
-    return Math.ceil(this.clock.nextMs - this.clock.now())
-  }
-
-  /** Lets time pass. */
-  advance(ms: number): void {
-    if (this.isStalled) this.clock.stall(ms)
-    else this.clock.advance(ms)
+    return !this.isDead && !this.clock.isPaused
   }
 
   open(connection: Connection): void {
@@ -112,7 +101,7 @@ export class Process {
 
   /** Cuts it off from the disk and the network. */
   die(): void {
-    this.isDead = true
+    this.isDead = this.clock.isDead = true
     this.disk.end()
     if (this.#link !== undefined) this.#link.isCut = true
   }

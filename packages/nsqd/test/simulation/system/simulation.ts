@@ -1,8 +1,9 @@
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { ManualClock, PublishFailure, type TopicRule } from '@tsq/broker'
+import { PublishFailure, type TopicRule } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
+import { START_WALL_MS, Timeline } from '@tsq/testing/simulation'
 
 import { StreamLink } from '../../replication/stream-link.ts'
 import { ConnectionModel } from '../model/connection-model.ts'
@@ -16,7 +17,6 @@ import { type Crash, KILLED, Machine, RECOVERY_MS } from './machine.ts'
 import { DATA_PATH, Process } from './process.ts'
 import { CHANNELS, type Settings, TOPICS, topicSettingsOf } from './settings.ts'
 
-const START_MS = new ManualClock().wallMs()
 /** With `--ack-after=memory` a message is written this long after it was acknowledged, unless something is wrong. */
 const MEMORY_MS = 2_100
 /** An nsqd stops within this time, whatever its clients, disk and NATS do. */
@@ -35,9 +35,9 @@ export class Simulation {
   /** Undefined if topics are not replicated. */
   readonly replicaStreams: LossyStreams | undefined
   random = new Random(0)
-  nowMs = 0
   /** The offset of the wall clocks from elapsed time. */
   wallOffsetMs = 0
+  readonly #timeline = new Timeline(0)
   readonly #connections = new Set<Connection>()
   /** Whether promises may be pending, so that settling must yield to the event loop. */
   #mayHavePromises: boolean
@@ -109,6 +109,10 @@ export class Simulation {
 
   // ---- Time -----------------------------------------------------------------------------------------------------
 
+  get nowMs(): number {
+    return this.#timeline.now
+  }
+
   /** Runs everything that is ready, without advancing time. */
   async settle(): Promise<void> {
     for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -153,15 +157,11 @@ export class Simulation {
     const untilMs = this.nowMs + ms
     await this.settle()
     while (this.model.violation === undefined) {
-      let next = untilMs
-      for (const { process, startsMs } of this.machines) {
-        if (startsMs !== undefined) next = Math.min(next, startsMs)
-        if (process?.isRunning === true) next = Math.min(next, this.nowMs + process.dueInMs)
-      }
-      const passed = Math.max(next - this.nowMs, 0)
-      this.nowMs = Math.max(next, this.nowMs)
+      // In whole ms, since fractions would never add up exactly.
+      let next = Math.min(untilMs, Math.ceil(this.#timeline.nextMs))
+      for (const { startsMs } of this.machines) next = Math.min(next, startsMs ?? Infinity)
+      this.#timeline.advance(Math.max(next - this.nowMs, 0))
       for (const machine of this.machines) {
-        machine.process?.advance(passed)
         if (machine.startsMs !== undefined && machine.startsMs <= this.nowMs) this.#start(machine)
       }
       await this.settle()
@@ -205,7 +205,7 @@ export class Simulation {
     this.wallOffsetMs += ms
     this.model.clockForwardMs += Math.max(ms, 0)
     this.model.clockBackMs += Math.max(-ms, 0)
-    for (const { process } of this.machines) process?.clock.setWall(process.clock.wallMs() + ms)
+    for (const { process } of this.machines) process?.clock.shiftWall(ms)
   }
 
   // ---- Clients --------------------------------------------------------------------------------------------------
@@ -264,7 +264,8 @@ export class Simulation {
       machine.process = new Process({
         nodeId: flags.nodeId ?? nodeId,
         files,
-        wallMs: START_MS + this.nowMs + this.wallOffsetMs,
+        timeline: this.#timeline,
+        wallMs: START_WALL_MS + this.nowMs + this.wallOffsetMs,
         seed: this.random.below(2 ** 32),
         options: { ...this.settings.options, ...flags, topics: this.#patterns },
         maxHeld: this.settings.maxHeld,
