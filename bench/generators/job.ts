@@ -7,6 +7,8 @@ export interface Form {
   readonly hasHeaders: boolean
   /** Whether consumers ask for headers. */
   readonly takesHeaders: boolean
+  /** How many values the key of JSON messages takes in turn. Without it, each message has its own. */
+  readonly keyCount?: number
 }
 
 export interface PublisherJob {

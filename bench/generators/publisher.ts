@@ -7,6 +7,7 @@ import {
   BODY_SEQUENCE_AT,
   delayDigits,
   lettersOf,
+  MAX_ENCODED_SEQUENCE,
   monotonicNs,
   publishCommand,
   type PublishCommand,
@@ -108,6 +109,7 @@ class PublisherConnection implements LinkOwner {
   readonly #link: Link
   readonly #batch: number
   readonly #dueAtMs: number
+  readonly #keyCount: number
   // A command may be patched again once its OK is here; OKs come in order.
   readonly #commands: PublishCommand[]
   #next = 0
@@ -116,6 +118,7 @@ class PublisherConnection implements LinkOwner {
     this.#publisher = publisher
     this.#batch = job.batch
     this.#dueAtMs = job.dueAtMs
+    this.#keyCount = job.form.keyCount ?? MAX_ENCODED_SEQUENCE
     this.#commands = Array.from({ length: job.outstanding }, () =>
       job.form.isJson
         ? publishJsonCommand(job.topic, job.batch, job.bodyBytes, job.form.hasHeaders)
@@ -129,11 +132,13 @@ class PublisherConnection implements LinkOwner {
     const command = this.#commands[this.#next]
     if (command === undefined) throw new Error('no command to send')
     this.#next = (this.#next + 1) % this.#commands.length
-    const { view, stride, lettersAt } = command
-    if (lettersAt !== undefined) {
+    const { view, stride, keysAt } = command
+    if (keysAt !== undefined) {
       for (let i = 0; i < this.#batch; i += 1) {
-        const letters = lettersOf(firstSequence + i)
-        for (const at of lettersAt) view.setUint32(command.bodyAt + i * stride + at, letters)
+        const bodyAt = command.bodyAt + i * stride
+        view.setUint32(bodyAt + BODY_SEQUENCE_AT, lettersOf(firstSequence + i))
+        const key = lettersOf((firstSequence + i) % this.#keyCount)
+        for (const at of keysAt) view.setUint32(bodyAt + at, key)
       }
       this.#link.socket.write(command.bytes)
       return

@@ -62,8 +62,8 @@ export interface PublishCommand {
   readonly stride: number
   /** Where the digits of a DPUB's delay begin. */
   readonly delayAt: number
-  /** Offset of the letter-encoded sequence number in a body; undefined if it is binary. */
-  readonly lettersAt: readonly number[] | undefined
+  /** Offsets of the letter-encoded key from the start of a JSON body; undefined if the body is binary. */
+  readonly keysAt: readonly number[] | undefined
 }
 
 // PUB  => "PUB " topic LF size(uint32) body
@@ -94,7 +94,7 @@ export function publishCommand(
     bodyAt: head.length + 4,
     stride,
     delayAt: head.length - 1 - DELAY_DIGITS,
-    lettersAt: undefined,
+    keysAt: undefined,
   }
 }
 
@@ -103,10 +103,10 @@ const BEFORE_ID = '","id":"'
 const AFTER_ID = '"}'
 
 /**
- * Like {@link publishCommand}, with JSON bodies: `{"seq":"####","items":"…","id":"####"}`. Each `####` is the sequence
- * number, encoded as letters.
+ * Like {@link publishCommand}, with JSON bodies: `{"seq":"####","items":"…","id":"####"}`. The first `####` is the
+ * sequence number and the second the key, both encoded as letters.
  *
- * @param hasHeaders whether each message has a header `##key` with the same letters.
+ * @param hasHeaders whether each message has a header `##key` with the key.
  */
 // PUB_EXT  => "PUB_EXT " topic LF message
 // MPUB_EXT => "MPUB_EXT " topic LF size(uint32) count(uint32) message*
@@ -134,15 +134,15 @@ export function publishJsonCommand(
           uint32(batch),
         ])
   const bytes = Buffer.concat([head, messages])
-  const lettersAt = [BODY_SEQUENCE_AT, bodyBytes - AFTER_ID.length - 4]
-  if (hasHeaders) lettersAt.push(HEADERS.indexOf('#"}') - 3 - HEADERS.length)
+  const keysAt = [bodyBytes - AFTER_ID.length - 4]
+  if (hasHeaders) keysAt.push(HEADERS.indexOf('#"}') - 3 - HEADERS.length)
   return {
     bytes,
     view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length),
     bodyAt: head.length + 4 + headers.length,
     stride: message.length,
     delayAt: 0,
-    lettersAt,
+    keysAt,
   }
 }
 

@@ -9,6 +9,8 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 
+import { buildClone, cloneCommit, resolveCommit, runStep } from '@tsq/testing/checkout'
+
 const USAGE = `Usage: node scripts/dist/release/old-suites.js [options] <commit | built checkout> [<folder> | <file>]...
 
 Runs a release's tests against the commands of this checkout, which must be built. A commit is
@@ -44,14 +46,6 @@ function parseCommandLine() {
   }
 }
 
-/** Its output goes to standard error, so that standard output has only the test report. */
-function run(cwd: string, program: string, ...args: readonly string[]): void {
-  const { status, signal, error } = spawnSync(program, args, { cwd, stdio: ['ignore', 2, 2] })
-  if (status === 0) return
-  const reason = error?.message ?? `exited with ${status ?? signal}`
-  throw new Error(`${[program, ...args].join(' ')}: ${reason}`, { cause: error })
-}
-
 function checkRunner(folder: string): void {
   if (existsSync(path.join(folder, RUNNER_SOURCE))) return
   throw new UsageError('this release is too old: its test runner cannot run the interop tests')
@@ -63,18 +57,15 @@ function copyCheckout(checkout: string, copy: string): void {
   }
   checkRunner(checkout)
   // Keeps the relative links in node_modules as they are, so that they point into the copy.
-  run(ROOT, 'cp', '-a', `${realpathSync(checkout)}/.`, copy)
+  runStep(ROOT, 'cp', '-a', `${realpathSync(checkout)}/.`, copy)
 }
 
 function buildCommit(name: string, copy: string): void {
-  const args = ['rev-parse', '--verify', '--quiet', '--end-of-options', `${name}^{commit}`]
-  const { status, stdout } = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' })
-  if (status !== 0) throw new UsageError(`"${name}" is neither a folder nor a commit`)
-  run(ROOT, 'git', 'clone', '--quiet', '--no-checkout', ROOT, copy)
-  run(copy, 'git', 'checkout', '--quiet', '--detach', stdout.trim())
+  const commit = resolveCommit(name)
+  if (commit === undefined) throw new UsageError(`"${name}" is neither a folder nor a commit`)
+  cloneCommit(commit, copy)
   checkRunner(copy)
-  // Its prepare script builds the release.
-  run(copy, 'npm', 'ci')
+  buildClone(copy)
 }
 
 function replaceWithLink(file: string, target: string): void {

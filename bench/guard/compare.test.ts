@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { compare, type Side } from './compare.ts'
+
+/** The baseline always costs 10, and the current side what the list says. */
+async function compared(costs: number[], pairs: number) {
+  const order: Side[] = []
+  const result = await compare(async (side) => {
+    order.push(side)
+    return side === 'baseline' ? 10 : costs.shift()!
+  }, pairs)
+  return { ...result, order }
+}
+
+test('the side that starts alternates, and pairs that agree end the comparison', async () => {
+  const { order, ratio, baseline, current } = await compared([20, 30], 2)
+  assert.deepEqual(order, ['baseline', 'current', 'current', 'baseline'])
+  assert.deepEqual([baseline, current, ratio], [10, 25, 2.5])
+})
+
+test('pairs that disagree are joined by more, and none is discarded', async () => {
+  const { ratios, ratio } = await compared([10, 20, 20, 20, 20, 10], 2)
+  assert.deepEqual(ratios, [1, 2, 2, 2, 2, 1])
+  assert.equal(ratio, 2)
+})

@@ -1,0 +1,46 @@
+import { median } from '../metrics.ts'
+
+/** A workload is named if it costs more than this many times the baseline's CPU time. */
+export const LIMIT = 1.1
+
+export type Side = 'baseline' | 'current'
+
+export interface Comparison {
+  /** Medians, in microseconds per message. */
+  readonly baseline: number
+  readonly current: number
+  /** Current ÷ baseline, for each pair of runs. */
+  readonly ratios: readonly number[]
+  /** The median of the ratios. */
+  readonly ratio: number
+}
+
+/** Noise can decide the median only while there are pairs on both sides of the limit. */
+function isClear(ratios: readonly number[]): boolean {
+  return ratios.every((ratio) => ratio > LIMIT) || ratios.every((ratio) => ratio <= LIMIT)
+}
+
+/**
+ * Measures both sides in pairs of consecutive runs, so that a slow period of the machine affects both. The side that
+ * starts alternates. If the first pairs disagree about the limit, three times as many are run, and all count.
+ */
+export async function compare(
+  measure: (side: Side) => Promise<number>,
+  pairs: number,
+): Promise<Comparison> {
+  const runs: Record<Side, number[]> = { baseline: [], current: [] }
+  const ratios: number[] = []
+  while (ratios.length < (isClear(ratios) ? pairs : 3 * pairs)) {
+    const sides: Side[] = ['baseline', 'current']
+    for (const side of ratios.length % 2 === 0 ? sides : sides.toReversed()) {
+      runs[side].push(await measure(side))
+    }
+    ratios.push(runs.current.at(-1)! / runs.baseline.at(-1)!)
+  }
+  return {
+    baseline: median(runs.baseline)!,
+    current: median(runs.current)!,
+    ratios,
+    ratio: median(ratios)!,
+  }
+}
