@@ -12,6 +12,9 @@ const simulated = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/simulat
 const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.test.ts')
 const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.test.ts')
 const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.test.ts')
+const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.test.ts')
+const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.test.ts')
+const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
 export const OPERATION_MUTANTS: readonly Mutant[] = [
@@ -84,13 +87,55 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   tombstoned(
     'deletes a topic when only one node is tombstoned',
     `${CLUSTER}/departure.js`,
-    'nodes.every(',
-    'nodes.some(',
+    'nodes.every((address) => Object.hasOwn(',
+    'nodes.some((address) => Object.hasOwn(',
   ),
   tombstoned(
     'leaves shards without a leader',
     `${CLUSTER}/departure.js`,
     'peers.others.some(({ isAvailable }) => isAvailable)',
     'true',
+  ),
+  ambiguous(
+    'deletes a topic when nsqlookupd does not respond',
+    `${CLUSTER}/departure.js`,
+    'if (isRecent && doubt === undefined)',
+    'if (isRecent)',
+  ),
+  ambiguous(
+    'deletes a topic when a tombstone is repeated',
+    `${CLUSTER}/departure.js`,
+    'if (isRecent && earlier.wasTombstone)',
+    'if (false)',
+  ),
+  ambiguous(
+    'deletes a topic once its tombstone has expired',
+    `${CLUSTER}/departure.js`,
+    'nowMs - earlier.lastMs > REPEAT_MS',
+    'nowMs - earlier.lastMs > TOMBSTONE_MS',
+  ),
+  ambiguous(
+    'deletes a topic when the last node is tombstoned',
+    `${CLUSTER}/departure.js`,
+    '!mayBeAlone &&',
+    'false &&',
+  ),
+  skewed(
+    'discards what was published without replication',
+    `${CLUSTER}/coordinator.js`,
+    '<= own.followedEnd(part.name)',
+    '<= Infinity',
+  ),
+  skewed(
+    'ends a pause by the wall clock',
+    `${CLUSTER}/resizer.js`,
+    'leftMs: limitMs - pausedMs',
+    'leftMs: untilMs - this.#context.clock.wallMs()',
+  ),
+  paused(
+    'lets a repeated request cancel a later resize',
+    `${CLUSTER}/resizer.js`,
+    'if (entry.requests.includes(requestId))\n                return false;\n            if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`))',
+    'if (!beginChange(entry, clock.wallMs()))',
   ),
 ]

@@ -47,8 +47,12 @@ export interface CatalogHooks {
   topicCreated(topic: Topic): void
   /** The topic has been read from disk. It may be deleted in this call. */
   topicOpened(topic: Topic): void
-  /** The same for an adopted log. If it returns `deleted`, the log's host must delete it. */
-  catchUp(part: TopicPart): 'deleted' | undefined
+  /**
+   * The same for an adopted log. If it returns `deleted`, the log's host must delete it.
+   *
+   * @param hasFollowed whether the node that wrote the log applied the catalog.
+   */
+  catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined
   /** Why a topic that has the setting `partitions` but no router must not store publishes itself. */
   refusalOf(topic: Topic): string | undefined
 }

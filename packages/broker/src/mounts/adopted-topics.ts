@@ -19,6 +19,8 @@ export interface AdoptedTopicsOptions {
   readonly nodeId: number
   /** Undefined if they are not replicated. */
   readonly replicator?: Replicator | undefined
+  /** Whether the failed node applied the cluster's catalog. Early releases do not. */
+  readonly hasFollowedCatalog?: boolean
 }
 
 /** The topics of a failed node, served alongside the broker's own until all their messages are settled. They accept no publishes. */
@@ -33,6 +35,7 @@ export class AdoptedTopics extends MountedDataPath {
   /** Called once, when all messages are settled. */
   onSettled: (() => void) | undefined
   readonly #store: TopicFolders
+  readonly #hasFollowedCatalog: boolean
   readonly #slicer = TimeSlicer.paced(this.clock)
   #cancelTimer: (() => void) | undefined
   #resolveOpened = (): void => undefined
@@ -44,8 +47,10 @@ export class AdoptedTopics extends MountedDataPath {
    *
    * @throws file system errors.
    */
-  constructor(own: Broker, { dataPath, nodeId, replicator }: AdoptedTopicsOptions) {
+  constructor(own: Broker, given: AdoptedTopicsOptions) {
     super(own, 'ADOPTED')
+    const { dataPath, nodeId, replicator, hasFollowedCatalog = false } = given
+    this.#hasFollowedCatalog = hasFollowedCatalog
     this.nodeId = nodeId
     this.replicator = replicator
     const { openFiles, options } = own.logContext
@@ -98,7 +103,7 @@ export class AdoptedTopics extends MountedDataPath {
 
   #join(topic: TopicPart): void {
     const { own } = this
-    if (own.catalog?.catchUp(topic) === 'deleted') {
+    if (own.catalog?.catchUp(topic, this.#hasFollowedCatalog) === 'deleted') {
       this.delete(topic.name)
       return
     }

@@ -32,6 +32,8 @@ export interface ShardTopicsOptions {
   readonly leadership: Leadership
   /** Asks the catalog. */
   readonly isPartitioned: (name: TopicName) => boolean
+  /** The version of a topic's entry in the catalog; 0 if there is none. */
+  readonly catalogVersionOf: (name: TopicName) => number
 }
 
 /** The logs of a shard that this node leads: at most one partition of each topic or the messages of its schedules, and their dead letters. */
@@ -43,6 +45,7 @@ export class ShardTopics extends MountedDataPath {
   readonly leadership: Leadership
   readonly #store: TopicFolders
   readonly #isPartitioned: (name: TopicName) => boolean
+  readonly #catalogVersionOf: (name: TopicName) => number
 
   /** @throws file system errors. */
   constructor(own: Broker, options: ShardTopicsOptions) {
@@ -51,6 +54,7 @@ export class ShardTopics extends MountedDataPath {
     this.replicator = replicator
     this.leadership = leadership
     this.#isPartitioned = options.isPartitioned
+    this.#catalogVersionOf = options.catalogVersionOf
     this.#store = new TopicFolders(files, dataPath, false, (_, last) => replicator.nextEpoch(last))
     own.mounts.add(this)
   }
@@ -115,7 +119,11 @@ export class ShardTopics extends MountedDataPath {
     let part = this.find(name)
     if (part?.channels.has(KEPT) === true) return part
     try {
-      part ??= this.create(name, idPrefix ^ DEAD_LETTER_BIT)
+      if (part === undefined) {
+        part = this.create(name, idPrefix ^ DEAD_LETTER_BIT)
+        // So that no earlier deletion or empty applies to it.
+        part.setCatalogVersion(this.#catalogVersionOf(name))
+      }
     } catch (error) {
       throw new PublishFailure((error as Error).message, { cause: error })
     }

@@ -1,9 +1,9 @@
-import { hostPort, HttpClient, type Logger } from '@tsq/daemon'
+import { hostPort, HttpClient, HttpError, type Logger } from '@tsq/daemon'
 
 import type { Directory } from './directory.ts'
 
-/** nsqlookupd's default. */
-const LIFETIME_MS = 45_000
+/** It hides nothing, so it can outlast a script that waits for consumers before it sends the deletion. */
+const LIFETIME_MS = 3_600_000
 /** Shorter than the request timeout of NSQ's nsqadmin, which waits for the relay. */
 const RELAY_MS = 2_000
 
@@ -25,17 +25,17 @@ export class Tombstones {
   }
 
   /**
-   * Resolves once the node has the tombstone, or could not be reached. Only members are contacted.
+   * Resolves once the node has the tombstone. Only members are contacted, including those that seem to be down.
    *
    * @param node `broadcast_address:http_port`
    * @param mayRelay false for a request that was relayed already.
+   * @throws {HttpError} 503 if the node could not be reached. It would take the request that follows for a deletion.
    */
   async add(topic: string, node: string, mayRelay = true): Promise<void> {
-    const member = this.#directory
-      .listed()
-      .find(({ about: { broadcastAddress: host, httpPort } }) =>
+    const member = [...this.#directory.listed(), ...this.#directory.nodes.values()].find(
+      ({ about: { broadcastAddress: host, httpPort } }) =>
         [hostPort(host, httpPort), `${host}:${httpPort}`].includes(node),
-      )
+    )
     if (member === undefined) return
     if (member.name === this.#ownName()) {
       this.#dropExpired()
@@ -64,7 +64,9 @@ export class Tombstones {
       const { status } = await client.request(url, { method: 'POST' })
       if (status !== 200) throw new Error(`status ${status}`)
     } catch (error) {
-      this.#logger.warn(`GOSSIP: cannot relay a tombstone to ${node} - ${(error as Error).message}`)
+      const detail = `cannot relay a tombstone to ${node} - ${(error as Error).message}`
+      this.#logger.warn(`GOSSIP: ${detail}`)
+      throw new HttpError(503, 'NOT_RELAYED', {}, detail)
     } finally {
       client.close()
     }

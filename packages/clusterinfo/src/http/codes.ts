@@ -1,5 +1,6 @@
 /** The HTTP error codes of nsqd and nsqlookupd. */
 const CODES: ReadonlySet<string> = new Set([
+  'AMBIGUOUS_DELETE',
   'AUTH_FAILED',
   'AUTH_FIRST',
   'BAD_BODY',
@@ -38,6 +39,7 @@ const CODES: ReadonlySet<string> = new Set([
   'MSG_EMPTY',
   'MSG_TOO_BIG',
   'NOT_FOUND',
+  'NOT_RELAYED',
   'NOT_REPLICATED',
   'NOT_SAVED',
   'SCHEDULE_CONFLICT',

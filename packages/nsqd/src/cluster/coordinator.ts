@@ -28,6 +28,8 @@ import type { ClusterTransport } from '../replication/transport.ts'
 
 /** Without partitions, a node announces itself and polls the catalog once in this many seconds. */
 const IDLE_TICKS = 3
+/** A node is certainly older than this one if it announces this much more uptime. */
+const OLDER_MS = 1_000
 /** How long a stopping node waits for the publishes that it has forwarded. */
 const FLUSH_MS = 5_000
 /** What a shutdown allows for the handover and the flush together, once handlers have finished. */
@@ -55,7 +57,8 @@ export class Coordinator implements RouterHost {
   readonly #context: CoordinatorContext
   readonly #id: string
   readonly #startMs: number
-  readonly #startedAt: number
+  /** Orders the nodes by how long they have run. */
+  #startedAt: number
   readonly #requests: Requests
   readonly #direct: DirectLinks | undefined
   readonly #topics: LocalTopics
@@ -89,6 +92,7 @@ export class Coordinator implements RouterHost {
     const topics = new LocalTopics(broker, catalog, {
       routerOf: (entry) => this.#routerOf(entry),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
+      hasFollowed: (part) => part.log.committedSequence <= own.followedEnd(part.name),
     })
     const shardContext = {
       ...streams,
@@ -128,9 +132,11 @@ export class Coordinator implements RouterHost {
 
   /** Call once the replicated topics are open. */
   start(): void {
-    this.catalog.onChange = (entry) => this.#entryChanged(entry)
-    for (const entry of this.catalog.entries) this.#entryChanged(entry)
-    this.peers.onStatus = ({ catalog }) => {
+    this.catalog.onChange = (entry) => this.#entryChanged(entry, true)
+    for (const entry of this.catalog.entries) this.#entryChanged(entry, false)
+    this.peers.onStatus = ({ catalog, upMs, startedAt = 0 }) => {
+      // The other node's clock may be ahead, so its start time yields to the uptimes.
+      if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
       if (catalog > this.catalog.position) void this.#refresh()
       this.#direct?.statusChanged()
       for (const forwarder of this.#forwarders.values()) forwarder.statusChanged()
@@ -160,14 +166,18 @@ export class Coordinator implements RouterHost {
     return !this.#topics.isFollowing && this.peers.others.length === 0
   }
 
+  get #upMs(): number {
+    return this.#context.broker.clock.now() - this.#startMs
+  }
+
   #status(): Status {
-    const { broker, network, own } = this.#context
+    const { network, own } = this.#context
     const { http, tcp } = own.ownerRecord(NO_INHERITED_STATE)
     const intervalMs = this.#hasShards ? POLL_MS : IDLE_TICKS * POLL_MS
     return {
       id: this.#id,
       address: http,
-      upMs: broker.clock.now() - this.#startMs,
+      upMs: this.#upMs,
       intervalMs,
       catalog: this.catalog.position,
       isAvailable: this.shards.isAvailable,
@@ -201,9 +211,11 @@ export class Coordinator implements RouterHost {
 
   /** Other nodes' announcements trigger this, and a poll covers lost ones. */
   async #refresh(): Promise<void> {
+    const startMs = this.#context.broker.clock.wallMs()
     try {
       await this.catalog.refresh()
       this.#topics.isFollowing = true
+      this.#topics.followedMs = startMs
     } catch {
       this.#topics.isFollowing = false
     }
@@ -215,7 +227,7 @@ export class Coordinator implements RouterHost {
     this.operations.resizer.resumeAbandoned()
     for (const [name, router] of this.#routers) {
       const windowMs = broker.find(name)?.settings.forTopic().dedupeForMs ?? Infinity
-      router.setWindowStart(broker.clock.wallMs() - windowMs)
+      router.probeOnly(this.operations.resizer.recentCounts(name, windowMs))
     }
     const used = [...usedShards(this.catalog.entries), ...this.#otherShards]
     this.shards.poll(used).catch((error: unknown) => this.onDefect(error))
@@ -229,8 +241,11 @@ export class Coordinator implements RouterHost {
     }
   }
 
-  #entryChanged(entry: TopicEntry): void {
+  /** @param isNew false for what the catalog had when this node started. */
+  #entryChanged(entry: TopicEntry, isNew: boolean): void {
     const { clock } = this.#context.broker
+    this.departure.entryChanged(entry, isNew)
+    this.operations.resizer.entryChanged(entry)
     const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
     this.#hasShards ||= entry.partitionCount > 0
     this.#isUnrecorded ||= entry.layout !== undefined

@@ -1,6 +1,7 @@
 import { formatDuration, type TopicName } from '@tsq/protocol'
 
 import { beginChange } from './catalog/changes.ts'
+import type { TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
@@ -9,10 +10,29 @@ import { liveOwners } from './owners.ts'
 export const STAND_DOWN_MS = 300_000
 /** Requests to delete a topic belong together if all nodes get them within this time. */
 const ALL_NODES_MS = 5_000
+/** For this long after a request, nsqlookupd would still show the tombstone that preceded it. Its default lifetime is 45 s. */
+const TOMBSTONE_MS = 30_000
+/** A request may be a repetition of another for this long. */
+const REPEAT_MS = 3_600_000
+
+/** A request may mean a deletion or a tombstone. The message completes "cannot tell, because". */
+export class AmbiguousDeletion extends Error {
+  override readonly name = 'AmbiguousDeletion'
+}
+
+/** The requests for a topic that followed a tombstone, or may have. Times are on the monotonic clock. */
+interface EarlierRequests {
+  readonly wasTombstone: boolean
+  readonly sinceMs: number
+  lastMs: number
+}
 
 /** What a tombstone does to a node with partitions: it hands its shards over, and discards nothing. */
 export class Departure {
   readonly #context: OperationsContext
+  readonly #earlier = new Map<TopicName, EarlierRequests>()
+  /** By topic and address: each node's request in the catalog, and when this node first saw it. */
+  readonly #seen = new Map<TopicName, Map<string, { version: number; atMs: number }>>()
   #untilMs = 0
 
   constructor(context: OperationsContext) {
@@ -28,41 +48,103 @@ export class Departure {
   /** Topics share shards, so this moves the partitions of all of them. */
   standDown(topic: TopicName): void {
     const { clock, logger } = this.#context
-    this.#untilMs = clock.now() + STAND_DOWN_MS
+    const nowMs = clock.now()
+    this.#untilMs = nowMs + STAND_DOWN_MS
+    this.#earlier.set(topic, { wasTombstone: true, sinceMs: nowMs, lastMs: nowMs })
     logger.warn(
       `tombstoned for partitioned topic ${topic}: handing all shards over for ${formatDuration(STAND_DOWN_MS)}. No message is deleted; to delete the topic, run "tsq topic delete ${topic}"`,
     )
   }
 
   /**
+   * Decides on a script's request for which no tombstone was found. A tombstone expires, so its absence does not turn the
+   * repetition of an earlier request into a deletion.
+   *
+   * @param doubt why a tombstone may have been missed.
+   * @returns false if it repeats a tombstone's request.
+   * @throws {AmbiguousDeletion}
+   */
+  isDeletion(topic: TopicName, doubt: string | undefined): boolean {
+    const nowMs = this.#context.clock.now()
+    let earlier = this.#earlier.get(topic)
+    if (earlier === undefined || nowMs - earlier.lastMs > REPEAT_MS) {
+      if (doubt === undefined) return true
+      this.#earlier.set(topic, (earlier = { wasTombstone: false, sinceMs: nowMs, lastMs: nowMs }))
+    }
+    earlier.lastMs = nowMs
+    const isRecent = nowMs - earlier.sinceMs < TOMBSTONE_MS
+    if (isRecent && earlier.wasTombstone) return false
+    if (isRecent && doubt === undefined) return true
+    const reason = earlier.wasTombstone
+      ? 'this node was tombstoned for it earlier'
+      : 'an earlier request was refused, and its tombstone would have expired by now'
+    throw new AmbiguousDeletion(doubt ?? reason)
+  }
+
+  /** Call with every entry that is read. @param isNew false for what the catalog had when this node started. */
+  entryChanged({ name, layout }: TopicEntry, isNew: boolean): void {
+    if (layout === undefined) this.#earlier.delete(name)
+    const before = this.#seen.get(name)
+    const atMs = isNew ? this.#context.clock.now() : -Infinity
+    const seen = Object.entries(layout?.deleteRequests ?? {}).map(([address, version]) => {
+      const known = before?.get(address)
+      return [address, known?.version === version ? known : { version, atMs }] as const
+    })
+    if (seen.length > 0) this.#seen.set(name, new Map(seen))
+    else this.#seen.delete(name)
+  }
+
+  /**
    * Records a request that is a tombstone unless every other node gets one too.
    *
+   * @param mayBeAlone whether the request is a deletion if there is no other node.
    * @returns whether all nodes have now been asked. Otherwise this node stands down, unless the rest follow.
-   * @throws without a response from NATS.
+   * @throws {AmbiguousDeletion}, or without a response from NATS.
    */
-  async requestDeletion(name: TopicName): Promise<boolean> {
+  async requestDeletion(name: TopicName, mayBeAlone = false): Promise<boolean> {
     const { catalog, clock, peers, signal } = this.#context
     const deadline = new Deadline(clock, ALL_NODES_MS, signal)
     const owners = await deadline.retry(() => liveOwners(this.#context))
+    const nodes = [...owners.map(({ http }) => http), ...peers.all.map(({ address }) => address)]
+    if (!mayBeAlone && nodes.every((address) => address === peers.self.address)) {
+      throw new AmbiguousDeletion("NSQ's nsqadmin sends both alike to the only node")
+    }
     let requests: Readonly<Record<string, number>> = {}
     await deadline.retry(() =>
       catalog.update(name, (entry) => {
         if (entry.layout === undefined) return false
         beginChange(entry, clock.wallMs())
-        const recent = Object.entries(entry.layout.deleteRequests ?? {}).filter(
-          ([, version]) => version > entry.version - ALL_NODES_MS,
-        )
-        requests = { ...Object.fromEntries(recent), [peers.self.address]: entry.version }
+        requests = { ...this.#recentRequests(name), [peers.self.address]: entry.version }
         entry.layout = { ...entry.layout, deleteRequests: requests }
         return true
       }),
     )
-    const nodes = [...owners.map(({ http }) => http), ...peers.all.map(({ address }) => address)]
     if (nodes.every((address) => Object.hasOwn(requests, address))) return true
     clock.after(ALL_NODES_MS, () => {
       const isKept = catalog.get(name)?.layout?.deleteRequests !== undefined
-      if (isKept && !signal.aborted) this.standDown(name)
+      if (!isKept || signal.aborted) return
+      this.standDown(name)
+      // Without NATS it stays, and only a node that reads it late takes it for a recent one.
+      this.#withdraw(name, requests[peers.self.address]).catch(() => undefined)
     })
     return false
+  }
+
+  /** Their versions come from other nodes' clocks, so their age is measured here. */
+  #recentRequests(name: TopicName): Record<string, number> {
+    const sinceMs = this.#context.clock.now() - ALL_NODES_MS
+    const recent = [...(this.#seen.get(name) ?? [])].filter(([, { atMs }]) => atMs > sinceMs)
+    return Object.fromEntries(recent.map(([address, { version }]) => [address, version]))
+  }
+
+  #withdraw(name: TopicName, version: number | undefined): Promise<void> {
+    const { catalog, clock, peers } = this.#context
+    return catalog.update(name, (entry) => {
+      const { [peers.self.address]: own, ...others } = entry.layout?.deleteRequests ?? {}
+      if (own === undefined || own !== version) return false
+      beginChange(entry, clock.wallMs())
+      entry.layout = { ...entry.layout!, deleteRequests: others }
+      return true
+    })
   }
 }

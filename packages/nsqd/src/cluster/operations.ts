@@ -105,14 +105,14 @@ export class Operations {
   /** @param formerShards those of a topic that may have just been deleted. */
   async #confirm(name: TopicName, deadline: Deadline, formerShards: number[]): Promise<void> {
     const { catalog } = this.#context
-    const { layout, confirmed } = catalog.get(name)!
-    if (layout !== undefined && confirmed < layout.generation) {
+    const written = catalog.get(name)!
+    if (written.layout !== undefined && written.confirmed < written.layout.generation) {
       const revision = catalog.revisionOf(name)
       await deadline.retry(() => this.#checkNodesHave(revision))
       // They have added the channels that only they had.
       await deadline.retry(() => catalog.refresh())
     }
-    const { version } = catalog.get(name)!
+    const { layout, version } = catalog.get(name)!
     const shards = layout ? allPartitions(layout).map(({ shard }) => shard) : formerShards
     await Promise.all(
       shards.map((shard) => deadline.retry(() => this.#sync(shard, { topic: name, version }))),

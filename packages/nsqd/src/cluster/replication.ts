@@ -146,14 +146,14 @@ export class Replication implements ReplicationView {
     this.coordinator?.peers.announce()
   }
 
-  /** The adopted streams and shards that also hold a topic, and so are affected by changes to it. */
+  /** The adopted streams that also hold a topic, and so are affected by changes to it. */
   adoptedWith(topic: string): Pick<AdoptedStream, 'written'>[] {
-    const adopted = [...(this.#adoptions?.adopted.values() ?? [])]
-    const shards = [...(this.coordinator?.shards.led.values() ?? [])]
-    return [
-      ...adopted.filter((stream) => stream.has(topic)),
-      ...shards.filter((led) => led.find(topic)),
-    ]
+    return [...(this.#adoptions?.adopted.values() ?? [])].filter((stream) => stream.has(topic))
+  }
+
+  /** The same for the shards that this node leads. */
+  shardsWith(topic: string): Pick<AdoptedStream, 'written'>[] {
+    return [...(this.coordinator?.shards.led.values() ?? [])].filter((led) => led.find(topic))
   }
 
   /**

@@ -13,6 +13,8 @@ import {
 import type { HttpHost } from './host.ts'
 import { BODY_BYTES, LIST_LIMIT, type Range } from './spec/parameters.ts'
 
+const REQUEST_ID = /^[\w-]{1,64}$/
+
 /** What the admin routes need. The embedded broker has it too. */
 export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> & Partial<Pick<HttpHost, 'replication'>>
 
@@ -44,6 +46,13 @@ export function topicParam(request: HttpRequest): TopicName {
   const name = parseTopicName(anyTopicParam(request))
   if (name === undefined) throw new HttpError(400, 'INVALID_TOPIC')
   return name
+}
+
+/** @throws {HttpError} 400 */
+export function requestIdParam({ query }: HttpRequest): string | undefined {
+  const id = query.get('request_id')
+  if (id === undefined || REQUEST_ID.test(id)) return id
+  throw invalidArg('request_id', '1 to 64 letters, digits, "-" or "_"')
 }
 
 /** The topic name as given. It is not checked, since an invalid one is simply not found. */

@@ -10,6 +10,7 @@ import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
 import { statusRoutes } from './status-routes.ts'
+import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
 
 /** All HTTP routes of nsqd. */
@@ -22,8 +23,8 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
     ...publishRoutes(nsqd),
     ...peekRoutes(nsqd),
-    ...adminRoutes(nsqd).map((route) => withTombstones(route, nsqd)),
-    ...scheduleRoutes(nsqd),
+    ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
+    ...scheduleRoutes(nsqd).map(oncePerRequestId),
     ...configRoutes(nsqd),
   ].map((route) => strict(ignored.watch(route, inputOf(route))))
 }

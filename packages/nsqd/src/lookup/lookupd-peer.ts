@@ -57,6 +57,7 @@ export class LookupdPeer {
   #socket: Socket | undefined
   #reader = new ResponseReader()
   #isLive = false
+  #reconnectedMs = -Infinity
   #isClosed = false
   #failures = 0
   #queue: string[] = []
@@ -82,6 +83,11 @@ export class LookupdPeer {
 
   get isLive(): boolean {
     return this.#isLive
+  }
+
+  /** The time since a lost connection was replaced: 0 while there is none, and Infinity during the first. */
+  get sinceReconnectMs(): number {
+    return this.#isLive ? this.#host.clock.now() - this.#reconnectedMs : 0
   }
 
   /** Connects, and reconnects whenever the connection is lost. */
@@ -175,6 +181,7 @@ export class LookupdPeer {
       this.#fail(`invalid IDENTIFY response ${JSON.stringify(response.slice(0, 200))}`)
       return
     }
+    if (this.info !== undefined) this.#reconnectedMs = this.#host.clock.now()
     this.info = info
     if (info.broadcastAddress === '') {
       this.#logger.error('no broadcast address; skipping channel queries')

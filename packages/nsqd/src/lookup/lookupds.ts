@@ -5,7 +5,13 @@ import type { GossipMember } from '@tsq/clusterinfo/gossip'
 import type { HttpClient, Logger } from '@tsq/daemon'
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import { queryChannels, queryRegistrations, type Registrant, type Registration } from './queries.ts'
+import {
+  queryChannels,
+  queryFormerTombstone,
+  queryRegistrations,
+  type Registrant,
+  type Registration,
+} from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
 
@@ -15,6 +21,14 @@ const MAX_CHANNELS = 1_000
 const GOSSIP_DELAY_MS = 50
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
 const REGISTRATION_MS = 2_000
+/** nsqlookupd's default. */
+const TOMBSTONE_LIFETIME_MS = 45_000
+
+export interface Registrations {
+  readonly registrations: readonly Registration[]
+  /** For each nsqlookupd that may have or have had a tombstone which is not among them, the reason. */
+  readonly doubts: readonly string[]
+}
 
 export interface LookupdsOptions {
   readonly addresses: readonly string[]
@@ -137,27 +151,38 @@ export class Lookupds implements TopicWatcher {
     })
   }
 
-  /** How the nsqlookupds that respond list a topic for this node. */
-  async registrationsOf(topic: Topic): Promise<Registration[]> {
+  /** How the nsqlookupds list a topic for this node. */
+  async registrationsOf(topic: Topic): Promise<Registrations> {
     const { client, tls } = this.#options
     const self = this.#options.identity() as Registrant
     const signal = AbortSignal.timeout(REGISTRATION_MS)
-    const found = Array.from(this.#peers.values(), async ({ address, info }) => {
-      if (info === undefined || info.broadcastAddress === '') return []
-      try {
-        return await queryRegistrations(
-          { client, info, wantsTls: tls !== undefined, signal },
-          self,
-          topic.name,
-        )
-      } catch (error) {
-        topic.logger.warn(
-          `failed to query tombstones from nsqlookupd ${address} - ${(error as Error).message}`,
-        )
+    const peers = [...this.#peers.values()]
+    const doubts: string[] = []
+    if (peers.length === 0 && this.addresses.length > 0)
+      doubts.push('no address of an nsqlookupd has been resolved')
+
+    async function query(peer: LookupdPeer): Promise<Registration[]> {
+      const { info } = peer
+      if (info === undefined) throw new Error('it has never been reached')
+      if (info.broadcastAddress === '') throw new Error('it has no broadcast address')
+      const api = { client, info, wantsTls: tls !== undefined, signal }
+      const found = await queryRegistrations(api, self, topic.name)
+      if (found.includes('tombstoned')) return found
+      if (found.length === 0) throw new Error('it does not list this node')
+      if (peer.sinceReconnectMs < TOMBSTONE_LIFETIME_MS)
+        throw new Error('this node has just registered again, which removes a tombstone')
+      if (found.includes('listed') && (await queryFormerTombstone(api, self, topic.name)))
+        throw new Error('it has an expired one')
+      return found
+    }
+
+    const found = peers.map((peer) =>
+      query(peer).catch(({ message }: Error) => {
+        doubts.push(`nsqlookupd ${peer.address} cannot rule out a tombstone: ${message}`)
         return []
-      }
-    })
-    return (await Promise.all(found)).flat()
+      }),
+    )
+    return { registrations: (await Promise.all(found)).flat(), doubts }
   }
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------

@@ -186,6 +186,18 @@ void suite('an nsqd that gossips', () => {
     }
   })
 
+  void test('fails a tombstone that it cannot relay', async (t) => {
+    const a = await join(t)
+    const broadcastHttpPort = await findFreePort()
+    await join(t, [a], { broadcastHttpPort })
+    await until('a knows it', async () =>
+      (await get(a, '/nodes')).includes(`:${broadcastHttpPort},`),
+    )
+    const target = `/topic/tombstone?topic=orders&node=127.0.0.1:${broadcastHttpPort}`
+    const { status, body } = await call(a.httpAddress, 'POST', target)
+    assert.deepEqual([status, JSON.parse(body).message], [503, 'NOT_RELAYED'])
+  })
+
   void test('refuses an invalid deletion of a name that it lacks', async (t) => {
     const a = await join(t, [])
     for (const route of ['/topic/delete?topic=x', '/channel/delete?topic=x&channel=c']) {

@@ -66,6 +66,32 @@ void suite('nsqd and its nsqlookupds', () => {
       )
     }))
 
+  void test('takes no failure of an nsqlookupd for the absence of a tombstone', (t) =>
+    withLookupds(t, 1, async (nsqd, lookupd) => {
+      await publish(nsqd, 'orders', 'one')
+      const node = { broadcast_address: '127.0.0.1', tcp_port: nsqd.tcpPort, topics: ['orders'] }
+      const former: object[] = []
+      async function ask(status: number, ...tombstones: boolean[]) {
+        const producers = tombstones.map((is) => ({ ...node, tombstones: [is] }))
+        lookupd.onHttp = (_, response) =>
+          void response
+            .writeHead(status)
+            .end(JSON.stringify({ producers, 'topic:orders:': former }))
+        const found = await nsqd.lookupds.registrationsOf(nsqd.broker.find('orders')!)
+        return [...found.registrations, ...found.doubts].join()
+      }
+      await until('it is registered', () => registrations(lookupd).length === 1)
+      assert.equal(await ask(200, false), 'listed')
+      assert.match(await ask(500, false), /tombstone: .* returned 500/)
+      assert.match(await ask(200), /tombstone: it does not list this node/)
+      former.push({ ...node, tombstoned: true })
+      assert.match(await ask(200, false), /tombstone: it has an expired one/)
+      lookupd.dropConnections()
+      await until('it is registered again', () => registrations(lookupd).length === 2)
+      assert.match(await ask(200, false), /tombstone: this node has just registered again/)
+      assert.equal(await ask(200, true), 'tombstoned')
+    }))
+
   void test('advertises the broadcast ports if they are set', async (t) => {
     await using lookupd = await FakeNsqlookupd.start()
     const options = {

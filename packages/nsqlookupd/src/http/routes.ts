@@ -18,7 +18,8 @@ const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
   '/lookup': ['topic'],
   '/channels': ['topic'],
   '/topic/create': ['topic'],
-  '/topic/delete': ['topic'],
+  // The others are for an nsqd that serves as nsqlookupd. Admin cannot tell the two apart.
+  '/topic/delete': ['topic', 'cluster', 'request_id'],
   '/topic/tombstone': ['topic', 'node'],
   '/channel/create': ['topic', 'channel'],
   '/channel/delete': ['topic', 'channel'],

@@ -64,7 +64,11 @@ export async function discard(
     const path = pathOf(verb, channel)
     const params = targetParams(topic, channel)
     // nsqlookupd goes first, or a node could recreate the channel from its list.
-    if (verb === 'delete') await operation.postAll(transport.lookupds, path, params, 'nsqlookupd')
+    if (verb === 'delete') {
+      // It may be an nsqd that gossips, which must not have to guess whether this follows a tombstone.
+      const scope = channel === undefined ? operation.scope(verb) : {}
+      await operation.postAll(transport.lookupds, path, { ...params, ...scope }, 'nsqlookupd')
+    }
     const done = await operation.postAll(
       nodes.map(({ node }) => node),
       path,

@@ -25,16 +25,28 @@ export const ALWAYS: MayDiscard = () => true
 /** For a log that was just created. */
 export const NEVER: MayDiscard = () => false
 /**
- * For a log that was read from disk. It may have taken publishes since the change, under an older version or without
- * `--replicate-to`, and those must not be discarded.
+ * For a log that may have taken publishes while its node did not follow the catalog: under an older release, without
+ * `--replicate-to`, or cut off from NATS. Those may be newer than the change, and must not be discarded. Comparing their
+ * timestamps with the version would not tell, because that comes from another node's clock.
+ *
+ * @param isOlder whether all messages of the log are known to have been published while the node followed the catalog.
  */
-export const UNLESS_USED_SINCE: MayDiscard = (part, version) => {
-  if (doAll(part.log.findPublished(version)) >= part.log.committedSequence) return true
-  const time = new Date(version).toISOString()
-  part.logger.warn(
-    `not applying the cluster's delete, empty or seek of ${time}: it has newer messages`,
-  )
-  return false
+export function onlyIf(isOlder: (part: TopicPart) => boolean): MayDiscard {
+  return (part, version) => {
+    if (isOlder(part) || !hasMessagesSince(part, 0)) return true
+    const time = new Date(version).toISOString()
+    part.logger.warn(
+      `not applying the cluster's delete, empty or seek of ${time}: it may have newer messages. Repeat the request to apply it`,
+    )
+    return false
+  }
+}
+/** For a log of which nothing is known. */
+export const IF_EMPTY = onlyIf(() => false)
+
+/** @param ms on the wall clock of the node that wrote the log. */
+export function hasMessagesSince({ log }: TopicPart, ms: number): boolean {
+  return doAll(log.findPublished(ms)) < log.committedSequence
 }
 
 /** Whether the topic was deleted after the log last applied its entry. */

@@ -73,7 +73,7 @@ const LAYOUT = object<Layout>({
   partitions: ['partitions', PARTITIONS],
   retired: ['retired', PARTITIONS],
   formerCounts: 'formerCounts',
-  resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs' })],
+  resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
   deleteRequests: 'deleteRequests',
 })
 

@@ -40,7 +40,7 @@ export interface Layout {
   readonly partitions: readonly Partition[]
   /** Those that a lower count has left without publishes. They keep their logs, and their numbers follow the others'. */
   readonly retired?: readonly Partition[] | undefined
-  /** For each earlier count of partitions, the version that replaced it. Absent if the count never changed. */
+  /** For each earlier count of partitions, the version that replaced it. A count is removed once its ids have expired. */
   readonly formerCounts?: Readonly<Record<string, number>> | undefined
   /** Set while publishes are paused for a change of the count. */
   readonly resize?: Resize | undefined
@@ -50,8 +50,10 @@ export interface Layout {
 
 export interface Resize {
   readonly count: number
-  /** When the change is given up, in Unix milliseconds. */
+  /** When the change is given up, on the wall clock of the node that began it. Only earlier releases go by it. */
   readonly untilMs: number
+  /** The longest pause. Earlier releases omit it. */
+  readonly pauseMs?: number | undefined
 }
 
 /** By number, the retired ones too. Empty unless the topic is partitioned. */

@@ -12,10 +12,12 @@ import { lostPartitions } from '../missing-partitions.ts'
 import {
   ALWAYS,
   applyEntry,
+  hasMessagesSince,
+  IF_EMPTY,
   isDeleted,
   type MayDiscard,
   NEVER,
-  UNLESS_USED_SINCE,
+  onlyIf,
 } from './apply.ts'
 import type { Catalog } from './catalog.ts'
 import type { LocalChannel, Partitioning } from './changes.ts'
@@ -26,12 +28,16 @@ export interface LocalTopicsHost {
   routerOf(entry: TopicEntry): TopicRouter | undefined
   /** Applies a topic's entry to the shards that this node leads, and joins their logs to the broker's topic. */
   updateShards(name: TopicName): void
+  /** Whether all messages of a log that was read from disk were published while this node followed the catalog. */
+  hasFollowed(part: TopicPart): boolean
 }
 
 /** Keeps the broker's topics in sync with the catalog. */
 export class LocalTopics implements CatalogHooks {
   /** Whether the last attempt to read the catalog succeeded. */
   isFollowing = false
+  /** When the last successful read of the catalog began, on this node's wall clock. */
+  followedMs = 0
   readonly #broker: Broker
   readonly #catalog: Catalog
   readonly #host: LocalTopicsHost
@@ -47,14 +53,18 @@ export class LocalTopics implements CatalogHooks {
   }
 
   topicOpened(topic: Topic): void {
-    this.#update(topic.name, UNLESS_USED_SINCE)
+    this.#update(
+      topic.name,
+      onlyIf((part) => this.#host.hasFollowed(part)),
+    )
   }
 
-  catchUp(part: TopicPart): 'deleted' | undefined {
+  catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined {
     const entry = this.#catalog.get(part.name)
     if (entry === undefined) return undefined
-    if (isDeleted(part, entry, UNLESS_USED_SINCE)) return 'deleted'
-    applyEntry(part, entry, UNLESS_USED_SINCE)
+    const may = hasFollowed ? ALWAYS : IF_EMPTY
+    if (isDeleted(part, entry, may)) return 'deleted'
+    applyEntry(part, entry, may)
     return undefined
   }
 
@@ -69,7 +79,10 @@ export class LocalTopics implements CatalogHooks {
   entryChanged({ name }: TopicEntry): void {
     // A topic that is not replicated takes publishes while this node is cut off from the catalog.
     const isCurrent = this.#broker.find(name)?.isReplicated === true || this.isFollowing
-    this.#update(name, isCurrent ? ALWAYS : UNLESS_USED_SINCE)
+    this.#update(
+      name,
+      isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, this.followedMs)),
+    )
   }
 
   #update(name: TopicName, may: MayDiscard): void {

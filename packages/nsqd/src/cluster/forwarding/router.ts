@@ -8,13 +8,10 @@ import { encodeTarget } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
 
-/** Ids are looked up in former partitions this much longer than `dedupe_for`, since the nodes' clocks differ. */
-const CLOCK_MARGIN_MS = 60_000
-
 /** How the topic was routed under an earlier count. */
 interface FormerRouting {
   readonly partitioner: Partitioner
-  readonly endedMs: number
+  readonly count: string
 }
 
 export interface RouterHost {
@@ -59,9 +56,10 @@ export class Router implements TopicRouter, Routes {
     this.#partitioner = partitionerOf(partitions.length)
     this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
-    this.#former = Object.entries(dedupeBy === 'off' ? {} : formerCounts).map(
-      ([count, endedMs]) => ({ partitioner: partitionerOf(Number(count)), endedMs }),
-    )
+    this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).map((count) => ({
+      partitioner: partitionerOf(Number(count)),
+      count,
+    }))
     this.#probed = this.#former
   }
 
@@ -69,9 +67,9 @@ export class Router implements TopicRouter, Routes {
     return this.#pause ?? this.#host.refusal()
   }
 
-  /** Stops probing for the counts that ended before the deduplication window, which begins at this Unix time. */
-  setWindowStart(startMs: number): void {
-    this.#probed = this.#former.filter(({ endedMs }) => endedMs + CLOCK_MARGIN_MS > startMs)
+  /** Stops probing for the other former counts. */
+  probeOnly(counts: readonly string[]): void {
+    this.#probed = this.#former.filter(({ count }) => counts.includes(count))
   }
 
   probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[] {

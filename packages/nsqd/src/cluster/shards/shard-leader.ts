@@ -11,7 +11,7 @@ import { StreamTerm, type TermState } from '../../replication/term/stream-term.t
 import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { finishHandlers } from '../../running-handlers.ts'
-import { ALWAYS, applyEntry, isDeleted, NEVER, UNLESS_USED_SINCE } from '../catalog/apply.ts'
+import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
 import { appendBatch } from '../forwarding/append.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
@@ -122,6 +122,7 @@ export class ShardLeader implements Leadership {
         dataPath: this.localCopy.folder,
         files: this.#context.files,
         leadership: this,
+        catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
         isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
         replicator: this.#term.replicator(
           (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
@@ -169,8 +170,9 @@ export class ShardLeader implements Leadership {
 
   #update(topics: ShardTopics, name: TopicName): void {
     const entry = this.#context.catalog.get(name)
-    const may = isDeadLetterTopic(name) ? UNLESS_USED_SINCE : ALWAYS
     let part = topics.find(name)
+    // Earlier releases create a log of dead letters without a version, so it may be newer than the deletion of its topic.
+    const may = isDeadLetterTopic(name) && part?.catalogVersion === undefined ? IF_EMPTY : ALWAYS
     if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
       topics.remove(name)
       part = undefined
@@ -214,13 +216,18 @@ export class ShardLeader implements Leadership {
     this.#checkServing()
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
     this.update(topic)
-    await this.written()
+    await this.#term.writer.written()
     if (this.#hasFailed) throw new NotDelivered('its leader is stepping down')
   }
 
-  /** Resolves once everything done so far is in the stream. */
-  written(): Promise<void> {
-    return this.#term.writer.written()
+  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
+  async written(): Promise<void> {
+    try {
+      await this.#term.writer.written()
+    } catch (error) {
+      // The last record of a handover follows all others.
+      if (!this.#term.isStopRecorded) throw error
+    }
   }
 
   // ---- Publishing -----------------------------------------------------------------------------------------------

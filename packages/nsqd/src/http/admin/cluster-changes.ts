@@ -12,11 +12,9 @@ import {
 
 import { type Change, ChangeRefused } from '../../cluster/catalog/changes.ts'
 import { PAUSE_MS, ResizeFailed } from '../../cluster/resizer.ts'
-import { type AdminHost, flagParam, invalidArg } from '../params.ts'
+import { type AdminHost, flagParam, invalidArg, requestIdParam } from '../params.ts'
 
-/** How long NSQ's nsqadmin may take to send a deletion to every node. */
-const REPEAT_MS = 30_000
-const REQUEST_ID = /^[\w-]{1,64}$/
+const confirmed = new WeakSet<HttpRequest>()
 
 /**
  * Applies a change through the catalog if the topic is partitioned or the request has `cluster=true`, and otherwise to this node.
@@ -54,15 +52,24 @@ export function changeTopic(
       `${reason}: address the whole cluster (tsq: --whole-cluster)`,
     )
   }
-  return coordinator.operations.change(topic, change, options).catch(async (error: unknown) => {
-    const { message } = error as Error
-    if (error instanceof ChangeRefused) throw new HttpError(400, `INVALID_SETTING ${message}`)
-    if (error instanceof ResizeFailed) throw new HttpError(409, 'PARTITIONS_UNCHANGED', {}, message)
-    // An operator must be able to pause or reconfigure a node while NATS is down.
-    if (!isPartitioned) await locally()
-    const effect = isPartitioned ? 'may still take effect' : 'is in effect on this node only'
-    throw new HttpError(503, 'NOT_REPLICATED', {}, `the change ${effect}; repeat it - ${message}`)
-  })
+  const onConfirmed = (): void => void (isPartitioned && confirmed.add(request))
+  return coordinator.operations
+    .change(topic, change, options)
+    .then(onConfirmed, async (error: unknown) => {
+      const { message } = error as Error
+      if (error instanceof ChangeRefused) throw new HttpError(400, `INVALID_SETTING ${message}`)
+      if (error instanceof ResizeFailed)
+        throw new HttpError(409, 'PARTITIONS_UNCHANGED', {}, message)
+      // An operator must be able to pause or reconfigure a node while NATS is down.
+      if (!isPartitioned) await locally()
+      const effect = isPartitioned ? 'may still take effect' : 'is in effect on this node only'
+      throw new HttpError(503, 'NOT_REPLICATED', {}, `the change ${effect}; repeat it - ${message}`)
+    })
+}
+
+/** Whether the request has changed a partitioned topic through the catalog, so that the stream of every partition has the change. */
+export function isConfirmedByShards(request: HttpRequest): boolean {
+  return confirmed.has(request)
 }
 
 /**
@@ -102,7 +109,7 @@ export function isApplied({ broker, replication }: AdminHost, request: HttpReque
   const scope = name === undefined ? entry : entry.channels.find((one) => one.name === name)
   const isGone =
     name === undefined ? topic === undefined : topic?.channels.has(name as ChannelName) !== true
-  return isGone && (scope?.deleted ?? 0) > broker.clock.wallMs() - REPEAT_MS
+  return isGone && scope?.deleted !== undefined
 }
 
 /** No client library sends a POST with these two headers. */
@@ -129,8 +136,5 @@ function clusterParams(request: HttpRequest): {
   wantsCluster: boolean
   requestId: string | undefined
 } {
-  const wantsCluster = flagParam(request, 'cluster')
-  const requestId = request.query.get('request_id')
-  if (requestId === undefined || REQUEST_ID.test(requestId)) return { wantsCluster, requestId }
-  throw invalidArg('request_id', '1 to 64 letters, digits, "-" or "_"')
+  return { wantsCluster: flagParam(request, 'cluster'), requestId: requestIdParam(request) }
 }

@@ -17,7 +17,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
 import { seekOf } from '../../cluster/catalog/apply.ts'
-import { changeTopic, checkCatalog } from './cluster-changes.ts'
+import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
 import { withSaveTimeout } from './save-timeout.ts'
 import {
   type AdminHost,
@@ -105,7 +105,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const create = { kind: 'create', channel: name, start: seek } as const
     if (seek === undefined) locally()
     else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
-    await withSaveTimeout(nsqd, topic.channelSaved(name))
+    if (!isConfirmedByShards(request)) await withSaveTimeout(nsqd, topic.channelSaved(name))
     return view
   }
 

@@ -1,6 +1,7 @@
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { Replication } from '../../cluster/replication.ts'
+import { isConfirmedByShards } from '../admin/cluster-changes.ts'
 
 /** Path prefixes of the routes that change topics, channels or single messages. */
 const MUTATING_PATHS = ['/topic/', '/channel/', '/dead/', '/message/']
@@ -11,7 +12,7 @@ const MUTATING_PATHS = ['/topic/', '/channel/', '/dead/', '/message/']
  */
 export function awaitReplication(
   routes: readonly Route[],
-  replication: Pick<Replication, 'isReplicated' | 'adoptedWith' | 'written'>,
+  replication: Pick<Replication, 'isReplicated' | 'adoptedWith' | 'shardsWith' | 'written'>,
 ): Route[] {
   return routes.map((route) => {
     if (route.method === 'GET' || !MUTATING_PATHS.some((path) => route.path.startsWith(path)))
@@ -22,10 +23,16 @@ export function awaitReplication(
         const topic = request.query.get('topic') ?? ''
         // Looked up first, because the handler may delete the topic.
         const adopted = replication.adoptedWith(topic)
+        const before = replication.shardsWith(topic)
         const response = await route.handle(request)
         if (!replication.isReplicated(topic)) return response
+        // Shards come and go while a request runs. Their current leaders have confirmed a change to the catalog.
+        const shards = isConfirmedByShards(request)
+          ? []
+          : new Set([...before, ...replication.shardsWith(topic)])
         // The change is in effect locally either way, and is replicated once the stream is writable.
-        if (!(await replication.written(adopted))) throw new HttpError(503, 'NOT_REPLICATED')
+        if (!(await replication.written([...adopted, ...shards])))
+          throw new HttpError(503, 'NOT_REPLICATED')
         return response
       },
     }

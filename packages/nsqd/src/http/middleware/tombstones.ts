@@ -1,54 +1,75 @@
-// To tombstone a node, nsqadmin sends it the same `/topic/delete` that deletes a topic. A partitioned topic has one set of
-// messages for the whole cluster, so the two cases must be distinguished.
+// To tombstone a node, nsqadmin and scripts send it the same `/topic/delete` that deletes a topic. A partitioned topic has one set
+// of messages for the whole cluster, so the node must know which is meant. If it cannot tell, it changes nothing.
 
 import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Departure } from '../../cluster/departure.ts'
+import { AmbiguousDeletion, type Departure } from '../../cluster/departure.ts'
 import { isFromNsqadmin } from '../admin/cluster-changes.ts'
 import type { HttpHost } from '../host.ts'
 import { flagParam } from '../params.ts'
 
+const ADVICE = 'Add cluster=true to delete the topic on all nodes, or tombstone=true to keep it'
+
+export interface TombstoneHost extends Pick<HttpHost, 'broker' | 'replication'> {
+  readonly lookupds: Pick<HttpHost['lookupds'], 'registrationsOf'>
+  readonly gossip?: { readonly tombstones: { take(topic: string): boolean } } | undefined
+}
+
 /** Makes `/topic/delete` hand the node's partitions over when it follows a tombstone. */
-export function withTombstones(route: Route, nsqd: HttpHost): Route {
+export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
   if (route.path !== '/topic/delete') return route
 
-  async function isTombstone(
+  /** @throws {AmbiguousDeletion}, or without a response from NATS. */
+  async function isDeletion(
     request: HttpRequest,
     topic: Topic,
     departure: Departure,
   ): Promise<boolean> {
-    const isKnown =
-      flagParam(request, 'tombstone') || nsqd.gossip?.tombstones.take(topic.name) === true
-    const registrations = isKnown ? [] : await nsqd.lookupds.registrationsOf(topic)
-    if (isKnown || registrations.includes('tombstoned')) {
-      departure.standDown(topic.name)
-      return true
+    const { name } = topic
+    const isKnown = flagParam(request, 'tombstone') || nsqd.gossip?.tombstones.take(name) === true
+    const found = isKnown ? undefined : await nsqd.lookupds.registrationsOf(topic)
+    if (found === undefined || found.registrations.includes('tombstoned')) {
+      departure.standDown(name)
+      return false
     }
+    const [doubt] = found.doubts
     // To delete a topic, NSQ's nsqadmin removes it from nsqlookupd first.
-    if (registrations.includes('deleted') || !isFromNsqadmin(request)) return false
-    // Without an nsqlookupd to ask, the only difference is that a deletion is sent to every node.
-    try {
-      return !(await departure.requestDeletion(topic.name))
-    } catch (error) {
-      const detail = `nothing was deleted; repeat it - ${(error as Error).message}`
-      throw new HttpError(503, 'NOT_REPLICATED', {}, detail)
-    }
+    if (doubt === undefined && found.registrations.includes('deleted')) return true
+    if (!isFromNsqadmin(request)) return departure.isDeletion(name, doubt)
+    // The only other difference is that nsqadmin sends a deletion to every node. With gossip, a tombstone would have been known.
+    return departure.requestDeletion(name, nsqd.gossip !== undefined && doubt === undefined)
   }
 
   return {
     ...route,
     handle: (request) => {
-      const topic = nsqd.broker.find(request.query.get('topic') ?? '')
-      const departure = nsqd.replication?.coordinator?.departure
+      const name = request.query.get('topic') ?? ''
+      const topic = nsqd.broker.find(name)
+      const coordinator = nsqd.replication?.coordinator
       const isExplicit = request.query.has('cluster') && !flagParam(request, 'tombstone')
-      if (topic?.router === undefined || departure === undefined || isExplicit)
+      if (topic === undefined || coordinator?.catalog.get(name)?.layout === undefined)
         return route.handle(request)
-      if (flagParam(request, 'dry_run')) return route.handle(request)
-      return isTombstone(request, topic, departure).then((wasTombstoned) => {
+      if (isExplicit || flagParam(request, 'dry_run')) return route.handle(request)
+      return isDeletion(request, topic, coordinator.departure).then(
         // Another node may have deleted it meanwhile.
-        return wasTombstoned || topic.isExiting ? undefined : route.handle(request)
-      })
+        (deletes) => (deletes && !topic.isExiting ? route.handle(request) : undefined),
+        (error: unknown) => {
+          throw httpErrorOf(error as Error, topic)
+        },
+      )
     },
   }
+}
+
+function httpErrorOf(error: Error, topic: Topic): HttpError {
+  if (error instanceof HttpError) return error
+  if (!(error instanceof AmbiguousDeletion)) {
+    const detail = `nothing was deleted; repeat it - ${error.message}`
+    return new HttpError(503, 'NOT_REPLICATED', {}, detail)
+  }
+  const detail = `nothing was changed: cannot tell whether this deletes the partitioned topic or follows a tombstone, because ${error.message}. ${ADVICE}`
+  // NSQ's nsqadmin and most scripts do not show the response.
+  topic.logger.warn(`/topic/delete: ${detail}`)
+  return new HttpError(503, 'AMBIGUOUS_DELETE', {}, detail)
 }

@@ -12,6 +12,7 @@ import {
   dryRun,
   except,
   inCluster,
+  requestId,
   LIST_LIMIT,
   listing,
   option,
@@ -94,6 +95,7 @@ const settling = {
       pattern: '^[0-9a-f]{16}$',
     },
     ...dryRun,
+    ...requestId,
   },
   refuses: 'all',
   errors: { ...NO_CHANNEL, 503: 'NOT_SAVED NOT_REPLICATED EXITING' },
@@ -197,7 +199,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /topic/delete': {
       summary: 'Delete a topic with its channels',
       notes:
-        'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`.',
+        'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. If it cannot tell whether it is tombstoned, it responds with 503 and changes nothing; `cluster=true` and `tombstone=true` leave no doubt.',
       ...onTopic,
       required: anyTopic,
       ...discarding,
@@ -205,6 +207,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
         ...discarding.optional,
         tombstone: boolean('Act as a tombstoned node, without asking nsqlookupd.'),
       },
+      errors: { ...NO_TOPIC, 503: 'NOT_REPLICATED AMBIGUOUS_DELETE' },
     },
     'POST /topic/empty': {
       summary: 'Discard the messages that no channel has received',
@@ -330,6 +333,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: "Publish a schedule's message now",
       notes: 'Waits up to 5 s for the message. If `requested` is not 0, it is published later.',
       ...onSchedule,
+      optional: { ...onSchedule.optional, ...requestId },
     },
     'POST /schedule/delete': { summary: 'Delete a schedule', ...onSchedule, returns: [] },
   },
@@ -414,6 +418,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       notes: `${gossip.notes} It matters for partitioned topics only, and hides no node from lookups.`,
       required: { ...anyTopic, node: text('HTTP address of an nsqd.') },
       optional: { relayed: boolean('Set by a node that passes the request on.') },
+      errors: { 503: 'NOT_RELAYED' },
     },
   },
   Debugging: {

@@ -31,14 +31,17 @@ export const position = {
 }
 export const ttl = text('Time to live, as a duration (`1d`) or in milliseconds.')
 export const dryRun = { dry_run: boolean('Report the effect and change nothing.') }
+export const requestId = {
+  request_id: {
+    ...text('Makes a change count once, if it is repeated or sent to several nodes.'),
+    pattern: '^[a-zA-Z0-9_-]{1,64}$',
+  },
+}
 export const inCluster = {
   cluster: boolean(
     'Record the change in the catalog, so that it reaches every replicated node. Implied for a partitioned topic, which refuses to discard with `false`.',
   ),
-  request_id: {
-    ...text('Makes a change that is sent to several nodes count once.'),
-    pattern: '^[a-zA-Z0-9_-]{1,64}$',
-  },
+  ...requestId,
 }
 export const except = {
   ...text(

@@ -159,6 +159,7 @@ export class AdoptedStream implements AdoptedView {
     const adopted = new AdoptedTopics(this.#broker, {
       dataPath: this.#folder,
       nodeId: this.#nodeId,
+      hasFollowedCatalog: this.#owner.catalog !== undefined,
       replicator: this.#term?.replicator((last) => last + 1),
     })
     adopted.onSettled = () => void this.#settled()

@@ -31,7 +31,7 @@ import { allOwners, type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { listOf, topicFilter } from '../options.ts'
 import { retryForever } from '../retry.ts'
 import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
-import { type Coverage, discardCovered } from './coverage.ts'
+import { type Coverage, discardCovered, followedEnds } from './coverage.ts'
 import { Diverged, DivergenceCheck } from './divergence.ts'
 import { checkNodeId, isOwnerRunning } from './liveness.ts'
 import { planStartup, type StartupFacts } from './startup-plan.ts'
@@ -72,6 +72,7 @@ export class PrimaryStream implements Replicator {
   #key = ''
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
+  #followedEnd: (topic: string) => number = () => 0
   #damagedPolls = 0
   /** Whether the stream that was to be resumed had unreadable records. */
   #hasLostRecords = false
@@ -115,6 +116,14 @@ export class PrimaryStream implements Replicator {
   /** Undefined until the first stream is open. */
   get term(): StreamTerm | undefined {
     return this.#term
+  }
+
+  /**
+   * For a topic that has just been opened: the sequence number below which its messages were certainly published by a run that
+   * replicated it, and so applied the cluster's catalog.
+   */
+  followedEnd(topic: string): number {
+    return this.#followedEnd(topic)
   }
 
   /** Whether an owner record with this key was written from this data path. */
@@ -176,6 +185,7 @@ export class PrimaryStream implements Replicator {
     this.#broker = broker
     this.#context = context
     await this.#retry(() => this.#open())
+    this.#followedEnd = () => Infinity
   }
 
   #retry(attempt: () => Promise<void>): Promise<void> {
@@ -198,7 +208,10 @@ export class PrimaryStream implements Replicator {
 
   async #open(): Promise<void> {
     const { replicaStreams, files, logger } = this.#context
-    const plan = planStartup(await this.#gatherFacts())
+    const facts = await this.#gatherFacts()
+    const { saved, owner } = facts
+    this.#followedEnd = followedEnds(saved, owner, this.#isContinuous(saved?.streamName ?? ''))
+    const plan = planStartup(facts)
     switch (plan.action) {
       case 'refuse':
         throw new StartupError(

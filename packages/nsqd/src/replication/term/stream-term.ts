@@ -93,6 +93,8 @@ export class StreamTerm {
   onLost: (() => void) | undefined
   /** Set before {@link begin} if the stream has unreadable records. Nothing is purged from it then. */
   isPreserved = false
+  /** Whether the stream has the record that ends the term on {@link stop}. */
+  isStopRecorded = false
   /** Called after each acknowledged record. */
   onRecord: (() => void) | undefined
   readonly #context: StreamContext
@@ -390,6 +392,7 @@ export class StreamTerm {
     this.#compactor?.stop()
     this.#slicer.stop()
     const isWritten = await this.#written({ ...this.#ownerRecord(), waitMs })
+    this.isStopRecorded = isWritten
     this.writer.close()
     this.#end('stopped')
     if (isWritten) this.#file?.stop()

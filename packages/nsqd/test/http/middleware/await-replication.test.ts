@@ -12,6 +12,7 @@ import type { Nsqd } from '../../../src/nsqd.ts'
 const replication = {
   isReplicated: (topic: string) => topic === 'replicated',
   adoptedWith: () => [],
+  shardsWith: () => [],
   written: async () => false,
 }
 

@@ -1,0 +1,42 @@
+import type { Route } from '@tsq/daemon'
+
+import { flagParam, requestIdParam } from '../params.ts'
+
+/** The routes whose repetition would do more, such as discard the messages that were published in between. */
+const PATHS = [
+  '/topic/delete',
+  '/topic/empty',
+  '/channel/delete',
+  '/channel/empty',
+  '/channel/seek',
+  '/dead/return',
+  '/dead/drop',
+  '/schedule/run',
+]
+/** For each route. */
+const MAX_REMEMBERED = 1_024
+
+/**
+ * Answers the repetition of a request that has a `request_id` with the response to the first, unless that failed. This memory
+ * ends with the process. Changes to the catalog are also recognized by other nodes, and after a restart.
+ */
+export function oncePerRequestId(route: Route): Route {
+  if (!PATHS.includes(route.path)) return route
+  const responses = new Map<string, ReturnType<Route['handle']>>()
+  return {
+    ...route,
+    handle: (request) => {
+      if (requestIdParam(request) === undefined || flagParam(request, 'dry_run'))
+        return route.handle(request)
+      const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
+      query.sort()
+      const key = query.toString()
+      if (responses.has(key)) return responses.get(key)
+      const response = route.handle(request)
+      responses.set(key, response)
+      if (responses.size > MAX_REMEMBERED) responses.delete(responses.keys().next().value!)
+      Promise.resolve(response).catch(() => responses.delete(key))
+      return response
+    },
+  }
+}

@@ -1,0 +1,84 @@
+// `/topic/delete` for a partitioned topic, which may also follow a tombstone.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { Registration } from '../../src/lookup/queries.ts'
+import { type RequestOptions, send, shiftClock } from './operator.ts'
+import { TOPIC } from './simulation/clients.ts'
+import type { SimulatedCluster } from './simulation/cluster.ts'
+import { clusterWith } from './support.ts'
+
+const loads = ({ listening }: SimulatedCluster) =>
+  listening.map(({ coordinator }) => coordinator.shards.led.size)
+
+const DELETE = '/topic/delete'
+const AMBIGUOUS = '503 AMBIGUOUS_DELETE'
+const listedAs = (...registrations: Registration[]) => ({ registrations, doubts: [] })
+const UNKNOWN = { registrations: ['listed' as const], doubts: ['one is slow'] }
+const isKept = ({ listening }: SimulatedCluster) =>
+  listening.every(({ broker }) => broker.find(TOPIC)?.router !== undefined)
+
+async function operator() {
+  const cluster = await clusterWith({ partitions: 1 })
+  const ask = (target: string, options: RequestOptions = {}, node = cluster.listening[0]!) =>
+    cluster.timeline.wait(send(node, target, options))
+  return { cluster, timeline: cluster.timeline, ask }
+}
+
+test('without an answer from nsqlookupd, only a request that states its meaning is carried out', async () => {
+  const { cluster, timeline, ask } = await operator()
+  const before = loads(cluster)
+  assert.equal(await ask(DELETE, { lookup: UNKNOWN }), AMBIGUOUS)
+  await timeline.pass(5_000)
+  assert.deepEqual([isKept(cluster), loads(cluster)], [true, before])
+  assert.equal(await ask(`${DELETE}?tombstone=true`, { lookup: UNKNOWN }), 'OK')
+  await timeline.pass(5_000)
+  assert.deepEqual(
+    [isKept(cluster), cluster.listening[0]!.coordinator.departure.isStandingDown],
+    [true, true],
+  )
+  assert.equal(await ask(`${DELETE}?cluster=true`, { lookup: UNKNOWN }), 'OK')
+  assert.ok(!isKept(cluster))
+})
+
+test('a refused request is carried out once nsqlookupd responds, unless its tombstone may have expired', async () => {
+  const { cluster, timeline, ask } = await operator()
+  assert.equal(await ask(DELETE, { lookup: UNKNOWN }), AMBIGUOUS)
+  await timeline.pass(46_000)
+  assert.equal(await ask(DELETE, { lookup: listedAs('listed') }), AMBIGUOUS)
+  assert.ok(isKept(cluster))
+  const other = cluster.listening[1]
+  assert.equal(await ask(DELETE, { lookup: UNKNOWN }, other), AMBIGUOUS)
+  assert.equal(await ask(DELETE, { lookup: listedAs('listed') }, other), 'OK')
+  assert.ok(!isKept(cluster))
+})
+
+test("repeating a tombstone's request deletes nothing, also after the tombstone is gone", async () => {
+  const { cluster, timeline, ask } = await operator()
+  assert.equal(await ask(DELETE, { isTombstonedByGossip: true }), 'OK')
+  assert.equal(await ask(DELETE, { isTombstonedByGossip: false }), 'OK')
+  await timeline.pass(46_000)
+  assert.equal(await ask(DELETE, { lookup: listedAs('listed') }), AMBIGUOUS)
+  assert.ok(isKept(cluster))
+  assert.equal(await ask(DELETE, { lookup: listedAs('deleted') }), 'OK')
+  assert.ok(!isKept(cluster))
+})
+
+test("NSQ's nsqadmin deletes nothing by tombstoning the last node", async () => {
+  const { cluster, timeline, ask } = await operator()
+  for (const node of cluster.listening.slice(1)) await timeline.wait(node.stop())
+  await timeline.pass(4_000)
+  assert.equal(await ask(DELETE, { isFromNsqadmin: true }), AMBIGUOUS)
+  assert.ok(isKept(cluster))
+})
+
+test('tombstones of one node after the other are no deletion, whatever the clocks show', async () => {
+  const { cluster, timeline, ask } = await operator()
+  shiftClock(cluster.listening[0]!, 3_600_000)
+  for (const node of cluster.listening) {
+    assert.equal(await ask(DELETE, { isFromNsqadmin: true }, node), 'OK')
+    await timeline.pass(6_000)
+  }
+  assert.ok(isKept(cluster))
+})
