@@ -4,7 +4,7 @@
 export const MAX_TIMER_MS = 2_147_483_647
 
 /** The part of a clock that these functions need. The broker's `Clock` fits. */
-interface Timers {
+export interface Timers {
   /** Calls back once, after `ms`. Returns a function that cancels the timer. */
   after(ms: number, run: () => void): () => void
 }
@@ -13,6 +13,14 @@ interface Timers {
 export const systemTimers: Timers = {
   after(ms, run) {
     const timer = setTimeout(run, ms)
+    return () => clearTimeout(timer)
+  },
+}
+
+/** Real time. A pending timer does not keep the process alive. */
+export const backgroundTimers: Timers = {
+  after(ms, run) {
+    const timer = setTimeout(run, ms).unref()
     return () => clearTimeout(timer)
   },
 }

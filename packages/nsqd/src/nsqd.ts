@@ -295,7 +295,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#tcp = await TcpServer.start(this.#sessions, {
       address: options.tcpAddress,
       maxConnections: this.#descriptors.tcp,
-      tls: this.#tls && new TlsAcceptor(this.#tls, onSecret),
+      tls: this.#tls && new TlsAcceptor(this.#tls, this.broker.clock, onSecret),
       sharesReadBuffer: options.sharedReadBuffer,
       logger,
     })

@@ -2,6 +2,7 @@ import os from 'node:os'
 
 import { gossipFor, type GossipMember, gossipRules } from '@tsq/clusterinfo/gossip'
 import {
+  backgroundTimers,
   clientCertificateGate,
   ConnectionMemory,
   HttpServer,
@@ -9,6 +10,7 @@ import {
   type Logger,
   plainHttpGate,
   silentLogger,
+  type Timers,
   TlsAcceptor,
   TlsReloader,
   tlsRequiredBy,
@@ -29,6 +31,8 @@ import { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 /** Parts that tests replace. */
 export interface NsqlookupdParts {
   readonly clock?: Clock
+  /** For the timeouts of TCP connections. */
+  readonly timers?: Timers
   readonly limits?: Partial<SessionLimits>
 }
 
@@ -47,6 +51,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
   readonly gossip: GossipMember | undefined
   readonly counters = new Counters()
   readonly #limits: SessionLimits
+  readonly #timers: Timers
   readonly #memory: ConnectionMemory
   readonly #tls: TlsSettings | undefined
   readonly #certificates: TlsReloader
@@ -88,6 +93,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
     this.gossip = gossip
     this.logger = logger
     this.#limits = { ...DEFAULT_LIMITS, ...parts.limits }
+    this.#timers = parts.timers ?? backgroundTimers
     this.#memory = new ConnectionMemory(options.connectionBytes)
     this.#tls = loadTls(options)
     this.#certificates = new TlsReloader(logger)
@@ -112,10 +118,11 @@ export class Nsqlookupd implements AsyncDisposable, Self {
       counters: this.counters,
       logger,
       limits: this.#limits,
+      timers: this.#timers,
       memory: this.#memory,
       self: this,
       maxPeers: options.maxPeers,
-      tls: tls === undefined ? undefined : new TlsAcceptor(tls),
+      tls: tls === undefined ? undefined : new TlsAcceptor(tls, this.#timers),
       isTlsRequired: tlsRequired !== 'false',
     })
     logger.info(`TCP: listening on ${this.tcpAddress}`)

@@ -6,7 +6,7 @@ import { connect as connectPlain } from 'node:net'
 import { suite, test } from 'node:test'
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls'
 
-import { makeCertificates, until } from '@tsq/testing'
+import { makeCertificates, ManualTimers, until } from '@tsq/testing'
 
 import type { Nsqlookupd } from '../src/nsqlookupd.ts'
 import type { NsqlookupdOptions } from '../src/options.ts'
@@ -152,12 +152,21 @@ void suite('nsqlookupd with a certificate', () => {
   })
 
   void test('closes a connection that stalls before or during the handshake', async () => {
+    const timers = new ManualTimers()
     await using lookupd = await startLookupd(
       { httpsAddress: '', tlsCert: files.cert, tlsKey: files.key },
-      { limits: { magicTimeoutMs: 50 } },
+      { timers },
     )
-    using silent = await Peer.connect(lookupd.tcpAddress)
-    assert.equal(await silent.response(), undefined)
+    for (const [bytes, limitMs] of [
+      [[], 10_000],
+      [[22, 3, 1], 5_000],
+    ] as const) {
+      using stalled = await Peer.connect(lookupd.tcpAddress)
+      stalled.send(Buffer.from(bytes))
+      await timers.untilSet(limitMs)
+      timers.advance(limitMs)
+      assert.equal(await stalled.response(), undefined)
+    }
     using garbage = await Peer.connect(lookupd.tcpAddress)
     garbage.send(Buffer.from([22, 3, 1, 0, 5, 1, 2, 3, 4, 5]))
     await until('the garbage is closed', () => lookupd.peerCount === 0)

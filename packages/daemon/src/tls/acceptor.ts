@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 
+import type { Timers } from '../timers.ts'
 import { followReloads } from './reloader.ts'
 import type { TlsSettings } from './settings.ts'
 
@@ -14,20 +15,22 @@ type HandshakeOutcome =
   | { readonly socket: undefined; readonly problem: string }
 
 interface Handshake {
-  readonly timer: NodeJS.Timeout
+  readonly cancelTimeout: () => void
   readonly done: (outcome: HandshakeOutcome) => void
 }
 
 /** Does the server's side of TLS handshakes on connections that began without TLS. */
 export class TlsAcceptor {
   readonly #settings: TlsSettings
+  readonly #timers: Timers
   /** Never listens: connections are handed to it. */
   readonly #server: Server
   readonly #handshakes = new Map<Socket, Handshake>()
 
   /** @param onSecret receives key log lines, with which captured connections can be decrypted. */
-  constructor(settings: TlsSettings, onSecret?: (line: Buffer) => void) {
+  constructor(settings: TlsSettings, timers: Timers, onSecret?: (line: Buffer) => void) {
     this.#settings = settings
+    this.#timers = timers
     this.#server = createServer(settings.server)
     followReloads(this.#server, settings.server)
     if (onSecret !== undefined) this.#server.on('keylog', onSecret)
@@ -40,11 +43,11 @@ export class TlsAcceptor {
    * is over.
    */
   accept(plain: Socket, done: (outcome: HandshakeOutcome) => void): void {
-    const timer = setTimeout(() => {
+    const cancelTimeout = this.#timers.after(HANDSHAKE_MS, () => {
       const seconds = HANDSHAKE_MS / 1_000
       this.#take(plain)?.done({ socket: undefined, problem: `tls: no handshake in ${seconds} s` })
-    }, HANDSHAKE_MS)
-    this.#handshakes.set(plain, { timer, done })
+    })
+    this.#handshakes.set(plain, { cancelTimeout, done })
     plain.once('close', () => this.#take(plain))
     this.#server.emit('connection', plain)
   }
@@ -63,7 +66,7 @@ export class TlsAcceptor {
   #take(plain: Socket): Handshake | undefined {
     const handshake = this.#handshakes.get(plain)
     if (handshake === undefined) return undefined
-    clearTimeout(handshake.timer)
+    handshake.cancelTimeout()
     this.#handshakes.delete(plain)
     return handshake
   }

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { ManualTimers } from '@tsq/testing'
 import {
   createLogger,
   HttpError,
@@ -351,14 +352,18 @@ test('closing lets a request in progress finish, then closes its connection', as
   assert.equal(headers.get('Connection'), 'close')
 })
 
-test('closing gives up on a request that never ends', async (t) => {
+test('closing gives up on a request that never ends after 5 s', async (t) => {
   const { route, signals } = heldRoute()
-  const server = await start(t, { routes: [route], closeTimeoutMs: 50 })
+  const timers = new ManualTimers()
+  const server = await start(t, { routes: [route], timers })
   const asked = once(signals, 'asked')
   const socket = connect(server.port, '127.0.0.1')
   socket.write('GET /held HTTP/1.1\r\nHost: x\r\n\r\n')
   await asked
-  await Promise.all([server.close(), once(socket.resume(), 'close')])
+  const closed = Promise.all([server.close(), once(socket.resume(), 'close')])
+  await timers.untilSet(5_000)
+  timers.advance(5_000)
+  await closed
 })
 
 /** A route that signals each request and responds on demand. */

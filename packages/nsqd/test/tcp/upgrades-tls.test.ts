@@ -12,7 +12,7 @@ import { resolveOptions } from '@tsq/daemon'
 
 import { Nsqd, nsqdOptions, type NsqdOptions } from '../../src/index.ts'
 import { suiteName } from '../../src/tls/names.ts'
-import { makeCertificates } from '@tsq/testing'
+import { makeCertificates, ManualTimers } from '@tsq/testing'
 import { runNsqd } from '../support/nsqd.ts'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 
@@ -80,28 +80,30 @@ void suite('TLS', () => {
 
   void test('a handshake that is not finished fails after 5 s', async (t) => {
     const nsqd = await runNsqd(t, withTls)
-    const address = nsqd.tcpAddress
-    const startedMs = performance.now()
-    const stop = async (send: (client: UpgradingClient) => void): Promise<string> => {
-      const client = await UpgradingClient.open(address)
-      await client.identify({ tls_v1: true })
-      const received = rawBytes(client)
-      send(client)
-      await client.ended()
-      return (await received).toString('latin1')
-    }
-    const silent = stop(() => undefined)
-    // One byte per second never completes a record, and must not delay the timeout.
-    const slow = stop((client) => {
-      client.raw.write(Buffer.from('160301', 'hex'))
-      const timer = setInterval(() => client.raw.write('\0'), 1_000)
-      client.raw.on('close', () => clearInterval(timer))
-    })
-    for (const text of await Promise.all([silent, slow])) {
+    const timers = new ManualTimers()
+    const { mock } = t.mock.method(nsqd.broker.clock, 'after', (ms: number, run: () => void) =>
+      timers.after(ms, run),
+    )
+    const [silent, slow] = [
+      await UpgradingClient.open(nsqd.tcpAddress),
+      await UpgradingClient.open(nsqd.tcpAddress),
+    ]
+    await silent.identify({ tls_v1: true })
+    await slow.identify({ tls_v1: true })
+    const received = [rawBytes(silent), rawBytes(slow)]
+    await timers.untilSet(5_000, 2)
+    mock.restore()
+    // A record that keeps arriving must not delay the timeout.
+    timers.advance(4_999)
+    slow.raw.write(Buffer.from('16030100', 'hex'))
+    await fetch(`http://${nsqd.httpAddress}/ping`)
+    await timers.untilSet(1, 2)
+    timers.advance(1)
+    await Promise.all([silent.ended(), slow.ended()])
+    for (const bytes of await Promise.all(received)) {
+      const text = bytes.toString('latin1')
       assert.match(text, /E_IDENTIFY_FAILED IDENTIFY failed tls: no handshake in 5 s$/)
     }
-    const tookMs = performance.now() - startedMs
-    assert.ok(tookMs > 4_900, `${tookMs} ms`)
   })
 
   void test('a peer that leaves in the middle of a handshake is forgotten', async (t) => {

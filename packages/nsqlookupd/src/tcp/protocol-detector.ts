@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 
-import { hostPort, type Logger, type TlsAcceptor } from '@tsq/daemon'
+import { hostPort, type Logger, type Timers, type TlsAcceptor } from '@tsq/daemon'
 
 import { beginsTls } from './first-byte.ts'
 
@@ -10,6 +10,7 @@ interface DetectorOptions {
   readonly isTlsRequired: boolean
   /** How long the first byte may take. */
   readonly timeoutMs: number
+  readonly timers: Timers
   readonly logger: Logger
 }
 
@@ -37,16 +38,16 @@ export class ProtocolDetector {
 
   add(socket: Socket): void {
     this.#sockets.add(socket)
-    const timer = setTimeout(() => socket.destroy(), this.#options.timeoutMs)
-    timer.unref()
+    const { timers, timeoutMs } = this.#options
+    const cancelTimeout = timers.after(timeoutMs, () => socket.destroy())
     socket.on('error', () => socket.destroy())
     socket.once('end', () => socket.destroy())
     socket.once('close', () => {
-      clearTimeout(timer)
+      cancelTimeout()
       this.#sockets.delete(socket)
     })
     socket.once('data', (bytes: Buffer) => {
-      clearTimeout(timer)
+      cancelTimeout()
       socket.pause()
       socket.unshift(bytes)
       if (beginsTls(bytes)) this.#secure(socket)

@@ -1,6 +1,12 @@
 import type { Socket } from 'node:net'
 
-import { type ConnectionMemory, hostPort, type Logger, type MemoryHolder } from '@tsq/daemon'
+import {
+  type ConnectionMemory,
+  hostPort,
+  type Logger,
+  type MemoryHolder,
+  type Timers,
+} from '@tsq/daemon'
 import { MAGIC_V1, ProtocolError } from '@tsq/protocol'
 
 import type { NodeIdentity, RegisteredNode } from '../registry/records.ts'
@@ -21,6 +27,7 @@ export interface SessionHost {
   readonly counters: Counters
   readonly logger: Logger
   readonly limits: SessionLimits
+  readonly timers: Timers
   readonly memory: ConnectionMemory
   readonly self: Self
   sessionClosed(session: Session): void
@@ -44,7 +51,7 @@ export class Session implements CommandContext, MemoryHolder {
   #isClosed = false
   /** Reading is paused until the peer has read its replies. */
   #isStalled = false
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: (() => void) | undefined
   /** What the timer waits for. A command that arrives in pieces doesn't restart it. */
   #awaited = ''
 
@@ -243,12 +250,11 @@ export class Session implements CommandContext, MemoryHolder {
     if (this.#awaited === what) return
     this.#stopWaiting()
     this.#awaited = what
-    this.#timer = setTimeout(() => this.#timedOut(what), ms)
-    this.#timer.unref()
+    this.#cancelTimer = this.#host.timers.after(ms, () => this.#timedOut(what))
   }
 
   #stopWaiting(): void {
-    clearTimeout(this.#timer)
+    this.#cancelTimer?.()
     this.#awaited = ''
   }
 

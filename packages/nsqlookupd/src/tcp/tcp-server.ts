@@ -32,6 +32,7 @@ export class TcpServer {
       counters: options.counters,
       logger: options.logger,
       limits: options.limits,
+      timers: options.timers,
       memory: options.memory,
       self: options.self,
       sessionClosed: (session) => this.#sessions.delete(session),
@@ -65,10 +66,10 @@ export class TcpServer {
   }
 
   #createDetector(): ProtocolDetector | undefined {
-    const { tls, isTlsRequired, limits, logger } = this.#options
+    const { tls, isTlsRequired, limits, timers, logger } = this.#options
     if (tls === undefined) return undefined
     return new ProtocolDetector(
-      { tls, isTlsRequired, timeoutMs: limits.magicTimeoutMs, logger },
+      { tls, isTlsRequired, timeoutMs: limits.magicTimeoutMs, timers, logger },
       (socket, problem) => this.#begin(socket, problem),
     )
   }

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { test, type TestContext } from 'node:test'
+
+import { ManualTimers, TempFolder } from '@tsq/testing'
 
 import type { Nsqlookupd } from '../../src/nsqlookupd.ts'
 import { callApi, read, startLookupd } from '../support/lookupd.ts'
-import { IDENTITY, Peer, until } from '../support/peer.ts'
+import { identifyBytes, IDENTITY, Peer, until } from '../support/peer.ts'
 
 const TIMEOUT = { timeout: 20_000 }
-/** Filling the kernel's buffers takes about a million commands, which are seconds of CPU time. */
-const FLOOD_MS = 60_000
-const FLOOD = { timeout: 2 * FLOOD_MS }
 
 /** A peer that behaves, and must not be affected by those that don't. */
 async function bystander(lookupd: Nsqlookupd): Promise<Peer> {
@@ -114,81 +115,103 @@ test('peers over the limit get an error', TIMEOUT, async () => {
   await assertUnmoved(lookupd, good)
 })
 
-test('a silent peer, or one with an incomplete command, is disconnected', TIMEOUT, async () => {
-  // The bystander must identify itself within the same limits.
-  const limits = { magicTimeoutMs: 1_000, commandTimeoutMs: 1_000, unidentifiedTimeoutMs: 1_000 }
-  await using lookupd = await startLookupd({}, { limits })
-  using good = await bystander(lookupd)
-  const starts = ['', '  ', '  V1', '  V1PI', '  V1IDENTIFY\n', '  V1IDENTIFY\n\0\0\0\x09{']
-  await Promise.all(
-    starts.map(async (bytes) => {
-      using peer = await Peer.connect(lookupd.tcpAddress)
-      if (bytes !== '') peer.send(bytes)
-      assert.deepEqual(await peer.responses(), [], JSON.stringify(bytes))
-    }),
-  )
-  assert.equal(lookupd.counters.timeouts, 6)
-  await assertUnmoved(lookupd, good)
-})
+/** Advances the time by `ms`, and checks that one peer times out at its very end. */
+function assertTimesOut(lookupd: Nsqlookupd, timers: ManualTimers, ms: number): void {
+  timers.advance(ms - 1)
+  assert.equal(lookupd.counters.timeouts, 0)
+  timers.advance(1)
+  assert.equal(lookupd.counters.timeouts, 1)
+}
 
-test('sending a command byte by byte does not extend its timeout', TIMEOUT, async (t) => {
-  await using lookupd = await startLookupd({}, { limits: { commandTimeoutMs: 100 } })
+for (const [bytes, limitMs] of [
+  ['', 10_000],
+  ['  ', 10_000],
+  ['  V1', 60_000],
+  ['  V1PI', 10_000],
+  ['  V1IDENTIFY\n', 10_000],
+  ['  V1IDENTIFY\n\0\0\0\x09{', 10_000],
+] as const) {
+  test(`a peer that stops after ${JSON.stringify(bytes)} has ${limitMs} ms`, TIMEOUT, async () => {
+    const timers = new ManualTimers()
+    await using lookupd = await startLookupd({}, { timers })
+    using good = await bystander(lookupd)
+    using peer = await Peer.connect(lookupd.tcpAddress)
+    await timers.untilSet(10_000)
+    // The magic is timed from the connection, and whatever follows it from its own arrival.
+    timers.advance(1_000)
+    peer.send(bytes)
+    const leftMs = bytes.startsWith('  V1') ? limitMs : limitMs - 1_000
+    await timers.untilSet(leftMs)
+    assertTimesOut(lookupd, timers, leftMs)
+    assert.deepEqual(await peer.responses(), [])
+    await assertUnmoved(lookupd, good)
+  })
+}
+
+test('sending a command byte by byte does not extend its timeout', TIMEOUT, async () => {
+  const timers = new ManualTimers()
+  await using lookupd = await startLookupd({}, { timers })
+  using good = await bystander(lookupd)
   using peer = await Peer.identified(lookupd.tcpAddress)
-  const dribble = setInterval(() => peer.send('x'), 10)
-  t.after(() => clearInterval(dribble))
+  peer.send('x')
+  await timers.untilSet(10_000)
+  for (let n = 0; n < 9; n += 1) {
+    timers.advance(1_000)
+    peer.send('x')
+    // The byte is read no later than a command that was sent after it.
+    assert.equal(await good.command('PING'), 'OK')
+  }
+  assertTimesOut(lookupd, timers, 1_000)
   assert.deepEqual(await peer.responses(), [])
-  await until(() => lookupd.registry.nodes.size === 0)
+  await until(() => lookupd.registry.nodes.size === 1)
 })
 
 test('a peer whose commands always straddle two packets is not cut off', TIMEOUT, async () => {
-  await using lookupd = await startLookupd({}, { limits: { commandTimeoutMs: 1_500 } })
+  const timers = new ManualTimers()
+  await using lookupd = await startLookupd({}, { timers })
   using peer = await Peer.identified(lookupd.tcpAddress)
   peer.send('PI')
-  for (let n = 0; n < 30; n += 1) {
-    await new Promise((resolve) => {
-      setTimeout(resolve, 60)
-    })
+  for (let n = 0; n < 10; n += 1) {
+    await timers.untilSet(10_000)
+    timers.advance(9_999)
     peer.send('NG\nPI')
     assert.equal(await peer.response(), 'OK')
   }
 })
 
-test('a peer that does not read its replies is paused, then disconnected', FLOOD, async (t) => {
-  await using lookupd = await startLookupd({}, { limits: { sendTimeoutMs: 300 } })
-  using good = await bystander(lookupd)
-  using peer = await Peer.identified(lookupd.tcpAddress)
-  peer.socket.pause()
-  const lines = Buffer.from('PING\n'.repeat(100_000))
-  let sent = 0
-  const more = setInterval(() => {
-    if (!peer.socket.writableNeedDrain && sent < 200) {
-      peer.send(lines)
-      sent += 1
-    }
-  }, 1)
-  t.after(() => clearInterval(more))
-  await until(() => lookupd.peerCount === 1, FLOOD_MS)
-  assert.equal(lookupd.counters.timeouts, 1)
-  await assertUnmoved(lookupd, good)
+/** Their replies overfill the buffers of a Unix socket. Those of TCP would take a million. */
+const FLOOD_PINGS = 100_000
+
+/** An nsqlookupd that has stopped reading from a peer, because the peer does not read its replies. */
+async function flooded(t: TestContext): Promise<[Nsqlookupd, ManualTimers, Socket]> {
+  const folder = new TempFolder('lookupd')
+  t.after(() => folder[Symbol.dispose]())
+  const timers = new ManualTimers()
+  const lookupd = await startLookupd({ tcpAddress: folder.at('socket') }, { timers })
+  const socket = connect(folder.at('socket')).on('error', () => {})
+  t.after(() => (socket.destroy(), lookupd.close()))
+  socket.write(Buffer.concat([Buffer.from('  V1'), identifyBytes()]))
+  await once(socket, 'data')
+  socket.pause().end('PING\n'.repeat(FLOOD_PINGS))
+  await timers.untilSet(60_000)
+  assert.ok(lookupd.counters.commands.PING < FLOOD_PINGS)
+  return [lookupd, timers, socket]
+}
+
+test('a peer that does not read its replies is paused, then disconnected', TIMEOUT, async (t) => {
+  const [lookupd, timers] = await flooded(t)
+  assertTimesOut(lookupd, timers, 60_000)
+  await until(() => lookupd.peerCount === 0)
+  assert.equal((await callApi(lookupd, '/ping')).body, 'OK')
 })
 
-test('a peer that reads late gets every answer', FLOOD, async () => {
-  await using lookupd = await startLookupd()
-  using peer = await Peer.identified(lookupd.tcpAddress)
-  peer.socket.pause()
-  const count = 300_000
-  peer.send('PING\n'.repeat(count))
-  peer.end()
-  await new Promise((resolve) => {
-    setTimeout(resolve, 200)
-  })
+test('a peer that reads late gets every answer', TIMEOUT, async (t) => {
+  const [, timers, socket] = await flooded(t)
+  timers.advance(59_999)
   let bytes = 0
-  peer.socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
-    bytes += chunk.length
-  })
-  peer.socket.resume()
-  await until(() => lookupd.peerCount === 0, FLOOD_MS)
-  await until(() => bytes === count * 6)
+  socket.on('data', (chunk: Buffer) => (bytes += chunk.length))
+  await once(socket.resume(), 'end')
+  assert.equal(bytes, FLOOD_PINGS * 6)
 })
 
 test('a peer that is reset is forgotten', TIMEOUT, async () => {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { ConnectionMemory, silentLogger } from '@tsq/daemon'
 import { MAGIC_V1 } from '@tsq/protocol'
-import { damage, oddLookupCommands, Random } from '@tsq/testing'
+import { damage, ManualTimers, oddLookupCommands, Random } from '@tsq/testing'
 
 import { Registry } from '../../src/registry/registry.ts'
 import { Counters } from '../../src/stats/counters.ts'
@@ -61,6 +61,7 @@ test('malformed, fragmented commands close the connection and leave no state', (
     counters: new Counters(),
     logger: silentLogger(),
     limits: DEFAULT_LIMITS,
+    timers: new ManualTimers(),
     self: { broadcastAddress: 'here', tcpPort: 1, httpPort: 2, httpsPort: 0 },
     sessionClosed: () => undefined,
   }

@@ -2,6 +2,7 @@ import type { Server } from 'node:http'
 import { Server as TlsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
+import type { Timers } from '../../timers.ts'
 import type { RequestHead } from '../request.ts'
 import { peerOf } from './plain-on-tls.ts'
 
@@ -109,16 +110,16 @@ export class Connections {
   }
 
   /** Stops listening and closes idle connections at once, the others after the time limit. */
-  async close(timeoutMs: number): Promise<void> {
-    const deadline = setTimeout(() => {
+  async close(timers: Timers, timeoutMs: number): Promise<void> {
+    const cancelDeadline = timers.after(timeoutMs, () => {
       for (const { socket } of this.#open) socket.destroy()
-    }, timeoutMs)
+    })
     await new Promise<void>((resolve) => {
       this.#server.close(() => resolve())
       this.#server.closeIdleConnections()
       // Node treats only connections that had a request as idle.
       for (const { isUsed, socket } of this.#open) if (!isUsed) socket.destroy()
     })
-    clearTimeout(deadline)
+    cancelDeadline()
   }
 }

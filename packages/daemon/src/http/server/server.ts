@@ -13,6 +13,7 @@ import { openFilesLimit } from '../../process/open-files-limit.ts'
 import { Connections } from './connections.ts'
 import { HttpError } from '../http-error.ts'
 import { FastPath } from './fast-path/fast-path.ts'
+import { backgroundTimers, systemTimers, type Timers } from '../../timers.ts'
 import { createServer, detachParser, refuseGarbage, timeoutsOf } from './node-server.ts'
 import type { HttpTimeouts } from './node-server.ts'
 import { errorReply, HttpReply, HttpStream, redirectReply, replyOf } from '../reply.ts'
@@ -50,6 +51,8 @@ export interface HttpServerOptions extends HttpTimeouts {
   readonly memory?: ConnectionMemory
   /** How long `close` waits for requests in progress. */
   readonly closeTimeoutMs?: number
+  /** For `close` and the fast path; real time by default. Node's parser keeps its own time. */
+  readonly timers?: Timers
   /** Serves the routes with `hasFastPath` without Node's parser where possible. Off if absent. */
   readonly fastPath?: { readonly writesDirectly: boolean } | undefined
 }
@@ -76,6 +79,7 @@ export class HttpServer implements AsyncDisposable {
   readonly #postProcess: HttpServerOptions['finish']
   readonly #memory: ConnectionMemory | undefined
   readonly #closeTimeoutMs: number
+  readonly #closeTimers: Timers
   readonly #connections: Connections
   readonly #serverConnections = new WeakMap<Duplex, ServerConnection>()
   readonly #fastPath: FastPath | undefined
@@ -96,6 +100,7 @@ export class HttpServer implements AsyncDisposable {
     this.#postProcess = options.finish
     this.#memory = options.memory
     this.#closeTimeoutMs = options.closeTimeoutMs ?? 5_000
+    this.#closeTimers = options.timers ?? systemTimers
     const table = new RouteTable(options.routes)
     this.#server = createServer(options, (request, response) =>
       this.#inOrder(request, response, () => {
@@ -152,7 +157,7 @@ export class HttpServer implements AsyncDisposable {
   /** Stops accepting, closes idle connections, and waits a limited time for requests in progress. Idempotent. */
   close(): Promise<void> {
     this.#fastPath?.close()
-    return (this.#closing ??= this.#connections.close(this.#closeTimeoutMs))
+    return (this.#closing ??= this.#connections.close(this.#closeTimers, this.#closeTimeoutMs))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -165,17 +170,20 @@ export class HttpServer implements AsyncDisposable {
   ): FastPath | undefined {
     if (options.fastPath === undefined) return undefined
     const routes = options.routes.filter(({ hasFastPath }) => hasFastPath === true)
-    return new FastPath({
-      routes: new Map(routes.map((route) => [route.path, route])),
-      timeouts: timeoutsOf(options),
-      memory: options.memory,
-      writesDirectly: options.fastPath.writesDirectly,
-      serve: (route, request, responder) => {
-        this.fastPathCounts.fast += 1
-        this.#serve(route, NO_PARAMS, request, responder)
+    return new FastPath(
+      {
+        routes: new Map(routes.map((route) => [route.path, route])),
+        timeouts: timeoutsOf(options),
+        memory: options.memory,
+        writesDirectly: options.fastPath.writesDirectly,
+        serve: (route, request, responder) => {
+          this.fastPathCounts.fast += 1
+          this.#serve(route, NO_PARAMS, request, responder)
+        },
+        handOver,
       },
-      handOver,
-    })
+      options.timers ?? backgroundTimers,
+    )
   }
 
   #limitConnections(limit: number): Connections {

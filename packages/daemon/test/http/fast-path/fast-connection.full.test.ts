@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 
-import { TEST_CERT, TEST_KEY, until } from '@tsq/testing'
+import { ManualTimers, TEST_CERT, TEST_KEY, until } from '@tsq/testing'
 
 import {
   ConnectionMemory,
@@ -150,33 +150,58 @@ test('incomplete bodies count towards the memory limit', async (t) => {
   await until('the server has caught up', () => memory.heldBytes === 0)
 })
 
-test('silent, slow, idle and unanswered connections time out', async (t) => {
-  const timeouts = {
-    headersTimeoutMs: 100,
-    requestTimeoutMs: 200,
-    keepAliveTimeoutMs: 100,
-    idleTimeoutMs: 300,
-  }
-  const server = await start(t, timeouts, {
-    handle: ({ body }) => (body.toString() === 'never' ? new Promise(() => {}) : 'OK'),
-  })
-  const statuses = ['', 'POST /pub', `${head(9)}half`, pub('a'), pub('never')].map(async (sent) => {
+// Connections are checked once a second, and the second in which a wait began does not count.
+for (const [kind, sent, limitMs, statuses] of [
+  ['a silent connection', '', 30_000, ['408']],
+  ['an incomplete body', `${head(9)}half`, 120_000, ['408']],
+  ['an idle connection', pub('a'), 76_000, ['200']],
+  ['an unanswered request', pub('never'), 300_000, []],
+] as const) {
+  test(`${kind} times out after ${limitMs} ms`, async (t) => {
+    const timers = new ManualTimers()
+    const server = await start(
+      t,
+      { timers },
+      {
+        handle: ({ body }) => (body.toString() === 'never' ? new Promise(() => {}) : 'OK'),
+      },
+    )
     const client = open(server)
     client.socket.write(sent)
+    await timers.untilSet(1_000)
+    await until('it is read', () => sent === '' || server.fastPathCounts.fast === 1)
+    await roundTrip(server)
+    timers.advance(limitMs + 999)
+    await roundTrip(server)
+    assert.equal(client.socket.readableEnded, false)
+    timers.advance(1)
     await client.closed
-    return client.statuses()
+    assert.deepEqual(client.statuses(), statuses)
   })
-  assert.deepEqual(await Promise.all(statuses), [['408'], ['408'], ['408'], ['200'], []])
+}
+
+/** Whatever was under way on other connections has arrived when this returns. */
+async function roundTrip(server: HttpServer): Promise<void> {
+  const other = open(server)
+  other.socket.end(PING)
+  await other.closed
+}
+
+test("an incomplete head times out in Node's parser", async (t) => {
+  const client = open(await start(t, { headersTimeoutMs: 50 }))
+  client.socket.write('POST /pub')
+  await client.closed
+  assert.deepEqual(client.statuses(), ['408'])
 })
 
 test('a connection in use outlives the timeouts', async (t) => {
-  const server = await start(t, { headersTimeoutMs: 200, requestTimeoutMs: 200 })
-  const client = open(server)
-  for (let i = 1; i <= 3; i++) {
+  const timers = new ManualTimers()
+  const client = open(await start(t, { timers }))
+  for (let i = 1; i <= 6; i++) {
     client.socket.write(pub('a'))
-    await sleep(i === 3 ? 0 : 300)
+    await until('the server has caught up', () => client.bodies().length === i)
+    timers.advance(75_000)
   }
-  await until('the server has caught up', () => client.bodies().length === 3)
 })
 
 test('closing ends idle connections at once, and the others after their response', async (t) => {

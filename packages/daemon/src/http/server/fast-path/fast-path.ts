@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 
+import type { Timers } from '../../../timers.ts'
 import { FairScheduler } from '../fair-scheduler.ts'
 import { FastConnection, type FastPathContext } from './fast-connection.ts'
 import { ResponseEncoder } from './response-encoder.ts'
@@ -12,9 +13,11 @@ const MAX_CHECK_INTERVAL_MS = 1_000
 export class FastPath {
   readonly #context: FastPathContext
   readonly #connections = new Set<FastConnection>()
-  #timer: NodeJS.Timeout | undefined
+  readonly #timers: Timers
+  #cancelCheck: (() => void) | undefined
 
-  constructor(context: Omit<FastPathContext, 'encoder' | 'scheduler'>) {
+  constructor(context: Omit<FastPathContext, 'encoder' | 'scheduler'>, timers: Timers) {
+    this.#timers = timers
     const encoder = new ResponseEncoder(context.timeouts.keepAliveTimeoutMs)
     this.#context = { ...context, encoder, scheduler: new FairScheduler(undefined, BUDGET_MS) }
   }
@@ -25,24 +28,22 @@ export class FastPath {
       this.#connections.delete(connection),
     )
     this.#connections.add(connection)
-    if (this.#timer !== undefined) return
+    if (this.#cancelCheck === undefined) this.#checkLater()
+  }
+
+  #checkLater(): void {
     const intervalMs = Math.min(MAX_CHECK_INTERVAL_MS, ...Object.values(this.#context.timeouts))
-    this.#timer = setInterval(() => this.#checkTimeouts(intervalMs), intervalMs).unref()
-  }
-
-  #checkTimeouts(intervalMs: number): void {
-    for (const connection of this.#connections) connection.checkTimeouts(intervalMs)
-    if (this.#connections.size === 0) this.#stopTimer()
-  }
-
-  #stopTimer(): void {
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    this.#cancelCheck = this.#timers.after(intervalMs, () => {
+      for (const connection of this.#connections) connection.checkTimeouts(intervalMs)
+      this.#cancelCheck = undefined
+      if (this.#connections.size > 0) this.#checkLater()
+    })
   }
 
   /** Closes idle connections now, and the others after their response. */
   close(): void {
-    this.#stopTimer()
+    this.#cancelCheck?.()
+    this.#cancelCheck = undefined
     for (const connection of this.#connections) connection.closeWhenIdle()
   }
 }
