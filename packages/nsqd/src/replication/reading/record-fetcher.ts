@@ -7,6 +7,7 @@ import {
   type StoredRecord,
   StreamGone,
 } from '../stream/replica-streams.ts'
+import { pause, untilAborted } from '../retry.ts'
 import { type StreamRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000
@@ -43,8 +44,8 @@ export class RecordFetcher {
   readonly #context: FetcherContext
   readonly #streamName: string
   readonly #signal: AbortSignal
-  /** Rejects when reading ends. */
-  #stopped: Promise<never> | undefined
+  /** Aborted when reading ends. */
+  #stopped: AbortSignal | undefined
   #triesWithLoss = 0
 
   /** @param signal ends all waiting. */
@@ -66,11 +67,9 @@ export class RecordFetcher {
   async *read(from: number, end: number): AsyncGenerator<FetchedRecord | 'restart'> {
     const signal = this.#signal
     signal.throwIfAborted()
-    let stop!: () => void
-    this.#stopped = new Promise((_, reject) => {
-      stop = () => reject((signal.reason as Error | undefined) ?? new Error('reading has ended'))
-    })
-    this.#stopped.catch(() => undefined)
+    const stopping = new AbortController()
+    this.#stopped = stopping.signal
+    const stop = (): void => stopping.abort(signal.reason ?? new Error('reading has ended'))
     signal.addEventListener('abort', stop)
     try {
       yield* this.#read(from, end)
@@ -137,17 +136,15 @@ export class RecordFetcher {
     const { clock, logger } = this.#context
     const stopped = this.#stopped!
     return retry(
-      () => Promise.race([request(), stopped]),
+      // Not `Promise.race` with one promise for the whole read: that would keep every page in memory until the end.
+      () => untilAborted(request(), stopped),
       (error, failures) => {
         if (error instanceof StreamGone) throw error
         if (failures === REPORTED_FAILURES) {
           logger?.warn(`cannot read stream ${this.#streamName} yet - ${(error as Error).message}`)
         }
         // Throws at once if reading has ended.
-        return Promise.race([
-          stopped,
-          new Promise<void>((resolve) => clock.after(RETRY_MS, resolve)),
-        ])
+        return pause(clock, RETRY_MS, stopped)
       },
     )
   }
