@@ -13,6 +13,7 @@ import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
 import { channelIn, type TopicEntry, usedShards } from './catalog/entry.ts'
 import { LocalTopics } from './catalog/local-topics.ts'
 import { LostChanges } from './catalog/lost-changes.ts'
+import { RestoredNode } from './catalog/restored-node.ts'
 import { within } from './deadline.ts'
 import { Departure } from './departure.ts'
 import { DirectLinks } from './direct/direct-links.ts'
@@ -63,6 +64,7 @@ export class Coordinator implements RouterHost {
   readonly #direct: DirectLinks | undefined
   readonly #topics: LocalTopics
   readonly #lostChanges: LostChanges
+  readonly #restored: RestoredNode
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
   readonly #probers = new Map<number, Forwarder>()
@@ -89,7 +91,8 @@ export class Coordinator implements RouterHost {
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
     const requests = new Requests(transport.bus, { clock, random, signal, direct }, this.#id)
-    const topics = new LocalTopics(broker, catalog, {
+    this.#restored = new RestoredNode(streams.files, context.dataPath, streams.logger)
+    const topics = new LocalTopics(broker, catalog, this.#restored, {
       routerOf: (entry) => this.#routerOf(entry),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
       hasFollowed: (part) => part.log.committedSequence <= own.followedEnd(part.name),
@@ -126,6 +129,7 @@ export class Coordinator implements RouterHost {
       () => this.catalog.refresh(),
       (error) => streams.logger.warn(`cannot read the catalog yet - ${error.message}`),
     )
+    this.#restored.load(this.catalog)
     broker.catalog = this.#topics
     own.catalogRevision = 0
   }

@@ -22,6 +22,7 @@ import {
 import type { Catalog } from './catalog.ts'
 import type { LocalChannel, Partitioning } from './changes.ts'
 import { channelIn, type TopicEntry } from './entry.ts'
+import type { RestoredNode } from './restored-node.ts'
 
 export interface LocalTopicsHost {
   /** Undefined unless the topic is partitioned. */
@@ -40,9 +41,11 @@ export class LocalTopics implements CatalogHooks {
   followedMs = 0
   readonly #broker: Broker
   readonly #catalog: Catalog
+  readonly #restored: RestoredNode
   readonly #host: LocalTopicsHost
 
-  constructor(broker: Broker, catalog: Catalog, host: LocalTopicsHost) {
+  constructor(broker: Broker, catalog: Catalog, restored: RestoredNode, host: LocalTopicsHost) {
+    this.#restored = restored
     this.#broker = broker
     this.#catalog = catalog
     this.#host = host
@@ -53,16 +56,14 @@ export class LocalTopics implements CatalogHooks {
   }
 
   topicOpened(topic: Topic): void {
-    this.#update(
-      topic.name,
-      onlyIf((part) => this.#host.hasFollowed(part)),
-    )
+    const may = onlyIf((part) => this.#host.hasFollowed(part))
+    this.#update(topic.name, this.#restored.restrict(may))
   }
 
   catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined {
     const entry = this.#catalog.get(part.name)
     if (entry === undefined) return undefined
-    const may = hasFollowed ? ALWAYS : IF_EMPTY
+    const may = this.#restored.restrict(hasFollowed ? ALWAYS : IF_EMPTY)
     if (isDeleted(part, entry, may)) return 'deleted'
     applyEntry(part, entry, may)
     return undefined
@@ -79,10 +80,8 @@ export class LocalTopics implements CatalogHooks {
   entryChanged({ name }: TopicEntry): void {
     // A topic that is not replicated takes publishes while this node is cut off from the catalog.
     const isCurrent = this.#broker.find(name)?.isReplicated === true || this.isFollowing
-    this.#update(
-      name,
-      isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, this.followedMs)),
-    )
+    const may = isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, this.followedMs))
+    this.#update(name, this.#restored.restrict(may))
   }
 
   #update(name: TopicName, may: MayDiscard): void {

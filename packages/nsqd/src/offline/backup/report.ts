@@ -14,8 +14,11 @@ export interface BackupReport {
 }
 
 export function reportOf({ createdAt, files }: Manifest, notes: readonly string[]): BackupReport {
-  const topics = new Set(files.map(({ path }) => topicOf(path)).filter((name) => name !== ''))
-  return { createdAt, topics: topics.size, bytes: totalOf(files), notes }
+  return { createdAt, topics: topicsIn(files).length, bytes: totalOf(files), notes }
+}
+
+export function topicsIn(files: Manifest['files']): string[] {
+  return [...new Set(files.map(({ path }) => topicOf(path)).filter((name) => name !== ''))]
 }
 
 /** Returns a function that counts the copied bytes of a file. */

@@ -10,7 +10,8 @@ import { type Finding, type OnProgress } from '../check/report.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { BackupError, BackupReader, type Manifest } from './format.ts'
 import { writeIndexes } from './indexes.ts'
-import { type BackupReport, progressOf, reportOf } from './report.ts'
+import { type BackupReport, progressOf, reportOf, topicsIn } from './report.ts'
+import { encodeRestored, RESTORED_FILE } from './restored-file.ts'
 
 /** Holds the files until they are verified. */
 const STAGING = '.restoring'
@@ -75,6 +76,8 @@ export async function restoreBackup(
     await unpack(reader, manifest, staging, onProgress)
     const { findings } = await checkDataPath(staging, onProgress)
     writeIndexes(staging, files)
+    const restored = new Map(topicsIn(manifest.files).map((name) => [name, null]))
+    files.replace(path.join(staging, RESTORED_FILE), encodeRestored(restored), true)
     // `topics` last, since it makes the folder a data path.
     for (const name of hasAdopted ? ['adopted', 'topics'] : ['topics']) {
       finish(path.join(staging, name), fs.statSync(lock.path), files)

@@ -137,7 +137,12 @@ void test('a backup has adopted topics, but neither the claim on the replica str
   using target = new TempFolder('restored')
   const report = await restoreBackup(sourceOf(bytes), target.path)
   assert.match(report.notes.join(), /only with --replicate-to/)
-  assert.deepEqual(fs.readdirSync(target.at('topics')).toSorted(), ['.epoch', '.running', 'orders'])
+  assert.deepEqual(fs.readdirSync(target.at('topics')).toSorted(), [
+    '.epoch',
+    '.restored',
+    '.running',
+    'orders',
+  ])
   assert.equal(fs.readFileSync(target.at('topics/.running'), 'utf8'), '2\n')
   assert.ok(fs.existsSync(target.at('adopted/2_whole-3/topics/orders/0000000000000001.log')))
 })
