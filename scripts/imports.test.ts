@@ -261,6 +261,7 @@ const NSQD_ORDER = [
   'replication',
   'cluster',
   'schedules',
+  'cluster-backup',
   'stats',
   'http',
   'gossip',

@@ -18,6 +18,7 @@ export {
 } from '@tsq/broker'
 export { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 export { backUp } from './offline/backup/backup.ts'
+export { identifyBackup } from './offline/backup/format.ts'
 export type { BackupReport } from './offline/backup/report.ts'
 export { checkEmpty, restoreBackup, verifyBackup } from './offline/backup/restore.ts'
 export { checkDataPath, describeDataPath } from './offline/check/data-path.ts'

@@ -1,15 +1,15 @@
 import type { SecureContextOptions } from 'node:tls'
 
-import { type Logger, StartupError } from '@tsq/daemon'
+import type { Logger } from '@tsq/daemon'
 
 import type { NsqdOptions } from './options/options.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { VERSION_TEXT } from './version.ts'
+import { explainMissingLibrary, natsOptionsOf } from './replication/connecting.ts'
 import { listOf } from './replication/options.ts'
 import type { Replication } from './cluster/replication.ts'
 
-const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
 const RESERVED_SHARE = 0.1
 const MAX_RESERVED_BYTES = 1024 ** 3
 
@@ -47,18 +47,8 @@ export async function replicationFor(
     freeBytes: () => roomForAdoptions(disk),
     connect: (signal, onFailure) =>
       connectNats({
-        servers: listOf(options.replicateTo),
-        credentials: options.replicateCredentials,
-        user: options.replicateUser,
-        passwordFile: options.replicatePasswordFile,
-        tokenFile: options.replicateTokenFile,
-        nkeyFile: options.replicateNkeyFile,
+        ...natsOptionsOf(options),
         tls,
-        isTlsRequired: options.replicateTlsCert !== '' || options.replicateTlsRootCaFile !== '',
-        isTlsFirst: options.replicateTlsFirst,
-        domain: options.replicateDomain,
-        maxBytes: options.replicateMaxBytes,
-        clusterName: options.clusterName,
         monitor: listOf(options.replicateMonitor),
         name: `nsqd ${addresses().tcp}`,
         logger,
@@ -75,14 +65,6 @@ export function roomForAdoptions({
 }: Pick<DiskSpace, 'free' | 'size'>): number | undefined {
   if (free === undefined || size === undefined) return undefined
   return free - Math.min(size * RESERVED_SHARE, MAX_RESERVED_BYTES)
-}
-
-function explainMissingLibrary(cause: NodeJS.ErrnoException): never {
-  if (cause.code !== 'ERR_MODULE_NOT_FOUND') throw cause
-  throw new StartupError(
-    `--replicate-to needs packages that are not installed: npm install ${LIBRARIES}`,
-    { cause },
-  )
 }
 
 function identityOf({ tcp, http }: NodeAddresses): {

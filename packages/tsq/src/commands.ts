@@ -17,7 +17,7 @@ const cancel = from(() => import('./cluster/cancel.ts'))
 const outbox = from(() => import('./outbox/verbs.ts'))
 const outboxService = from(() => import('./outbox/service.ts'))
 const dataPath = from(() => import('./data-path.ts'))
-const backup = from(() => import('./backup.ts'))
+const backup = from(() => import('./backup/verbs.ts'))
 const nsqImport = from(() => import('./import.ts'))
 const tools = from(() => import('./drop-ins/tools.ts'))
 const sniffer = from(() => import('@tsq/sniffer'))
@@ -83,8 +83,12 @@ export const commands: readonly CommandEntry[] = [
 
   row('tsq info', 'summarize a data path without reading all of it', dataPath('info')),
   row('tsq check', 'verify a data path; exit code 1 if it is damaged', dataPath('check')),
-  row('tsq backup', 'back up the data path of a running or stopped nsqd', backup('backup')),
-  row('tsq restore', 'verify a backup and restore it into an empty data path', backup('restore')),
+  row('tsq backup', 'back up a data path or a cluster, running or stopped', backup('backup')),
+  row(
+    'tsq restore',
+    'verify a backup and restore it into a data path or a cluster',
+    backup('restore'),
+  ),
   row('tsq import', 'import the data path of NSQ 1.x', nsqImport('importNsq')),
 
   row('tsq sniff', 'decode NSQ or HTTP traffic, live or from a capture', sniffer('sniff')),

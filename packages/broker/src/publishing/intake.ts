@@ -88,7 +88,9 @@ export class Intake {
     if (this.#duplicates === undefined) return
     const { log, replica } = this.#topic
     // Messages of an earlier epoch may never have reached the replica, and are delivered by another node.
-    const prefix = replica === undefined ? undefined : this.#idPrefix
+    // A partition has earlier prefixes only after a restore, and its stream has those messages.
+    const isWhole = replica === undefined || this.#host.kind === 'partition'
+    const prefix = isWhole ? undefined : this.#idPrefix
     yield* restoreIds(this.#duplicates, log, this.#host.clock.wallMs() - dedupeForMs, prefix)
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
   }

@@ -251,7 +251,7 @@ export class Coordinator implements RouterHost {
     this.departure.entryChanged(entry, isNew)
     this.operations.resizer.entryChanged(entry)
     const isNewLayout = entry.layout?.generation !== this.#routers.get(entry.name)?.generation
-    this.#hasShards ||= entry.partitionCount > 0
+    this.#hasShards ||= entry.partitionCount > 0 || entry.restore !== undefined
     this.#isUnrecorded ||= entry.layout !== undefined
     if (entry.layout === undefined) this.backlogs.forget(entry.name)
     try {

@@ -19,7 +19,7 @@ import {
   type Settings,
   setResize,
 } from './catalog/changes.ts'
-import type { Layout, TopicEntry } from './catalog/entry.ts'
+import { type Layout, type TopicEntry, unfinishedRestore } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import { liveOwners, placement } from './owners.ts'
 import type { OperationsContext } from './operations-context.ts'
@@ -109,6 +109,8 @@ export class Resizer {
       throw new ResizeFailed((cause as Error).message, { cause })
     })
     await this.#edit(name, (entry, layout) => {
+      const restoring = unfinishedRestore(entry)
+      if (restoring !== undefined) throw new ResizeFailed(restoring)
       const running = layout.resize?.count
       if (running !== undefined && running !== count) {
         throw new ResizeFailed(

@@ -3,7 +3,7 @@
 import { type Broker, Partitioner, PublishFailure, type TopicPart } from '@tsq/broker'
 import { EPOCH_LIMIT, idPrefix, type TopicName } from '@tsq/protocol'
 
-import { settingsOf } from '../cluster/catalog/entry.ts'
+import { settingsOf, unfinishedRestore } from '../cluster/catalog/entry.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
 import type { Tenure } from './entry.ts'
 
@@ -77,8 +77,11 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
         const epoch = Math.floor((0.75 + broker.random() / 8) * EPOCH_LIMIT)
         leader!.addLog(name, idPrefix(await coordinator.operations.spareNodeId(), epoch))
       }
+      const entry = catalog.get(name)
+      const restoring = entry && unfinishedRestore(entry)
+      if (restoring !== undefined) throw new PublishFailure(restoring)
       const part = find(name)
-      const isResizing = catalog.get(name)?.layout?.resize !== undefined
+      const isResizing = entry?.layout?.resize !== undefined
       if (part === undefined || isResizing || shardOf(name, body) !== shard) {
         throw new PublishFailure(`the partitions of topic ${name} are changing`)
       }

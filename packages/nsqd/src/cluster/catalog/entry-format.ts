@@ -12,6 +12,7 @@ import type {
   Operation,
   Partition,
   Resize,
+  Restore,
   TopicEntry,
   Versioned,
 } from './entry.ts'
@@ -74,6 +75,7 @@ const LAYOUT = object<Layout>({
   retired: ['retired', PARTITIONS],
   formerCounts: 'formerCounts',
   resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
+  isRestoring: 'isRestoring',
   deleteRequests: 'deleteRequests',
 })
 
@@ -95,4 +97,8 @@ export const TOPIC_ENTRY = object<TopicEntry>({
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],
   requests: 'requests',
+  restore: [
+    'restore',
+    object<Restore>({ backup: 'backup', version: 'version', idPrefixes: 'idPrefixes' }),
+  ],
 })

@@ -44,6 +44,8 @@ export interface Layout {
   readonly formerCounts?: Readonly<Record<string, number>> | undefined
   /** Set while publishes are paused for a change of the count. */
   readonly resize?: Resize | undefined
+  /** Set while `tsq restore` has not written every partition. Publishes are refused, or they would overtake the restored messages. */
+  readonly isRestoring?: boolean | undefined
   /** By HTTP address, the version at which NSQ's nsqadmin last asked a node to delete the topic. */
   readonly deleteRequests?: Readonly<Record<string, number>> | undefined
 }
@@ -73,6 +75,16 @@ export type Operation =
       readonly keepsUnread: boolean
     }
 
+/** A restore of a topic from a cluster backup. It lets a repeated `tsq restore` recognize the logs that it has written. */
+export interface Restore {
+  /** The id of the backup. */
+  readonly backup: string
+  /** The version that began it. */
+  readonly version: number
+  /** By shard, the id prefix of the restored log. */
+  readonly idPrefixes: Readonly<Record<string, number>>
+}
+
 export interface TopicEntry extends Scope {
   readonly format: number
   readonly name: TopicName
@@ -88,6 +100,8 @@ export interface TopicEntry extends Scope {
   operations: Versioned<Operation>[]
   /** The ids of the latest requests, so that one sent to several nodes changes the entry once. */
   requests: string[]
+  /** The latest one. It is obsolete if the topic was deleted since. */
+  restore?: Restore | undefined
 }
 
 export function emptyEntry(name: TopicName): TopicEntry {
@@ -102,6 +116,12 @@ export function emptyEntry(name: TopicName): TopicEntry {
     operations: [],
     requests: [],
   }
+}
+
+/** Why a topic takes no publishes and no new partition count, if that is because of a restore. */
+export function unfinishedRestore({ name, layout }: TopicEntry): string | undefined {
+  if (layout?.isRestoring !== true) return undefined
+  return `topic ${name} is being restored; if "tsq restore" has failed, run it again`
 }
 
 /** The shard of each partition that takes publishes. */

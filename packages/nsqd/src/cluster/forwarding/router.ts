@@ -3,7 +3,13 @@
 import { Partitioner, type Position, type Publisher, type TopicRouter } from '@tsq/broker'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
-import { allPartitions, type Layout, settingsOf, type TopicEntry } from '../catalog/entry.ts'
+import {
+  allPartitions,
+  type Layout,
+  settingsOf,
+  type TopicEntry,
+  unfinishedRestore,
+} from '../catalog/entry.ts'
 import { encodeTarget } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import { RoutedPublisher, type Routes } from './routed-publisher.ts'
@@ -55,6 +61,7 @@ export class Router implements TopicRouter, Routes {
       new Partitioner(count, String(orderBy), String(dedupeBy))
     this.#partitioner = partitionerOf(partitions.length)
     this.#pause = resize && `topic ${entry.name} is changing to ${resize.count} partitions; retry`
+    this.#pause ??= unfinishedRestore(entry)
     this.#shards = allPartitions(layout).map(({ shard }) => shard)
     this.#former = Object.keys(dedupeBy === 'off' ? {} : formerCounts).map((count) => ({
       partitioner: partitionerOf(Number(count)),

@@ -3,7 +3,7 @@ import type { Clock } from '@tsq/broker'
 import * as json from '../../replication/json-codec.ts'
 import type { Bus } from '../../replication/transport.ts'
 
-const SUBJECT = 'status'
+export const STATUS_SUBJECT = 'status'
 /** A node counts as gone after this many missed announcements. */
 const MISSED_LIMIT = 3
 
@@ -43,7 +43,7 @@ const DIRECT_ENDPOINT = json.object<DirectEndpoint>({
   address: ['address', json.optional(json.string)],
 })
 
-export const FEATURES = ['resize', 'fair_by', 'schedules'] as const
+export const FEATURES = ['resize', 'fair_by', 'schedules', 'restore'] as const
 
 export interface ShardStatus {
   readonly shard: number
@@ -93,7 +93,7 @@ export class Peers {
   }
 
   start(): void {
-    this.#bus.subscribe(SUBJECT, (body) => {
+    this.#bus.subscribe(STATUS_SUBJECT, (body) => {
       const status = json.tryParse(STATUS, body)
       if (status === undefined || status.id === this.self.id) return
       const isNew = this.find(status.id) === undefined
@@ -107,7 +107,7 @@ export class Peers {
 
   announce(): void {
     this.#last = this.#own()
-    this.#bus.publish(SUBJECT, json.toBytes(STATUS, this.#last))
+    this.#bus.publish(STATUS_SUBJECT, json.toBytes(STATUS, this.#last))
     this.onStatus(this.#last)
   }
 

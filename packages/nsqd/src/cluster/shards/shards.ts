@@ -35,6 +35,8 @@ const POLLS = {
 }
 /** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
+/** How long handlers may finish before a shard is released to `tsq restore`. */
+export const RELEASE_GRACE_MS = 5_000
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards {
@@ -77,6 +79,12 @@ export class Shards {
       this.#checkAvailable()
       const take = json.parse(TAKE, body)
       this.#startClaim(shard, async () => take)
+    })
+    requests.handle('release', async (shard) => {
+      const led = this.#leading(shard)
+      await led.finishHandlers(context.clock.now() + RELEASE_GRACE_MS)
+      context.logger.info(`releasing shard ${shard} for a restore`)
+      await led.release()
     })
   }
 

@@ -73,7 +73,7 @@ function leftOut(dataPath: string, { files }: Manifest): string[] {
     .map((name) => `skipped adopted/${name}: it is an incomplete copy of a replica stream`)
   if (system.list(path.join(dataPath, 'shards')).length > 0) {
     notes.push(
-      'skipped shards/: partitioned topics are stored in NATS; back up their streams there',
+      'skipped shards/: partitioned topics are stored in NATS; back them up with --replicate-to',
     )
   }
   return notes

@@ -9,7 +9,9 @@ import { createHash } from 'node:crypto'
 
 const MAGIC = 'TSQBACKP'
 const VERSION = 1
-const HEADER_BYTES = 16
+/** The backup of a cluster has the same preamble, and its own grammar: see `cluster-backup/format.ts`. */
+export const CLUSTER_VERSION = 2
+const PREAMBLE_BYTES = 12
 const CHECKSUM_BYTES = 32
 const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 /** Keeps a manifest from naming anything outside the data path. */
@@ -27,6 +29,31 @@ export class BackupError extends Error {
   override readonly name = 'BackupError'
 }
 
+export function preambleOf(version: number): Buffer {
+  const preamble = Buffer.alloc(PREAMBLE_BYTES, MAGIC)
+  preamble.writeUInt32BE(version, MAGIC.length)
+  return preamble
+}
+
+/** Reads the first bytes of a backup to see whether it is of a cluster. The returned source includes them. */
+export async function identifyBackup(
+  source: AsyncIterable<Buffer>,
+): Promise<{ readonly isOfCluster: boolean; readonly source: AsyncIterable<Buffer> }> {
+  const chunks = source[Symbol.asyncIterator]()
+  let head = Buffer.alloc(0)
+  while (head.length < PREAMBLE_BYTES) {
+    const next = await chunks.next()
+    if (next.done === true) break
+    head = Buffer.concat([head, next.value])
+  }
+  async function* all(): AsyncGenerator<Buffer> {
+    yield head
+    yield* { [Symbol.asyncIterator]: () => chunks }
+  }
+  const isOfCluster = head.subarray(0, PREAMBLE_BYTES).equals(preambleOf(CLUSTER_VERSION))
+  return { isOfCluster, source: all() }
+}
+
 /** @param contents the files of the manifest, in chunks. */
 export async function* encodeBackup(
   manifest: Manifest,
@@ -35,15 +62,14 @@ export async function* encodeBackup(
   const json = Buffer.from(JSON.stringify(manifest))
   // Fails now rather than at the restore.
   parseManifest(json)
-  const header = Buffer.alloc(HEADER_BYTES, MAGIC)
-  header.writeUInt32BE(VERSION, 8)
-  header.writeUInt32BE(json.length, 12)
+  const length = Buffer.alloc(4)
+  length.writeUInt32BE(json.length)
   const hash = createHash('sha256')
   const hashed = (chunk: Buffer): Buffer => {
     hash.update(chunk)
     return chunk
   }
-  yield hashed(Buffer.concat([header, json]))
+  yield hashed(Buffer.concat([preambleOf(VERSION), length, json]))
   yield hashed(hash.copy().digest())
   for await (const chunk of contents) yield hashed(chunk)
   yield hash.digest()
@@ -51,6 +77,8 @@ export async function* encodeBackup(
 
 /** Reads a backup from start to end: `manifest`, `content` for each file, then `end`. All throw {@link BackupError}. */
 export class BackupReader {
+  /** How many bytes have been read. */
+  offset = 0
   readonly #source: AsyncIterator<Buffer>
   readonly #hash = createHash('sha256')
   #rest: Buffer = Buffer.alloc(0)
@@ -59,15 +87,32 @@ export class BackupReader {
     this.#source = source[Symbol.asyncIterator]()
   }
 
-  async manifest(): Promise<Manifest> {
-    const header = await this.#whole(HEADER_BYTES)
-    if (header.toString('latin1', 0, 8) !== MAGIC) throw new BackupError('this is not a tsq backup')
-    const [version, bytes] = [header.readUInt32BE(8), header.readUInt32BE(12)]
-    if (version !== VERSION) {
-      throw new BackupError(`the backup has format ${version}: it is damaged or needs a newer tsq`)
+  /** Reads the preamble. */
+  async expect(wanted: number): Promise<void> {
+    const preamble = await this.whole(PREAMBLE_BYTES)
+    if (preamble.toString('latin1', 0, MAGIC.length) !== MAGIC) {
+      throw new BackupError('this is not a tsq backup')
     }
+    const version = preamble.readUInt32BE(MAGIC.length)
+    if (version === wanted) return
+    if (version === VERSION) {
+      throw new BackupError(
+        'this is the backup of one node: restore it into a data path, without --replicate-to',
+      )
+    }
+    if (version === CLUSTER_VERSION) {
+      throw new BackupError(
+        'this is the backup of a cluster: restore it with --replicate-to, without a data path',
+      )
+    }
+    throw new BackupError(`the backup has format ${version}: it is damaged or needs a newer tsq`)
+  }
+
+  async manifest(): Promise<Manifest> {
+    await this.expect(VERSION)
+    const bytes = (await this.whole(4)).readUInt32BE()
     if (bytes > MAX_MANIFEST_BYTES) damaged('its list of files is too long')
-    const json = await this.#whole(bytes)
+    const json = await this.whole(bytes)
     await this.#verify()
     return parseManifest(json)
   }
@@ -79,6 +124,7 @@ export class BackupReader {
       const chunk = this.#rest.subarray(0, left)
       this.#rest = this.#rest.subarray(chunk.length)
       this.#hash.update(chunk)
+      this.offset += chunk.length
       left -= chunk.length
       yield chunk
     }
@@ -91,10 +137,11 @@ export class BackupReader {
 
   async #verify(): Promise<void> {
     const expected = this.#hash.copy().digest()
-    if (!expected.equals(await this.#whole(CHECKSUM_BYTES))) damaged('its checksum does not match')
+    if (!expected.equals(await this.whole(CHECKSUM_BYTES))) damaged('its checksum does not match')
   }
 
-  async #whole(bytes: number): Promise<Buffer> {
+  /** Like {@link content}, in one piece. */
+  async whole(bytes: number): Promise<Buffer> {
     const chunks: Buffer[] = []
     for await (const chunk of this.content(bytes)) chunks.push(chunk)
     return Buffer.concat(chunks)
@@ -134,6 +181,6 @@ function parseManifest(json: Buffer): Manifest {
   return { createdAt, files }
 }
 
-function damaged(reason: string): never {
+export function damaged(reason: string): never {
   throw new BackupError(`the backup is damaged: ${reason}`)
 }

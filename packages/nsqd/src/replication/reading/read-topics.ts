@@ -44,7 +44,7 @@ export async function makeTopics(
 }
 
 /** Each channel's checkpoint with its changes. */
-function* checkpointFiles(topic: TopicContents | undefined): Iterable<[string, Buffer]> {
+export function* checkpointFiles(topic: TopicContents | undefined): Iterable<[string, Buffer]> {
   for (const [channel, checkpoint] of topic?.channels ?? []) {
     const changes = topic!.changes.get(channel)
     yield [channel, changes === undefined ? checkpoint : Buffer.concat([checkpoint, ...changes])]
@@ -52,7 +52,7 @@ function* checkpointFiles(topic: TopicContents | undefined): Iterable<[string, B
 }
 
 /** Of two topics with the same name, the older one was deleted, although the stream does not record that yet. */
-function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
+export function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
   const epochs = new Map<TopicName, number>()
   for (const [epoch, { state }] of topics) {
     const name = state && parseTopicName(state.name)

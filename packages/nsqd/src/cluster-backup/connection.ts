@@ -1,0 +1,82 @@
+import { loadClientTls, type Logger, type OptionsOf, silentLogger, withDefaults } from '@tsq/daemon'
+
+import { BackupError } from '../offline/backup/format.ts'
+import { explainMissingLibrary, natsOptionsOf } from '../replication/connecting.ts'
+import { replicationOptions, replicationRules } from '../replication/options.ts'
+import { stayAlive, SystemClock } from '../system/system-clock.ts'
+import type { ClusterContext } from './context.ts'
+
+const CONNECT_MS = 10_000
+
+/** The flags of nsqd that say how to reach a cluster's NATS. */
+export const natsConnectionOptions = {
+  replicateTo: {
+    ...replicationOptions.replicateTo,
+    doc: "the cluster's NATS servers, comma-separated, as given to nsqd",
+  },
+  clusterName: { ...replicationOptions.clusterName, doc: "the cluster's name, as given to nsqd" },
+  replicateCredentials: replicationOptions.replicateCredentials,
+  replicateUser: replicationOptions.replicateUser,
+  replicatePasswordFile: replicationOptions.replicatePasswordFile,
+  replicateTokenFile: replicationOptions.replicateTokenFile,
+  replicateNkeyFile: replicationOptions.replicateNkeyFile,
+  replicateTlsRootCaFile: {
+    ...replicationOptions.replicateTlsRootCaFile,
+    doc: 'PEM file of CA certificates for verifying NATS',
+  },
+  replicateTlsCert: replicationOptions.replicateTlsCert,
+  replicateTlsKey: replicationOptions.replicateTlsKey,
+  replicateTlsFirst: replicationOptions.replicateTlsFirst,
+  replicateDomain: replicationOptions.replicateDomain,
+}
+
+export const maxBytesOption = {
+  ...replicationOptions.replicateMaxBytes,
+  doc: 'max_bytes of the streams that the restore creates, for NATS accounts that require a limit; 0 for unlimited',
+}
+
+export type NatsConnectionOptions = OptionsOf<typeof natsConnectionOptions> & {
+  readonly replicateMaxBytes?: number
+}
+
+/** Each problem is a sentence. */
+export function connectionProblems(options: NatsConnectionOptions): string[] {
+  const problems = replicationRules({ ...withDefaults(replicationOptions, {}), ...options })
+  const isNameIdle = options.clusterName !== '' && options.replicateTo === ''
+  return isNameIdle ? [...problems, '--cluster-name needs --replicate-to'] : problems
+}
+
+/** Runs the work with a connection to NATS. @throws {BackupError | StartupError} if there is none within 10 s. */
+export async function withCluster<T>(
+  options: NatsConnectionOptions,
+  name: string,
+  work: (context: ClusterContext) => Promise<T>,
+): Promise<T> {
+  const { connectNats } = await import('../replication/nats/nats.ts').catch(explainMissingLibrary)
+  const tls = loadClientTls({
+    rootCa: { flag: 'replicate-tls-root-ca-file', file: options.replicateTlsRootCaFile },
+    cert: { flag: 'replicate-tls-cert', file: options.replicateTlsCert },
+    key: { flag: 'replicate-tls-key', file: options.replicateTlsKey },
+  })
+  const failures = new Set<string>()
+  const signal = AbortSignal.timeout(CONNECT_MS)
+  const logger: Logger = silentLogger()
+  await using link = await connectNats({
+    ...natsOptionsOf({ replicateMaxBytes: 0, ...options }),
+    tls,
+    monitor: [],
+    name,
+    logger,
+    signal,
+    onFailure: (reason) => failures.add(reason),
+  }).catch((cause: unknown) => {
+    if (!signal.aborted) throw cause
+    const reasons = [...failures].join('; ') || 'no response'
+    throw new BackupError(`cannot connect to NATS: ${reasons}`, { cause })
+  })
+  const { replicaStreams, transport, maxRecordBytes } = link
+  const clock = new SystemClock()
+  return await stayAlive(
+    work({ replicaStreams, transport, maxRecordBytes, clock, random: Math.random }),
+  )
+}

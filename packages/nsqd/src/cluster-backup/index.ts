@@ -1,0 +1,13 @@
+// A separate entry point, so that nsqd does not load this code.
+
+export { backUpCluster } from './backup.ts'
+export {
+  connectionProblems,
+  maxBytesOption,
+  natsConnectionOptions,
+  withCluster,
+} from './connection.ts'
+export type { NatsConnectionOptions } from './connection.ts'
+export { restoreCluster } from './restore.ts'
+export { summarize, verifyClusterBackup } from './saved.ts'
+export type { ClusterBackupReport } from './saved.ts'

@@ -1,0 +1,138 @@
+// What a restore does besides the partitions of a topic, on the simulated cluster.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { type ChannelName, type TopicName } from '@tsq/protocol'
+
+import { settingsOf } from '../../src/cluster/catalog/entry.ts'
+import { BackupTool } from '../cluster/backup-tool.ts'
+import { TOPIC } from '../cluster/simulation/clients.ts'
+import type { SimulatedCluster } from '../cluster/simulation/cluster.ts'
+import { CHANNEL, clusterWith, idsOf, leaderOf, subscribe } from '../cluster/support.ts'
+import {
+  assertDelivered,
+  backUp,
+  consume,
+  emptyCluster,
+  publish,
+  range,
+  restore,
+  startNodes,
+} from './support.ts'
+
+const OTHER = 'other' as TopicName
+const DEAD = `${TOPIC}.${CHANNEL}.dead`
+const deadIn = async (one: SimulatedCluster) => (await consume(one, 10_000, DEAD, 'kept')).ids
+
+/** `TOPIC` has messages 0 to 9, and shares shard 0 with `OTHER`, which is deleted after the backup. */
+async function sharedShard() {
+  const cluster = await clusterWith({ partitions: 1 })
+  await cluster.change({ kind: 'set', values: { partitions: 12 } }, OTHER)
+  await publish(cluster, range(0, 10))
+  const { file } = await backUp(cluster)
+  await cluster.change({ kind: 'delete' }, OTHER)
+  return { cluster, file }
+}
+
+test('restoring one topic repeats and fails nothing of another in its shard', async () => {
+  const { cluster, file } = await sharedShard()
+  const { nats, timeline } = cluster
+  const deliveries = subscribe(cluster, ({ respond }) => timeline.after(300, () => respond('FIN')))
+  const state = { isDone: false }
+  const restoring = new BackupTool(nats).restore(file, { topics: [OTHER] })
+  void restoring.finally(() => (state.isDone = true))
+  let next = 10
+  for (; !state.isDone; next++) await publish(cluster, [next])
+  assert.deepEqual((await restoring).partitionedTopics, [OTHER])
+  await timeline.pass(5_000)
+  assertDelivered({ ids: idsOf(deliveries) }, range(0, next))
+})
+
+test('a leader that does not release its shard is fenced, and its lease is waited out', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const { nats, timeline } = cluster
+  const { file } = await backUp(cluster)
+  const tool = new BackupTool(nats)
+  const leader = leaderOf(cluster)!
+  tool.link.request = () => Promise.reject(new Error('lost'))
+  const times: number[] = []
+  const { shards } = tool.context.transport
+  const stream = shards.stream.bind(shards)
+  shards.stream = (name) => ({
+    ...stream(name),
+    append: (record, last) => {
+      times.push(timeline.now)
+      return stream(name).append(record, last)
+    },
+  })
+  await timeline.wait(tool.restore(file, { replaces: true }))
+  assert.ok(leader.hasFailed)
+  assert.ok(times.at(-1)! - times[0]! >= 4_000)
+})
+
+test('dead letters come with their topic, and newer ones are kept', async () => {
+  const cluster = await clusterWith({ partitions: 1, max_attempts: 1 })
+  const reject = async (ids: number[]) => {
+    await publish(cluster, ids)
+    await cluster.timeline.pass(3_000)
+  }
+  subscribe(cluster, ({ respond }) => respond('REQ'))
+  await reject([1, 2])
+  const { file } = await backUp(cluster)
+  await reject([3])
+  await cluster.change({ kind: 'delete' })
+  const { notes } = await restore(cluster, file, { topics: [TOPIC] })
+  assert.match(notes.join(), /kept the cluster's newer state of topic .*\.dead/)
+  assert.deepEqual(await deadIn(cluster), [1, 2, 3])
+
+  const target = emptyCluster()
+  await restore(target, file, { topics: [TOPIC] })
+  await startNodes(target)
+  assert.deepEqual(await deadIn(target), [1, 2])
+})
+
+test("an unpartitioned topic gets its settings and channels, and none of the backup's deletions", async () => {
+  const cluster = emptyCluster(2)
+  await startNodes(cluster)
+  await cluster.change({ kind: 'delete' })
+  await cluster.change({ kind: 'set', values: { max_attempts: 5, ttl: '1h' } })
+  await cluster.change({ kind: 'create', channel: 'audit' as ChannelName })
+  const { file } = await backUp(cluster)
+
+  const target = emptyCluster()
+  await startNodes(target)
+  await target.change({ kind: 'set', values: { max_attempts: 9 } })
+  await publish(target, range(0, 4))
+  assert.deepEqual((await restore(target, file)).otherTopics, [TOPIC])
+  const entry = target.listening[0]!.coordinator.catalog.get(TOPIC)!
+  assert.deepEqual(settingsOf(entry), { max_attempts: 9, ttl: '1h' })
+  assertDelivered(await consume(target, 1_000, TOPIC, 'audit'), range(0, 4))
+})
+
+test('a schedule is restored with its progress and its pending messages', async () => {
+  const cluster = emptyCluster(2)
+  cluster.hasSchedules = true
+  await startNodes(cluster)
+  const definition = {
+    topic: TOPIC as TopicName,
+    body: '{"id":7}',
+    everyMs: 20_000,
+    missed: 'skip',
+  } as const
+  await cluster.timeline.pass(1_000)
+  await cluster.timeline.wait(
+    cluster.listening[0]!.schedules!.schedules.define({ name: 'tick' }, definition, false),
+  )
+  await cluster.timeline.pass(45_000)
+  const { file, report } = await backUp(cluster)
+  assert.equal(report.schedules, 1)
+
+  const target = emptyCluster()
+  target.hasSchedules = true
+  await restore(target, file)
+  await startNodes(target)
+  // This cluster's clock starts over, so the runs at 20 s and 40 s would be due again.
+  assert.deepEqual((await consume(target, 45_000)).ids, [7, 7])
+  assert.deepEqual((await consume(target, 15_000)).ids, [7])
+})

@@ -1,0 +1,132 @@
+// Restoring a cluster's backup, on the simulated cluster.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { BackupTool } from '../cluster/backup-tool.ts'
+import { CHANNEL, clusterWith, publishTo } from '../cluster/support.ts'
+import {
+  assertDelivered,
+  backUp,
+  consume,
+  emptyCluster,
+  publish,
+  range,
+  restore,
+  startNodes,
+} from './support.ts'
+
+/** Messages 0 to 4 are finished, and 5 to 19 are pending. */
+async function backedUp(partitions = 2) {
+  const cluster = await clusterWith({ partitions })
+  await publish(cluster, range(0, 5))
+  await consume(cluster)
+  await publish(cluster, range(5, 20), 'x'.repeat(5_000))
+  await cluster.timeline.pass(3_000)
+  return { cluster, file: (await backUp(cluster)).file }
+}
+
+test('a restored cluster keeps order, deduplicates retries and reuses no message id', async () => {
+  const { cluster, file } = await backedUp()
+  await publish(cluster, range(20, 30))
+  const original = await consume(cluster)
+  const issued = [...original.messageIds]
+  for (const offset of [1, 2]) {
+    const target = emptyCluster(offset)
+    const report = await restore(target, file)
+    assert.deepEqual(report.problems, [])
+    assert.match(report.notes.join(), /no nsqd of this cluster is running/)
+    await startNodes(target)
+    await publish(target, [...range(0, 20), ...range(30, 40)])
+    const restored = await consume(target)
+    assertDelivered(restored, [...range(5, 20), ...range(30, 40)])
+    for (const [i, id] of restored.ids.entries()) {
+      const messageId = restored.messageIds[i]!
+      if (id < 20) assert.equal(messageId, original.messageIds[original.ids.indexOf(id)])
+      else assert.ok(!issued.includes(messageId), messageId)
+    }
+    issued.push(...restored.messageIds)
+    assert.deepEqual(target.history.violations, [])
+  }
+})
+
+test('a restore wins over an earlier deletion, keeps what was published since, and is safe to repeat', async () => {
+  const { cluster, file } = await backedUp()
+  await cluster.change({ kind: 'empty', channel: CHANNEL })
+  await cluster.change({ kind: 'delete' })
+  await cluster.timeline.pass(4_000)
+  // A producer recreates the topic, without partitions.
+  await publish(cluster, [100])
+  assert.deepEqual((await restore(cluster, file)).notes, [])
+  await publish(cluster, range(15, 25))
+  for (const replaces of [false, true]) {
+    assert.match((await restore(cluster, file, { replaces })).notes.join(), /already restored/)
+  }
+  const { ids } = await consume(cluster)
+  assert.ok(ids.includes(100))
+  assertDelivered({ ids: ids.filter((id) => id !== 100) }, range(5, 25))
+
+  // A later deletion applies, and can be undone again.
+  await cluster.change({ kind: 'delete' })
+  await restore(cluster, file)
+  assertDelivered(await consume(cluster), range(5, 20))
+  assert.deepEqual(cluster.history.violations, [])
+})
+
+test('a topic that exists is replaced only on request', async () => {
+  const { cluster, file } = await backedUp()
+  await consume(cluster)
+  await publish(cluster, range(20, 25))
+  const { last } = cluster.nats.catalog
+  await assert.rejects(restore(cluster, file), /already has .*--replace.*Nothing was changed/)
+  await assert.rejects(restore(cluster, file, { topics: ['typo'] }), /no topic "typo"; it has: /)
+  const { notes } = await restore(cluster, file, { replaces: true, isDryRun: true })
+  assert.match(notes.join(), /would discard/)
+  assert.equal(cluster.nats.catalog.last, last)
+  await restore(cluster, file, { replaces: true })
+  assertDelivered(await consume(cluster), range(5, 20))
+})
+
+test('an interrupted restore refuses publishes, and continues without repeating a partition', async () => {
+  const { file } = await backedUp()
+  const target = emptyCluster()
+  const { nats, timeline } = target
+  await startNodes(target)
+  const tool = new BackupTool(nats)
+  const onProgress = ({ topic }: { topic: string }) => topic === 'shard 1' && tool.kill()
+  void tool.restore(file, { onProgress })
+  assert.ok(await timeline.until(() => tool.clock.isDead, 60_000))
+  await timeline.pass(15_000)
+  assert.equal(await publishTo(target, target.listening[0]!, { id: 20, key: 0 }), false)
+  await assert.rejects(target.change({ kind: 'set', values: { partitions: 3 } }), /being restored/)
+  assert.match((await backUp(target)).report.problems.join(), /restore of topic .* not complete/)
+  const early = await consume(target)
+  assert.ok(early.ids.length > 0 && early.ids.length < 15)
+
+  await restore(target, file)
+  await publish(target, range(15, 25))
+  assertDelivered({ ids: [...early.ids, ...(await consume(target)).ids] }, range(5, 25))
+  assert.deepEqual(target.history.violations, [])
+})
+
+test('a restore that loses NATS says that it is incomplete', async () => {
+  const { file } = await backedUp(1)
+  const { nats, timeline } = emptyCluster()
+  const tool = new BackupTool(nats)
+  const onProgress = () => (tool.link.cutUntilMs = Infinity)
+  await assert.rejects(
+    timeline.wait(tool.restore(file, { onProgress })),
+    /cannot write shard 0.*incomplete: run the same command again/,
+  )
+})
+
+test('a restore is refused while a node runs that would take publishes during it', async () => {
+  const { file } = await backedUp(1)
+  const target = emptyCluster()
+  await startNodes(target)
+  const { link } = target.listening[0]!
+  const send = link.publish.bind(link)
+  link.publish = (subject, body) =>
+    send(subject, Buffer.from(Buffer.from(body).toString().replace(',"restore"', '')))
+  await assert.rejects(restore(target, file), /too old for a restore: node1.*Nothing was changed/)
+})

@@ -1,0 +1,86 @@
+// `tsq backup` and `tsq restore` with `--replicate-to`.
+
+import { print } from '@tsq/daemon/command'
+import {
+  backUpCluster,
+  type ClusterBackupReport,
+  type NatsConnectionOptions,
+  restoreCluster,
+  summarize,
+  verifyClusterBackup,
+  withCluster,
+} from '@tsq/nsqd/cluster-backup'
+import { formatSize } from '@tsq/protocol'
+
+import { counted, printable } from '../output.ts'
+import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
+
+type Warn = (text: string) => void
+
+interface RestoreOptions extends NatsConnectionOptions {
+  readonly topics: readonly string[]
+  readonly replace: boolean
+  readonly dryRun: boolean
+}
+
+export async function backUpFromNats(
+  options: NatsConnectionOptions,
+  file: string,
+  warn: Warn,
+): Promise<boolean> {
+  const write = writerOf(file)
+  const report = await withCluster(options, 'tsq backup', (context) =>
+    showingProgress(warn, (show) => backUpCluster(context, write, show)),
+  )
+  warn("messages of topics without partitions are not included; back up each node's data path too")
+  return conclude('backed up', report, warn, file === STANDARD_STREAM ? warn : print)
+}
+
+/** Checks a backup without a connection to NATS. */
+export async function verify(
+  source: AsyncIterable<Buffer>,
+  totalBytes: number,
+  topics: readonly string[],
+  warn: Warn,
+): Promise<boolean> {
+  const backup = await showingProgress(warn, (show) =>
+    verifyClusterBackup(source, totalBytes, show),
+  )
+  return conclude('verified', summarize(backup, topics), warn)
+}
+
+export async function restoreToNats(
+  options: RestoreOptions,
+  file: string,
+  warn: Warn,
+): Promise<boolean> {
+  const { topics, replace: replaces, dryRun: isDryRun } = options
+  await using handle = await openSeekable(file)
+  const read = (from: number, to: number): AsyncIterable<Buffer> => readRange(handle, from, to)
+  const { size } = await handle.stat()
+  const backup = await showingProgress(warn, (show) =>
+    verifyClusterBackup(read(0, size), size, show),
+  )
+  const report = await withCluster(options, 'tsq restore', (context) =>
+    showingProgress(warn, (onProgress) =>
+      restoreCluster(context, backup, read, { topics, replaces, isDryRun, onProgress }),
+    ),
+  )
+  for (const note of report.notes) warn(printable(note))
+  return conclude(isDryRun ? 'would restore' : 'restored', report, warn)
+}
+
+/** Returns whether nothing is missing. */
+function conclude(verb: string, report: ClusterBackupReport, warn: Warn, say = print): boolean {
+  const { partitionedTopics, otherTopics, schedules, bytes, createdAt, problems } = report
+  for (const problem of problems) warn(printable(`problem: ${problem}`))
+  const parts = [
+    counted(partitionedTopics.length, 'partitioned topic'),
+    counted(otherTopics.length, 'other topic'),
+    counted(schedules, 'schedule'),
+    formatSize(bytes),
+  ]
+  const caveat = problems.length === 0 ? '' : `, INCOMPLETE: ${counted(problems.length, 'problem')}`
+  say(printable(`${verb} ${parts.join(', ')}, as of ${createdAt}${caveat}`))
+  return problems.length === 0
+}

@@ -1,0 +1,140 @@
+// `tsq backup` and `tsq restore`.
+
+import { statSync } from 'node:fs'
+
+import { boolean, type OptionsOf, textList } from '@tsq/daemon'
+import { argument, defineVerb, optional, print, UsageError } from '@tsq/daemon/command'
+import {
+  backUp,
+  type BackupReport,
+  checkEmpty,
+  identifyBackup,
+  restoreBackup,
+  verifyBackup,
+} from '@tsq/nsqd'
+import { connectionProblems, maxBytesOption, natsConnectionOptions } from '@tsq/nsqd/cluster-backup'
+import { formatSize } from '@tsq/protocol'
+
+import { counted, printable } from '../output.ts'
+import { backUpFromNats, restoreToNats, verify } from './cluster.ts'
+import { refuseDirectory, showingProgress, sourceOf, STANDARD_STREAM, writerOf } from './files.ts'
+
+const FILE = 'the backup file to create, or - for standard output'
+
+export const backup = defineVerb({
+  options: natsConnectionOptions,
+  args: {
+    'data-path': {
+      doc: "nsqd's data directory, unless --replicate-to is given; nsqd may be running",
+      isOptional: true,
+      take: (words) => (words.length > 1 ? words.shift() : undefined),
+    },
+    file: argument(FILE),
+  },
+  examples: ['/var/lib/nsq nsqd-1.tsqbackup', '--replicate-to=nats://nats:4222 cluster.tsqbackup'],
+  notes: [
+    "A node's backup has every message that was on disk and unfinished when it began, with channels, settings and history. Partitioned topics are stored in NATS and are skipped.",
+    'With `--replicate-to` it backs up what a cluster has in NATS instead: partitioned topics, shared settings and channels, and schedules. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
+  ],
+  async run({ options, args: { 'data-path': dataPath, file }, warn }) {
+    if (isForCluster(options, dataPath)) return backUpFromNats(options, file, warn)
+    if (dataPath === undefined) throw new UsageError(`missing <file>: ${FILE}`)
+    const write = writerOf(file)
+    const report = await showingProgress(warn, (show) => backUp(dataPath, write, show))
+    for (const note of report.notes) warn(note)
+    ;(file === STANDARD_STREAM ? warn : print)(`backed up ${describe(report)}`)
+    return true
+  },
+})
+
+export const restore = defineVerb({
+  options: {
+    dryRun: boolean({
+      flag: 'dry-run',
+      default: false,
+      doc: 'verify the backup and write nothing',
+    }),
+    topics: {
+      ...textList({
+        flag: 'topic',
+        doc: "restore only this topic of a cluster's backup, with its dead letters and schedules",
+      }),
+      parse: (names) => names.split(',').map((name) => name.trim()),
+    },
+    replace: boolean({
+      flag: 'replace',
+      default: false,
+      doc: 'discard the messages that the restored topics have in the cluster now',
+    }),
+    ...natsConnectionOptions,
+    replicateMaxBytes: maxBytesOption,
+  },
+  args: {
+    file: argument('a backup file, or - for standard input'),
+    'data-path': optional(
+      argument('a new or empty directory; not needed with --dry-run or --replicate-to'),
+    ),
+  },
+  examples: [
+    'nsqd-1.tsqbackup /var/lib/nsq',
+    '--dry-run nsqd-1.tsqbackup',
+    '--replicate-to=nats://nats:4222 --topic=orders cluster.tsqbackup',
+  ],
+  notes: [
+    'A damaged backup is refused and nothing is restored. If the original was already damaged, the backup is restored, the problems are listed and the exit code is 1.',
+    "Restoring a data path contacts no other node. The restored node starts a new replica stream and never claims the original's.",
+    "A cluster's backup is restored with `--replicate-to`, whether or not its nodes are running. Each shard pauses while it is written. If the restore fails, run it again: it continues where it stopped.",
+  ],
+  async run({ options, args: { file, 'data-path': dataPath }, warn }) {
+    if (file === STANDARD_STREAM && process.stdin.isTTY) {
+      throw new UsageError('redirect the input, or name a file')
+    }
+    refuseDirectory(file)
+    if (isForCluster(options, dataPath)) return restoreToNats(options, file, warn)
+    const checkNodeFlags = (): void => {
+      if (options.topics.length === 0 && !options.replace) return
+      throw new UsageError("--topic and --replace are for a cluster's backup, with --replicate-to")
+    }
+    if (options.dryRun) {
+      if (dataPath !== undefined) checkEmpty(dataPath)
+      const { isOfCluster, source } = await identifyBackup(sourceOf(file))
+      if (isOfCluster && dataPath === undefined) {
+        const bytes = file === STANDARD_STREAM ? 0 : statSync(file).size
+        return verify(source, bytes, options.topics, warn)
+      }
+      checkNodeFlags()
+      const report = await showingProgress(warn, (show) => verifyBackup(source, show))
+      print(`verified ${describe(report)}`)
+      return true
+    }
+    checkNodeFlags()
+    if (dataPath === undefined) {
+      throw new UsageError(
+        "missing <data-path>: a new or empty directory, or --replicate-to for a cluster's backup",
+      )
+    }
+    const report = await showingProgress(warn, (show) =>
+      restoreBackup(sourceOf(file), dataPath, show),
+    )
+    for (const note of report.notes) warn(note)
+    for (const { where, text } of report.problems) warn(printable(`problem: ${where} ${text}`))
+    print(`restored ${describe(report)}`)
+    return report.problems.length === 0
+  },
+})
+
+/** @throws {UsageError} */
+function isForCluster(
+  options: OptionsOf<typeof natsConnectionOptions>,
+  dataPath: string | undefined,
+): boolean {
+  const [problem] = connectionProblems(options)
+  if (problem !== undefined) throw new UsageError(problem)
+  if (options.replicateTo === '') return false
+  if (dataPath === undefined) return true
+  throw new UsageError('give either <data-path> for one node, or --replicate-to for a cluster')
+}
+
+function describe({ topics, bytes, createdAt }: BackupReport): string {
+  return `${counted(topics, 'topic')}, ${formatSize(bytes)}, as of ${createdAt}`
+}
