@@ -95,7 +95,9 @@ export class Coordinator implements RouterHost {
     const topics = new LocalTopics(broker, catalog, this.#restored, {
       routerOf: (entry) => this.#routerOf(entry),
       updateShards: (name) => this.shards.led.forEach((led) => led.update(name)),
-      hasFollowed: (part) => part.log.committedSequence <= own.followedEnd(part.name),
+      // The newest message counts, not the end of the log: an unclean shutdown skips sequence numbers.
+      hasFollowed: (part) =>
+        part.log.holes.countBack(part.log.committedSequence, 1) + 1 <= own.followedEnd(part.name),
     })
     const shardContext = {
       ...streams,
