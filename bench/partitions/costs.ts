@@ -1,8 +1,7 @@
 // What a run costs in CPU time and NATS operations.
 
 import { cpuMicrosBetween, readCpu } from '@tsq/testing'
-
-import type { Cluster } from './cluster.ts'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
 /** Per message. CPU time is in microseconds, and NaN without /proc. */
 export interface Costs {
@@ -14,7 +13,9 @@ export interface Costs {
 }
 
 /** Returns a function that gives the costs since this call. */
-export async function startMeter(cluster: Cluster): Promise<(messages: number) => Promise<Costs>> {
+export async function startMeter(
+  cluster: ReplicatedCluster,
+): Promise<(messages: number) => Promise<Costs>> {
   const operations = await natsOperations(cluster)
   const nsqd = cpuMeter(cluster.nodes)
   const nats = cpuMeter(cluster.nats.servers)
@@ -36,7 +37,7 @@ function cpuMeter(processes: readonly { readonly pid: number }[]): () => number 
     )
 }
 
-async function natsOperations({ nats }: Cluster): Promise<number> {
+async function natsOperations({ nats }: ReplicatedCluster): Promise<number> {
   const views = (await Promise.all(nats.servers.map((server) => server.get('/connz')))) as {
     readonly connections: readonly { readonly in_msgs: number }[]
   }[]

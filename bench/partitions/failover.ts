@@ -2,10 +2,11 @@
 
 import { Producer } from '@tsq/client'
 import type { NatsCluster, NatsServer, NsqdProcess } from '@tsq/testing'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
-import { type Cluster, waitUntil } from './cluster.ts'
 import { Invoices } from './invoices.ts'
 import { Probe } from './probe.ts'
+import { createPartitioned, STUCK_MS, verifyDepth } from './topics.ts'
 
 const TOPIC = 'invoices'
 const BODY_BYTES = 1_000
@@ -33,21 +34,21 @@ interface JetStreamStatus {
 
 /** A topic with one partition and an unread channel, so that its shard holds everything published. */
 export class Failover {
-  readonly #cluster: Cluster
+  readonly #cluster: ReplicatedCluster
   readonly #invoices = new Invoices(BODY_BYTES)
 
-  static async create(cluster: Cluster): Promise<Failover> {
-    await cluster.createPartitioned(TOPIC, 1)
+  static async create(cluster: ReplicatedCluster): Promise<Failover> {
+    await createPartitioned(cluster, TOPIC, 1)
     return new Failover(cluster)
   }
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: ReplicatedCluster) {
     this.#cluster = cluster
   }
 
   /** Publishes until the shard holds this much in message bodies. */
   async fill(megabytes: number): Promise<void> {
-    const [leader] = await this.#cluster.leaders(TOPIC)
+    const [leader] = await this.#cluster.leaders(TOPIC, STUCK_MS)
     await using producer = new Producer({ nsqd: leader!.tcpAddress })
     while (this.#invoices.count * BODY_BYTES < megabytes * 1e6) {
       const bodies = Array.from({ length: FILL_BATCH }, () => this.#invoices.next().body)
@@ -58,16 +59,16 @@ export class Failover {
   /** Afterwards it repairs the cluster, and verifies that every message is stored once. */
   async measure(fault: Fault): Promise<Outage> {
     const cluster = this.#cluster
-    const leader = (await cluster.leaders(TOPIC))[0]!
+    const leader = (await cluster.leaders(TOPIC, STUCK_MS))[0]!
     const [one, other] = cluster.nodes.filter((node) => node !== leader)
     await using first = new Probe(one!.tcpAddress, TOPIC, this.#invoices)
     await using second = new Probe(other!.tcpAddress, TOPIC, this.#invoices)
-    await untilSteady([first, second])
+    await untilSteady(cluster, [first, second])
     const repair = await this.#inject(fault, leader)
-    await untilSteady([first, second])
+    await untilSteady(cluster, [first, second])
     await Promise.all([first.stop(), second.stop()])
     await repair()
-    await cluster.verifyDepth(TOPIC, this.#invoices.count)
+    await verifyDepth(cluster, TOPIC, this.#invoices.count)
     return {
       seconds: Math.max(first.longestGapMs, second.longestGapMs) / 1_000,
       failedPublishes: first.failed + second.failed,
@@ -94,10 +95,12 @@ export class Failover {
   }
 }
 
-async function untilSteady(probes: readonly Probe[]): Promise<void> {
+async function untilSteady(cluster: ReplicatedCluster, probes: readonly Probe[]): Promise<void> {
   const goals = probes.map(({ acknowledged }) => acknowledged + STEADY_ACKS)
-  await waitUntil('publishes are acknowledged', () =>
-    probes.every(({ acknowledged }, i) => acknowledged >= goals[i]!),
+  await cluster.until(
+    'publishes are acknowledged',
+    () => probes.every(({ acknowledged }, i) => acknowledged >= goals[i]!),
+    STUCK_MS,
   )
 }
 

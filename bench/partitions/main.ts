@@ -3,8 +3,9 @@
 import { availableParallelism, loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
 
+import { ReplicatedCluster } from '@tsq/testing/cluster'
+
 import { median } from '../metrics.ts'
-import { Cluster } from './cluster.ts'
 import { Failover, type Fault, FAULTS, type Outage } from './failover.ts'
 import {
   LOADS,
@@ -82,8 +83,12 @@ function summarize(all: readonly number[], digits: number): string {
   return all.length > 1 ? `${middle} (${least}–${most})` : middle!
 }
 
+function startCluster(): Promise<ReplicatedCluster> {
+  return ReplicatedCluster.start({ natsServer, flags: values.flag, hasLookupd: false })
+}
+
 async function reportThroughput(): Promise<void> {
-  await using cluster = await Cluster.start(natsServer, values.flag)
+  await using cluster = await startCluster()
   await prepareThroughput(cluster)
   for (const load of loads.map((name) => LOADS[name]!)) {
     const options = { repeats, seconds, warmUpSeconds, targets }
@@ -109,7 +114,7 @@ async function reportThroughput(): Promise<void> {
 }
 
 async function reportFailover(): Promise<void> {
-  await using cluster = await Cluster.start(natsServer, values.flag)
+  await using cluster = await startCluster()
   const failover = await Failover.create(cluster)
   const report = async (fault: Fault, size: number, runs: number): Promise<void> => {
     await failover.fill(size)

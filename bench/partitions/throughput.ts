@@ -4,10 +4,11 @@ import { jetstream, jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
 import { Producer } from '@tsq/client'
 import { untilStreamIsRouted } from '@tsq/testing'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
-import { type Cluster, waitUntil } from './cluster.ts'
 import { type Costs, startMeter } from './costs.ts'
 import { type Invoice, Invoices } from './invoices.ts'
+import { createPartitioned, createUnpartitioned, STUCK_MS, verifyDepth } from './topics.ts'
 
 const PARTITIONS = 3
 const BODY_BYTES = 200
@@ -55,17 +56,21 @@ export interface ThroughputOptions {
 }
 
 /** Creates the topics. */
-export async function prepareThroughput(cluster: Cluster): Promise<void> {
-  await cluster.createPartitioned('partitioned', PARTITIONS)
-  await cluster.createUnpartitioned('unpartitioned')
-  await waitUntil('each node leads one partition', async () => {
-    return new Set(await cluster.leaders('partitioned')).size === PARTITIONS
-  })
+export async function prepareThroughput(cluster: ReplicatedCluster): Promise<void> {
+  await createPartitioned(cluster, 'partitioned', PARTITIONS)
+  await createUnpartitioned(cluster, 'unpartitioned')
+  await cluster.until(
+    'each node leads one partition',
+    async () => {
+      return new Set(await cluster.leaders('partitioned')).size === PARTITIONS
+    },
+    STUCK_MS,
+  )
 }
 
 /** Returns the runs of each target. The targets take turns, in an order that rotates. */
 export async function measureThroughput(
-  cluster: Cluster,
+  cluster: ReplicatedCluster,
   load: Load,
   { repeats, seconds, warmUpSeconds, targets }: ThroughputOptions,
   log: (text: string) => void,
@@ -110,14 +115,14 @@ async function publishFor(
   return ((invoices.count - before) * 1_000) / (performance.now() - startMs)
 }
 
-function nsqdTarget(cluster: Cluster, topic: string, { connections }: Load): Target {
+function nsqdTarget(cluster: ReplicatedCluster, topic: string, { connections }: Load): Target {
   const { nodes } = cluster
   const producers = Array.from({ length: connections }, (_, i) => {
     return new Producer({ nsqd: nodes[i % nodes.length]!.tcpAddress })
   })
   return {
     publish: (producer, { body }) => producers[producer % connections]!.publish(topic, body),
-    verify: (count) => cluster.verifyDepth(topic, count),
+    verify: (count) => verifyDepth(cluster, topic, count),
     [Symbol.asyncDispose]: async () => {
       await Promise.all(producers.map((producer) => producer.close()))
     },
@@ -125,7 +130,7 @@ function nsqdTarget(cluster: Cluster, topic: string, { connections }: Load): Tar
 }
 
 /** One stream with three replicas. Producers share one connection per server, as NATS clients do. */
-async function jetStreamTarget(cluster: Cluster): Promise<Target> {
+async function jetStreamTarget(cluster: ReplicatedCluster): Promise<Target> {
   const name = 'bench'
   const connections = await Promise.all(
     cluster.nats.urls.map((servers) => connect({ servers, noAsyncTraces: true })),

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import { type DaemonProcess, NsqdProcess, TempFolder } from '@tsq/testing'
+import type { Network, NetworkNode } from '@tsq/testing/cluster'
 
-import type { Network, NetworkNode } from './network.ts'
 import { timeUntil } from './time-until.ts'
 import { WorkerProcess } from './worker-process.ts'
 

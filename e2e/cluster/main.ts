@@ -6,10 +6,11 @@
 
 import { parseArgs } from 'node:util'
 
+import { Network } from '@tsq/testing/cluster'
+
 import { cutTheNetwork } from './network-cut.ts'
 import { cutGossip } from './gossip-cut.ts'
 import { killInTurn } from './kill-rounds.ts'
-import { Network } from './network.ts'
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,

@@ -6,8 +6,8 @@ import path from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 
 import { type DaemonProcess, NsqdProcess, startDaemon } from '@tsq/testing'
+import type { Network, NetworkNode } from '@tsq/testing/cluster'
 
-import type { Network, NetworkNode } from './network.ts'
 import { DeliveryLog } from './delivery-log.ts'
 import { timeUntil } from './time-until.ts'
 import { WorkerProcess } from './worker-process.ts'

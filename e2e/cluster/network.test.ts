@@ -1,7 +1,8 @@
 import { test } from 'node:test'
 
+import { Network } from '@tsq/testing/cluster'
+
 import { cutTheNetwork } from './network-cut.ts'
-import { Network } from './network.ts'
 
 // The long form: node e2e/dist/cluster/main.js cut --seconds 60
 void test('a cluster keeps working during a network partition, and recovers by itself', async (t) => {

@@ -2,9 +2,10 @@ import { EventEmitter } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { DeliveryChecker } from '@tsq/testing'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { timeUntil } from '../cluster/time-until.ts'
-import { explained, ReplicatedCluster } from './cluster.ts'
+import { startCluster } from './cluster.ts'
 import { Consuming, type Delivered, Publishing } from './load.ts'
 import type { ScenarioOptions } from './scenario.ts'
 
@@ -41,7 +42,7 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
     options: ScenarioOptions,
     { repeats = false }: LoadOptions,
   ): Promise<LoadedCluster> {
-    const cluster = await ReplicatedCluster.start(options.adoptAfterS)
+    const cluster = await startCluster(options.adoptAfterS)
     try {
       await cluster.createTopic(TOPIC, CHANNELS)
       const load = new LoadedCluster(cluster, options, repeats)
@@ -125,7 +126,7 @@ export class LoadedCluster extends EventEmitter<LoadEvents> implements AsyncDisp
 
   /** Ends a round: logs its result, and checks that no message of earlier rounds is overdue. */
   async endRound(round: number, text: string): Promise<void> {
-    const ended = this.cluster.nodes.find(({ daemon }) => !daemon.isRunning)
+    const ended = this.cluster.nodes.find((node) => !node.isRunning)
     if (ended !== undefined) throw new Error(`${ended.name} exited unexpectedly`)
     const now = performance.now()
     const old = this.#marks.findLast(({ ms }) => now - ms > DELIVERY_MS)
@@ -195,5 +196,5 @@ export async function underLoad<T>(
   loadOptions: LoadOptions = {},
 ): Promise<T> {
   await using load = await LoadedCluster.start(options, loadOptions)
-  return await explained(load.cluster, () => run(load))
+  return await load.cluster.withLogs(() => run(load))
 }

@@ -5,8 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer } from '@tsq/client'
 import { Admin } from '@tsq/clusterinfo/admin'
 import { type Random, until } from '@tsq/testing'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
-import { onCluster, type ReplicatedCluster } from '../replication/cluster.ts'
+import { onCluster } from '../replication/cluster.ts'
 
 const CHANNEL = 'workers'
 const WAIT = { timeoutMs: 120_000, everyMs: 250 }
@@ -38,7 +39,7 @@ export function killLeaders(
   note: (text: string) => void,
 ): Promise<Outcome> {
   return onCluster(9, async (cluster) => {
-    using admin = new Admin({ lookupd: cluster.lookupdAddress })
+    using admin = new Admin({ lookupd: cluster.lookupd.httpAddress })
     await until(
       'all nodes are registered',
       async () => (await admin.stats()).nodes.length === 3,
@@ -122,16 +123,16 @@ async function killOwner(
     async () => (owner = (await admin.schedule(name)).owner) !== undefined,
     WAIT,
   )
-  const node = nodes.find(({ daemon }) => daemon.httpAddress === owner)!
+  const node = nodes.find(({ httpAddress }) => httpAddress === owner)!
   // A run takes some milliseconds after each full second, and only a kill within it could repeat or lose it.
   const offsetMs = random.below(40)
   await sleep(1_000 - (Date.now() % 1_000) + offsetMs)
   const losesDisk = random.chance(0.5)
-  await (losesDisk ? node.lose() : node.daemon.end('SIGKILL'))
+  await (losesDisk ? node.lose() : node.end('SIGKILL'))
   note(
     `killed ${node.name}${losesDisk ? ' and its disk' : ''}, the owner of ${name}, ${offsetMs} ms into a run`,
   )
-  await node.daemon.restart()
+  await node.restart()
 }
 
 function outcomeOf(all: readonly Observed[], endMs: number): Outcome {

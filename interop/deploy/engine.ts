@@ -7,11 +7,10 @@ import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, writeFileSync } fr
 import { request } from 'node:http'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { pathToFileURL } from 'node:url'
 
 import { TempFolder, until } from '@tsq/testing'
+import type { Network, NetworkNode } from '@tsq/testing/cluster'
 
-import type * as Networks from '../../e2e/cluster/network.ts'
 import { repositoryFolder } from '../folders.ts'
 import type { Container } from './container.ts'
 
@@ -20,16 +19,9 @@ export const WAIT = { timeoutMs: 180_000, everyMs: 250 }
 
 interface Running {
   readonly container: Container
-  readonly node: Networks.NetworkNode
+  readonly node: NetworkNode
   child?: ChildProcess
   log: string
-}
-
-/** Returns why it can't, instead. Loads the class by path, since e2e is not a package. */
-export async function createNetwork(): Promise<Networks.Network | string> {
-  const file = join(repositoryFolder, 'e2e/dist/cluster/network.js')
-  const { Network }: typeof Networks = await import(pathToFileURL(file).href)
-  return Network.create()
 }
 
 export class Engine implements AsyncDisposable {
@@ -41,7 +33,7 @@ export class Engine implements AsyncDisposable {
 
   /** @param prefix makes the names of its namespaces unique in the network. */
   constructor(
-    network: Networks.Network,
+    network: Network,
     prefix: string,
     containers: readonly Container[],
     natsServer: string,

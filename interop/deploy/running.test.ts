@@ -4,12 +4,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { until } from '@tsq/testing'
+import { Network } from '@tsq/testing/cluster'
 
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 import { composeContainers, composeMissing } from './compose.ts'
 import type { Container } from './container.ts'
-import { createNetwork, Engine, WAIT } from './engine.ts'
+import { Engine, WAIT } from './engine.ts'
 import { containersOf, helmMissing, render, REPLICATED } from './helm.ts'
 
 const MESSAGES = 100
@@ -139,7 +140,7 @@ const CASES = [
 test('deployments', { concurrency: true }, async (t) => {
   const natsServer = await prepareOrSkip(t, buildNatsServer)
   if (natsServer === undefined) return
-  const made = await createNetwork()
+  const made = Network.create()
   if (typeof made === 'string') return t.skip(made)
   using network = made
   const runs = CASES.map(([name, missing, containers, scenario], i) =>

@@ -1,16 +1,16 @@
 // One short round of each fault. `node interop/dist/partitions/main.js` runs the long form.
 import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
+import { Network } from '@tsq/testing/cluster'
 import { prepareOrSkip } from '../skip.ts'
 import { preparePrograms } from './clients/programs.ts'
-import { createNetwork } from './cluster/network.ts'
 import type { FaultName } from './faults.ts'
 import { runFaults } from './run-faults.ts'
 
 const SHORT = { rounds: 1, perSecond: 20, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 
 test('go-nsq, pynsq and nsqjs on three machines', { concurrency: true }, async (t) => {
-  const created = await createNetwork()
+  const created = Network.create()
   if (typeof created === 'string') {
     t.skip(created)
     return

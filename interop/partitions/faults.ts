@@ -1,9 +1,9 @@
 // The faults. Each starts while consumers have a backlog, and leaves the cluster repaired.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Machine } from './cluster/machine.ts'
+import type { ReplicatedNode } from '@tsq/testing/cluster'
 import type { Scenario } from './scenario.ts'
-import { assertOk, leaders } from './topic.ts'
+import { TOPIC } from './topic.ts'
 
 export interface FaultOptions {
   readonly isPartitioned: boolean
@@ -37,15 +37,13 @@ async function loseMachine(scenario: Scenario, options: FaultOptions): Promise<v
   const victim = await pickVictim(scenario, options)
   const reconnect = await load.withBacklog(async () => {
     const heal = cluster.isolate(victim, { fromClients: true })
-    await victim.destroy()
+    await Promise.all([victim.lose(), cluster.natsBeside(victim)?.lose()])
     scenario.log(`${victim.name} is lost with its disks`)
     return heal
   })
   await outlast(scenario, 0)
   reconnect()
-  victim.startNats()
-  await cluster.startNsqd(victim)
-  await cluster.untilNatsIsHealthy()
+  await Promise.all([cluster.nats.start(), victim.restart()])
   scenario.log(`${victim.name} is replaced`)
 }
 
@@ -59,84 +57,82 @@ async function partitionNetwork(scenario: Scenario, options: FaultOptions): Prom
   await outlast(scenario, options.partitionMs)
   heal()
   scenario.log('the network is repaired')
-  await cluster.untilNatsIsHealthy()
+  await cluster.nats.healthy()
 }
 
 /** In even rounds the NATS server is stopped too, as when a virtual machine is suspended. */
 async function pause(scenario: Scenario, options: FaultOptions): Promise<void> {
   const victim = await pickVictim(scenario, options)
-  const withNats = options.round % 2 === 0
-  const processes = withNats ? victim.processes : [victim.nsqd!]
+  const nats = options.round % 2 === 0 ? scenario.cluster.natsBeside(victim) : undefined
   await scenario.load.withBacklog(() => {
-    for (const process of processes) process.signal('SIGSTOP')
+    victim.pause()
+    nats?.pause()
   })
-  scenario.log(`SIGSTOP to nsqd${withNats ? ' and NATS' : ''} on ${victim.name}`)
+  scenario.log(`SIGSTOP to ${victim.name}${nats === undefined ? '' : ` and ${nats.name}`}`)
   await outlast(scenario, options.pauseMs)
-  for (const process of processes) process.signal('SIGCONT')
+  victim.resume()
+  nats?.resume()
   scenario.log('SIGCONT')
-  await scenario.cluster.untilNatsIsHealthy()
+  await scenario.cluster.nats.healthy()
 }
 
 /** Follows the guide: every nsqd, then every NATS server. */
 async function restartInTurn(scenario: Scenario): Promise<void> {
   const { cluster, load } = scenario
-  for (const machine of cluster.members) {
-    await load.withBacklog(() => machine.nsqd!.signal('SIGTERM'))
-    scenario.log(`SIGTERM to nsqd on ${machine.name}`)
-    await cluster.untilExited(machine.nsqd!)
-    await cluster.startNsqd(machine)
+  for (const node of cluster.nodes) {
+    await load.withBacklog(() => void node.end('SIGTERM'))
+    scenario.log(`SIGTERM to ${node.name}`)
+    await load.until(`${node.name} exits`, () => !node.isRunning)
+    await node.restart()
   }
-  for (const machine of cluster.natsMachines) {
-    scenario.log(`SIGTERM to NATS on ${machine.name}`)
-    await cluster.stop(machine.nats!)
-    machine.startNats()
-    await cluster.untilNatsIsHealthy()
+  for (const server of cluster.nats.servers) {
+    scenario.log(`SIGTERM to ${server.name}`)
+    await server.stop()
+    await cluster.nats.start()
   }
 }
 
 /** From three nsqd to four, then to two, and back to three for the next round. One leaves by draining, one by SIGTERM. */
 async function scale(scenario: Scenario, options: FaultOptions): Promise<void> {
   const { cluster, load } = scenario
-  const spare = cluster.machines.find((machine) => !cluster.members.has(machine))!
-  await grow(scenario, spare)
+  const added = await grow(scenario)
   if (options.awaitsBalancing) {
-    const leads = async (): Promise<boolean> => (await leaders(cluster)).includes(spare)
-    await cluster.until(`${spare.name} leads a partition`, leads)
-    scenario.log(`${spare.name} leads a partition`)
+    const leads = async (): Promise<boolean> => (await cluster.leaders(TOPIC)).includes(added)
+    await load.until(`${added.name} leads a partition`, leads)
+    scenario.log(`${added.name} leads a partition`)
   }
   await load.untilRecovered()
 
   const drained = await pickVictim(scenario, options)
-  await load.withBacklog(async () => {
-    drained.nsqd!.expectExit()
-    assertOk(await cluster.request(drained, 'POST', '/drain'))
-  })
+  await load.withBacklog(() => drained.drain())
   await retire(scenario, drained, 'drained')
 
   const stopped = await pickVictim(scenario, options)
-  await load.withBacklog(() => stopped.nsqd!.signal('SIGTERM'))
+  await load.withBacklog(() => void stopped.end('SIGTERM'))
   await retire(scenario, stopped, 'stopped')
   await load.untilRecovered()
-  await grow(scenario, drained)
+  await grow(scenario)
 }
 
-async function grow(scenario: Scenario, machine: Machine): Promise<void> {
-  await scenario.cluster.addNsqd(machine)
-  scenario.log(`${scenario.cluster.members.size} nsqd: a new one runs on ${machine.name}`)
+async function grow(scenario: Scenario): Promise<ReplicatedNode> {
+  const node = await scenario.cluster.addNode()
+  scenario.log(`${scenario.cluster.nodes.length} nsqd: ${node.name} is new`)
+  return node
 }
 
-async function retire(scenario: Scenario, machine: Machine, how: string): Promise<void> {
-  const { cluster } = scenario
-  await cluster.untilExited(machine.nsqd!)
-  cluster.members.delete(machine)
-  scenario.log(`${cluster.members.size} nsqd: the one on ${machine.name} was ${how}`)
+async function retire(scenario: Scenario, node: ReplicatedNode, how: string): Promise<void> {
+  await scenario.cluster.removeNode(node)
+  scenario.log(`${scenario.cluster.nodes.length} nsqd: ${node.name} was ${how}`)
 }
 
 /** Picks the leader of a random partition, because losing any other node would prove little. */
-async function pickVictim(scenario: Scenario, { isPartitioned }: FaultOptions): Promise<Machine> {
+async function pickVictim(
+  scenario: Scenario,
+  { isPartitioned }: FaultOptions,
+): Promise<ReplicatedNode> {
   const { cluster, random } = scenario
-  if (!isPartitioned) return random.pick([...cluster.members])
-  const found = await leaders(cluster)
+  if (!isPartitioned) return random.pick(cluster.nodes)
+  const found = await cluster.leaders(TOPIC)
   scenario.log(`the leaders are ${found.map(({ name }) => name).join(' ')}`)
   return random.pick(found)
 }

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClientEvent, Random } from '@tsq/testing'
+import type { ReplicatedCluster } from '@tsq/testing/cluster'
 import { ClientProcess, type Delivery } from './clients/client-process.ts'
 import type { Programs } from './clients/programs.ts'
-import type { Cluster } from './cluster/cluster.ts'
 import { TOPIC } from './topic.ts'
 
 const KEYS_PER_CLIENT = 8
@@ -19,6 +19,8 @@ const MAX_HANDLING_MS = 40
 const BACKLOG_PER_KEY = 2
 /** A message counts as lost after this long without any delivery. It exceeds nsqd's message timeout. */
 const QUIET_MS = 90_000
+/** Ends a run that is stuck. Nothing is expected to take nearly this long. */
+const STUCK_MS = 240_000
 
 export interface SlowHandlers {
   /** Handlers that run when a fault begins go on for up to this long. */
@@ -28,7 +30,7 @@ export interface SlowHandlers {
 }
 
 export interface LoadOptions {
-  readonly cluster: Cluster
+  readonly cluster: ReplicatedCluster
   readonly clients: Programs['clients']
   readonly folder: string
   /** By all clients together, while nothing fails. */
@@ -49,7 +51,7 @@ interface Key {
  * Each client publishes its own keys, one message of a key at a time, with every attempt going to the next nsqd. Each
  * also consumes all keys on a channel named after it.
  */
-export class Load implements Disposable {
+export class Load implements AsyncDisposable {
   readonly history: (ClientEvent & { readonly timeMs: number })[] = []
   /** Set while operators, and no fault, change the cluster. */
   isPlanned = false
@@ -69,11 +71,10 @@ export class Load implements Disposable {
     const { cluster, clients, folder } = options
     this.#options = options
     this.#clients = Object.entries(clients).map(([name, program]) => {
-      const words = [...program, TOPIC, name, cluster.lookupdHttpAddress]
-      const command = cluster.clientNode.commandFor(words)
+      const words = [...program, TOPIC, name, cluster.lookupd.httpAddress]
+      const command = cluster.clientLocation.commandFor(words)
       const onDelivery = (delivery: Delivery): void => this.#consume(name, delivery)
       const client = new ClientProcess(name, command, join(folder, `${name}.log`), onDelivery)
-      cluster.supervise(client.process)
       this.#finished.set(name, new Set())
       return client
     })
@@ -83,6 +84,15 @@ export class Load implements Disposable {
       }),
     )
     this.#publishing = Promise.all(this.#keys.map((key) => this.#publishKey(key)))
+  }
+
+  /** @throws as soon as any process crashes, or when the run is stuck. */
+  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    const check = (): boolean | Promise<boolean> => {
+      for (const client of this.#clients) client.process.assertRunning()
+      return holds()
+    }
+    await this.#options.cluster.until(what, check, STUCK_MS)
   }
 
   /** Waits until a message of every key that is first sent from now on has been finished on every channel. */
@@ -126,24 +136,23 @@ export class Load implements Disposable {
 
   /** Stops publishing, and waits until everything is finished or deliveries have ceased. */
   async drain(): Promise<void> {
-    const { cluster } = this.#options
     let isPublishing = true
     this.#isStopping = true
     void this.#publishing.then(() => (isPublishing = false))
-    await cluster.until('the last publishes are acknowledged', () => !isPublishing)
+    await this.until('the last publishes are acknowledged', () => !isPublishing)
     const ids = this.#keys.flatMap((key) => key.sentMs.map((_, number) => idOf(key, number)))
     const isQuiet = (): boolean => performance.now() - this.#lastDeliveryMs > QUIET_MS
-    await cluster.until('deliveries end', () => this.#unfinished(ids).length === 0 || isQuiet())
+    await this.until('deliveries end', () => this.#unfinished(ids).length === 0 || isQuiet())
   }
 
-  /** The client processes end with the cluster. */
-  [Symbol.dispose](): void {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopping = true
     this.#isDisposed = true
+    await Promise.all(this.#clients.map((client) => client.process.kill()))
   }
 
   get #addresses(): string[] {
-    return [...this.#options.cluster.members].map(({ tcpAddress }) => tcpAddress)
+    return this.#options.cluster.addresses
   }
 
   #record(event: ClientEvent): void {
@@ -212,10 +221,10 @@ export class Load implements Disposable {
     )
   }
 
-  /** Like `Cluster.until`, but its error says what was outstanding. */
+  /** Like `until`, but its error says what was outstanding. */
   async #untilNone(what: string, outstanding: () => readonly string[]): Promise<void> {
     try {
-      await this.#options.cluster.until(what, () => outstanding().length === 0)
+      await this.until(what, () => outstanding().length === 0)
     } catch (cause) {
       const { message } = cause as Error
       throw new Error(`${message}; waiting for ${outstanding().join(', ')}`, { cause })

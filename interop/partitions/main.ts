@@ -1,9 +1,9 @@
-// The long form of faults.test.ts. Each scenario has its own cluster, and they run side by side.
+// The long form of faults.test.ts. Each scenario has its own cluster, and they run one after another.
 
 import { parseArgs } from 'node:util'
 import { SEED } from '@tsq/testing'
+import { Network } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
-import { createNetwork } from './cluster/network.ts'
 import { type FaultName, FAULTS } from './faults.ts'
 import { runFaults } from './run-faults.ts'
 
@@ -46,7 +46,7 @@ if (values.help || !isValid) fail(USAGE)
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 const programs = await preparePrograms()
-const created = await createNetwork()
+const created = Network.create()
 using network = typeof created === 'string' ? fail(created) : created
 const common = { ...FULL_SIZE, network, programs, perSecond, seed: SEED, log: console.error }
 
@@ -64,4 +64,5 @@ async function run(name: string): Promise<string> {
   }
 }
 
-console.log([`seed ${SEED}, ${rounds} rounds`, ...(await Promise.all(names.map(run)))].join('\n'))
+console.log(`seed ${SEED}, ${rounds} rounds`)
+for (const name of names) console.log(await run(name))

@@ -17,9 +17,8 @@ export interface RunOptions extends ScenarioOptions, Omit<FaultOptions, 'round'>
  */
 export async function runFaults(options: RunOptions): Promise<string> {
   const { faults, rounds, isPartitioned } = options
-  await using scenario = await Scenario.create(options)
+  await using scenario = await Scenario.start(options)
   const { cluster, channels } = scenario
-  await cluster.start()
   await (isPartitioned ? createPartitioned : createUnpartitioned)(cluster, channels)
   await scenario.startLoad()
   for (let round = 1; round <= rounds; round++) {

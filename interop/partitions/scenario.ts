@@ -2,16 +2,16 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { checkHistory, describeViolations, Random, type Verdict } from '@tsq/testing'
+import { type Network, ReplicatedCluster } from '@tsq/testing/cluster'
 import type { Programs } from './clients/programs.ts'
-import { Cluster } from './cluster/cluster.ts'
-import type { Network } from './cluster/network.ts'
 import { Load, type SlowHandlers } from './load.ts'
 
 export interface ScenarioOptions {
-  /** Unique in the network. */
   readonly name: string
   readonly network: Network
   readonly programs: Programs
+  /** The program that the nodes start with. Defaults to this checkout's nsqd. */
+  readonly command?: readonly string[]
   readonly perSecond: number
   /** By default handlers take milliseconds. */
   readonly slowHandlers?: SlowHandlers
@@ -23,7 +23,7 @@ export interface ScenarioOptions {
 
 /** A cluster and its clients. Unless `pass` is called, its logs and history are kept for debugging. */
 export class Scenario implements AsyncDisposable {
-  readonly cluster: Cluster
+  readonly cluster: ReplicatedCluster
   readonly random: Random
   /** One per client library. */
   readonly channels: readonly string[]
@@ -33,14 +33,20 @@ export class Scenario implements AsyncDisposable {
   #load: Load | undefined
   #hasPassed = false
 
-  static async create(options: ScenarioOptions): Promise<Scenario> {
-    const { name, network, programs } = options
+  static async start(options: ScenarioOptions): Promise<Scenario> {
+    const { name, network, programs, command } = options
     const folder = mkdtempSync(join(tmpdir(), `tsq-partitions-${name}-`))
-    const cluster = await Cluster.create({ network, name, folder, natsServer: programs.natsServer })
+    const cluster = await ReplicatedCluster.start({
+      natsServer: programs.natsServer,
+      network,
+      command,
+      logFolder: folder,
+      dataFolder: folder,
+    })
     return new Scenario(options, folder, cluster)
   }
 
-  private constructor(options: ScenarioOptions, folder: string, cluster: Cluster) {
+  private constructor(options: ScenarioOptions, folder: string, cluster: ReplicatedCluster) {
     this.#options = options
     this.#folder = folder
     this.cluster = cluster
@@ -89,7 +95,7 @@ export class Scenario implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#load?.[Symbol.dispose]()
+    await this.#load?.[Symbol.asyncDispose]()
     await this.cluster[Symbol.asyncDispose]()
     if (this.#hasPassed && this.#options.keepsLogs !== true) {
       rmSync(this.#folder, { recursive: true })

@@ -5,12 +5,11 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { checkHistory, SEED, sentSince } from '@tsq/testing'
+import { Network, type ReplicatedNode } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
-import type { Machine } from './cluster/machine.ts'
-import { createNetwork } from './cluster/network.ts'
 import { FAULTS } from './faults.ts'
 import { assertNoViolations, Scenario, summarize } from './scenario.ts'
-import { assertOk, createPartitioned, createUnpartitioned, setPartitions, TOPIC } from './topic.ts'
+import { createPartitioned, createUnpartitioned, PARTITIONED, TOPIC } from './topic.ts'
 
 const USAGE = `Usage: node interop/dist/partitions/upgrade.js <older-checkout>
 
@@ -23,37 +22,35 @@ function fail(text: string): never {
   process.exit(2)
 }
 
-async function upgrade(scenario: Scenario, machine: Machine): Promise<void> {
-  const { cluster, load } = scenario
-  await load.withBacklog(() => machine.nsqd!.signal('SIGTERM'))
-  await cluster.untilExited(machine.nsqd!)
-  await cluster.startNsqd(machine)
+async function upgrade(scenario: Scenario, node: ReplicatedNode): Promise<void> {
+  const { load } = scenario
+  await load.withBacklog(() => void node.end('SIGTERM'))
+  await load.until(`${node.name} exits`, () => !node.isRunning)
+  await node.restartAs()
   await load.untilRecovered()
-  scenario.log(`${machine.name} is upgraded`)
+  scenario.log(`${node.name} is upgraded`)
 }
 
-async function assertRefused(scenario: Scenario, machine: Machine): Promise<void> {
-  const { status, text } = await setPartitions(scenario.cluster, machine)
+async function assertRefused(scenario: Scenario, node: ReplicatedNode): Promise<void> {
+  const { status, text } = await scenario.cluster.configure(TOPIC, PARTITIONED, node)
   scenario.log(`partitions, while an older node is live: HTTP ${status} ${text}`)
   assert.ok(status >= 400 && status < 500, `expected a refusal, got HTTP ${status}`)
   assert.match(text, /version|upgrade/i)
 }
 
-async function upgradeThenPartition(scenario: Scenario, older: string): Promise<void> {
+async function upgradeThenPartition(scenario: Scenario): Promise<void> {
   const { cluster, channels } = scenario
-  await cluster.start(older)
   await createUnpartitioned(cluster, channels)
   await scenario.startLoad()
   const { load } = scenario
-  const machines = [...cluster.members]
-  for (const machine of machines) {
-    await upgrade(scenario, machine)
-    if (machine !== machines.at(-1)) await assertRefused(scenario, machine)
+  for (const node of cluster.nodes) {
+    await upgrade(scenario, node)
+    if (node !== cluster.nodes.at(-1)) await assertRefused(scenario, node)
   }
 
   // The switch happens with a backlog of unpartitioned messages, which must still be delivered.
   const start = await load.withBacklog(async () => {
-    assertOk(await setPartitions(cluster, machines[0]!))
+    await createPartitioned(cluster, [])
     return load.history.length
   })
   scenario.log('the topic is partitioned')
@@ -70,26 +67,24 @@ async function upgradeThenPartition(scenario: Scenario, older: string): Promise<
 }
 
 /** Halfway, a new node is killed and comes back with the older release, which must read what the new one wrote. */
-async function upgradePartitioned(scenario: Scenario, older: string): Promise<void> {
+async function upgradePartitioned(scenario: Scenario, older: readonly string[]): Promise<void> {
   const { cluster, channels } = scenario
-  await cluster.start(older)
   await createPartitioned(cluster, channels)
   await scenario.startLoad()
   const { load } = scenario
-  const [first, second, third] = [...cluster.members] as [Machine, Machine, Machine]
+  const [first, second, third] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
   await upgrade(scenario, first)
   await upgrade(scenario, second)
 
   // A new node writes the catalog, and the older node applies it.
   const created = `topic=${TOPIC}&channel=mixed`
-  assertOk(await cluster.request(first, 'POST', `/channel/create?${created}`))
+  await first.postOk(`/channel/create?${created}`)
   await cluster.until('the older node has the new channel', async () => {
-    const { text } = await cluster.request(third, 'GET', `/stats?format=json&${created}`)
-    return text.includes('"mixed"')
+    return (await third.channel(TOPIC, 'mixed')) !== undefined
   })
 
-  await load.withBacklog(() => first.nsqd!.kill())
-  await cluster.startNsqd(first, older)
+  await load.withBacklog(() => first.end('SIGKILL'))
+  await first.restartAs(older)
   await load.untilRecovered()
   scenario.log(`${first.name} is downgraded`)
   // The older nodes take over every partition from the only new one.
@@ -110,9 +105,11 @@ if (older === undefined || !existsSync(join(older, 'packages', 'tsq', 'dist'))) 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 const programs = await preparePrograms()
-const created = await createNetwork()
+const created = Network.create()
 using network = typeof created === 'string' ? fail(created) : created
-await using scenario = await Scenario.create({
+const command = [process.execPath, resolve(older, 'packages', 'tsq', 'bin', 'nsqd.js')]
+await using scenario = await Scenario.start({
+  command,
   name: 'upgrade',
   network,
   programs,
@@ -121,4 +118,4 @@ await using scenario = await Scenario.create({
   log: console.error,
 })
 const hasPartitions = existsSync(join(older, 'packages', 'nsqd', 'src', 'cluster', 'catalog'))
-await (hasPartitions ? upgradePartitioned : upgradeThenPartition)(scenario, resolve(older))
+await (hasPartitions ? upgradePartitioned(scenario, command) : upgradeThenPartition(scenario))

@@ -215,19 +215,16 @@ test('with TLS, and credentials that allow no more than tsq needs', async (t) =>
   const file = folder.at('tsq.creds')
   writeFileSync(file, credentials)
   const tls = `tls { cert_file: "${cert}", key_file: "${key}" }`
-  await using nats = await NatsCluster.start(program, { config: `${tls}\n${config}` })
+  await using nats = await NatsCluster.start(program, {
+    config: `${tls}\n${config}`,
+    login: { credentialsFile: file, tls: { caFile: ca } },
+  })
   const servers = nats.urls.map((url) => url.replace('nats:', 'tls:'))
   const trusted = { ca: readFileSync(ca) }
 
   await using connection = await connect(nats, { servers, credentials: file, tls: trusted })
   const { replicaStreams } = connection
-  // NatsCluster.start cannot log in here, so it has not waited for this.
-  await until('NATS knows of three servers for the stream', () =>
-    replicaStreams.create('1_secret', 1, 'key').then(
-      () => true,
-      (error: Error) => (error.message.includes('peer offline') ? false : Promise.reject(error)),
-    ),
-  )
+  await replicaStreams.create('1_secret', 1, 'key')
   assert.equal(
     await onceRouted(() => replicaStreams.stream('1_secret').append(record(OWNER), 0)),
     1,

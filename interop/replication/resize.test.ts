@@ -6,12 +6,11 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Client, Random, SEED, until } from '@tsq/testing'
-import type * as Cluster from '../../e2e/replication/cluster.ts'
+import { ReplicatedCluster } from '@tsq/testing/cluster'
 import { buildNatsServer } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const CLUSTER = join(repositoryFolder, 'e2e', 'dist', 'replication', 'cluster.js')
 const TSQ = join(repositoryFolder, 'packages', 'tsq', 'bin', 'tsq.js')
 const WAIT = { timeoutMs: 90_000, everyMs: 50 }
 const KEYS = 16
@@ -19,12 +18,12 @@ const KEYS = 16
 test('the partition count changes under load', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
   if (program === undefined) return
-  process.env['TSQ_NATS_SERVER'] = program
-  const { ReplicatedCluster } = (await import(CLUSTER)) as typeof Cluster
   // On a busy machine, creating the shards can take longer than the default.
-  await using cluster = await ReplicatedCluster.start(15, '--quorum-timeout=50s')
-  const daemons = cluster.nodes.map(({ daemon }) => daemon)
-  const env = { ...process.env, TSQ_CLI_LOOKUPD_HTTP_ADDRESS: cluster.lookupdAddress }
+  await using cluster = await ReplicatedCluster.start({
+    natsServer: program,
+    flags: ['--quorum-timeout=50s'],
+  })
+  const env = { ...process.env, TSQ_CLI_LOOKUPD_HTTP_ADDRESS: cluster.lookupd.httpAddress }
   const tsq = (line: string) =>
     promisify(execFile)(process.execPath, [TSQ, ...line.split(' ')], { env })
   await tsq('topic set invoices partitions=2 order_by=json:/key dedupe_by=json:/id dedupe_for=1h')
@@ -40,7 +39,7 @@ test('the partition count changes under load', async (t) => {
     const body = JSON.stringify({ key, number, id: `${key}-${number}` })
     const startMs = performance.now()
     while (performance.now() - startMs < WAIT.timeoutMs) {
-      const url = `http://${random.pick(daemons).httpAddress}/pub?topic=invoices`
+      const url = `http://${random.pick(cluster.nodes).httpAddress}/pub?topic=invoices`
       if ((await (await fetch(url, { method: 'POST', body })).text()) === 'OK') {
         run.longestMs = Math.max(run.longestMs, performance.now() - startMs)
         return
@@ -76,7 +75,7 @@ test('the partition count changes under load', async (t) => {
     tsq('topic set invoices partitions=6 --max-pause=1s'),
     /PARTITIONS_UNCHANGED: the topic still has 2 partitions/,
   )
-  for (const { tcpAddress } of daemons) {
+  for (const { tcpAddress } of cluster.nodes) {
     const client = await Client.open(tcpAddress)
     t.after(() => client.close())
     client.onMessage = ({ id, text }) => {

@@ -147,7 +147,19 @@ accounts {
   SMALL { jetstream: enabled, limits { max_payload: 128KB }, users [{ user: small, password: "p@ss,word" }] }
   BOUNDED { jetstream { max_bytes_required: true }, users [{ nkey: ${nkey.getPublicKey()} }] }
 }`
-    await using nats = await NatsCluster.start(program, { config })
+    await using nats = await NatsCluster.start(program, {
+      config,
+      login: {
+        user: 'small',
+        pass: 'p@ss,word',
+        tls: {
+          caFile: certificates.ca,
+          certFile: certificates.clientCert,
+          keyFile: certificates.clientKey,
+          handshakeFirst: true,
+        },
+      },
+    })
     const secured = {
       replicateTo: nats.urls.join(),
       replicateTlsFirst: true,

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Random } from '@tsq/testing'
+import type { ReplicatedNode } from '@tsq/testing/cluster'
 
 import { timeUntil } from '../../cluster/time-until.ts'
 import { Backlog } from '../backlog.ts'
-import type { ReplicatedNode } from '../node.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 import { underLoad, type LoadedCluster } from '../loaded-cluster.ts'
 
@@ -59,11 +59,11 @@ async function killBoth(
   })
   await sleep(random.between(0, 300))
   if (random.chance(0.5)) await adopter!.lose()
-  else await adopter!.daemon.end('SIGKILL')
+  else await adopter!.end('SIGKILL')
   await Promise.all(
-    [victim, adopter!].map(async ({ daemon }) => {
+    [victim, adopter!].map(async (node) => {
       await sleep(random.between(0, 5_000))
-      await daemon.restart()
+      await node.restart()
     }),
   )
   await load.allDelivered()
@@ -75,7 +75,7 @@ async function isAt(
   streamName: string,
   step: (typeof STEPS)[number],
 ): Promise<boolean> {
-  const { output } = node.daemon
+  const { output } = node
   if (step === 'claimed') return output.includes(`adopting its replica stream ${streamName}`)
   if (step === 'served') return output.includes(`adopted ${streamName}:`)
   return (await node.replication())?.adopted.some((one) => one.home === streamName) ?? false

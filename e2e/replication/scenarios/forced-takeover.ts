@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { NatsLink } from '@tsq/nsqd/nats'
 import { seizeStream } from '@tsq/nsqd/testing'
 
 import { timeUntil } from '../../cluster/time-until.ts'
+import { connectToNats } from '../cluster.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 import { underLoad, type LoadedCluster } from '../loaded-cluster.ts'
 
@@ -21,6 +23,7 @@ const PAUSE_MS = 200
  */
 async function takeOverStream(
   load: LoadedCluster,
+  { replicaStreams }: NatsLink,
   index: number,
   meanwhile?: () => Promise<void>,
 ): Promise<number> {
@@ -31,12 +34,10 @@ async function takeOverStream(
   await timeUntil(`stream ${streamName} is taken over`, TIMEOUT_MS, async () => {
     node.pause()
     try {
-      const view = (await cluster.replicaStreams.list()).find(
-        (one) => one.streamName === streamName,
-      )
+      const view = (await replicaStreams.list()).find((one) => one.streamName === streamName)
       if (view?.hasLeader !== true) return false
       happening ??= meanwhile?.()
-      const seized = seizeStream(cluster.replicaStreams, view.streamName, view.last)
+      const seized = seizeStream(replicaStreams, view.streamName, view.last)
       await Promise.race([seized, sleep(PAUSE_MS)])
       node.resume()
       return await seized
@@ -58,11 +59,12 @@ async function takeOverStream(
 async function run(options: ScenarioOptions): Promise<Result> {
   const { rounds, random } = options
   return underLoad(options, async (load) => {
+    await using link = await connectToNats(load.cluster)
     for (let round = 1; round <= rounds; round++) {
       load.consuming.hold()
       await sleep(random.between(500, 2_000))
       const index = random.below(load.cluster.nodes.length)
-      const backMs = await takeOverStream(load, index)
+      const backMs = await takeOverStream(load, link, index)
       await load.endRound(
         round,
         `stream of node ${index + 1} taken over, replaced after ${backMs} ms`,
@@ -77,6 +79,7 @@ const MAX_APART_MS = 20
 async function runWithLeaderKilled(options: ScenarioOptions): Promise<Result> {
   const { rounds, random } = options
   return underLoad(options, async (load) => {
+    await using link = await connectToNats(load.cluster)
     const { nats, nodes } = load.cluster
     for (let round = 1; round <= rounds; round++) {
       load.consuming.hold()
@@ -85,7 +88,7 @@ async function runWithLeaderKilled(options: ScenarioOptions): Promise<Result> {
       const { home: streamName } = (await nodes[index]!.stats()).replication
       const leader = await nats.leaderOf(`TSQ_${streamName}`)
       const apartMs = random.between(0, MAX_APART_MS)
-      const backMs = await takeOverStream(load, index, async () => {
+      const backMs = await takeOverStream(load, link, index, async () => {
         await sleep(apartMs)
         await leader?.kill()
       })

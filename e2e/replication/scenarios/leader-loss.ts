@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { NatsServer } from '@tsq/testing'
 
+import { connectToNats } from '../cluster.ts'
 import { RecordOrder } from '../record-order.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 import { underLoad } from '../loaded-cluster.ts'
@@ -23,10 +24,12 @@ const FAULTS: readonly {
 async function run(options: ScenarioOptions): Promise<Result> {
   const { rounds, random } = options
   return underLoad(options, async (load) => {
-    const { nats, nodes, replicaStreams } = load.cluster
+    const { nats, nodes } = load.cluster
+    await using link = await connectToNats(load.cluster)
     const orders = await Promise.all(
       nodes.map(
-        async (node) => new RecordOrder(replicaStreams, (await node.replication())?.home ?? ''),
+        async (node) =>
+          new RecordOrder(link.replicaStreams, (await node.replication())?.home ?? ''),
       ),
     )
     let slowestMs = 0

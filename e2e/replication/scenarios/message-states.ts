@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer, Producer } from '@tsq/client'
 import { until } from '@tsq/testing'
+import type { ReplicatedCluster, ReplicatedNode } from '@tsq/testing/cluster'
 
 import { timeUntil } from '../../cluster/time-until.ts'
-import { onCluster, type ReplicatedCluster } from '../cluster.ts'
+import { onCluster } from '../cluster.ts'
 import { LONG_TIMEOUTS } from '../load.ts'
-import type { ReplicatedNode } from '../node.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 
 /** Deferred messages are due this long after the failover timeout, when another node has adopted them. */
@@ -50,37 +50,39 @@ async function createStates(
   node: ReplicatedNode,
   delayMs: number,
 ): Promise<number> {
-  await using producer = new Producer({ nsqd: node.address, ...LONG_TIMEOUTS })
+  await using producer = new Producer({ nsqd: node.tcpAddress, ...LONG_TIMEOUTS })
   const publish = (topic: string, texts: readonly string[]): Promise<void> =>
     producer.publishMany(topic, texts)
   const create = (topic: string, channel: string): Promise<void> =>
-    node.post(`/channel/create?topic=${topic}&channel=${channel}`)
+    node.postOk(`/channel/create?topic=${topic}&channel=${channel}`)
 
   for (const topic of ['held', 'slow', 'emptied', 'tried', 'later']) {
-    await node.post(`/topic/create?topic=${topic}`)
+    await node.postOk(`/topic/create?topic=${topic}`)
     await create(topic, 'c')
   }
-  await node.post('/topic/pause?topic=held')
+  await node.postOk('/topic/pause?topic=held')
   await publish('held', ['1', '2'])
-  await node.post('/channel/pause?topic=slow&channel=c')
+  await node.postOk('/channel/pause?topic=slow&channel=c')
   await publish('slow', ['1', '2'])
   await publish('emptied', ['1', '2'])
-  await node.post('/channel/empty?topic=emptied&channel=c')
+  await node.postOk('/channel/empty?topic=emptied&channel=c')
   await publish('emptied', ['3'])
   await create('emptied', 'deleted')
-  await cluster.deleteChannel(node, 'emptied', 'deleted')
+  // As nsqadmin does, since the channels that nsqlookupd knows are created with the topic on other nodes.
+  await cluster.lookupd.post('/channel/delete?topic=emptied&channel=deleted')
+  await node.postOk('/channel/delete?topic=emptied&channel=deleted')
   await publish('deleted', ['1', '2'])
-  await node.post('/topic/delete?topic=deleted')
+  await node.postOk('/topic/delete?topic=deleted')
   await publish('unread', ['1', '2', '3'])
-  await node.request('/topic/settings?topic=set', 'PUT', JSON.stringify(SETTINGS))
+  await node.requestOk('PUT', '/topic/settings?topic=set', JSON.stringify(SETTINGS))
   await create('set', 'c')
   await create('set', 'd')
-  await node.post('/pub?topic=set&key=c7', '1')
-  await node.post('/pub?topic=set&channel=c', '2')
+  await node.postOk('/pub?topic=set&key=c7', '1')
+  await node.postOk('/pub?topic=set&channel=c', '2')
   await publish('tried', ['1'])
   const dueMs = Date.now() + delayMs
   await tryTwice(node, delayMs)
-  await node.post(`/pub?topic=later&defer=${delayMs}`, '1')
+  await node.postOk(`/pub?topic=later&defer=${delayMs}`, '1')
   await sleep(CHECKPOINT_MS)
   return dueMs
 }
@@ -88,7 +90,7 @@ async function createStates(
 /** The message is attempted twice, and requeued until the deferred one is due. */
 async function tryTwice(node: ReplicatedNode, delayMs: number): Promise<void> {
   let attempts = 0
-  const options = { topic: 'tried', channel: 'c', nsqd: node.address, maxBackoffMs: 0 }
+  const options = { topic: 'tried', channel: 'c', nsqd: node.tcpAddress, maxBackoffMs: 0 }
   await using consumer = new Consumer(options)
   consumer.run((message) => {
     ;({ attempts } = message)
@@ -120,15 +122,17 @@ async function check(node: ReplicatedNode, dueMs: number): Promise<void> {
     receive(node, 'set', 2),
     receive(node, 'tried', 1),
     receive(node, 'later', 1),
-    node.post('/topic/unpause?topic=held'),
-    node.post('/channel/unpause?topic=slow&channel=c'),
+    node.postOk('/topic/unpause?topic=held'),
+    node.postOk('/channel/unpause?topic=slow&channel=c'),
   ])
   assert.deepEqual(textsOf(held), ['1', '2'])
   assert.deepEqual(textsOf(slow), ['1', '2'])
   assert.deepEqual(textsOf(emptied), ['3'])
   assert.deepEqual(textsOf(unread), ['1', '2', '3'])
   assert.deepEqual(set.map(({ text, key }) => `${text} ${key}`).toSorted(), ['1 c7', '2 undefined'])
-  const { own } = JSON.parse(await node.request('/topic/settings?topic=set')) as { own: unknown }
+  const { own } = JSON.parse(await node.requestOk('GET', '/topic/settings?topic=set')) as {
+    own: unknown
+  }
   assert.deepEqual(own, SETTINGS)
   assert.equal(tried[0]!.attempts, 3)
   assert.equal(later[0]!.attempts, 1)
@@ -139,7 +143,7 @@ async function check(node: ReplicatedNode, dueMs: number): Promise<void> {
 
 async function receive(node: ReplicatedNode, topic: string, count: number): Promise<Received[]> {
   const received: Received[] = []
-  const options = { topic, channel: 'c', nsqd: node.address, headers: true, ...LONG_TIMEOUTS }
+  const options = { topic, channel: 'c', nsqd: node.tcpAddress, headers: true, ...LONG_TIMEOUTS }
   await using consumer = new Consumer(options)
   consumer.run((message) => {
     const { attempts, key } = message

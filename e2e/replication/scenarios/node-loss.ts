@@ -40,7 +40,7 @@ async function lose(load: LoadedCluster, victim: number, random: Random): Promis
   await sleep(random.between(2_000, 5_000))
   await node.lose()
   load.consuming.release()
-  const back = sleep(random.between(0, 10_000)).then(() => node.daemon.restart())
+  const back = sleep(random.between(0, 10_000)).then(() => node.restart())
   const [adoptedMs] = await Promise.all([
     load.untilTakeoverDelivers(victim, count, TIMEOUT_MS),
     back,

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer } from '@tsq/client'
+import type { ReplicatedNode } from '@tsq/testing/cluster'
 
 import { timeUntil } from '../../cluster/time-until.ts'
 import { onCluster } from '../cluster.ts'
 import { LONG_TIMEOUTS } from '../load.ts'
-import type { ReplicatedNode } from '../node.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 
 const TOPIC = 'retained'
@@ -23,7 +23,7 @@ async function run({ adoptAfterS, rounds, random, note }: ScenarioOptions): Prom
   return onCluster(adoptAfterS, async (cluster) => {
     await cluster.createTopic(TOPIC, ['c'])
     for (const node of cluster.nodes) {
-      await node.request(`/topic/settings?topic=${TOPIC}`, 'PUT', JSON.stringify(SETTINGS))
+      await node.requestOk('PUT', `/topic/settings?topic=${TOPIC}`, JSON.stringify(SETTINGS))
     }
     const stored = new Map(cluster.nodes.map((node) => [node, new Set<string>()]))
     let count = 0
@@ -42,8 +42,8 @@ async function run({ adoptAfterS, rounds, random, note }: ScenarioOptions): Prom
       if (!(await pause(node, others, late, adoptAfterS * 1_000 + EXTRA_MS))) refused += 1
       const isRestarted = random.chance(0.5)
       if (isRestarted) {
-        await node.daemon.end('SIGTERM')
-        await node.daemon.restart()
+        await node.end('SIGTERM')
+        await node.restart()
       }
       await publish(node, late)
       known.add(late)
@@ -61,7 +61,7 @@ async function publish(node: ReplicatedNode, body: string): Promise<void> {
 
 async function isAccepted(node: ReplicatedNode, body: string): Promise<boolean> {
   try {
-    await node.post(`/pub?topic=${TOPIC}`, body)
+    await node.postOk(`/pub?topic=${TOPIC}`, body)
     return true
   } catch {
     return false
@@ -80,7 +80,7 @@ async function pause(
   const outcome = isAccepted(node, body)
   await sleep(pausedMs)
   await timeUntil(`the stream of ${node.name} is adopted`, TIMEOUT_MS, () =>
-    others.some(({ daemon }) => daemon.output.includes(`adopted ${before?.home}:`)),
+    others.some((other) => other.output.includes(`adopted ${before?.home}:`)),
   )
   node.resume()
   await timeUntil(`${node.name} has a new stream`, TIMEOUT_MS, async () => {
@@ -97,13 +97,13 @@ async function replay(
   expected: ReadonlySet<string>,
 ): Promise<void> {
   const target = `topic=${TOPIC}&channel=${channel}`
-  await node.post(`/channel/create?${target}&from=beginning`)
+  await node.postOk(`/channel/create?${target}&from=beginning`)
   const missing = new Set(expected)
   {
     const options = {
       topic: TOPIC,
       channel,
-      nsqd: node.address,
+      nsqd: node.tcpAddress,
       maxInFlight: 100,
       ...LONG_TIMEOUTS,
     }
@@ -112,7 +112,7 @@ async function replay(
     const what = `${node.name} delivers its history again`
     await timeUntil(what, TIMEOUT_MS, () => missing.size === 0)
   }
-  await node.post(`/channel/delete?${target}`)
+  await node.postOk(`/channel/delete?${target}`)
 }
 
 export const retainedHistory: Scenario = {

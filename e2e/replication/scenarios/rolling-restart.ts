@@ -23,9 +23,9 @@ async function run(options: ScenarioOptions): Promise<Result> {
 
 async function restartAll(load: LoadedCluster): Promise<void> {
   const { nats, nodes } = load.cluster
-  for (const [index, { daemon }] of nodes.entries()) {
-    await daemon.end('SIGTERM')
-    await daemon.restart()
+  for (const [index, node] of nodes.entries()) {
+    await node.end('SIGTERM')
+    await node.restart()
     await load.acknowledges(index, TIMEOUT_MS)
     await load.connected()
   }

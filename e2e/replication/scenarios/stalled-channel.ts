@@ -26,7 +26,7 @@ async function run({ megabytes, adoptAfterS, note }: ScenarioOptions): Promise<R
     const unread = new Backlog('unread', (UNREAD * megabytes * MB) / BODY_BYTES, BODY_BYTES)
     const read = new Backlog('read', (megabytes * MB) / BODY_BYTES, BODY_BYTES)
     for (const { topic } of [unread, read]) await cluster.createTopic(topic, [CHANNEL])
-    await unread.publish(node!.address)
+    await unread.publish(node!.tcpAddress)
     note(`${UNREAD * megabytes} MB unread`)
     let peakBytes = 0
     const over = new AbortController()
@@ -37,7 +37,7 @@ async function run({ megabytes, adoptAfterS, note }: ScenarioOptions): Promise<R
       }
     })()
     await Promise.all([
-      read.publish(node!.address, { bytesPerSecond: MB_PER_SECOND * MB }),
+      read.publish(node!.tcpAddress, { bytesPerSecond: MB_PER_SECOND * MB }),
       read.consume(CHANNEL, cluster.addresses, (megabytes / MB_PER_SECOND) * 1_000 + TIMEOUT_MS),
     ])
     over.abort()

@@ -1,6 +1,6 @@
 import { timeUntil } from '../../cluster/time-until.ts'
 import { Backlog } from '../backlog.ts'
-import { onCluster } from '../cluster.ts'
+import { connectToNats, onCluster } from '../cluster.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 
 const MB = 1_000_000
@@ -18,21 +18,20 @@ async function run({
   note,
 }: ScenarioOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
+    await using link = await connectToNats(cluster)
     const [node] = cluster.nodes
     const unread = new Backlog('unread', (megabytes * MB) / BODY_BYTES, BODY_BYTES)
     await cluster.createTopic(unread.topic, [CHANNEL])
-    await unread.publish(node!.address)
+    await unread.publish(node!.tcpAddress)
     let slowestMs = 0
     let late = 0
     for (let round = 1; round <= rounds; round++) {
       const streamName = (await node!.replication())?.home ?? ''
       const isDeleted = round % 2 === 1
-      if (isDeleted) await cluster.replicaStreams.delete(streamName)
+      if (isDeleted) await link.replicaStreams.delete(streamName)
       else {
-        const view = (await cluster.replicaStreams.list()).find(
-          (one) => one.streamName === streamName,
-        )
-        await cluster.replicaStreams.purge(streamName, random.between(view!.first + 1, view!.last))
+        const view = (await link.replicaStreams.list()).find((one) => one.streamName === streamName)
+        await link.replicaStreams.purge(streamName, random.between(view!.first + 1, view!.last))
       }
       const resyncMs = await timeUntil('everything is replicated again', TIMEOUT_MS, async () => {
         const now = await node!.replication()

@@ -5,7 +5,7 @@
 // stdout    => "ready" | "ok" token | "failed" token reason | "message" token nsqd-address message-id body
 
 import { createInterface } from 'node:readline'
-import { LoggedProcess } from '../cluster/logged-process.ts'
+import { LoggedProcess } from './logged-process.ts'
 
 export interface Delivery {
   /** `-` if the library does not say. */
@@ -31,7 +31,7 @@ export class ClientProcess {
   ) {
     this.name = name
     this.#onDelivery = onDelivery
-    this.process = new LoggedProcess(command, logFile, ['pipe', 'pipe'])
+    this.process = new LoggedProcess(command, logFile)
     const { stdin, stdout } = this.process.child
     // A client that has crashed is reported through `process`.
     stdin!.on('error', () => {})

@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { appendFileSync, closeSync, openSync, readFileSync } from 'node:fs'
+import path from 'node:path'
 import { createInterface } from 'node:readline'
 
 import { until } from '../until.ts'
+import { type HttpResponse, type SendHttp, sendHttp } from './send-http.ts'
 
 const KEPT_LINES = 200
 const START_TIMEOUT_MS = 60_000
@@ -18,11 +20,9 @@ export type Listener = 'TCP' | 'HTTP' | 'HTTPS'
 interface ProcessOptions {
   readonly name?: string
   readonly logFile?: string | undefined
-}
-
-interface HttpResponse {
-  readonly status: number
-  readonly text: string
+  readonly logFolder?: string | undefined
+  /** For a process that cannot be reached over loopback. */
+  readonly send?: SendHttp | undefined
 }
 
 /** An nsqd, nsqlookupd or nsqadmin process, of tsq or NSQ. Its addresses are parsed from its log. */
@@ -34,9 +34,11 @@ export class DaemonProcess implements AsyncDisposable {
   startSeconds = 0
   /** Whether the test has sent SIGKILL to the current process. */
   protected wasKilled = false
-  readonly #command: readonly string[]
+  #command: readonly string[]
   readonly #awaited: readonly Listener[]
   readonly #logFile: string | undefined
+  readonly #logCopy: string | undefined
+  readonly #send: SendHttp | undefined
   readonly #addresses = new Map<Listener, string>()
   #child!: ChildProcess
   #lines: string[] = []
@@ -52,17 +54,24 @@ export class DaemonProcess implements AsyncDisposable {
   constructor(
     command: readonly string[],
     awaited: readonly Listener[] = ['TCP', 'HTTP'],
-    { name = 'the daemon', logFile }: ProcessOptions = {},
+    { name = 'the daemon', logFile, logFolder, send }: ProcessOptions = {},
   ) {
     this.name = name
     this.#command = command
     this.#awaited = awaited
     this.#logFile = logFile
+    this.#logCopy = logFolder && path.join(logFolder, `${name}.log`)
+    this.#send = send
     this.#spawn()
   }
 
   get isRunning(): boolean {
     return this.#child.exitCode === null && this.#child.signalCode === null
+  }
+
+  /** Null while it runs, and after a signal has ended it. */
+  get exitCode(): number | null {
+    return this.#child.exitCode
   }
 
   get pid(): number {
@@ -114,10 +123,15 @@ export class DaemonProcess implements AsyncDisposable {
     )
   }
 
-  /** Runs the same command again after the process has ended, and waits until it listens. */
-  async restart(): Promise<void> {
+  /**
+   * Runs it again after the process has ended, and waits until it listens.
+   *
+   * @param command the whole command line from now on.
+   */
+  async restart(command: readonly string[] = this.#command): Promise<void> {
     if (this.isRunning) throw new Error(`${this.name} is still running`)
     await this.ended
+    this.#command = command
     this.#spawn()
     await this.listening()
   }
@@ -171,19 +185,15 @@ export class DaemonProcess implements AsyncDisposable {
     throw new Error(`${this.name}: ${args[0]} ${args[1]} returned ${status} ${text}`)
   }
 
-  /** Sends an HTTP request over loopback. */
-  async request(
+  /** Sends an HTTP request, and returns a response of any status. */
+  request(
     method: string,
     url: string,
     body: string | null = null,
     signal: AbortSignal | null = null,
   ): Promise<HttpResponse> {
-    const response = await fetch(`http://127.0.0.1:${this.httpPort}${url}`, {
-      method,
-      body,
-      signal,
-    })
-    return { status: response.status, text: await response.text() }
+    const address = this.#send === undefined ? `127.0.0.1:${this.httpPort}` : this.httpAddress
+    return (this.#send ?? sendHttp)({ method, url: `http://${address}${url}`, body }, signal)
   }
 
   #spawn(): void {
@@ -219,6 +229,7 @@ export class DaemonProcess implements AsyncDisposable {
   }
 
   #read(line: string): void {
+    if (this.#logCopy !== undefined) appendFileSync(this.#logCopy, `${line}\n`)
     this.#lines.push(line)
     if (this.#lines.length > KEPT_LINES) this.#lines.shift()
     this.#parse(line)

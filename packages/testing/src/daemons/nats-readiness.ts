@@ -1,6 +1,12 @@
 // A NATS server reports that it is healthy once it follows JetStream's meta leader. Its cluster may still lose or refuse requests.
 
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+import { promisify } from 'node:util'
+
 import { until } from '../until.ts'
+import type { NetworkLocation } from './start.ts'
 
 /** To each peer, a server has a pool of three routes and one for the system account. */
 const ROUTES_PER_PEER = 4
@@ -13,7 +19,28 @@ const NO_STREAM = 10_059
 interface MonitoredServer {
   readonly name: string
   readonly url: string
+  readonly location: NetworkLocation
   get(target: string): Promise<unknown>
+}
+
+/** How to connect to an account with JetStream. */
+export interface NatsLogin {
+  readonly user?: string
+  readonly pass?: string
+  readonly token?: string
+  /** The path of a `.creds` file. */
+  readonly credentialsFile?: string
+  readonly tls?: {
+    readonly caFile: string
+    readonly certFile?: string
+    readonly keyFile?: string
+    readonly handshakeFirst?: boolean
+  }
+}
+
+export interface ProbeTarget {
+  readonly urls: readonly string[]
+  readonly login: NatsLogin
 }
 
 interface ApiResponse {
@@ -33,15 +60,42 @@ export async function untilFullMesh(servers: readonly MonitoredServer[]): Promis
 /**
  * Waits until a stream can have a replica on every server. The meta leader reports "peer offline" between a peer's first route
  * and its next statistics. No monitoring endpoint shows that state, so this creates a stream and deletes it again.
- *
- * Does nothing for servers that require a login or TLS.
  */
-export async function untilPlacingStreams(servers: readonly MonitoredServer[]): Promise<void> {
-  const varz = (await servers[0]!.get('/varz')) as Record<string, unknown>
-  if (varz['auth_required'] === true || varz['tls_required'] === true) return
+export async function untilPlacingStreams(
+  servers: readonly MonitoredServer[],
+  login?: NatsLogin,
+): Promise<void> {
+  const [first] = servers
+  const varz = (await first!.get('/varz')) as Record<string, unknown>
+  if (login === undefined && (varz['auth_required'] === true || varz['tls_required'] === true)) {
+    throw new Error(
+      'these NATS servers require a login or TLS: give NatsCluster.start the login option',
+    )
+  }
+  const target = { urls: servers.map(({ url }) => url), login: login ?? {} }
+  if (first!.location.send === undefined) return probeStreams(target)
+  // This process has no route to the servers.
+  const script = path.join(import.meta.dirname, 'nats-probe-main.js')
+  const [program = '', ...args] = first!.location.commandFor([
+    process.execPath,
+    script,
+    JSON.stringify(target),
+  ])
+  await promisify(execFile)(program, args)
+}
+
+/** The part of {@link untilPlacingStreams} that needs a route to the servers. */
+export async function probeStreams({ urls, login }: ProbeTarget): Promise<void> {
   // Most tests that import this package never need the client.
-  const { connect } = await import('@nats-io/transport-node')
-  const connection = await connect({ servers: servers.map(({ url }) => url) })
+  const { connect, credsAuthenticator } = await import('@nats-io/transport-node')
+  const { credentialsFile, tls, ...options } = login
+  // The CA of a test may be an intermediate one.
+  const secured = tls === undefined ? {} : { tls: { ...tls, allowPartialTrustChain: true } }
+  const authenticator =
+    credentialsFile === undefined
+      ? {}
+      : { authenticator: credsAuthenticator(readFileSync(credentialsFile)) }
+  const connection = await connect({ servers: [...urls], ...options, ...secured, ...authenticator })
 
   async function untilDone(action: 'CREATE' | 'DELETE', body: string): Promise<void> {
     let reason = ''
@@ -61,7 +115,7 @@ export async function untilPlacingStreams(servers: readonly MonitoredServer[]): 
   }
 
   try {
-    const config = { name: PROBE, storage: 'memory', num_replicas: servers.length }
+    const config = { name: PROBE, storage: 'memory', num_replicas: urls.length }
     await untilDone('CREATE', JSON.stringify(config))
     await untilDone('DELETE', '')
   } finally {

@@ -4,6 +4,7 @@ import path from 'node:path'
 
 import { DaemonProcess, type Listener } from './daemon-process.ts'
 import { findFreePort } from './free-port.ts'
+import type { SendHttp } from './send-http.ts'
 
 const BINARIES = path.resolve(import.meta.dirname, '../../../../tsq/bin')
 /** The path of NSQ's nsqd, if the tests are to run against it. */
@@ -17,7 +18,11 @@ export interface NetworkLocation {
   readonly host: string
   /** Wraps a command line so that it runs there. */
   commandFor(words: readonly string[]): readonly string[]
+  /** Sends HTTP requests there, if this process has no route to it. */
+  readonly send?: SendHttp
 }
+
+export const LOOPBACK: NetworkLocation = { host: '127.0.0.1', commandFor: (words) => words }
 
 export interface DaemonOptions {
   /** Program and leading arguments, such as NSQ's binary. Defaults to {@link commandFor}. */
@@ -30,6 +35,8 @@ export interface DaemonOptions {
   readonly location?: NetworkLocation
   /** Sends the log to this file, so that a benchmark spends no CPU on reading it. */
   readonly logFile?: string
+  /** Without `logFile`, also appends the log to `<name>.log` in this folder, across restarts. */
+  readonly logFolder?: string | undefined
 }
 
 export interface StartOptions extends DaemonOptions {
@@ -64,13 +71,18 @@ export function processArguments(
   program: Program,
   options: DaemonOptions,
 ): ConstructorParameters<typeof DaemonProcess> {
-  const { command = commandFor(program), flags = [], name = program, location, logFile } = options
+  const { command = commandFor(program), flags = [], name = program, location } = options
   const given = new Set(flags.map(flagName))
   const defaults = addressFlags(program, options, 0, 0).filter((flag) => !given.has(flagName(flag)))
   const words = [...command, ...defaults, ...flags]
   const awaited: Listener[] = program === 'nsqadmin' ? ['HTTP'] : ['TCP', 'HTTP']
   if (flags.some((flag) => /^--https-address=./.test(flag))) awaited.push('HTTPS')
-  return [location?.commandFor(words) ?? words, awaited, { name, logFile }]
+  const { logFile, logFolder } = options
+  return [
+    location?.commandFor(words) ?? words,
+    awaited,
+    { name, logFile, logFolder, send: location?.send },
+  ]
 }
 
 function addressFlags(

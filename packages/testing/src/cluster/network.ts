@@ -3,7 +3,7 @@
 
 import { spawnSync } from 'node:child_process'
 
-import type { NetworkLocation } from '@tsq/testing'
+import type { NetworkLocation } from '../daemons/start.ts'
 
 const PREFIX = 'tsq'
 const OURS = /^tsq(\d+)-/
@@ -27,7 +27,7 @@ export class Network implements Disposable {
 
   /** An empty network, or the reason why it cannot be created. */
   static create(): Network | string {
-    if (process.platform !== 'linux') return 'network namespaces are a thing of Linux'
+    if (process.platform !== 'linux') return 'network namespaces require Linux'
     removeStale()
     const network = new Network()
     try {
@@ -35,7 +35,7 @@ export class Network implements Disposable {
       return network
     } catch (error) {
       network[Symbol.dispose]()
-      return `network namespaces are not permitted here: ${(error as Error).message}`
+      return `network namespaces need root and iproute2 (apt-get install iproute2): ${(error as Error).message}`
     }
   }
 
@@ -71,12 +71,12 @@ export class Network implements Disposable {
   }
 
   /** Drops everything between the two nodes from now on, without notifying them. */
-  cut(one: NetworkNode, other: NetworkNode): void {
+  cut(one: NetworkLocation, other: NetworkLocation): void {
     blackhole('add', one, other)
     blackhole('add', other, one)
   }
 
-  heal(one: NetworkNode, other: NetworkNode): void {
+  heal(one: NetworkLocation, other: NetworkLocation): void {
     blackhole('del', one, other)
     blackhole('del', other, one)
   }
@@ -111,7 +111,7 @@ function namespace(name: string): string {
 }
 
 /** The router drops packets from one to the other. */
-function blackhole(verb: 'add' | 'del', from: NetworkNode, to: NetworkNode): void {
+function blackhole(verb: 'add' | 'del', from: NetworkLocation, to: NetworkLocation): void {
   const match = ['from', from.host, 'to', to.host]
   ip('-n', namespace(ROUTER), 'rule', verb, ...match, 'priority', '100', 'blackhole')
 }

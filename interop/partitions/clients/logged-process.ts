@@ -12,18 +12,12 @@ export class LoggedProcess {
   readonly child: ChildProcess
   readonly logFile: string
   readonly #exited: Promise<void>
-  #isExitExpected = false
 
-  /** @param stdio for standard input and output. */
-  constructor(
-    command: readonly string[],
-    logFile: string,
-    stdio: readonly ('ignore' | 'pipe' | 'ipc')[] = ['ignore', 'ignore'],
-  ) {
+  constructor(command: readonly string[], logFile: string) {
     const [program = '', ...args] = command
     const log = openSync(logFile, 'a')
     this.logFile = logFile
-    this.child = spawn(program, args, { stdio: [...stdio, log] })
+    this.child = spawn(program, args, { stdio: ['pipe', 'pipe', log] })
     closeSync(log)
     running.add(this.child)
     this.#exited = new Promise((resolve) => {
@@ -34,30 +28,16 @@ export class LoggedProcess {
     })
   }
 
-  get isRunning(): boolean {
-    return running.has(this.child)
-  }
-
-  /** @throws if it has exited unasked, or with an error. */
-  assertNotCrashed(): void {
+  /** @throws if it has exited. */
+  assertRunning(): void {
+    if (running.has(this.child)) return
     const { exitCode, signalCode } = this.child
-    if (this.isRunning || (this.#isExitExpected && (exitCode ?? 0) === 0)) return
     throw new Error(
       `the process that logs to ${this.logFile} exited with ${exitCode ?? signalCode}`,
     )
   }
 
-  expectExit(): void {
-    this.#isExitExpected = true
-  }
-
-  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGTERM'): void {
-    if (signal === 'SIGTERM') this.expectExit()
-    this.child.kill(signal)
-  }
-
   async kill(): Promise<void> {
-    this.expectExit()
     this.child.kill('SIGKILL')
     await this.#exited
   }
